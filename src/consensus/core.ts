@@ -43,6 +43,8 @@ export interface Election {
   heard: PeerId | null;
   /** When the leader last spoke as far as this node knows, to itself or to whoever told of it. */
   spokeMs: Ms;
+  /** When the last heartbeat of a leader came. */
+  beatMs: Ms;
   /** Real votes and followed terms of this leaderless episode; the more, the longer the pauses. */
   attempts: number;
   /** After its own resignation a node does not lead until then. */
@@ -169,6 +171,7 @@ export function createCore(
       lostAtMs: now.monoMs,
       heard: null,
       spokeMs: now.monoMs,
+      beatMs: Number.NEGATIVE_INFINITY,
       attempts: 0,
       pausedUntilMs: 0,
       prepared: null,
@@ -277,14 +280,6 @@ export function placeOf(core: Core, without: PeerId | null): number {
     if (rank > mine || (rank === mine && peer < core.id)) place += 1;
   }
   return place;
-}
-
-/** How long this node's own fsync or apply has completed nothing while work waits. */
-export function stalledMs(core: Core): Ms {
-  const oldest = core.out.outstanding[0];
-  const fsync = oldest ? Math.max(oldest.sinceMs, core.persistedMs) : core.now.monoMs;
-  const apply = core.applySinceMs ?? core.now.monoMs;
-  return core.now.monoMs - Math.min(fsync, apply);
 }
 
 /** A message that does not count is told, and nothing else comes of it. */

@@ -9,7 +9,7 @@
  * whoever resigned does not lead for a while.
  */
 import type { Ms } from '../base/brand.ts';
-import { type Core, stalledMs } from './core.ts';
+import type { Core } from './core.ts';
 import type { Lead } from './lead.ts';
 import { hesitation, reluctance } from './reluctance.ts';
 import { bestTarget, startHandover } from './transfer.ts';
@@ -28,6 +28,14 @@ export function waitsForBetter(core: Core): boolean {
   const { lostAtMs } = core.election;
   const patientMs = lastResortTimeouts * core.options.timing.electionMsMax;
   return hesitation(core) !== null && core.now.monoMs - lostAtMs < patientMs;
+}
+
+/** How long this node's own fsync or apply has completed nothing while work waits. */
+export function stalledMs(core: Core): Ms {
+  const oldest = core.out.outstanding[0];
+  const fsync = oldest ? Math.max(oldest.sinceMs, core.persistedMs) : core.now.monoMs;
+  const apply = core.applySinceMs ?? core.now.monoMs;
+  return core.now.monoMs - Math.min(fsync, apply);
 }
 
 /** Why this leader leads although it should not and had the time to hand over; or null. */

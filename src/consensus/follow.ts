@@ -9,14 +9,8 @@ import { fromCbor } from '../wire/checked.ts';
 import { decodeConfiguration } from '../wire/configuration.ts';
 import type { Append, Heartbeat } from '../wire/consensus-message.ts';
 import { chained, type Entry } from '../wire/entry.ts';
-import {
-  type Core,
-  cannotLead,
-  declareCorrupt,
-  header,
-  resetElectionTimer,
-  stalledMs,
-} from './core.ts';
+import { type Core, cannotLead, declareCorrupt, header, resetElectionTimer } from './core.ts';
+import { stalledMs } from './duty.ts';
 import { becomeFollower, endCampaign, setState } from './election.ts';
 import { onLeaderKnown } from './forward.ts';
 import { noteCommit } from './freshness.ts';
@@ -45,7 +39,6 @@ function follow(core: Core, from: PeerId, term: number): boolean {
   core.election.heard = from;
   core.election.spokeMs = core.now.monoMs;
   core.election.firstVetoMs = null;
-  resetElectionTimer(core);
   return true;
 }
 
@@ -55,6 +48,8 @@ export function onHeartbeat(core: Core, from: PeerId, message: Heartbeat): void 
     replyToHeartbeat(core, from, noRound);
     return;
   }
+  resetElectionTimer(core);
+  core.election.beatMs = core.now.monoMs;
   const { leaseMs, rttMs } = message;
   const lengthMs = promiseLengthMs(leaseMs);
   core.leaseMsHeard = leaseMs;
@@ -98,11 +93,22 @@ export function advanceCommit(core: Core, index: LogIndex): void {
   core.matched = Math.max(core.matched, index);
 }
 
+/**
+ * Silence counts from the last heartbeat, as the promise does: a leader that stops amid writes is
+ * replaced as soon as an idle one. An append stands in for a heartbeat that is overdue, for it may
+ * wait behind entries on a thin line.
+ */
+function noteAppend(core: Core): void {
+  const { beatMs } = core.election;
+  if (core.now.monoMs > beatMs + core.options.timing.heartbeatMs) resetElectionTimer(core);
+}
+
 export function onAppend(core: Core, from: PeerId, message: Append): void {
   if (!follow(core, from, message.term)) {
     replyToAppend(core, from, { ok: false, refused: message.prevIndex });
     return;
   }
+  noteAppend(core);
   noteCommit(core, message.commit, null);
   if (core.broken) return;
   const { prevIndex, entries, commit } = message;

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { defaultTiming } from '../../../src/consensus/timing.ts';
 import { formed } from '../../scenario/cluster.ts';
-import { candidateWith, grantOf, head, logOf } from './one-core.ts';
+import { candidateWith, grantOf, head, logOf, type OneCore } from './one-core.ts';
 
 describe('an open ballot', () => {
   test('is counted by the voters that it was opened with, whatever the log learns', () => {
@@ -37,5 +37,44 @@ describe('an open ballot', () => {
     cluster.kill('a');
     cluster.run(20_000);
     expect(cluster.acting()).toHaveLength(1);
+  });
+});
+
+describe('the silence of a leader', () => {
+  const { heartbeatMs, electionMsMin, electionMsMax } = defaultTiming;
+  const three = ['a', 'b', 'c'];
+  const log = logOf(three, [[1, { voters: three }]]);
+  const ofB = { ...head, term: 2, commit: 1 };
+  const prev = { prevIndex: 1, prevTerm: 1, prevHash: log[0]?.hash ?? '' };
+  const beatMs = 1000;
+
+  /** `a` follows `b`, of which it hears one heartbeat and, so much later, one append. */
+  function following(appendAfterMs: number): OneCore {
+    const a = candidateWith(log, []);
+    a.waitUntil(beatMs);
+    a.hear('b', {
+      ...{ type: 'heartbeat', ...ofB, round: 1, leaseMs: defaultTiming.leaseMs },
+      ...{ direct: true, serving: true, rttMs: null, rank: 3000 },
+    });
+    a.waitUntil(beatMs + appendAfterMs);
+    a.hear('b', { type: 'append', ...ofB, ...prev, entries: [] });
+    return a;
+  }
+
+  test('counts from its last heartbeat, as the promise does, whatever it wrote since', () => {
+    const a = following(heartbeatMs - 1);
+    a.waitUntil(beatMs + electionMsMin - 1);
+    expect(a.status()).toMatchObject({ state: 'follower', leader: 'b' });
+    a.waitUntil(beatMs + electionMsMax);
+    expect(a.status()).toMatchObject({ state: 'candidate', leader: null });
+  });
+
+  test('counts from an append where heartbeats are overdue, as on a thin line', () => {
+    const lateMs = 3 * heartbeatMs;
+    const a = following(lateMs);
+    a.waitUntil(beatMs + lateMs + electionMsMin - 1);
+    expect(a.status()).toMatchObject({ state: 'follower', leader: 'b' });
+    a.waitUntil(beatMs + lateMs + electionMsMax);
+    expect(a.status()).toMatchObject({ state: 'candidate', leader: null });
   });
 });
