@@ -1,6 +1,6 @@
 // A planned hand-over as a caller sees it: the longest time without an acknowledgement while writes
 // flow. The leader is asked to give the lead to another voter, or ended by SIGTERM; the same for all
-// systems, alternating.
+// systems, alternating. The same time without either shows what of a gap is the machine's own.
 import { setTimeout as wait } from 'node:timers/promises';
 import { until } from '../src/cli/demo-watch.ts';
 import { median, quantile, rounded } from './figures.mjs';
@@ -12,7 +12,14 @@ const lanes = 2;
 const settledMs = 1500;
 const watchedMs = 2500;
 const warmWrites = 20;
-const kinds = ['transfer', 'SIGTERM'];
+const kinds = {
+  transfer: { what: 'of a hand-over by transfer', act: (system, old) => system.handOver(old) },
+  SIGTERM: {
+    what: 'of a hand-over by SIGTERM',
+    act: (system, old) => system.signal(old, 'SIGTERM'),
+  },
+  calm: { what: 'without a hand-over', act: () => undefined },
+};
 const caveat =
   'In a transfer the old master of Redis takes writes for some ten seconds more, and they are lost.';
 
@@ -35,9 +42,7 @@ async function gapOf(writer, act) {
 async function round(system, kind, run) {
   const old = await system.leader();
   await wait(settledMs);
-  const gapMs = await gapOf(system.writer(old, run), async () =>
-    kind === 'transfer' ? system.handOver(old) : system.signal(old, kind),
-  );
+  const gapMs = await gapOf(system.writer(old, run), () => kinds[kind].act(system, old));
   if (kind === 'SIGTERM') await system.restart(old);
   return gapMs;
 }
@@ -47,7 +52,7 @@ export async function run({ rounds, say }) {
   const gaps = new Map();
   try {
     for (let i = 1; i <= rounds; i++)
-      for (const kind of kinds)
+      for (const kind of Object.keys(kinds))
         for (const system of started) {
           const gapMs = await round(system, kind, `${kind}-${i}`);
           const key = `${system.name} ${kind}`;
@@ -57,14 +62,12 @@ export async function run({ rounds, say }) {
   } finally {
     for (const { end } of started) await end();
   }
-  const rows = kinds.flatMap((kind) =>
+  const rows = Object.entries(kinds).flatMap(([kind, { what }]) =>
     [
       ['median', median],
       ['longest', (values) => quantile(values, 1)],
     ].flatMap(([label, of]) =>
-      compared(`write gap of a hand-over by ${kind}, ${label}`, (name) =>
-        of(gaps.get(`${name} ${kind}`)),
-      ),
+      compared(`write gap ${what}, ${label}`, (name) => of(gaps.get(`${name} ${kind}`))),
     ),
   );
   const lines = [...gaps].map(

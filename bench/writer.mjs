@@ -57,7 +57,8 @@ export function createWriter({ write, end = async () => undefined }) {
     },
     longestGapMs(fromMs, toMs) {
       const points = [fromMs, ...ackMs.filter((ms) => ms >= fromMs && ms <= toMs), toMs];
-      return Math.max(...points.slice(1).map((ms, i) => ms - points[i]));
+      // Redis acknowledges more writes in this time than a call takes arguments.
+      return points.slice(1).reduce((longest, ms, i) => Math.max(longest, ms - points[i]), 0);
     },
   };
 }
