@@ -10,21 +10,28 @@ export { peers };
 
 const lanes = 2;
 const settledMs = 1500;
-const watchedMs = 2500;
 const warmWrites = 20;
+/** `watchedMs`: how long after `act`, which for a transfer ends when another one leads. */
 const kinds = {
-  transfer: { what: 'of a hand-over by transfer', act: (system, old) => system.handOver(old) },
+  transfer: {
+    what: 'of a hand-over by transfer',
+    act: (system, old) => system.handOver(old),
+    watchedMs: 500,
+  },
+  calm: { what: 'without a hand-over', act: () => undefined, watchedMs: 500 },
   SIGTERM: {
     what: 'of a hand-over by SIGTERM',
     act: (system, old) => system.signal(old, 'SIGTERM'),
+    watchedMs: 2500,
   },
-  calm: { what: 'without a hand-over', act: () => undefined },
 };
+/** After more restarts than these our nodes count as flapping, and are no heirs. */
+const restartsMax = 4;
 const caveat =
   'In a transfer the old master of Redis takes writes for some ten seconds more, and they are lost.';
 
 /** The longest gap from just before `act` until some time after it, when writes flow again. */
-async function gapOf(writer, act) {
+async function gapOf(writer, act, watchedMs) {
   const flow = (from) =>
     until('writes flow', 60_000, async () => writer.acknowledged() > from || null, 5);
   writer.start(lanes);
@@ -42,17 +49,18 @@ async function gapOf(writer, act) {
 async function round(system, kind, run) {
   const old = await system.leader();
   await wait(settledMs);
-  const gapMs = await gapOf(system.writer(old, run), () => kinds[kind].act(system, old));
+  const { act, watchedMs } = kinds[kind];
+  const gapMs = await gapOf(system.writer(old, run), () => act(system, old), watchedMs);
   if (kind === 'SIGTERM') await system.restart(old);
   return gapMs;
 }
 
-export async function run({ rounds, say }) {
+/** Rounds `from` to `to` of these kinds, on systems that are started for them; adds to `gaps`. */
+async function sitting(gaps, played, { from, to, say }) {
   const started = await startSystems(say);
-  const gaps = new Map();
   try {
-    for (let i = 1; i <= rounds; i++)
-      for (const kind of Object.keys(kinds))
+    for (let i = from; i <= to; i++)
+      for (const kind of played)
         for (const system of started) {
           const gapMs = await round(system, kind, `${kind}-${i}`);
           const key = `${system.name} ${kind}`;
@@ -62,6 +70,13 @@ export async function run({ rounds, say }) {
   } finally {
     for (const { end } of started) await end();
   }
+}
+
+export async function run({ rounds, say }) {
+  const gaps = new Map();
+  await sitting(gaps, ['transfer', 'calm'], { from: 1, to: rounds, say });
+  for (let from = 1; from <= rounds; from += restartsMax)
+    await sitting(gaps, ['SIGTERM'], { from, to: Math.min(rounds, from + restartsMax - 1), say });
   const rows = Object.entries(kinds).flatMap(([kind, { what }]) =>
     [
       ['median', median],
