@@ -31,10 +31,22 @@ export function createSearchText(db: DatabaseSync): SearchText {
     'INSERT INTO search_text (rowid, name, type, text, labels) VALUES (?, ?, ?, ?, ?)',
   );
   const remove = db.prepare('DELETE FROM search_text WHERE rowid = ?');
+  const touch = db.prepare('REPLACE INTO search_docs (doc, key) VALUES (?, ?)');
+
+  /**
+   * FTS5 notes a deletion in a row whose id is above 2^53, and leaves that as the connection's last
+   * rowid. `run` tells the last rowid, and Node 26 throws on such a one: here, and at every later
+   * write. So it is `get`, and then an insert with a small id.
+   */
+  function unindex(doc: number, key: string): void {
+    remove.get(doc);
+    touch.run(doc, key);
+  }
+
   return {
     put: (key, value) => {
       const known = find.get(key)?.doc;
-      if (known !== undefined) remove.run(Number(known));
+      if (known !== undefined) unindex(Number(known), key);
       const doc = known === undefined ? claim.run(key).lastInsertRowid : Number(known);
       const { name, type, text, labels } = value;
       insert.run(doc, words(name), words(type), words(text), labelWords(labels));
@@ -42,7 +54,7 @@ export function createSearchText(db: DatabaseSync): SearchText {
     remove: (key) => {
       const doc = find.get(key)?.doc;
       if (doc === undefined) return;
-      remove.run(Number(doc));
+      unindex(Number(doc), key);
       release.run(Number(doc));
     },
     clear: () => {

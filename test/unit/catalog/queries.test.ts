@@ -162,6 +162,19 @@ describe('full text', () => {
     },
   );
 
+  test('leaves no rowid behind that Node 26 would refuse at every later write', () => {
+    const { db, run } = createBench();
+    const last = db.prepare('SELECT last_insert_rowid() AS id');
+    last.setReadBigInts(true);
+    const names = ['a', 'b', 'c', 'd'];
+    // In one transaction, so that their deletions are noted in one row.
+    run({ type: 'batch', commands: names.map((name) => metadata(name, { name })) });
+    for (const key of names) {
+      run({ type: 'index.rm', index: 'content_metadata', key, expectedVersion: null });
+      expect(last.get()?.id).toBeLessThan(Number.MAX_SAFE_INTEGER);
+    }
+  });
+
   test('odd values are no error', () => {
     const { db, run } = createBench();
     run(metadata('a', { name: 5, text: null, labels: { a: 1, b: [] } }));
