@@ -199,7 +199,7 @@ export function createCertifiedNodes(
       greet(to, present(world.node(from), from));
     }
     return certificate;
-  });
+  }, greet);
 
   function complaint(by: SimNode, about: SimNode, record: Certificate): string | null {
     const { certificate, refusal } = holderOf(by).papers.judge(about.id);

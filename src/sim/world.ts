@@ -82,7 +82,7 @@ export interface World {
   /** As `replace`, and the first node of a new cluster that begins with this backup. */
   restore(number: number, certificate: Certificate, backup: Backup): SimNode;
   /** From now on this tells what a sender counts as; before, all have the certificates they had. */
-  judgeBy(judge: CertificateJudge): void;
+  judgeBy(judge: CertificateJudge, onLinked: (at: SimNode, peer: SimNode) => void): void;
   /** The newest epoch. */
   epoch(): EpochId;
   /** The node in this slot, which is stopped, goes on in a new epoch as its only voter. */
@@ -129,9 +129,10 @@ export function createWorld(options: WorldOptions): World {
       onPacket: (to, from, packet) => receive(to, from, packet),
       onLink: (at, peer, change) => {
         const node = present(nodes[at], 'a node');
-        const other = present(nodes[peer], 'a node').id;
-        trace.line(queue.nowMs(), () => `${node.id} link to ${other} ${change}`);
-        node.post({ type: 'link', peer: other, change });
+        const other = present(nodes[peer], 'a node');
+        trace.line(queue.nowMs(), () => `${node.id} link to ${other.id} ${change}`);
+        node.post({ type: 'link', peer: other.id, change });
+        if (change === 'opened') onLinked(node, other);
       },
     },
   });
@@ -140,6 +141,7 @@ export function createWorld(options: WorldOptions): World {
     slotOf: (peer) => numbers.get(peer),
   });
   let judge: CertificateJudge = (_, peer) => certificates.get(peer) ?? null;
+  let onLinked = (_at: SimNode, _peer: SimNode): void => undefined;
   const checksOf = (node: SimNode): EpochChecks =>
     present(
       epochs.find(({ epoch }) => epoch === node.epoch),
@@ -249,8 +251,8 @@ export function createWorld(options: WorldOptions): World {
       beginFrom(snapshot, node);
       return node;
     },
-    judgeBy: (next) => {
-      judge = next;
+    judgeBy: (next, greet) => {
+      [judge, onLinked] = [next, greet];
     },
     forceEpoch: (number) => {
       const old = present(nodes[number], 'a node');
