@@ -73,9 +73,12 @@ async function checkBugs(jobs, json) {
   const waiting = [...plantedBugs];
   const results = [];
   const sound = await bundle(null);
+  // The scenarios catch most bugs, and take seconds: the sound program runs them once.
+  const runs = new Map();
   const passesAlone = async ({ seed }) => {
     const args = seed === null ? ['--scenarios'] : ['--seed', String(seed)];
-    return (await run(sound, [...args, '--json'], true)).code === fine;
+    if (!runs.has(seed)) runs.set(seed, run(sound, [...args, '--json'], true));
+    return (await runs.get(seed)).code === fine;
   };
   const work = async () => {
     for (let bug = waiting.shift(); bug !== undefined; bug = waiting.shift()) {
