@@ -86,7 +86,8 @@ export function createCertifiedNodes(
     holder.startedMs = node.startedMs();
     holder.papers.restart();
     holder.greeted.clear();
-    holder.lookedTo = 0;
+    // Not 0: a power cut may leave an empty catalog, and what it said before counts no more.
+    holder.lookedTo = -1;
     follow(node, holder);
     return holder;
   }
