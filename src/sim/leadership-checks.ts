@@ -5,6 +5,7 @@
  * for its rank before it was steady for the hold time and the cool-down was over.
  */
 import type { Ms, PeerId, Term } from '../base/brand.ts';
+import type { PersistJob } from '../consensus/api.ts';
 import type { Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { EventQueue } from './event-queue.ts';
@@ -14,6 +15,7 @@ import type { SimNode } from './sim-node.ts';
 
 export interface LeadershipChecks {
   onSend(node: SimNode, to: PeerId, message: Message): void;
+  onPersist(node: SimNode, job: PersistJob): void;
   /** After every step of a node, and in between while two believe that they lead. */
   afterStep(node: SimNode): void;
   checkActing(): void;
@@ -62,6 +64,8 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
   const begun = new Map<Term, Ms>();
   let handOvers = 0;
   let probing = false;
+  /** Votes that were cast with the right to vote: voter, term and candidate. */
+  const cast = new Set<string>();
 
   function claim(node: SimNode, term: Term): void {
     if (term >= foreignTerm) fail('foreign-epoch', `${node.id} took term ${term} from outside`);
@@ -70,6 +74,15 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
     else if (known !== node.id) fail('two-leaders', `${known} and ${node.id} lead term ${term}`);
     if (!node.certificate.leads || !node.certificate.votes)
       fail('no-right-to-lead', `${node.id} (${node.certificate.role}) leads term ${term}`);
+  }
+
+  /** A vote's reply waits for the disk, so what counts is the right when the vote was cast. */
+  function checkGrant(node: SimNode, to: PeerId, reply: Message): void {
+    if (reply.type !== 'vote-reply' && reply.type !== 'pre-vote-reply') return;
+    if (!reply.granted || node.certificate.votes) return;
+    const isVote = reply.type === 'vote-reply' || reply.pledged;
+    if (!isVote || !cast.has(`${node.id}:${reply.asked}:${to}`))
+      fail('no-right-to-vote', `${node.id} (${node.certificate.role}) grants ${reply.type}`);
   }
 
   /** With fewer than two that believe to lead, nobody but them may act, nobody collides. */
@@ -137,11 +150,12 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
       if (leaderSpeech.has(message.type)) claim(node, message.term);
       if (candidateSpeech.has(message.type) && !node.certificate.leads)
         fail('no-right-to-lead', `${node.id} asks for votes`);
-      const grants =
-        (message.type === 'vote-reply' || message.type === 'pre-vote-reply') && message.granted;
-      if (grants && !node.certificate.votes)
-        fail('no-right-to-vote', `${node.id} (${node.certificate.role}) grants ${message.type}`);
+      checkGrant(node, to, message);
       if (message.type === 'timeout-now') checkHandOver(node, to);
+    },
+    onPersist: (node, { hardState }) => {
+      if (hardState?.vote && node.certificate.votes)
+        cast.add(`${node.id}:${hardState.term}:${hardState.vote}`);
     },
     afterStep,
     checkActing,

@@ -115,6 +115,7 @@ export function createWorldObserver(deps: WorldObserverDeps): WorldObserver {
     },
     onPersist: (node, job) => {
       log.onPersist(node, job);
+      leadership.onPersist(node, job);
       configurations.onPersist(node, job);
       trace.line(queue.nowMs(), () => `${node.id} writes ${describeJob(job)}`);
     },

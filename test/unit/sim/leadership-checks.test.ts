@@ -1,5 +1,6 @@
-/** What counts as a take-over by rank, and when the next one may follow. */
+/** What counts as a take-over by rank, when the next one may follow, and whose vote is lawful. */
 import { expect, test } from 'vitest';
+import type { PersistJob } from '../../../src/consensus/api.ts';
 import { createEventQueue } from '../../../src/sim/event-queue.ts';
 import { createLeadershipChecks } from '../../../src/sim/leadership-checks.ts';
 import { certificate } from '../../../src/sim/roster.ts';
@@ -73,4 +74,19 @@ test.each([
   handOver('b', 3);
   expect(failed).toEqual([]);
   expect(checks.handOvers()).toBe(0);
+});
+
+test.each([
+  ['a vote that it cast as a master', 'master', { type: 'vote-reply' }, true],
+  ['a pledge that it gave as one', 'master', { type: 'pre-vote-reply', pledged: true }, true],
+  ['a vote that it cast as a leecher', 'leecher', { type: 'vote-reply' }, false],
+  ['a vote of another term', 'master', { type: 'vote-reply', asked: 10 }, false],
+  ['a pre-vote, which waits for no disk', 'master', { type: 'pre-vote-reply' }, false],
+] as const)('a leecher tells of %s', (_, roleThen, reply, lawful) => {
+  const { failed, heir, checks } = stage();
+  heir.certificate = certificate(heir.id, roleThen, 0);
+  checks.onPersist(heir, { hardState: { term: 9, vote: 'a' } } as PersistJob);
+  heir.certificate = certificate(heir.id, 'leecher', 0);
+  checks.onSend(heir, 'a', { asked: 9, granted: true, ...reply } as Message);
+  expect(failed).toEqual(lawful ? [] : ['no-right-to-vote']);
 });
