@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { homedir, hostname } from 'node:os';
 import { join, resolve } from 'node:path';
-import { parse as parseYaml } from 'yaml';
+import { parseDocument } from 'yaml';
 import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
 import { daemonTypes } from '../daemons/api.ts';
@@ -134,7 +134,11 @@ function readFile(file: string, mistakes: string[]): Record<string, unknown> {
     return {};
   }
   try {
-    const value: unknown = parseYaml(text);
+    const document = parseDocument(text, { logLevel: 'error' });
+    // What only warns is a mistake, too: of `!secret name` the name itself would be the value.
+    const [problem] = [...document.errors, ...document.warnings];
+    if (problem !== undefined) throw problem;
+    const value: unknown = document.toJS();
     if (value === null) return {};
     if (typeof value === 'object' && !Array.isArray(value)) return value as Record<string, unknown>;
     mistakes.push(`config file ${file}: must be a mapping of names to values`);

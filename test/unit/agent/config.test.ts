@@ -208,4 +208,9 @@ describe('mistakes', () => {
     expect(mistakesOf(() => load(flags, {}, 'a: [1'))).toMatch(/is not YAML/);
     expect(mistakesOf(() => load(flags, {}, '- a\n'))).toMatch(/must be a mapping/);
   });
+
+  test('a tag that means nothing here is not passed over', () => {
+    const mistakes = mistakesOf(() => load({ role: 'worker' }, {}, 'zone: !secret my-zone\n'));
+    expect(mistakes).toMatch(/Unresolved tag: !secret at line 1, column 7/);
+  });
 });
