@@ -76,6 +76,8 @@ export function createConfigurationChecks(deps: ConfigurationCheckDeps): Configu
   function checkLeft(node: SimNode, joint: Known): void {
     const { voters, outgoing } = joint.configuration;
     changes += 1;
+    // One that came in a snapshot has no hash to look for; a snapshot holds only what is committed.
+    if (joint.hash === '') return;
     if (majorityHolds(voters, joint) && majorityHolds(outgoing ?? voters, joint)) return;
     fail('joint-left-early', `${node.id} leaves the joint configuration of entry ${joint.index}`);
   }
