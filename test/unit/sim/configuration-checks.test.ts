@@ -28,7 +28,7 @@ const [first, joint, left] = logOf(
 ) as [Entry, Entry, Entry];
 
 /** a leads and leaves the joint configuration, which `writers` have; then only `there` are left. */
-function leave(writers: readonly string[], there: readonly string[]): string[] {
+function leave(writers: readonly string[], there: readonly string[], bySnapshot = false): string[] {
   const failed: string[] = [];
   const nodes = ids.map((id) => {
     const entries = [first];
@@ -55,6 +55,12 @@ function leave(writers: readonly string[], there: readonly string[]): string[] {
   };
   for (const { node } of nodes) checks.onStart(node);
   for (const id of writers) write(id, joint);
+  if (bySnapshot) {
+    const configuration = { members, voters: ['a', 'b'], outgoing: ids };
+    const installSnapshot = { meta: { configurationIndex: joint.index, configuration } };
+    const job = { installSnapshot, cutBackTo: null, append: [] } as unknown as PersistJob;
+    for (const { node } of nodes) if (node.id === 'a') checks.onPersist(node, job);
+  }
   present = nodes.filter(({ node }) => there.includes(node.id));
   write('a', left);
   return failed;
@@ -68,4 +74,8 @@ test('a voter that had written it and has come over to another epoch since count
 test('a voter that never had it does not, wherever it is now', () => {
   expect(leave(['a', 'c'], ids)).toEqual(['joint-left-early']);
   expect(leave(['a', 'c'], ['a', 'c'])).toEqual(['joint-left-early']);
+});
+
+test('a leader that has it from a snapshot knows no hash of it, and may leave it', () => {
+  expect(leave(['a', 'b'], ids, true)).toEqual([]);
 });
