@@ -22,8 +22,8 @@ export interface LeadershipChecks {
   /** `byTransfer`: it was given the lead. Where that word was lost, it may be elected later. */
   onLeader(node: SimNode, term: Term, byTransfer: boolean): void;
   onApplied(entries: readonly Entry[]): void;
-  /** Somebody asked for a hand-over, or the leader has a reason of its own to leave. */
-  excuseHandOver(untilMs: Ms): void;
+  /** Somebody asked for a hand-over, which may take so long. */
+  excuseHandOver(forMs: Ms): void;
   leaderTerms(): number;
   handOvers(): number;
 }
@@ -53,7 +53,8 @@ const rankOf = (node: SimNode, peer: PeerId): number => {
 export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
   const { queue, fail, nodes } = deps;
   const leaders = new Map<Term, PeerId>();
-  let excusedUntilMs: Ms = -1;
+  /** By each node's `ranMs`: a request that waits in a suspended node does not grow old. */
+  const excusedUntilMs = new Map<SimNode, Ms>();
   let lastHandOverMs: Ms = Number.NEGATIVE_INFINITY;
   /** A hand-over that was begun: the heir should lead the next term. */
   let pending: { readonly to: PeerId; readonly term: Term } | null = null;
@@ -124,11 +125,15 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
     });
   }
 
+  function mayHaveBeenAsked(node: SimNode): boolean {
+    return node.ranMs() <= (excusedUntilMs.get(node) ?? -1) && node.state() === 'running';
+  }
+
   function checkHandOver(from: SimNode, to: PeerId): void {
     const heir = nodes().find((node) => node.id === to);
     if (heir === undefined || rankOf(from, to) <= rankOf(from, from.id)) return;
     const nowMs = queue.nowMs();
-    if (nowMs <= excusedUntilMs || deps.mustLeave(from)) return;
+    if (nodes().some(mayHaveBeenAsked) || deps.mustLeave(from)) return;
     if (from.standing().paused) fail('paused-lead', `${from.id} hands over to ${to} while paused`);
     const { holdMs, takeoverCooldownMs } = from.timing;
     const shortest = 1 - clockRateErrorMax * 1.1;
@@ -175,8 +180,8 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
         lastHandOverMs = atMs;
       }
     },
-    excuseHandOver: (untilMs) => {
-      excusedUntilMs = Math.max(excusedUntilMs, untilMs);
+    excuseHandOver: (forMs) => {
+      for (const node of nodes()) excusedUntilMs.set(node, node.ranMs() + forMs);
     },
     leaderTerms: () => leaders.size,
     handOvers: () => handOvers,

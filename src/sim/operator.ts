@@ -88,7 +88,7 @@ export function createOperator(world: World, prng: Prng): Operator {
     transfer: (to) => {
       const node = pick();
       if (node === null) return;
-      leadership.excuseHandOver(queue.nowMs() + requestMs * 2);
+      leadership.excuseHandOver(requestMs * 2);
       const sentMs = queue.nowMs();
       const done = (): void => undefined;
       const floor = log.acknowledged();

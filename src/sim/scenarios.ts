@@ -162,7 +162,7 @@ function quickTransfer(seed: number): boolean {
       'an heir',
     );
     until(world, 20, () => false);
-    world.leadership.excuseHandOver(queue.nowMs() + 1000);
+    world.leadership.excuseHandOver(1000);
     askTransfer(world, first, heir);
     const done = until(world, 300, () => heir.leads());
     const soon = queue.nowMs() - sinceMs < 300;

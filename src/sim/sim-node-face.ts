@@ -72,6 +72,8 @@ export interface SimNode {
   readonly lastLifeMs: () => Ms;
   /** True time of the last start or of the last return from a stop. */
   readonly awakeSinceMs: () => Ms;
+  /** True time without that for which its process stood still. */
+  readonly ranMs: () => Ms;
   /** It believes that it is the leader. */
   readonly leads: () => boolean;
   /** Its term as it last said. */

@@ -27,7 +27,9 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
   const { clusterId, epoch, certificate } = options;
   const id = certificate.peerId;
   let core: Consensus | null = null;
-  let halted = false;
+  /** True time at which the stop that lasts began. */
+  let haltedMs: Ms | null = null;
+  let earlierStopsMs: Ms = 0;
   let life = 0;
   let damage: string | null = null;
   let startedMs: Ms = 0;
@@ -60,7 +62,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
     freedMs: Number.NEGATIVE_INFINITY,
     troubled: false,
     admitted: false,
-    state: () => (core === null ? 'absent' : halted ? 'stopped' : 'running'),
+    state: () => (core === null ? 'absent' : haltedMs === null ? 'running' : 'stopped'),
     standing: standing.view,
     core: () => core,
     now,
@@ -68,12 +70,13 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
     startedMs: () => startedMs,
     lastLifeMs: () => lastLifeMs,
     awakeSinceMs: () => awakeSinceMs,
+    ranMs: () => (haltedMs ?? queue.nowMs()) - earlierStopsMs,
     leads: () => leads && core !== null,
     term: () => term,
     start,
     end,
     stop: () => {
-      halted = true;
+      haltedMs ??= queue.nowMs();
     },
     resume,
     post,
@@ -96,7 +99,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
       return;
     }
     life += 1;
-    halted = false;
+    haltedMs = null;
     waiting = [];
     toApply = [];
     applying = false;
@@ -140,9 +143,10 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
   }
 
   function resume(): void {
-    if (!halted) return;
-    halted = false;
+    if (haltedMs === null) return;
     awakeSinceMs = queue.nowMs();
+    earlierStopsMs += awakeSinceMs - haltedMs;
+    haltedMs = null;
     if (core === null) return;
     const late = waiting;
     waiting = [];
@@ -160,7 +164,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
 
   function enqueue(event: Event): void {
     if (core === null) return;
-    if (halted) {
+    if (haltedMs !== null) {
       waiting.push(event);
       return;
     }
@@ -229,7 +233,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
     const ofLife = life;
     const attempt = (): void => {
       if (ofLife !== life) return;
-      if (node.applyStuck || halted) {
+      if (node.applyStuck || haltedMs !== null) {
         queue.in(20, attempt);
         return;
       }
@@ -251,7 +255,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
   }
 
   function arm(): void {
-    if (core === null || halted) return;
+    if (core === null || haltedMs !== null) return;
     const due = clock.trueMsOf(core.nextWakeMs());
     if (due >= wakeAtMs) return;
     // Timers are late, never early.
@@ -271,8 +275,8 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
 
   function wake(): void {
     if (core === null) return;
-    if (!halted && now().monoMs < core.nextWakeMs()) arm();
-    else if (!halted) post({ type: 'tick' });
+    if (haltedMs === null && now().monoMs < core.nextWakeMs()) arm();
+    else if (haltedMs === null) post({ type: 'tick' });
   }
 
   return node;

@@ -23,6 +23,7 @@ function stage() {
   const actor = (id: string, term: number): SimNode =>
     ({
       ...{ id, certificate: members.find((one) => one.peerId === id), timing },
+      ...{ state: () => 'running', ranMs: queue.nowMs },
       ...{ term: () => term, core: () => core, now: () => null },
       ...{ standing: () => ({ paused: false }), startedMs: () => 0, lastLifeMs: () => 0 },
     }) as unknown as SimNode;
@@ -74,6 +75,22 @@ test.each([
   handOver('b', 3);
   expect(failed).toEqual([]);
   expect(checks.handOvers()).toBe(0);
+});
+
+test.each([
+  ['in time', 4000, 0, 'running', []],
+  ['too late', 4001, 0, 'running', ['paused-lead']],
+  ['as late as a node slept', 9000, 5000, 'running', []],
+  ['later than that', 9001, 5000, 'running', ['paused-lead']],
+  ['late, while that node still sleeps', 9000, 5000, 'stopped', ['paused-lead']],
+] as const)('asked for in a pause, a hand-over leaves %s', (_, atMs, slept, state, found) => {
+  const { queue, failed, heir, checks } = stage();
+  checks.excuseHandOver(4000);
+  queue.runUntil(atMs);
+  Object.assign(heir, { ranMs: () => atMs - slept, state: () => state });
+  const leader = { ...heir, id: 'a', standing: () => ({ paused: true }) } as SimNode;
+  checks.onSend(leader, heir.id, { type: 'timeout-now', term: 1 } as Message);
+  expect(failed).toEqual(found);
 });
 
 test.each([
