@@ -6,11 +6,11 @@
 import { readFileSync } from 'node:fs';
 import { homedir, hostname } from 'node:os';
 import { join, resolve } from 'node:path';
-import { parseDocument } from 'yaml';
 import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
 import { daemonTypes } from '../daemons/api.ts';
 import { type Config, completeConfig, configSchema, crossFieldMistakes } from './config-schema.ts';
+import { parseConfigYaml } from './config-yaml.ts';
 import { readStored } from './stored-file.ts';
 import { certificateFile } from './trust/authority.ts';
 
@@ -134,11 +134,7 @@ function readFile(file: string, mistakes: string[]): Record<string, unknown> {
     return {};
   }
   try {
-    const document = parseDocument(text, { logLevel: 'error' });
-    // What only warns is a mistake, too: of `!secret name` the name itself would be the value.
-    const [problem] = [...document.errors, ...document.warnings];
-    if (problem !== undefined) throw problem;
-    const value: unknown = document.toJS();
+    const value = parseConfigYaml(text);
     if (value === null) return {};
     if (typeof value === 'object' && !Array.isArray(value)) return value as Record<string, unknown>;
     mistakes.push(`config file ${file}: must be a mapping of names to values`);

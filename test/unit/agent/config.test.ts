@@ -206,6 +206,8 @@ describe('mistakes', () => {
       mistakesOf(() => loadConfig({ file: join(dir, 'absent.yaml'), env: {}, flags })),
     ).toMatch(/absent.yaml can't be read/);
     expect(mistakesOf(() => load(flags, {}, 'a: [1'))).toMatch(/is not YAML/);
+    expect(mistakesOf(() => load(flags, {}, `a: ${'[{'.repeat(17)}`))).toMatch(/32 brackets/);
+    expect(load(flags, {}, `# ${'['.repeat(40)}\nzone: a`).zone).toBe('a');
     expect(mistakesOf(() => load(flags, {}, '- a\n'))).toMatch(/must be a mapping/);
   });
 
