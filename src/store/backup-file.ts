@@ -172,6 +172,7 @@ function parsed<T>(schema: z.ZodType<T>, bytes: Buffer, where: string): T {
 /** Writes one section of the backup into a file of its own and sums it up; null: no file. */
 function createSection(path: string | null) {
   const file = path === null ? null : createWriteStream(path, { mode: 0o600 });
+  const closed = new Promise<void>((resolve) => file?.once('close', resolve) ?? resolve());
   const hash = createHash('sha256');
   let bytes = 0;
   // Whoever writes next, or ends it, is told.
@@ -198,29 +199,19 @@ function createSection(path: string | null) {
       if (file !== null) await writing(() => finished(file.end()));
       return { bytes, sha256: hash.digest('hex') };
     },
+    /** Also where it was not ended: whoever removes the folder then finds nothing still writing. */
+    close: (): Promise<void> => {
+      file?.destroy();
+      return closed;
+    },
   };
 }
 
-export interface ExtractedBackup {
-  readonly header: BackupHeader;
-  readonly end: BackupEnd;
-  readonly catalogPath: string;
-  readonly blocksPath: string | null;
-}
+type Section = ReturnType<typeof createSection>;
 
-/**
- * Reads all of a backup, checks every sum, and leaves its sections as `catalog.snapshot` and, if
- * wanted, `blocks.car` in `dir`. Throws `damaged` naming file and offset.
- */
-export async function extractBackup(
-  path: string,
-  dir: string,
-  { withBlocks = true } = {},
-): Promise<ExtractedBackup> {
+/** Hands each part to its section, and holds the sums of both against those in the end. */
+async function readInto(path: string, catalog: Section, blocks: Section) {
   const damaged = (what: string) => new AgentError('damaged', `backup ${path}: ${what}`);
-  const [catalogPath, blocksPath] = [`${dir}/catalog.snapshot`, `${dir}/blocks.car`];
-  const catalog = createSection(catalogPath);
-  const blocks = createSection(withBlocks ? blocksPath : null);
   let header: BackupHeader | null = null;
   let end: BackupEnd | null = null;
   for await (const { letter, bytes, offset } of partsOf(path)) {
@@ -241,6 +232,31 @@ export async function extractBackup(
     if (found.bytes !== told.bytes || found.sha256 !== told.sha256)
       throw damaged(`${name}: ${found.bytes} bytes of SHA-256 ${found.sha256} were read`);
   }
+  return { header, end };
+}
+
+export interface ExtractedBackup {
+  readonly header: BackupHeader;
+  readonly end: BackupEnd;
+  readonly catalogPath: string;
+  readonly blocksPath: string | null;
+}
+
+/**
+ * Reads all of a backup, checks every sum, and leaves its sections as `catalog.snapshot` and, if
+ * wanted, `blocks.car` in `dir`. Throws `damaged` naming file and offset.
+ */
+export async function extractBackup(
+  path: string,
+  dir: string,
+  { withBlocks = true } = {},
+): Promise<ExtractedBackup> {
+  const [catalogPath, blocksPath] = [`${dir}/catalog.snapshot`, `${dir}/blocks.car`];
+  const catalog = createSection(catalogPath);
+  const blocks = createSection(withBlocks ? blocksPath : null);
+  const { header, end } = await readInto(path, catalog, blocks).finally(() =>
+    Promise.all([catalog.close(), blocks.close()]),
+  );
   const hasBlocks = end.blocks !== null && withBlocks;
   if (!hasBlocks) await rm(blocksPath, { force: true });
   return { header, end, catalogPath, blocksPath: hasBlocks ? blocksPath : null };

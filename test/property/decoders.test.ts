@@ -31,6 +31,8 @@ const turnEvery = 50;
 const growthShare = 1 / 4;
 /** What caches of names and compiled code may still grow by, of all decoders together. */
 const growthBytesMax = 2 * 1024 * 1024;
+/** What Node opens for itself when it first needs it. */
+const ownFilesMax = 2;
 
 const files = openFileDecoders();
 const requests = openRequestDecoder();
@@ -89,6 +91,8 @@ async function feed({ name, decode }: Subject, bytes: Uint8Array): Promise<boole
   return taken;
 }
 
+const openFiles = (): number => readdirSync('/dev/fd').length;
+
 async function fuzz(subject: Subject, from: number, to: number): Promise<void> {
   const mutate = createMutator(keptFor(subject.name).map(({ bytes }) => bytes));
   for (let i = from; i < to; i++) {
@@ -105,7 +109,11 @@ describe.each(all)('$name', { timeout }, (subject) => {
       if (!(await feed(subject, bytes)) && valid) expect(lineOf(bytes)).toBe('taken');
   });
 
-  test(`bears ${subject.count} changed inputs`, () => fuzz(subject, 0, subject.count));
+  test(`bears ${subject.count} changed inputs`, async () => {
+    const before = openFiles();
+    await fuzz(subject, 0, subject.count);
+    await expect.poll(openFiles).toBeLessThanOrEqual(before + ownFilesMax);
+  });
 });
 
 test('every kept input is of a decoder', () => {
