@@ -3,8 +3,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { createFlock } from '../src/cli/demo-flock.ts';
-import { preparePlace } from '../src/cli/demo-place.ts';
+import { createFlock } from '../src/cli/demo/local-cluster.ts';
 import {
   actingLeader,
   allThere,
@@ -12,7 +11,8 @@ import {
   settleVoters,
   until,
   votersOf,
-} from '../src/cli/demo-watch.ts';
+} from '../src/cli/demo/wait.ts';
+import { preparePlace } from '../src/cli/demo/workspace.ts';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const voterCount = 3;

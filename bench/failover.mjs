@@ -2,7 +2,7 @@
 // and acknowledged, through the port of a node that stays. Three voters each, alternating. Ten rounds
 // tell the medians; those after them only kill our own leader, which shows how bad the rare ones are.
 import { setTimeout as wait } from 'node:timers/promises';
-import { until } from '../src/cli/demo-watch.ts';
+import { until } from '../src/cli/demo/wait.ts';
 import { median, quantile, rounded, row } from './figures.mjs';
 import { compared, peers, startSystems, systems, tuning } from './systems.mjs';
 

@@ -1,8 +1,8 @@
 // How gossip grows with a cluster of up to 1,000 members, by simulation on a virtual clock
-// (test/flock/gossip-flock.ts): nobody comes, goes or falls ill, and all have run for long. Bytes are
+// (test/virtual-cluster/gossip-cluster.ts): nobody comes, goes or falls ill, and all have run for long. Bytes are
 // counted as `scale` counts them among real agents; processor time is that of health records, their
 // exchange and the failure detector, without libp2p and signatures. BENCH_GOSSIP=5,25 picks sizes.
-import { createGossipFlock } from '../test/flock/gossip-flock.ts';
+import { createGossipFlock } from '../test/virtual-cluster/gossip-cluster.ts';
 import { rounded, row } from './figures.mjs';
 
 export const secondsUsual = 60;

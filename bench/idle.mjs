@@ -3,7 +3,7 @@
 // voter answers and beats back, a learner only listens.
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import { actingLeader, until, votersOf } from '../src/cli/demo-watch.ts';
+import { actingLeader, until, votersOf } from '../src/cli/demo/wait.ts';
 import { startFive } from './cluster.mjs';
 import { rounded, row } from './figures.mjs';
 

@@ -4,8 +4,8 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { addParts } from '../src/cli/demo-content.ts';
-import { copiesOn, mastersVote, pageOf, pinOf, until } from '../src/cli/demo-watch.ts';
+import { addParts } from '../src/cli/demo/content.ts';
+import { copiesOn, mastersVote, pageOf, pinOf, until } from '../src/cli/demo/wait.ts';
 import { treeOf } from '../src/cli/local-tree.ts';
 import { startFive } from './cluster.mjs';
 import { median, rounded, row } from './figures.mjs';

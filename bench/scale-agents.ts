@@ -5,7 +5,7 @@
  */
 import { createAgent } from '../src/agent/agent.ts';
 import type { Agent } from '../src/agent/api.ts';
-import { loadConfig } from '../src/agent/config.ts';
+import { loadConfig } from '../src/node/config/config.ts';
 
 export interface Planned {
   readonly name: string;

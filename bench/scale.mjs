@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { foundFlock } from '../src/agent/trust/founding.ts';
-import { until } from '../src/cli/demo-watch.ts';
+import { until } from '../src/cli/demo/wait.ts';
+import { foundFlock } from '../src/node/trust/bootstrap.ts';
 import { rounded, row } from './figures.mjs';
 import { freePorts } from './peers/etcd.mjs';
 

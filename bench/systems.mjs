@@ -3,7 +3,7 @@
 // Sentinels that call it down after our lease. Of each: how long it took from nothing to the first
 // acknowledged write (ours: to a leader that acts), who leads once all is well, and writes as a
 // caller would say them while that one goes.
-import { actingLeader, until } from '../src/cli/demo-watch.ts';
+import { actingLeader, until } from '../src/cli/demo/wait.ts';
 import { defaultTiming } from '../src/consensus/timing.ts';
 import { agentWrite, settledLeader, startCluster } from './cluster.mjs';
 import { row } from './figures.mjs';

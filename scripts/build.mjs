@@ -149,7 +149,7 @@ const { metafile, outputFiles } = await build({
   entryPoints: {
     bellwether: 'src/cli/main.ts',
     [`catalog-worker-${id}`]: 'src/store/catalog-worker.ts',
-    [`content-worker-${id}`]: 'src/content/content-worker.ts',
+    [`content-worker-${id}`]: 'src/content/embedded/content-worker.ts',
     ...(asked.entry === undefined ? {} : { [parse(asked.entry).name]: asked.entry }),
   },
   outdir,

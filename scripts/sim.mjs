@@ -5,7 +5,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { plantedBugs } from '../src/sim/bugs.ts';
+import { plantedBugs } from '../src/sim/bugs/bugs.ts';
 import { planting } from './planting.mjs';
 
 const root = join(fileURLToPath(new URL('.', import.meta.url)), '..');

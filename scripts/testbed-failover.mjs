@@ -1,14 +1,14 @@
-// The demo's fail-over script (src/cli/demo-failover.ts) on the containers of scripts/testbed: the
+// The demo's fail-over script (src/cli/demo/failover-script.ts) on the containers of scripts/testbed: the
 // same acts and the same claims, with `docker kill` and `docker start` for processes. One line of
 // JSON on standard output; ends with 1 if a claim does not hold.
 import { execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { createClient } from '../src/cli/client.ts';
-import { partsOf } from '../src/cli/demo-content.ts';
-import { failoverHolds, performFailover } from '../src/cli/demo-failover.ts';
-import { actingLeader, settleVoters, until } from '../src/cli/demo-watch.ts';
+import { createClient } from '../src/cli/client/client.ts';
+import { partsOf } from '../src/cli/demo/content.ts';
+import { failoverHolds, performFailover } from '../src/cli/demo/failover-script.ts';
+import { actingLeader, settleVoters, until } from '../src/cli/demo/wait.ts';
 
 const run = promisify(execFile);
 const root = join(fileURLToPath(new URL('.', import.meta.url)), '..');

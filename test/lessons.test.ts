@@ -1,10 +1,10 @@
-/** docs/lessons.md names tests by file and title: each of them is there, and no row is without. */
+/** test/lessons.md names tests by file and title: each of them is there, and no row is without. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-const docs = join(dirname(fileURLToPath(import.meta.url)), '../docs');
+const docs = join(dirname(fileURLToPath(import.meta.url)), '.');
 const rows = readFileSync(join(docs, 'lessons.md'), 'utf8')
   .split('\n')
   .filter((line) => /^\| (?!what hurt)/.test(line));

@@ -4,15 +4,15 @@
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { AddEntry, AddedItem, PinStatus, Span } from '../content/api.ts';
+import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
+import type { Operations } from '../operations/api.ts';
+import type { Recovery } from '../operations/recovery/api.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import type { Resources } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
-import type { Fleet } from './daemons/fleet.ts';
-import type { MeshReport } from './health/api.ts';
+import type { Fleet } from './daemon-services.ts';
 import type { Mode } from './mode.ts';
-import type { Operations } from './operations/api.ts';
-import type { Recovery } from './recovery/api.ts';
 
 export type Readiness = Mode & {
   readonly ready: boolean;

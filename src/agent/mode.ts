@@ -5,8 +5,8 @@
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Configuration } from '../consensus/api.ts';
-import type { MemberState } from '../health/watched-member.ts';
-import { spareVoters } from './voting-power.ts';
+import { spareVoters } from '../health/failure-tolerance.ts';
+import type { MemberState } from '../health/rules/watched-member.ts';
 
 /**
  * `store-failed`: its disk refuses writes, or its folder is gone. `corrupt`: its log contradicts a

@@ -6,16 +6,17 @@
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { DaemonView } from '../daemons/api.ts';
+import type { HealthWatch } from '../health/api.ts';
+import type { Config } from '../node/config/config.ts';
+import { warningsOf } from '../node/config/warnings.ts';
+import type { Node } from '../node/node.ts';
+import { clusterWallMs } from '../node/replica/cluster-clock.ts';
+import type { AgentMetrics } from '../node/telemetry/metrics.ts';
+import type { StandingView } from '../operations/maintenance-state.ts';
 import type { LeaderAnswer, Readiness, StatusPage } from './api.ts';
-import { tellClusterFigures } from './cluster-figures.ts';
-import type { Config } from './config.ts';
-import type { FederationPage } from './daemons/fleet.ts';
-import type { HealthWatch } from './health/api.ts';
-import type { AgentMetrics } from './metrics.ts';
+import { tellClusterFigures } from './cluster-metrics.ts';
+import type { FederationPage } from './daemon-services.ts';
 import { type Mode, modeOf, standsStill } from './mode.ts';
-import type { Node } from './node.ts';
-import type { StandingView } from './operations/standing.ts';
-import { clusterWallMs } from './replication/expiry-clock.ts';
 import {
   leaderRow,
   memberRow,
@@ -25,7 +26,6 @@ import {
   type VotingInput,
   whyMute,
 } from './status-page.ts';
-import { warningsOf } from './warnings.ts';
 
 /** The counts of the index on the status page may be this old. */
 const countsMsMax: Ms = 250;

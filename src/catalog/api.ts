@@ -7,7 +7,7 @@
  */
 import type { LogIndex } from '../base/brand.ts';
 import type { Entry } from '../wire/entry.ts';
-import type { Revival } from './revival.ts';
+import type { Revival } from './restore-fixup.ts';
 
 export interface AppliedResult {
   readonly index: LogIndex;

@@ -12,7 +12,7 @@ import { type ApplyContext, conflict, done, expected, refused } from './apply-co
 import { dropAddedMetadata } from './apply-index.ts';
 import { decodeMember } from './apply-members.ts';
 import { isOver } from './apply-operations.ts';
-import { type PinPolicy, type PinPut, withKept } from './pin-wish.ts';
+import { type PinPolicy, type PinPut, withKept } from './pin-request.ts';
 import type { PinRow, TombstoneRow } from './schema.ts';
 import { peersOf } from './tables.ts';
 

@@ -10,10 +10,10 @@ import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { asAgentError, errorText, systemCode } from '../base/error.ts';
 import { usersAt } from '../daemons/port-table.ts';
-import { type Client, createClient } from './client.ts';
+import { type Client, createClient } from './client/client.ts';
+import { isOwnUrl } from './client/is-loopback.ts';
 import { ExitError, exitCodeOf, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
-import { isOwnUrl } from './own-url.ts';
 import { clean } from './table.ts';
 
 export const urlDefault = 'http://127.0.0.1:9099';

@@ -7,9 +7,9 @@ import { lstat, mkdir, readdir, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { errorText } from '../base/error.ts';
-import { syncPath } from '../files/durable.ts';
 import { readTar, type TarItem, writeTar } from '../http/tar-folder.ts';
-import { drafting, intoFile } from './draft.ts';
+import { syncPath } from '../system/durable-file.ts';
+import { drafting, intoFile } from './atomic-output.ts';
 import { ExitError } from './exit-code.ts';
 
 export interface Tree {

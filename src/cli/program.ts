@@ -3,29 +3,29 @@
  * becomes one line and an exit code. It owns no command's work.
  */
 import { Command, CommanderError } from 'commander';
-import { version } from '../agent/version.ts';
-import { addAgentCommand } from './agent-command.ts';
-import { addAuthorityCommands } from './authority-commands.ts';
-import { addBackupCommands } from './backup-commands.ts';
-import type { Client } from './client.ts';
+import { version } from '../system/version.ts';
+import type { Client } from './client/client.ts';
+import { addAgentCommand } from './commands/agent.ts';
+import { addAuthorityCommands } from './commands/authority.ts';
+import { addBackupCommands } from './commands/backup.ts';
+import { addContentCommands } from './commands/content.ts';
+import { addDaemonCommands } from './commands/daemon.ts';
+import { addHealthCommand } from './commands/health.ts';
+import { addIdentityCommands } from './commands/identity.ts';
+import { addJoinCommands } from './commands/join.ts';
+import { addNetworkKeyCommands } from './commands/network-key.ts';
+import { addOperationCommands } from './commands/operation.ts';
+import { addPinCommands } from './commands/pin.ts';
+import { addRecoveryCommands } from './commands/recovery.ts';
+import { addIndexCommands } from './commands/shared-index.ts';
+import { addSimCommand } from './commands/sim.ts';
+import { addStatusCommands } from './commands/status.ts';
+import { addWhyCommands } from './commands/why.ts';
 import { type ConnectionOptions, clientOf, tellError, withConnection } from './connection.ts';
-import { addContentCommands } from './content-commands.ts';
-import { addDaemonCommands } from './daemon-commands.ts';
-import { addDemoCommand } from './demo-command.ts';
+import { addDemoCommand } from './demo/command.ts';
 import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
-import { addHealthCommand } from './health-command.ts';
-import { addIdentityCommands } from './identity-commands.ts';
-import { addIndexCommands } from './index-commands.ts';
 import type { Io } from './io.ts';
-import { addJoinCommands } from './join-commands.ts';
-import { addNetworkKeyCommands } from './network-key-commands.ts';
-import { addOperationCommands } from './operation-commands.ts';
-import { addPinCommands } from './pin-commands.ts';
-import { addRecoveryCommands } from './recovery-commands.ts';
-import { addSimCommand } from './sim-command.ts';
-import { addStatusCommands } from './status-commands.ts';
-import { addWhyCommands } from './why-commands.ts';
 
 export interface Context {
   readonly client: Client;

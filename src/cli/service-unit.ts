@@ -8,11 +8,11 @@ import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
-import { writeDurablySync } from '../files/durable.ts';
+import { writeDurablySync } from '../system/durable-file.ts';
 import { ExitError, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { packagedNode } from './node-version.ts';
-import { programText } from './program-text.ts';
+import { programText } from './program-name.ts';
 
 export interface Service {
   readonly name: string;

@@ -5,8 +5,8 @@
 import { basename, resolve } from 'node:path';
 import type { PinReport } from '../agent/api.ts';
 import { AgentError } from '../base/error.ts';
-import { askUntil } from './ask-until.ts';
-import type { Client } from './client.ts';
+import type { Client } from './client/client.ts';
+import { askUntil } from './client/poll.ts';
 import { ExitError } from './exit-code.ts';
 import { bytesOf, type Tree, tarOf } from './local-tree.ts';
 

@@ -16,11 +16,11 @@ import type { Configuration, ConfigurationChange } from '../wire/configuration.t
 import type { Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { Certificate } from '../wire/member.ts';
-import type { Fact, NodeState } from './fact.ts';
+import type { Fact, NodeState } from './event.ts';
 import type { Objection, Refusal } from './refusal.ts';
 
 export type { Configuration, ConfigurationChange } from '../wire/configuration.ts';
-export type { Ballot, Fact, NodeState } from './fact.ts';
+export type { Ballot, Fact, NodeState } from './event.ts';
 export type { Objection, Refusal } from './refusal.ts';
 
 /** Durable with every vote and every lengthening of the lease. */

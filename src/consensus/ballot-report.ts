@@ -3,8 +3,8 @@
  * be repeated later.
  */
 import { ballotOf, type Campaign, type Patience } from './ballot.ts';
-import { type Core, certificateOf, pauseMs, rankOfPeer } from './core.ts';
 import { votersOf } from './quorum.ts';
+import { type Core, certificateOf, pauseMs, rankOfPeer } from './state.ts';
 
 export function patienceOf(core: Core): Patience {
   return {

@@ -14,27 +14,15 @@ import { encodeChange, encodeConfiguration } from '../wire/configuration.ts';
 import { type Message, protocolVersions } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { Certificate } from '../wire/member.ts';
+import { saveHardState } from './advance-vote.ts';
 import type { ActingRight, Consensus, ConsensusOptions, Event, Ready, Status } from './api.ts';
-import {
-  type Core,
-  cannotLead,
-  certificateOf,
-  createCore,
-  header,
-  refuse,
-  resetElectionTimer,
-  send,
-} from './core.ts';
-import { degradation, noteDegraded } from './duty.ts';
 import { becomeFollower, onOwnVoteDurable, onVoteReply, startVote } from './election.ts';
 import { electionWakeMs, tickElection } from './election-timer.ts';
 import { onOrder } from './fence.ts';
 import { answerAsked, onFetch, releaseParked } from './fetches.ts';
-import { onAppend, onHeartbeat, refreshState } from './follow.ts';
+import { onAppend, onHeartbeat, refreshState } from './follower.ts';
 import { createDesk, flushProposals, onProposeReply, propose, tickDesk } from './forward.ts';
 import { staleMs } from './freshness.ts';
-import { noteHas } from './held-log.ts';
-import { regularDueMs } from './lead.ts';
 import {
   advanceAsLeader,
   greetSoon,
@@ -43,18 +31,20 @@ import {
   onHeartbeatReply,
   stepDown,
   tickLead,
-} from './leading.ts';
+} from './leader.ts';
+import { reluctance } from './leader-fitness.ts';
+import { regularDueMs } from './leader-state.ts';
 import {
   createLearning,
   learningWakeMs,
   onFetchReply,
   onNoAnswer,
   tickLearning,
-} from './learning.ts';
+} from './learner.ts';
 import { leaseUntilMs, whyNotActing } from './lease.ts';
 import { noteApart, onLinkChange } from './links.ts';
-import { saveHardState } from './pledge.ts';
-import { isImpossible, presumes, termOf } from './presumption.ts';
+import { noteHas } from './log-retention.ts';
+import { isImpossible, presumes, termOf } from './message-validation.ts';
 import type { Progress } from './progress.ts';
 import { onApplied, onPropose } from './proposals.ts';
 import {
@@ -65,8 +55,8 @@ import {
   startRead,
   tickReads,
 } from './read-index.ts';
-import { reluctance } from './reluctance.ts';
 import { flushAppends, onSnapshotSent } from './replicate.ts';
+import { degradation, noteDegraded } from './resignation.ts';
 import {
   onCompact,
   onSnapshotDurable,
@@ -74,6 +64,16 @@ import {
   onSnapshotRequest,
   snapshotMeta,
 } from './snapshot.ts';
+import {
+  type Core,
+  cannotLead,
+  certificateOf,
+  createCore,
+  header,
+  refuse,
+  resetElectionTimer,
+  send,
+} from './state.ts';
 import {
   challengeWakeMs,
   createChallenge,

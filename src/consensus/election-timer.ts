@@ -5,13 +5,13 @@
 import type { Ms } from '../base/brand.ts';
 import { vetoWakeMs } from './ballot.ts';
 import { patienceOf } from './ballot-report.ts';
-import { type Core, cannotLead, pauseMs, placeOf, resetElectionTimer } from './core.ts';
-import { waitsForBetter } from './duty.ts';
 import { judge, setState, startPreVote } from './election.ts';
 import { onLeaderLost } from './forward.ts';
+import { hesitation } from './leader-fitness.ts';
 import { goneAtMs } from './links.ts';
 import { isVoter } from './quorum.ts';
-import { hesitation } from './reluctance.ts';
+import { waitsForBetter } from './resignation.ts';
+import { type Core, cannotLead, pauseMs, placeOf, resetElectionTimer } from './state.ts';
 
 const never = Number.POSITIVE_INFINITY;
 

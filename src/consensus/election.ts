@@ -7,9 +7,14 @@
  */
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '../wire/consensus-message.ts';
+import { countPledges, enterTerm, nextTerm, pledgeVote, termOfHandOver } from './advance-vote.ts';
 import type { NodeState } from './api.ts';
 import { type Campaign, count, isHopeless, noteReply } from './ballot.ts';
 import { patienceOf, reportBallot } from './ballot-report.ts';
+import { onLeaderLost } from './forward.ts';
+import { becomeLeader } from './leader.ts';
+import { isGone } from './links.ts';
+import { isVoter, votersOf } from './quorum.ts';
 import {
   type Core,
   cannotLead,
@@ -20,13 +25,8 @@ import {
   resetElectionTimer,
   send,
   votePauseMs,
-} from './core.ts';
-import { onLeaderLost } from './forward.ts';
-import { endLead } from './lead-end.ts';
-import { becomeLeader } from './leading.ts';
-import { isGone } from './links.ts';
-import { countPledges, enterTerm, nextTerm, pledgeVote, termOfHandOver } from './pledge.ts';
-import { isVoter, votersOf } from './quorum.ts';
+} from './state.ts';
+import { endLead } from './step-down.ts';
 import { askSuffix } from './suffix.ts';
 import { onConsentedPreVoteWon } from './takeover.ts';
 import { promiseLengthMs } from './timing.ts';

@@ -5,9 +5,10 @@
  * orders, and one order of a term to come, made up by anybody who may lead, would have all others
  * refused.
  */
+
+import { saveHardState } from './advance-vote.ts';
 import type { Event } from './api.ts';
-import type { Core } from './core.ts';
-import { saveHardState } from './pledge.ts';
+import type { Core } from './state.ts';
 
 export function onOrder(core: Core, event: Extract<Event, { type: 'order' }>): void {
   const { ref, epoch, term } = event;

@@ -4,9 +4,9 @@
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Fetch } from '../wire/consensus-message.ts';
-import type { Core } from './core.ts';
 import { appendBytesMax, appendEntriesMax } from './progress.ts';
 import { isMember } from './quorum.ts';
+import type { Core } from './state.ts';
 import { answerSuffix, nothing, replyTo } from './suffix.ts';
 
 /** Pullers that may wait at one replica. */

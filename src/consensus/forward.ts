@@ -8,9 +8,9 @@ import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { Propose, ProposeReply } from '../wire/consensus-message.ts';
 import type { Outcome, Refusal } from './api.ts';
-import { type Core, header, send } from './core.ts';
-import type { Origin } from './lead.ts';
+import type { Origin } from './leader-state.ts';
 import { takeProposal } from './proposals.ts';
+import { type Core, header, send } from './state.ts';
 
 export type ProposalKind = 'command' | 'reconfigure' | 'transfer';
 

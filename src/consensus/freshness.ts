@@ -5,8 +5,8 @@
  */
 import type { LogIndex, Ms } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
-import type { Core } from './core.ts';
 import { isAlone, quorumRound } from './lease.ts';
+import type { Core } from './state.ts';
 
 /** `saidAt`: when this was all that was committed; null: there may have been more. */
 export function noteCommit(core: Core, index: LogIndex, saidAt: Now | null): void {

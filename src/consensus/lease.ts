@@ -6,9 +6,9 @@
  */
 import type { Ms } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
-import type { Core } from './core.ts';
-import type { Lead } from './lead.ts';
+import type { Lead } from './leader-state.ts';
 import { reached } from './quorum.ts';
+import type { Core } from './state.ts';
 import { leaseLengthMs, skippedMsMax } from './timing.ts';
 
 /** The newest heartbeat round that a majority has acknowledged. */

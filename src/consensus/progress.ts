@@ -5,7 +5,7 @@
  * Invariant: match < next; inflight entries and bytes stay within their maxima.
  */
 import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
-import { behindMax, isVoteless } from './soundness.ts';
+import { behindMax, isVoteless } from './voter-liveness.ts';
 
 /** Appends in flight to one peer. */
 export const inflightMax = 64;

@@ -6,12 +6,12 @@ import type { PeerId } from '../base/brand.ts';
 import type { Propose } from '../wire/consensus-message.ts';
 import { entryBytesMax } from '../wire/entry.ts';
 import type { Event, Refusal } from './api.ts';
-import { type Core, header, send } from './core.ts';
+import { queueChange } from './conf-change.ts';
 import { type ProposalKind, settleOrigin } from './forward.ts';
-import type { Lead, Origin } from './lead.ts';
-import { appendAsLeader } from './leading.ts';
-import { queueChange } from './members.ts';
-import { unappliedMax } from './reluctance.ts';
+import { appendAsLeader } from './leader.ts';
+import { unappliedMax } from './leader-fitness.ts';
+import type { Lead, Origin } from './leader-state.ts';
+import { type Core, header, send } from './state.ts';
 import { askTransfer } from './transfer.ts';
 
 /** Entries and bytes that may wait for their commit. */

@@ -6,10 +6,10 @@
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { Read, ReadReply } from '../wire/consensus-message.ts';
-import { type Core, header, send } from './core.ts';
-import type { Lead, Origin } from './lead.ts';
-import { beat } from './leading.ts';
+import { beat } from './leader.ts';
+import type { Lead, Origin } from './leader-state.ts';
 import { quorumRound } from './lease.ts';
+import { type Core, header, send } from './state.ts';
 
 interface PendingRead {
   readonly id: number;

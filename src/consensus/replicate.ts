@@ -7,9 +7,8 @@ import { present } from '../base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Append } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
-import { type Core, header, send } from './core.ts';
-import { holdLogFor } from './held-log.ts';
-import type { Lead } from './lead.ts';
+import type { Lead } from './leader-state.ts';
+import { holdLogFor } from './log-retention.ts';
 import {
   appendBytesMax,
   appendEntriesMax,
@@ -20,6 +19,7 @@ import {
   toProbe,
 } from './progress.ts';
 import { votersOf } from './quorum.ts';
+import { type Core, header, send } from './state.ts';
 
 /** Standbys that the leader itself keeps up to date, so that one is ready for a swap. */
 const directStandbysMax = 3;

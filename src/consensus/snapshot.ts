@@ -7,13 +7,13 @@ import type { LogIndex, PeerId } from '../base/brand.ts';
 import { stateVersionOf } from '../wire/configuration.ts';
 import type { SnapshotRequest } from '../wire/consensus-message.ts';
 import type { Event, Limits, SnapshotMeta } from './api.ts';
-import { type Core, declareCorrupt, refuse } from './core.ts';
+import { onConfigurationChanged } from './conf-change.ts';
 import { becomeFollower, startPreVote } from './election.ts';
-import { advanceCommit } from './follow.ts';
-import { cutMax, holdLogFor } from './held-log.ts';
-import { onConfigurationChanged } from './members.ts';
-import { isImpossible } from './presumption.ts';
+import { advanceCommit } from './follower.ts';
+import { cutMax, holdLogFor } from './log-retention.ts';
+import { isImpossible } from './message-validation.ts';
 import { isMember } from './quorum.ts';
+import { type Core, declareCorrupt, refuse } from './state.ts';
 
 const defaultLimits: Limits = {
   trailingEntriesMax: 10_000,

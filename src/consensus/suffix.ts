@@ -8,11 +8,11 @@ import type { LogIndex, PeerId, Term } from '../base/brand.ts';
 import type { Fetch, FetchReply } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import { blockEntriesMax } from '../wire/entry-block.ts';
-import { type Core, header, send } from './core.ts';
+import { enterTerm } from './advance-vote.ts';
 import { endCampaign, startPreVote } from './election.ts';
-import { acceptEntries } from './follow.ts';
-import { enterTerm } from './pledge.ts';
+import { acceptEntries } from './follower.ts';
 import { appendBytesMax, appendEntriesMax } from './progress.ts';
+import { type Core, header, send } from './state.ts';
 
 /** Largest answer: beyond the usual page it goes on until it is ahead of the asker. */
 const suffixBytesMax = 4 * 1024 * 1024;

@@ -9,14 +9,14 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
 import type { Release, Takeover, TakeoverReply } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
+import { releaseOf } from './advance-vote.ts';
 import type { ConsensusOptions } from './api.ts';
 import type { Campaign } from './ballot.ts';
-import { type Core, cannotLead, certificateOf, header, rankOfPeer, send } from './core.ts';
 import { askPreVotes, startPreVote } from './election.ts';
-import type { Lead } from './lead.ts';
+import { reluctance } from './leader-fitness.ts';
+import type { Lead } from './leader-state.ts';
 import { leaseValid } from './lease.ts';
-import { releaseOf } from './pledge.ts';
-import { reluctance } from './reluctance.ts';
+import { type Core, cannotLead, certificateOf, header, rankOfPeer, send } from './state.ts';
 import { cooldownMsMax, holdsToReset } from './timing.ts';
 import {
   bestTarget,

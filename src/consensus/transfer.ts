@@ -8,15 +8,15 @@
 
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Message, Release } from '../wire/consensus-message.ts';
+import { releaseOf } from './advance-vote.ts';
 import type { Refusal } from './api.ts';
-import { type Core, header, rankOfPeer, send } from './core.ts';
-import { resignationPauseMs } from './duty.ts';
 import { startVote } from './election.ts';
 import { onLeaderKnown, settleOrigin } from './forward.ts';
-import type { Handover, Lead, Origin } from './lead.ts';
-import { heartbeatTo, stepDown } from './leading.ts';
-import { releaseOf } from './pledge.ts';
+import { heartbeatTo, stepDown } from './leader.ts';
+import type { Handover, Lead, Origin } from './leader-state.ts';
 import { votersOf } from './quorum.ts';
+import { resignationPauseMs } from './resignation.ts';
+import { type Core, header, rankOfPeer, send } from './state.ts';
 import { askMsMax, prepareMsMax, promiseLengthMs, transferMsMax } from './timing.ts';
 
 type Refused = { code: Refusal; detail: string };

@@ -8,12 +8,12 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { PreVote, Release, Vote, VoteCode } from '../wire/consensus-message.ts';
 import type { Certificate } from '../wire/member.ts';
-import { type Core, cannotLead, certificateOf, header, pauseMs, rankOfPeer } from './core.ts';
+import { pledgeVote, saveHardState } from './advance-vote.ts';
 import { becomeFollower, noteFollowed, startPreVote } from './election.ts';
+import { reluctance } from './leader-fitness.ts';
 import { leaseValid } from './lease.ts';
 import { isGone, type LinkChange } from './links.ts';
-import { pledgeVote, saveHardState } from './pledge.ts';
-import { reluctance } from './reluctance.ts';
+import { type Core, cannotLead, certificateOf, header, pauseMs, rankOfPeer } from './state.ts';
 import { noteAsking } from './transfer.ts';
 
 /** Candidates that may wait for a corrected answer; there are at most 7 voters in each half. */

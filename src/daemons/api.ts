@@ -5,11 +5,11 @@
  * is prepared, asked and ended, and never starts or signals a process itself.
  */
 import type { Ms } from '../base/brand.ts';
-import type { Ask, Cause, DaemonState, Desired } from '../supervise/api.ts';
 import type { DaemonClient } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
 import type { OutputLog } from './output-log.ts';
-import type { Patience } from './patience.ts';
+import type { Ask, Cause, DaemonState, Desired } from './supervise/api.ts';
+import type { Patience } from './timeouts.ts';
 
 export const daemonTypes = [
   'ipfs',

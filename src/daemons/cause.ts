@@ -3,8 +3,8 @@
  * the texts that every program takes from the system decide.
  */
 import { AgentError, errorText } from '../base/error.ts';
-import type { Cause } from '../supervise/api.ts';
 import type { Exit } from './api.ts';
+import type { Cause } from './supervise/api.ts';
 
 /** A failure whose cause the thrower knows. */
 export class CauseError extends Error {

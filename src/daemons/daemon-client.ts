@@ -9,7 +9,7 @@ import { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import { z } from 'zod';
 import { AgentError, errorText } from '../base/error.ts';
-import { briefly } from '../wire/checked.ts';
+import { briefly } from '../wire/decode-checked.ts';
 import type { Endpoint } from './api.ts';
 
 const bytesMaxDefault = 8 * 1024 * 1024;

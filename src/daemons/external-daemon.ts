@@ -6,11 +6,11 @@ import { readFileSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError, errorText } from '../base/error.ts';
-import type { DaemonState, Supervision } from '../supervise/api.ts';
 import type { Daemon, DaemonAdapter, DaemonView, Endpoint } from './api.ts';
-import { createLooks } from './looks.ts';
 import type { DaemonOptions } from './options.ts';
+import { createLooks } from './prober.ts';
 import { findProcesses } from './proc.ts';
+import type { DaemonState, Supervision } from './supervise/api.ts';
 import { viewOf } from './view.ts';
 
 export interface ExternalDeps {

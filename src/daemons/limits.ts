@@ -6,9 +6,9 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { systemCode } from '../base/error.ts';
-import type { Cause } from '../supervise/api.ts';
 import { findOnPath } from './binaries.ts';
 import type { DaemonOptions } from './options.ts';
+import type { Cause } from './supervise/api.ts';
 
 export interface Limits {
   readonly env: Readonly<Record<string, string>>;

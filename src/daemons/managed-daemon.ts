@@ -6,26 +6,26 @@ import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
+import type { Daemon, DaemonAdapter, DaemonType, DaemonView, Endpoint, Place } from './api.ts';
+import { failureOf } from './cause.ts';
+import { createPlace, homeOf } from './daemon-context.ts';
+import { howOf, whyEnded } from './exit-reason.ts';
+import { limitHitBy } from './limits.ts';
+import type { DaemonOptions } from './options.ts';
+import { createOutputLog } from './output-log.ts';
+import { createLooks, withLimit } from './prober.ts';
+import { diskWork, findProcesses, oomKills } from './proc.ts';
+import { adopt, type DaemonProcess, type ProcessEnd } from './process.ts';
+import { startProcess } from './start-process.ts';
 import type {
   SuperviseAction,
   SuperviseEvent,
   SuperviseFact,
   SupervisePolicy,
-} from '../supervise/api.ts';
-import { createSupervisor } from '../supervise/supervisor.ts';
-import type { Daemon, DaemonAdapter, DaemonType, DaemonView, Endpoint, Place } from './api.ts';
-import { failureOf } from './cause.ts';
-import { howOf, whyEnded } from './last-words.ts';
-import { limitHitBy } from './limits.ts';
-import { createLooks, withLimit } from './looks.ts';
-import type { DaemonOptions } from './options.ts';
-import { createOutputLog } from './output-log.ts';
-import { patienceOf } from './patience.ts';
-import { createPlace, homeOf } from './place.ts';
-import { diskWork, findProcesses, oomKills } from './proc.ts';
-import { adopt, type DaemonProcess, type ProcessEnd } from './process.ts';
-import { startProcess } from './start-process.ts';
+} from './supervise/api.ts';
+import { createSupervisor } from './supervise/supervisor.ts';
 import { createSupervisionFile } from './supervision-file.ts';
+import { patienceOf } from './timeouts.ts';
 import { socketExists, viewOf } from './view.ts';
 import { createWatchers } from './watchers.ts';
 

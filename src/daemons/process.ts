@@ -13,7 +13,7 @@ import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { systemCode } from '../base/error.ts';
-import { writeDurably } from '../files/durable.ts';
+import { writeDurably } from '../system/durable-file.ts';
 import { launchScript, outputPipe, statFile } from './launch-script.ts';
 import {
   atSigterm,

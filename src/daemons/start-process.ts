@@ -13,10 +13,10 @@ import {
 } from './api.ts';
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';
+import { createPlace } from './daemon-context.ts';
 import { withDeadline } from './deadline.ts';
 import { limitsOf, machineOf } from './limits.ts';
 import type { DaemonOptions } from './options.ts';
-import { createPlace } from './place.ts';
 import { choosePorts } from './ports.ts';
 import { type DaemonProcess, launch, noteFor, readNote } from './process.ts';
 

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import type { Clock } from '../base/clock.ts';
 import { asAgentError } from '../base/error.ts';
-import { writeDurably } from '../files/durable.ts';
-import type { SuperviseRecord } from '../supervise/api.ts';
+import { writeDurably } from '../system/durable-file.ts';
 import { readJson } from './process.ts';
+import type { SuperviseRecord } from './supervise/api.ts';
 
 const fileSchema = z.object({
   desired: z.enum(['started', 'stopped']),

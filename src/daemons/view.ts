@@ -1,10 +1,10 @@
 /** A daemon as it is shown: supervision, its last look and its place in one plain object. */
 import { existsSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
-import type { Supervision } from '../supervise/api.ts';
 import type { DaemonAdapter, DaemonView } from './api.ts';
-import type { LookState } from './looks.ts';
 import type { DaemonOptions } from './options.ts';
+import type { LookState } from './prober.ts';
+import type { Supervision } from './supervise/api.ts';
 
 export interface ViewParts {
   readonly adapter: Pick<DaemonAdapter, 'type' | 'title'>;

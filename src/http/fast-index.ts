@@ -5,8 +5,8 @@
  */
 import { type Command, indexTypes, type SimpleCommand } from '../wire/command.ts';
 import type { FastHead } from './fast-request.ts';
-import { keyCharactersMax, operationsMax } from './index-routes.ts';
 import { isFragile, isTooDeep } from './json-body.ts';
+import { keyCharactersMax, operationsMax } from './routes/shared-index.ts';
 
 type IndexType = (typeof indexTypes)[number];
 type Value = Record<string, unknown>;

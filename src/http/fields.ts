@@ -11,8 +11,8 @@ import type { CidText } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { cidCharsMax, parseCid } from '../content/cid-text.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
-import { wrongField } from './mistakes.ts';
 import { ProblemError } from './problem.ts';
+import { wrongField } from './validation.ts';
 
 export const timeoutMsDefault = 10_000;
 const timeoutMsMax = 60_000;

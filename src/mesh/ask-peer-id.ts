@@ -9,8 +9,8 @@ import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import type { PeerId } from '../base/brand.ts';
 import { AgentError, errorText } from '../base/error.ts';
-import { createNetworkGuard } from '../pnet/network-guard.ts';
 import { onlyNetworkKey } from '../wire/network-key.ts';
+import { createNetworkGuard } from './pnet/protector.ts';
 
 const askMsMax = 5000;
 

@@ -4,7 +4,7 @@
  * send from the moment that a link is reported as opened.
  */
 import type { Connection, Stream } from '@libp2p/interface';
-import { spareUnheardEvents } from '../pnet/unheard-events.ts';
+import { spareUnheardEvents } from './pnet/unheard-events.ts';
 import { createStreamWriter } from './stream-writer.ts';
 
 const openTimeoutMs = 5000;

@@ -8,8 +8,8 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, errorText } from '../base/error.ts';
-import { dialTargets } from '../pnet/dial-options.ts';
 import { addressDialTimeoutMs, type Host } from './host.ts';
+import { dialTargets } from './pnet/dial-options.ts';
 
 /** Nothing came back from an address so often: nobody is there. */
 const silencesMax = 2;

@@ -23,9 +23,9 @@ import {
 } from '../wire/gossip.ts';
 import { pushedMembersMax, sayAgainMsMax } from '../wire/gossip-pace.ts';
 import type { Host } from './host.ts';
-import { createOneATurn } from './one-a-turn.ts';
 import { differing } from './record-buckets.ts';
 import type { Records, Verdict } from './records.ts';
+import { createOneATurn } from './tick-throttle.ts';
 
 /** One exchange with one random connected peer this often, spread by half. */
 const exchangeMs: Ms = 4000;

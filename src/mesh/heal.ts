@@ -5,8 +5,8 @@
  */
 import type { MeshHealing } from './api.ts';
 import type { Gossiper } from './gossip.ts';
+import type { Upkeep } from './link-maintenance.ts';
 import type { Reconnector } from './reconnector.ts';
-import type { Upkeep } from './upkeep.ts';
 
 export async function healMesh(parts: {
   readonly reconnector: Pick<Reconnector, 'hurryAll'>;

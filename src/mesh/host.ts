@@ -11,15 +11,15 @@ import type { ComponentLogger, Ed25519PrivateKey, Libp2p, Logger } from '@libp2p
 import { type Ping, ping } from '@libp2p/ping';
 import { tcp } from '@libp2p/tcp';
 import { createLibp2p } from 'libp2p';
-import { addressSorter, dialOpts } from '../pnet/dial-options.ts';
-import { createNetworkGuard, type Traffic } from '../pnet/network-guard.ts';
-import { quietNoise } from '../pnet/noise.ts';
-import { type OwnAddresses, ownAddresses } from '../pnet/own-addresses.ts';
-import { createPorch } from '../pnet/porch.ts';
 import { membersMax } from '../wire/configuration.ts';
 import { gossipRecordBytesMax } from '../wire/gossip.ts';
 import { createHandshakeWatch } from '../wire/handshake-watch.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
+import { addressSorter, dialOpts } from './pnet/dial-options.ts';
+import { createPorch } from './pnet/handshake-limiter.ts';
+import { quietNoise } from './pnet/noise.ts';
+import { type OwnAddresses, ownAddresses } from './pnet/own-addresses.ts';
+import { createNetworkGuard, type Traffic } from './pnet/protector.ts';
 
 /** Connections of all peers together: every member may have a link here, for a moment two. */
 const connectionsMax = 2 * membersMax;

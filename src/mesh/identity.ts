@@ -12,8 +12,8 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
 import { AgentError, systemCode } from '../base/error.ts';
-import { writeDurably } from '../files/durable.ts';
-import { readIfThere } from '../files/read.ts';
+import { writeDurably } from '../system/durable-file.ts';
+import { readIfThere } from '../system/read-file.ts';
 
 export const identityFile = 'identity.key';
 const incarnationFile = 'incarnation';

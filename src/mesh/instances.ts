@@ -22,7 +22,7 @@ import {
   provesClash,
 } from '../wire/instance.ts';
 import type { Clash } from './api.ts';
-import { createPeerLines } from './peer-lines.ts';
+import { createPeerLines } from './peer-streams.ts';
 
 const askTimeoutMs: Ms = 3000;
 /** Connections of one peer that are asked. */

@@ -8,7 +8,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { MeshHandlers } from './api.ts';
 import type { Host } from './host.ts';
-import { overstaying, strangersMax } from './strangers.ts';
+import { overstaying, strangersMax } from './unauthenticated-peers.ts';
 
 export interface LinkState {
   readonly connections: readonly Connection[];

@@ -17,16 +17,16 @@ import { healMesh } from './heal.ts';
 import { createHost, type Host } from './host.ts';
 import { loadIdentity, nextIncarnation } from './identity.ts';
 import { askOverConnection, createInstances } from './instances.ts';
-import { createLaterRuns } from './later-runs.ts';
+import { createUpkeep } from './link-maintenance.ts';
 import { countStreams, listLinks } from './link-table.ts';
 import { createLinks, type Links } from './links.ts';
 import { chooseNeighbours, handfulSize } from './neighbours.ts';
-import { bytesProtocol, createPeerLines, type PeerLines } from './peer-lines.ts';
+import { createLaterRuns } from './newer-incarnations.ts';
+import { createVisits } from './on-demand-links.ts';
+import { bytesProtocol, createPeerLines, type PeerLines } from './peer-streams.ts';
 import { createReconnector } from './reconnector.ts';
 import { createRecords } from './records.ts';
 import { serve } from './serving.ts';
-import { createUpkeep } from './upkeep.ts';
-import { createVisits } from './visits.ts';
 
 /** One of the handful of a node that doesn't vote is changed this often ... */
 const refreshMs: Ms = 5 * 60 * 1000;

@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { AgentError, systemCode } from '../base/error.ts';
-import { writeDurably } from '../files/durable.ts';
+import { writeDurably } from '../system/durable-file.ts';
 import { parseNetworkKey, swarmKeyText } from '../wire/network-key.ts';
 
 /** Reads a key file; with `create`, makes one (mode 0600) where there is none. */

@@ -4,9 +4,10 @@
  * Whether a dial failed is decided by one fact: afterwards there is no connection. All dials
  * together are bounded per minute, however many addresses are dead.
  */
-import { refill } from '../base/allowance.ts';
+
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
+import { refill } from '../base/token-bucket.ts';
 
 /** Two immediate redials after a close, the second of them this much after the first failed. */
 const fastRedials = 2;

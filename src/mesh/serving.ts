@@ -16,7 +16,7 @@ import {
   frameProtocol,
   type PeerLines,
   readFrames,
-} from './peer-lines.ts';
+} from './peer-streams.ts';
 
 const framesInMax = 4;
 /** The long-lived one, and questions about the run at the other end of a connection. */

@@ -6,12 +6,12 @@
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
-import { inRole, whyNotRole } from '../trust/role-rules.ts';
+import { inRole, whyNotRole } from '../node/trust/rules/role-rules.ts';
 import { claimsOf, datedFrom, generationMax } from '../wire/certificate.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import type { Certificate, Role } from '../wire/member.ts';
 import { type CertifiedNodes, firstKey } from './certified-nodes.ts';
-import { sign } from './node-papers.ts';
+import { sign } from './node-credentials.ts';
 import type { Operator } from './operator.ts';
 import { createProposer } from './proposer.ts';
 import type { SimNode } from './sim-node.ts';

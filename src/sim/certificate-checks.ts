@@ -5,12 +5,12 @@
  * was revoked, or certified in another role, goes by that.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
-import type { Statement } from '../trust/authority-log.ts';
+import type { Statement } from '../node/trust/rules/authority-log.ts';
 import { type Claims, clockToleranceMs, memberOf } from '../wire/certificate.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Fail } from './log-checks.ts';
-import type { PapersAt } from './logged-papers.ts';
-import { read } from './node-papers.ts';
+import type { PapersAt } from './logged-certificates.ts';
+import { read } from './node-credentials.ts';
 
 /** What a node knows from its log. */
 export interface LogWord {

@@ -15,7 +15,7 @@ import {
   type LogWord,
   wordOf,
 } from './certificate-checks.ts';
-import { createNodePapers, type NodePapers, sign } from './node-papers.ts';
+import { createNodePapers, type NodePapers, sign } from './node-credentials.ts';
 import type { SimNode } from './sim-node.ts';
 import type { World } from './world.ts';
 

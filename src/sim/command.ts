@@ -10,7 +10,7 @@ import { runCutTable } from './cut-table.ts';
 import { asSimFailure, exitCodes, type SimFailure } from './failure.ts';
 import { type FaultKind, faultKinds } from './faults.ts';
 import { runSeed, type SeedReport } from './run-seed.ts';
-import { runScenarios } from './scenarios.ts';
+import { runScenarios } from './scenarios/scenarios.ts';
 
 export interface SimulatorDeps {
   readonly print: (line: string) => void;

@@ -8,8 +8,8 @@ import {
   createFailureDetector,
   type DetectorAction,
   type FailureDetector,
-} from '../health/failure-detector.ts';
-import type { ProbeResult } from '../health/probes.ts';
+} from '../health/rules/failure-detector.ts';
+import type { ProbeResult } from '../health/rules/probes.ts';
 import type { SimNode } from './sim-node.ts';
 import type { World } from './world.ts';
 

@@ -7,7 +7,7 @@ import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { LocalFacts } from '../consensus/api.ts';
-import { goodFacts } from '../consensus/core.ts';
+import { goodFacts } from '../consensus/state.ts';
 import type { NetworkWeather } from './network.ts';
 import { clockRateErrorMax } from './node-clock.ts';
 import type { SimNode } from './sim-node.ts';

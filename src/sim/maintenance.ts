@@ -7,7 +7,7 @@
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
-import type { Undertaking } from './last-act.ts';
+import type { Undertaking } from './final-phase.ts';
 import { createProposer, epochStartMs, type Proposer } from './proposer.ts';
 import type { SimNode } from './sim-node.ts';
 import type { World } from './world.ts';

@@ -10,7 +10,7 @@ import { type Command, type CommandResult, decodeResult, encodeResult } from '..
 import type { Entry } from '../wire/entry.ts';
 import type { Role } from '../wire/member.ts';
 import { readConfiguration, readEnvelope } from './entry-contents.ts';
-import { createLoggedPapers, type LoggedPapers } from './logged-papers.ts';
+import { createLoggedPapers, type LoggedPapers } from './logged-certificates.ts';
 
 export interface Maintenance {
   readonly drained: readonly PeerId[];

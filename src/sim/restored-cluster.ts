@@ -7,7 +7,7 @@
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import { type Backup, takeBackup } from './backup.ts';
-import type { LastAct } from './last-act.ts';
+import type { LastAct } from './final-phase.ts';
 import { createOperator, type Operator } from './operator.ts';
 import { certificate } from './roster.ts';
 import type { SimNode } from './sim-node.ts';

@@ -5,15 +5,15 @@
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { createPrng, type Prng } from '../base/prng.ts';
+import { createPassingYears } from './certificate-aging.ts';
 import { type Client, createClient } from './client.ts';
 import { explainUnrest } from './convergence.ts';
 import { asSimFailure, SimFailure } from './failure.ts';
 import { createFaults, type FaultKind, type Faults } from './faults.ts';
-import type { LastAct, Undertaking } from './last-act.ts';
+import type { LastAct, Undertaking } from './final-phase.ts';
 import { createLostMajority } from './lost-majority.ts';
 import { createMaintenance, type Maintenance } from './maintenance.ts';
 import { createOperator, type Operator } from './operator.ts';
-import { createPassingYears } from './passing-years.ts';
 import { backUpLater, createRestoredCluster } from './restored-cluster.ts';
 import { createRoster, type Roster } from './roster.ts';
 import { createSeedPlan, type SeedPlan } from './seed-plan.ts';

@@ -11,10 +11,10 @@ import type { Consensus, Event, Ready } from '../consensus/api.ts';
 import { createConsensus } from '../consensus/consensus.ts';
 import { decodeMessage, encodeMessage, type Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
-import { createNodeStanding } from './node-standing.ts';
-import type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-face.ts';
+import { createNodeStanding } from './node-maintenance.ts';
+import type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-api.ts';
 
-export type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-face.ts';
+export type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-api.ts';
 
 /**
  * Of so many messages one goes through its bytes; the others arrive as the sender has them. A

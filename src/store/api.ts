@@ -4,7 +4,7 @@
  */
 import type { LogIndex } from '../base/brand.ts';
 import type { AppliedResult } from '../catalog/api.ts';
-import type { Revival } from '../catalog/revival.ts';
+import type { Revival } from '../catalog/restore-fixup.ts';
 import type { PersistJob, Restored, SnapshotMeta } from '../consensus/api.ts';
 import type { Entry } from '../wire/entry.ts';
 

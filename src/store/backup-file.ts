@@ -13,7 +13,7 @@ import { z } from 'zod';
 import type { ClusterId, EpochId, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { SnapshotMeta } from '../consensus/api.ts';
-import { firstIssues } from '../wire/checked.ts';
+import { firstIssues } from '../wire/decode-checked.ts';
 import { diskError } from './disk.ts';
 import { storedMetaSchema } from './start-position.ts';
 

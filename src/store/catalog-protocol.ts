@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
 import type { LogIndex } from '../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode, systemCode } from '../base/error.ts';
 import type { AppliedResult } from '../catalog/api.ts';
-import type { Revival } from '../catalog/revival.ts';
+import type { Revival } from '../catalog/restore-fixup.ts';
 import type { Entry } from '../wire/entry.ts';
 import { packEntries } from '../wire/entry-block.ts';
 

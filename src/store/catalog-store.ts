@@ -11,9 +11,8 @@ import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
-import { briefQueries, briefWhereSmall } from '../catalog/brief-queries.ts';
+import { briefQueries, briefWhereSmall } from '../catalog/inline-queries.ts';
 import type { CatalogStore, LogStore } from './api.ts';
-import { createBriefQuestions } from './brief-questions.ts';
 import {
   type Applied,
   applyRequest,
@@ -24,9 +23,10 @@ import {
 import { createCatalogReaders } from './catalog-readers.ts';
 import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
 import { createDisk, diskError } from './disk.ts';
+import { createBriefQuestions } from './inline-queries.ts';
+import { createTwin, openTwin, type TwinFile } from './redundant-file.ts';
 import type { SnapshotFacts } from './snapshot-file.ts';
 import { unsyncedMark } from './synced-files.ts';
-import { createTwin, openTwin, type TwinFile } from './twin-file.ts';
 
 export interface CatalogStoreOptions {
   readonly dir: string;

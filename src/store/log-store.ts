@@ -24,10 +24,10 @@ import {
 import { type RecoveryInput, recoverLog, settleEnd } from './log-recovery.ts';
 import { openLogWriter } from './log-writer.ts';
 import { batchHeadBytes } from './record.ts';
+import { createTwin, type FoundTwin, openTwin } from './redundant-file.ts';
 import { createSegment, segmentHeadBytes, segmentName, segmentNumber } from './segment.ts';
 import { parseStart, type StoredStart } from './start-position.ts';
 import { checkHeader, headerName, parseHeader, type StoreHeader } from './store-header.ts';
-import { createTwin, type FoundTwin, openTwin } from './twin-file.ts';
 
 export interface LogStoreOptions {
   readonly dir: string;

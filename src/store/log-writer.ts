@@ -17,9 +17,9 @@ import type { EndMark, LogEnd, StoredHardState } from './hard-state.ts';
 import { batchesOf, bytesOf } from './log-batches.ts';
 import type { KeptSegment } from './log-recovery.ts';
 import { encodeBatch, type LogRecord } from './record.ts';
+import type { TwinFile } from './redundant-file.ts';
 import { createSegment, type SegmentHead, segmentHeadBytes, segmentName } from './segment.ts';
 import type { StoredStart } from './start-position.ts';
-import type { TwinFile } from './twin-file.ts';
 
 /** What one batch holds at most; encoding it holds up the event loop for some 5 ms. */
 const batchBytesMax = 2 * 1024 * 1024;

@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import type { ClusterId, EpochId, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import { firstIssues } from '../wire/checked.ts';
+import { firstIssues } from '../wire/decode-checked.ts';
 
 export interface StoreHeader {
   readonly format: 1;

@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import type { ClusterId, Ms, PeerId } from '../base/brand.ts';
 import { AgentError, type ErrorCode } from '../base/error.ts';
-import { checked } from './checked.ts';
+import { checked } from './decode-checked.ts';
 import { hex32 } from './fields.ts';
 import { type Certificate, certificateSchema, rankOf, roles } from './member.ts';
 

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { AgentError, type ErrorCode } from '../base/error.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { nestingOf } from './cbor-nesting.ts';
-import { briefly, checked, firstIssues, fromCbor } from './checked.ts';
+import { briefly, checked, firstIssues, fromCbor } from './decode-checked.ts';
 import { entryBytesMax } from './entry.ts';
 import { federationCommands } from './federation-command.ts';
 import { cid, hex32, peerId } from './fields.ts';
@@ -15,7 +15,7 @@ import { identityCommands } from './identity-command.ts';
 import { networkKeyCommands } from './network-key-command.ts';
 import { operationCommands } from './operation-command.ts';
 import { readPlainResult } from './plain-result.ts';
-import { fits } from './shape.ts';
+import { fits } from './schema-fast-path.ts';
 
 export const indexTypes = [
   'embeddings',

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { encode as encodeCbor } from './cbor.ts';
-import { checked, fromCbor } from './checked.ts';
+import { checked, fromCbor } from './decode-checked.ts';
 import { peerId } from './fields.ts';
 import { type Certificate, certificateSchema, roles } from './member.ts';
 

@@ -7,11 +7,11 @@ import type { ClusterId, EpochId, LogIndex, Ms, PeerId, Term } from '../base/bra
 import { AgentError } from '../base/error.ts';
 import { decode as decodeCbor, encode as encodeCbor } from './cbor.ts';
 import { refuseCrowded } from './cbor-items.ts';
-import { briefly, firstIssues } from './checked.ts';
 import { messageSchema } from './consensus-schema.ts';
+import { briefly, firstIssues } from './decode-checked.ts';
 import type { Entry } from './entry.ts';
 import { packEntries, unpackEntries } from './entry-block.ts';
-import { fits } from './shape.ts';
+import { fits } from './schema-fast-path.ts';
 
 /** The version that this build speaks. */
 export const protocolVersion = 1;

@@ -8,7 +8,7 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { statementCharactersMax } from './certificate.ts';
-import { checked, fromCbor, fromPeer } from './checked.ts';
+import { checked, fromCbor, fromPeer } from './decode-checked.ts';
 import { peerId } from './fields.ts';
 import { type HealthGossip, healthGossipSchema } from './health-record.ts';
 import { roles } from './member.ts';

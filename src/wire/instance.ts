@@ -7,7 +7,7 @@
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
 import { encode as encodeCbor } from './cbor.ts';
-import { checked, fromPeer } from './checked.ts';
+import { checked, fromPeer } from './decode-checked.ts';
 
 /** Ask the run at the other end of this connection who it is. */
 export const instanceRequest = 'mesh.instance';

@@ -7,7 +7,7 @@ import { crc32 } from 'node:zlib';
 import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
 import { encode as encodeCbor } from './cbor.ts';
-import { checked, fromCbor } from './checked.ts';
+import { checked, fromCbor } from './decode-checked.ts';
 import { type Role, roles } from './member.ts';
 
 export const tokenPrefix = 'bw1_';

@@ -8,7 +8,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
 import { z } from 'zod';
 import { encode as encodeCbor } from './cbor.ts';
-import { checked, fromPeer } from './checked.ts';
+import { checked, fromPeer } from './decode-checked.ts';
 import { peerId } from './fields.ts';
 
 const wordSchema = z.object({

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { chainSchema } from './authority-statement.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { statementCharactersMax } from './certificate.ts';
-import { checked, fromPeer } from './checked.ts';
+import { checked, fromPeer } from './decode-checked.ts';
 import type {
   ClusterDaemon,
   ClusterDaemonAnswer,

@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Prng } from '../../src/base/prng.ts';
-import { type ChaosNode, type Flock, machineMs } from './flock.ts';
+import { type ChaosNode, type Flock, machineMs } from './cluster.ts';
 import { createHistory, type Invocation, type Operation } from './history.ts';
 
 export type Plant = 'stale-read' | 'lost-write' | null;

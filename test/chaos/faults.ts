@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Prng } from '../../src/base/prng.ts';
 import { segmentHeadBytes } from '../../src/store/segment.ts';
-import type { ChaosNode, Flock } from './flock.ts';
+import type { ChaosNode, Flock } from './cluster.ts';
 import type { Network } from './network.ts';
 import { sh } from './shell.ts';
 

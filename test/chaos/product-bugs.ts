@@ -3,7 +3,7 @@
  * exist only in a bundle of their own (docs/decisions/0003). Each names the faults that bring it to
  * light, so that a round of a few of them is enough, and what the judge must say.
  */
-import type { PlantedBug } from '../../src/sim/bugs.ts';
+import type { PlantedBug } from '../../src/sim/bugs/bugs.ts';
 import type { Directed } from './faults.ts';
 
 export interface ProductBug extends PlantedBug, Directed {
@@ -42,7 +42,7 @@ export const productBugs: readonly ProductBug[] = [
         replace: 'if (open) {',
       },
       {
-        file: 'consensus/leading.ts',
+        file: 'consensus/leader.ts',
         find: '  if (nowMs - heardMs >= timeout) {',
         replace: '  if (nowMs - heardMs >= 100 * timeout) {',
       },
@@ -56,7 +56,7 @@ export const productBugs: readonly ProductBug[] = [
     what: 'the leader commits, applies and acknowledges what only it holds',
     edits: [
       {
-        file: 'consensus/leading.ts',
+        file: 'consensus/leader.ts',
         find: 'peer === core.id ? core.log.durable : (lead.progress.get(peer)?.match ?? 0),\n  );\n  if (index <= core.commit',
         replace:
           'peer === core.id ? core.log.durable : core.log.durable,\n  );\n  if (index <= core.commit',

@@ -7,13 +7,13 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { createPrng, type Prng } from '../../src/base/prng.ts';
-import { until } from '../e2e/flock.ts';
+import { until } from '../e2e/cluster.ts';
 import { compare, createWriter, readIndex, type Writer } from '../e2e/writer.ts';
 import { type ActingRecord, actingIntervals, overlaps, staleOrders } from './acting.ts';
+import { readLogs } from './checker.ts';
 import { type Clients, createClients, type Plant } from './clients.ts';
+import { type ChaosNode, createFlock, type Flock } from './cluster.ts';
 import { type Directed, episode, type Scene } from './faults.ts';
-import { type ChaosNode, createFlock, type Flock } from './flock.ts';
-import { readLogs } from './judge.ts';
 import { judgeHistory } from './linearizability.ts';
 import { createNetwork } from './network.ts';
 

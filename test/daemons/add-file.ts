@@ -1,5 +1,5 @@
 /** Adds a file made of `text` through a node of a flock; its CID. */
-import type { Flock } from '../e2e/flock.ts';
+import type { Flock } from '../e2e/cluster.ts';
 
 export async function addFile(
   flock: Pick<Flock, 'node' | 'token'>,

@@ -12,8 +12,8 @@ import { z } from 'zod';
 import { allocations, askId, ownPins, pingingPeers } from '../../src/daemons/cluster/rest.ts';
 import { createDaemonClient, type DaemonClient } from '../../src/daemons/daemon-client.ts';
 import { lookAt, takeStock } from '../../src/daemons/kubo/kubo-rpc.ts';
-import { createDaemonFlock, createReader, type DaemonFlock } from '../e2e/daemon-flock.ts';
-import { freePorts, getJson, until } from '../e2e/flock.ts';
+import { freePorts, getJson, until } from '../e2e/cluster.ts';
+import { createDaemonFlock, createReader, type DaemonFlock } from '../e2e/daemon-cluster.ts';
 import {
   lotusMethods,
   type RpcServer,

@@ -4,10 +4,10 @@
  * leader without its service keeps pins queued and says so until the service is back.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { FederationPage } from '../../src/agent/daemons/fleet.ts';
-import { getJson, until } from '../e2e/flock.ts';
+import type { FederationPage } from '../../src/agent/daemon-services.ts';
+import { getJson, until } from '../e2e/cluster.ts';
 import { addFile } from './add-file.ts';
-import { createDaemonFlock, type DaemonFlock } from './daemon-flock.ts';
+import { createDaemonFlock, type DaemonFlock } from './daemon-cluster.ts';
 
 const names = ['master-1', 'master-2', 'worker-1'];
 const type = 'ipfs_cluster_service';

@@ -3,9 +3,9 @@
  * not lead follows; nobody is told a secret or an address by hand.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { until } from '../e2e/flock.ts';
+import { until } from '../e2e/cluster.ts';
 import { addFile } from './add-file.ts';
-import { createDaemonFlock, type DaemonFlock } from './daemon-flock.ts';
+import { createDaemonFlock, type DaemonFlock } from './daemon-cluster.ts';
 
 let flock: DaemonFlock;
 

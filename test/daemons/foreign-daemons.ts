@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { createWriteStream, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { freePorts, until } from '../e2e/flock.ts';
+import { freePorts, until } from '../e2e/cluster.ts';
 import { daemonBinary } from './binaries.ts';
 
 const startMsMax = 60_000;

@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
-import { freePorts, getJson, until } from '../e2e/flock.ts';
-import { createDaemonFlock, type DaemonFlock } from './daemon-flock.ts';
+import { freePorts, getJson, until } from '../e2e/cluster.ts';
+import { createDaemonFlock, type DaemonFlock } from './daemon-cluster.ts';
 import { type ForeignDaemon, serveJson, startKubo, startService } from './foreign-daemons.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'bellwether-theirs-'));

@@ -11,12 +11,12 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createSystemClock } from '../../src/agent/system-clock.ts';
 import type { Daemon, DaemonView } from '../../src/daemons/api.ts';
 import { createExternalDaemon } from '../../src/daemons/external-daemon.ts';
 import { createKubo } from '../../src/daemons/kubo/kubo.ts';
 import type { DaemonOptions } from '../../src/daemons/options.ts';
-import { until } from '../e2e/flock.ts';
+import { createSystemClock } from '../../src/system/system-clock.ts';
+import { until } from '../e2e/cluster.ts';
 import { daemonBinary } from './binaries.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'bellwether-kubo-'));

@@ -7,8 +7,8 @@ import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createDaemonFlock, createReader, type DaemonFlock } from '../e2e/daemon-flock.ts';
-import { until } from '../e2e/flock.ts';
+import { until } from '../e2e/cluster.ts';
+import { createDaemonFlock, createReader, type DaemonFlock } from '../e2e/daemon-cluster.ts';
 import { daemonBinary } from './binaries.ts';
 
 const name = 'master-1';

@@ -6,8 +6,8 @@ import { once } from 'node:events';
 import { createConnection, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createDaemonFlock, type DaemonFlock } from '../e2e/daemon-flock.ts';
-import { freePorts } from '../e2e/flock.ts';
+import { freePorts } from '../e2e/cluster.ts';
+import { createDaemonFlock, type DaemonFlock } from '../e2e/daemon-cluster.ts';
 import { daemonBinary } from './binaries.ts';
 
 const name = 'master-1';

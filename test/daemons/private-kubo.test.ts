@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
-import { until } from '../e2e/flock.ts';
-import { createDaemonFlock, type DaemonFlock } from './daemon-flock.ts';
+import { until } from '../e2e/cluster.ts';
+import { createDaemonFlock, type DaemonFlock } from './daemon-cluster.ts';
 import { type ForeignDaemon, startKubo } from './foreign-daemons.ts';
 
 const names = ['master-1', 'worker-1'] as const;

@@ -4,8 +4,8 @@
  */
 import { afterEach, expect, test } from 'vitest';
 import { needs } from '../machine.ts';
+import { createFlock, type Flock, type FlockOptions, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
-import { createFlock, type Flock, type FlockOptions, getJson, until } from './flock.ts';
 import { addFile, copiesWhere } from './pins.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 

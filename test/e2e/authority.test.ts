@@ -6,13 +6,13 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openDataFolder } from '../../src/agent/data-folder.ts';
-import { claimsFor, signCertificate, writePapers } from '../../src/agent/trust/authority.ts';
-import { makeIdentity } from '../../src/agent/trust/founding.ts';
+import { openDataFolder } from '../../src/node/datadir/data-folder.ts';
+import { makeIdentity } from '../../src/node/trust/bootstrap.ts';
+import { claimsFor, signCertificate, writePapers } from '../../src/node/trust/credentials.ts';
 import { type Claims, decodeClaims } from '../../src/wire/certificate.ts';
 import type { AuthorityPair } from '../../src/wire/enrolment.ts';
+import { createFlock, type Flock, freePorts, getJson, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
-import { createFlock, type Flock, freePorts, getJson, until } from './flock.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';
 
 interface Report {

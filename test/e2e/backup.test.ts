@@ -6,8 +6,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { createFlock, type Flock, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
-import { createFlock, type Flock, until } from './flock.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 let flock: Flock | null = null;

@@ -5,7 +5,7 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, getJson, until } from './flock.ts';
+import { createFlock, type Flock, getJson, until } from './cluster.ts';
 
 const five = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
 const bytes = randomBytes(3_000_000);

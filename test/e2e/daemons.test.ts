@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { needs } from '../machine.ts';
+import { until } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
-import { createDaemonFlock, createReader, type DaemonFlock } from './daemon-flock.ts';
-import { until } from './flock.ts';
+import { createDaemonFlock, createReader, type DaemonFlock } from './daemon-cluster.ts';
 import { nodeBinary } from './program.ts';
 
 const name = 'leecher-1';

@@ -3,7 +3,7 @@
  * leecher never leads.
  */
 import { afterEach, describe, expect, test } from 'vitest';
-import { createFlock, type Flock, getJson, until } from './flock.ts';
+import { createFlock, type Flock, getJson, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const five = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];

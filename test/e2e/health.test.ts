@@ -5,7 +5,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createFlock, type Flock, getJson, until } from './flock.ts';
+import { createFlock, type Flock, getJson, until } from './cluster.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
 const first = 'master-1';

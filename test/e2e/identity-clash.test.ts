@@ -8,8 +8,8 @@ import { once } from 'node:events';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { createFlock, type Flock, freePorts, getJson, type Page, until } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
-import { createFlock, type Flock, freePorts, getJson, type Page, until } from './flock.ts';
 import { nodeBinary } from './program.ts';
 import { createWriter } from './writer.ts';
 

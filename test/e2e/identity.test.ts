@@ -9,10 +9,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { openDataFolder } from '../../src/agent/data-folder.ts';
-import { foundCluster } from '../../src/agent/trust/founding.ts';
+import { openDataFolder } from '../../src/node/datadir/data-folder.ts';
+import { foundCluster } from '../../src/node/trust/bootstrap.ts';
+import { freePorts, getJson, type Page, until } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
-import { freePorts, getJson, type Page, until } from './flock.ts';
 import { nodeBinary, programIn } from './program.ts';
 
 let dir = '';

@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, test } from 'vitest';
 import { createPrng } from '../../src/base/prng.ts';
-import { createFlock, type Flock, until } from './flock.ts';
+import { createFlock, type Flock, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const kills = Number(process.env.BELLWETHER_KILLS ?? '10');

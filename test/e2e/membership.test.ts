@@ -7,8 +7,8 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { createFlock, type Flock, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
-import { createFlock, type Flock, getJson, until } from './flock.ts';
 
 let flock: Flock;
 

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { createAgent } from '../../src/agent/agent.ts';
 import type { Agent } from '../../src/agent/api.ts';
-import { loadConfig } from '../../src/agent/config.ts';
-import { foundFlock } from '../../src/agent/trust/founding.ts';
+import { loadConfig } from '../../src/node/config/config.ts';
+import { foundFlock } from '../../src/node/trust/bootstrap.ts';
 import { freePorts } from './ports.ts';
 
 const patience = { timeout: 60_000, interval: 100 };

@@ -6,10 +6,10 @@
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import type { NetworkKeysState } from '../../src/agent/operations/api.ts';
+import type { NetworkKeysState } from '../../src/operations/api.ts';
 import { networkKeyFingerprint, networkKeyHexOf } from '../../src/wire/network-key.ts';
+import { createFlock, type Flock, getJson, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
-import { createFlock, type Flock, getJson, until } from './flock.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';
 
 let flock: Flock | null = null;

@@ -3,8 +3,8 @@
  * pauses that outlive every process, and members that leave or are forgotten.
  */
 import { afterEach, expect, test } from 'vitest';
+import { createFlock, type Flock, getJson, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
-import { createFlock, type Flock, getJson, until } from './flock.ts';
 import { addFile, copiesOn, copiesWhere, pinOf } from './pins.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 

@@ -1,5 +1,5 @@
 /** Files added on one node, and who holds verified copies of them by the word of another. */
-import { type Flock, getJson, until } from './flock.ts';
+import { type Flock, getJson, until } from './cluster.ts';
 
 interface Pin {
   readonly allocations: readonly string[];

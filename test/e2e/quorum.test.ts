@@ -4,7 +4,7 @@
  */
 import { afterEach, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import { createFlock, type Flock, getJson, type Page, until } from './flock.ts';
+import { createFlock, type Flock, getJson, type Page, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'worker-3'];

@@ -6,8 +6,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { createFlock, type Flock, getJson, type Page, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
-import { createFlock, type Flock, getJson, type Page, until } from './flock.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 let flock: Flock | null = null;

@@ -5,8 +5,8 @@
 import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join as pathOf } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { createFlock, type Flock, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
-import { createFlock, type Flock, until } from './flock.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';
 
 let flock: Flock | null = null;

@@ -9,8 +9,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { diskFreeBytesMin } from '../../src/store/disk.ts';
 import { needs } from '../machine.ts';
+import { createFlock, type Flock, type FlockOptions, until } from './cluster.ts';
 import { endThreads } from './debugger.ts';
-import { createFlock, type Flock, type FlockOptions, until } from './flock.ts';
 import { fill, makeRoom, pathInside } from './small-disk.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';
 

@@ -3,7 +3,7 @@
  * state as a snapshot, and everything is still there after kill -9 of all.
  */
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, until } from './flock.ts';
+import { createFlock, type Flock, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];

@@ -6,7 +6,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
-import { getJson } from './flock.ts';
+import { getJson } from './cluster.ts';
 
 const requestTimeoutMs = 4000;
 const pageLimit = 500;

@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { daemonBinary } from '../daemons/binaries.ts';
-import { createFlock, type Flock, freePorts, getJson, until } from '../e2e/flock.ts';
+import { createFlock, type Flock, freePorts, getJson, until } from '../e2e/cluster.ts';
 
 const name = 'master-1';
 let flock: Flock;

@@ -5,11 +5,11 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { openDataFolder } from '../../src/agent/data-folder.ts';
-import { verifyBackup } from '../../src/agent/recovery/restore.ts';
-import { installCatalog } from '../../src/agent/recovery/seed.ts';
-import { openStores } from '../../src/agent/stores.ts';
 import { loadIdentity } from '../../src/mesh/identity.ts';
+import { openDataFolder } from '../../src/node/datadir/data-folder.ts';
+import { openStores } from '../../src/node/datadir/stores.ts';
+import { verifyBackup } from '../../src/operations/recovery/restore.ts';
+import { installCatalog } from '../../src/operations/recovery/seed-log.ts';
 import { openEventStore } from '../../src/store/event-store.ts';
 import { decodeMessage } from '../../src/wire/consensus-message.ts';
 import { decodeCall } from '../../src/wire/frame.ts';

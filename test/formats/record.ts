@@ -4,13 +4,13 @@
  */
 import { createReadStream, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { MemberFile } from '../../src/agent/data-folder.ts';
-import { openStores, type Stores } from '../../src/agent/stores.ts';
 import type { SnapshotMeta } from '../../src/consensus/api.ts';
-import { writeDurably } from '../../src/files/durable.ts';
 import { loadIdentity } from '../../src/mesh/identity.ts';
+import type { MemberFile } from '../../src/node/datadir/data-folder.ts';
+import { openStores, type Stores } from '../../src/node/datadir/stores.ts';
 import { encodeBackup } from '../../src/store/backup-file.ts';
 import { openEventStore } from '../../src/store/event-store.ts';
+import { writeDurably } from '../../src/system/durable-file.ts';
 import type { Entry } from '../../src/wire/entry.ts';
 import { read, readBackup, readFolder, readSnapshotFile } from './readers.ts';
 import { clusterId, configurationOf, entriesOf, epoch, samples } from './samples.ts';

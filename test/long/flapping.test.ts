@@ -4,7 +4,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, until } from '../e2e/flock.ts';
+import { createFlock, type Flock, until } from '../e2e/cluster.ts';
 import { addFile, copiesWhere, pinOf } from '../e2e/pins.ts';
 
 const timing = { holdMs: 4000, takeoverCooldownMs: 4000 };

@@ -9,9 +9,9 @@ import type { Prng } from '../../src/base/prng.ts';
 import { openCatalog } from '../../src/catalog/catalog.ts';
 import { queries } from '../../src/catalog/queries.ts';
 import { mayDrop, type PinRecord } from '../../src/catalog/query-pins.ts';
-import { type Action, commandOf } from '../../src/plan/action.ts';
-import type { CopyView, NodeView } from '../../src/plan/observed.ts';
-import { createPlanRound, type Plan } from '../../src/plan/replication.ts';
+import { type Action, commandOf } from '../../src/replication/plan/action.ts';
+import type { CopyView, NodeView } from '../../src/replication/plan/observed.ts';
+import { createPlanRound, type Plan } from '../../src/replication/plan/replication.ts';
 import {
   type CommandResult,
   decodeResult,

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { createPrng, type Prng } from '../../src/base/prng.ts';
 import type { PinRecord } from '../../src/catalog/query-pins.ts';
-import type { Action } from '../../src/plan/action.ts';
-import type { CopyView, NodeView } from '../../src/plan/observed.ts';
-import { planReplication } from '../../src/plan/replication.ts';
+import type { Action } from '../../src/replication/plan/action.ts';
+import type { CopyView, NodeView } from '../../src/replication/plan/observed.ts';
+import { planReplication } from '../../src/replication/plan/replication.ts';
 import { createPlanWorld, graceRounds, type PlanWorld } from './plan-world.ts';
 
 const isChange = ({ type }: Action): boolean => type !== 'hurry' && type !== 'challenge';

@@ -23,8 +23,8 @@
  */
 import { modeOf } from '../../src/agent/mode.ts';
 import type { Fact, LocalFacts, Outcome } from '../../src/consensus/api.ts';
-import { goodFacts } from '../../src/consensus/core.ts';
-import { accountOf } from '../../src/consensus/why.ts';
+import { accountOf } from '../../src/consensus/explain-election.ts';
+import { goodFacts } from '../../src/consensus/state.ts';
 import type { Message } from '../../src/wire/consensus-message.ts';
 import { type Role, roles } from '../../src/wire/member.ts';
 import { Cluster, formed, type SimNode } from './cluster.ts';

@@ -1,8 +1,8 @@
 /** The planted bugs still fit the sources they break. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { plant, plantedBugs } from '../../src/sim/bugs.ts';
-import { scenarios } from '../../src/sim/scenarios.ts';
+import { plant, plantedBugs } from '../../src/sim/bugs/bugs.ts';
+import { scenarios } from '../../src/sim/scenarios/scenarios.ts';
 
 const source = (file: string): string =>
   readFileSync(new URL(`../../src/${file}`, import.meta.url), 'utf8');

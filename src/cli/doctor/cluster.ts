@@ -3,7 +3,7 @@
  * members that are away, links that are missing, identities and connections that were refused.
  */
 import { asAgentError } from '../../base/error.ts';
-import { type Client, isAbsent } from '../client.ts';
+import { type Client, isAbsent } from '../client/client.ts';
 import type { Finding } from './machine.ts';
 
 /** Older ones are on the status page, and no news. */

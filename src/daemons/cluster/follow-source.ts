@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { writeDurably } from '../../files/durable.ts';
+import { writeDurably } from '../../system/durable-file.ts';
 import { CauseError } from '../cause.ts';
 
 /** What `init` is given; it only writes it down. */

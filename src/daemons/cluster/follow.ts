@@ -8,7 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tcpAddress } from '../../base/tcp-address.ts';
-import { copyDurably, writeDurably } from '../../files/durable.ts';
+import { copyDurably, writeDurably } from '../../system/durable-file.ts';
 import type { DaemonAdapter, Finding, Launch, Place } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
@@ -28,7 +28,7 @@ import {
   ownSettings,
   removeStaleSocket,
 } from './home.ts';
-import { createPinLook } from './pin-look.ts';
+import { createPinLook } from './pin-probe.ts';
 import { askId, countsOf, ownPins, pingingPeers } from './rest.ts';
 import { rebroadcast } from './template.ts';
 

@@ -7,10 +7,10 @@ import { createConnection } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { tcpAddress } from '../../base/tcp-address.ts';
-import type { Cause } from '../../supervise/api.ts';
 import { type Endpoint, type Exit, outdated, type Place } from '../api.ts';
 import { CauseError } from '../cause.ts';
-import { makeHome } from '../new-home.ts';
+import { makeHome } from '../repo-init.ts';
+import type { Cause } from '../supervise/api.ts';
 import { sourceToCome } from './follow-source.ts';
 
 const identitySchema = z.looseObject({ id: z.string().min(1).max(128) });

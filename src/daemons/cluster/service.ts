@@ -21,7 +21,7 @@ import {
   ownSettings,
   removeStaleSocket,
 } from './home.ts';
-import { createPinLook } from './pin-look.ts';
+import { createPinLook } from './pin-probe.ts';
 import { askId, countsOf, ownPins } from './rest.ts';
 import { metricTtl, rebroadcast } from './template.ts';
 

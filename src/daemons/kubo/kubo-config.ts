@@ -12,12 +12,12 @@ import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
 import { networkedAddresses } from '../../base/network-cards.ts';
-import { copyDurably, syncPath, writeDurably } from '../../files/durable.ts';
-import { firstIssues } from '../../wire/checked.ts';
+import { copyDurably, syncPath, writeDurably } from '../../system/durable-file.ts';
+import { firstIssues } from '../../wire/decode-checked.ts';
 import type { Role } from '../../wire/member.ts';
 import type { Place } from '../api.ts';
 import { CauseError } from '../cause.ts';
-import { makeHome } from '../new-home.ts';
+import { makeHome } from '../repo-init.ts';
 
 type Json = z.infer<ReturnType<typeof z.json>>;
 type JsonObject = { [name: string]: Json };

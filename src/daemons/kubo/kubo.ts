@@ -5,13 +5,13 @@
  */
 import { basename, join } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
-import type { Cause } from '../../supervise/api.ts';
 import type { Role } from '../../wire/member.ts';
 import { type DaemonAdapter, type Finding, outdatedEverywhere, type Place } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { withDeadline } from '../deadline.ts';
 import { removeStale } from '../stale-locks.ts';
+import type { Cause } from '../supervise/api.ts';
 import { prepareRepo, readKuboConfig } from './kubo-config.ts';
 import { askToShutDown, type KuboLook, type KuboStock, lookAt, takeStock } from './kubo-rpc.ts';
 import { hasOldKey, setSwarmKey } from './swarm-key.ts';

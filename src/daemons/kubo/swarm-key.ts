@@ -6,7 +6,7 @@
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeDurably } from '../../files/durable.ts';
+import { writeDurably } from '../../system/durable-file.ts';
 import { CauseError } from '../cause.ts';
 
 const noteName = 'swarm.key.written-by-bellwether';

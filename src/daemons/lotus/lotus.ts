@@ -7,10 +7,10 @@ import { readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { systemCode } from '../../base/error.ts';
-import type { Cause } from '../../supervise/api.ts';
 import type { DaemonAdapter, Finding, Launch, Place } from '../api.ts';
 import type { DaemonClient } from '../daemon-client.ts';
-import { type LotusStock, lookAtLotus, lotusFinding, takeLotusStock } from './lotus-look.ts';
+import type { Cause } from '../supervise/api.ts';
+import { type LotusStock, lookAtLotus, lotusFinding, takeLotusStock } from './lotus-probe.ts';
 import { createLotusRpc } from './lotus-rpc.ts';
 
 const stockEveryMs = 5000;

@@ -1,15 +1,16 @@
 /** Decoders of what the programs beside the agent answer and print. */
-import { gpusOf } from '../../../src/agent/health/gpu.ts';
+
 import { classifyCluster } from '../../../src/daemons/cluster/home.ts';
 import * as cluster from '../../../src/daemons/cluster/rest.ts';
 import { hideCredentials } from '../../../src/daemons/credentials.ts';
 import { type DaemonClient, readAnswer } from '../../../src/daemons/daemon-client.ts';
+import { whyEnded } from '../../../src/daemons/exit-reason.ts';
 import { createKubo } from '../../../src/daemons/kubo/kubo.ts';
 import { lookAt, takeStock } from '../../../src/daemons/kubo/kubo-rpc.ts';
-import { whyEnded } from '../../../src/daemons/last-words.ts';
 import { createLotus } from '../../../src/daemons/lotus/lotus.ts';
-import { lookAtLotus, takeLotusStock } from '../../../src/daemons/lotus/lotus-look.ts';
+import { lookAtLotus, takeLotusStock } from '../../../src/daemons/lotus/lotus-probe.ts';
 import { createLotusRpc } from '../../../src/daemons/lotus/lotus-rpc.ts';
+import { gpusOf } from '../../../src/health/gpu.ts';
 import type { Decode, Decoders } from './decoder.ts';
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8');

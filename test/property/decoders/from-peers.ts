@@ -4,12 +4,12 @@ import { crc32 } from 'node:zlib';
 import { CID } from 'multiformats/cid';
 import { create as digestOf } from 'multiformats/hashes/digest';
 import { z } from 'zod';
-import { decodeSnapshotHeader } from '../../../src/agent/snapshots.ts';
-import { createFollower } from '../../../src/agent/trust/succession.ts';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
-import { readCar } from '../../../src/content/car-file.ts';
 import { dagPbCode } from '../../../src/content/cid-text.ts';
-import { linksOf } from '../../../src/content/dag.ts';
+import { readCar } from '../../../src/content/embedded/car-file.ts';
+import { linksOf } from '../../../src/content/embedded/dag.ts';
+import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
+import { createFollower } from '../../../src/node/trust/succession.ts';
 import {
   possessionSchema,
   retirementSchema,
@@ -17,10 +17,10 @@ import {
   successionSchema,
 } from '../../../src/wire/authority-statement.ts';
 import { decodeClaims, decodeStatement, grantSchema } from '../../../src/wire/certificate.ts';
-import { fromCbor } from '../../../src/wire/checked.ts';
 import { decodeEnvelope, decodeResult } from '../../../src/wire/command.ts';
 import { decodeChange, decodeConfiguration } from '../../../src/wire/configuration.ts';
 import { decodeMessage } from '../../../src/wire/consensus-message.ts';
+import { fromCbor } from '../../../src/wire/decode-checked.ts';
 import * as enrolments from '../../../src/wire/enrolment.ts';
 import * as federationMessages from '../../../src/wire/federation-message.ts';
 import { createFrameDecoder, decodeCall } from '../../../src/wire/frame.ts';

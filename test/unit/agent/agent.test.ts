@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFailed, test, vi } from 'vitest';
 import { createAgent } from '../../../src/agent/agent.ts';
 import type { Agent } from '../../../src/agent/api.ts';
-import { loadConfig } from '../../../src/agent/config.ts';
-import { openDataFolder } from '../../../src/agent/data-folder.ts';
-import { createSystemClock } from '../../../src/agent/system-clock.ts';
-import { foundFlock } from '../../../src/agent/trust/founding.ts';
 import { createPrng } from '../../../src/base/prng.ts';
 import { createManagedDaemon, type ManagedDaemon } from '../../../src/daemons/managed-daemon.ts';
+import { loadConfig } from '../../../src/node/config/config.ts';
+import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
+import { foundFlock } from '../../../src/node/trust/bootstrap.ts';
+import { createSystemClock } from '../../../src/system/system-clock.ts';
 import { needs } from '../../machine.ts';
 
 let dir = '';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type ModeInput, modeOf } from '../../../src/agent/mode.ts';
-import type { MemberState } from '../../../src/health/watched-member.ts';
+import type { MemberState } from '../../../src/health/rules/watched-member.ts';
 
 const member = (peerId: string) => ({
   peerId,

@@ -1,7 +1,7 @@
 /** What the probes say of a node that is behind the others. */
 import { expect, test } from 'vitest';
-import type { Node } from '../../../src/agent/node.ts';
 import { createNodeView, type NodeViewDeps } from '../../../src/agent/node-view.ts';
+import type { Node } from '../../../src/node/node.ts';
 
 const configuration = { members: [{ peerId: 'a' }], voters: ['a', 'b', 'c'], outgoing: null };
 const whole = { leader: 'b', term: 3, copyMs: 100 };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { pinPut } from '../../../src/catalog/pin-wish.ts';
+import { pinPut } from '../../../src/catalog/pin-request.ts';
 import { mayDrop, type PinRecord } from '../../../src/catalog/query-pins.ts';
-import { metadataCommand } from '../../../src/plan/metadata.ts';
+import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import type { SimpleCommand } from '../../../src/wire/command.ts';
 import type { Certificate } from '../../../src/wire/member.ts';
 import { ask } from './ask.ts';

@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { loadConfig } from '../../../src/agent/config.ts';
-import { createStatusPort } from '../../../src/http/status-port.ts';
+import { createStatusPort } from '../../../src/http/server.ts';
+import { loadConfig } from '../../../src/node/config/config.ts';
 import { createFakeAgent, token } from '../http/fake-agent.ts';
 
 const dockerfile = readFileSync(new URL('../../../Dockerfile', import.meta.url), 'utf8');

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { createClient } from '../../../src/cli/client.ts';
+import { createClient } from '../../../src/cli/client/client.ts';
 import { treeOf } from '../../../src/cli/local-tree.ts';
 import { upload } from '../../../src/cli/upload.ts';
 import { readTar } from '../../../src/http/tar-folder.ts';

@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test, vi } from 'vitest';
-import { openDataFolder } from '../../../src/agent/data-folder.ts';
-import { writePapers } from '../../../src/agent/trust/authority.ts';
+import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
+import { writePapers } from '../../../src/node/trust/credentials.ts';
 import { encodeJoinToken } from '../../../src/wire/join-token.ts';
 import { needs } from '../../machine.ts';
-import { certify, clusterId, pair } from '../agent/papers.ts';
+import { certify, clusterId, pair } from '../node/credentials.ts';
 
 const program = fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url));
 const tokenOf = (cluster: string): string =>

@@ -20,10 +20,10 @@ import { exitCodeOf, exitCodes } from '../../../src/cli/exit-code.ts';
 import type { Io } from '../../../src/cli/io.ts';
 import { runProgram } from '../../../src/cli/program.ts';
 import { problemKinds } from '../../../src/http/problem.ts';
-import { createStatusPort, type StatusPort } from '../../../src/http/status-port.ts';
-import { lackingBackup, missingCid, sample } from '../agent/recovery/lacking-backup.ts';
-import { runningView } from '../http/dashboard/fake-daemons.ts';
+import { createStatusPort, type StatusPort } from '../../../src/http/server.ts';
+import { runningView } from '../http/compat/fake-daemons.ts';
 import { createFakeAgent, type FakeAgent, token } from '../http/fake-agent.ts';
+import { lackingBackup, missingCid, sample } from '../operations/recovery/lacking-backup.ts';
 
 let agent: FakeAgent;
 let port: StatusPort;

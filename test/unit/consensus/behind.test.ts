@@ -1,6 +1,6 @@
 /** A voter whose catalog is far behind its log leads only where nobody else can. */
 import { expect, test } from 'vitest';
-import { unappliedMax } from '../../../src/consensus/reluctance.ts';
+import { unappliedMax } from '../../../src/consensus/leader-fitness.ts';
 import { formed } from '../../scenario/cluster.ts';
 
 const write = (cluster: ReturnType<typeof formed>, count: number): void => {

@@ -1,7 +1,7 @@
 /** Each fact that speaks against a leader alone gives exactly its code, and makes one resign. */
 import { expect, test } from 'vitest';
 import type { LocalFacts } from '../../../src/consensus/api.ts';
-import { goodFacts } from '../../../src/consensus/core.ts';
+import { goodFacts } from '../../../src/consensus/state.ts';
 import { type Cluster, formed } from '../../scenario/cluster.ts';
 
 const timing = { holdMs: 1000, takeoverCooldownMs: 1000 };

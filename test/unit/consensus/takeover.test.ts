@@ -1,6 +1,6 @@
 /** Take-over by rank: one measure of rank, and everything that stands against it. */
 import { describe, expect, test } from 'vitest';
-import { goodFacts } from '../../../src/consensus/core.ts';
+import { goodFacts } from '../../../src/consensus/state.ts';
 import { type Cluster, formed } from '../../scenario/cluster.ts';
 
 const timing = { holdMs: 1000, takeoverCooldownMs: 3000, voterGraceMs: 60_000 };

@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createSystemClock } from '../../../src/agent/system-clock.ts';
+import type { SuperviseRecord } from '../../../src/daemons/supervise/api.ts';
 import { createSupervisionFile } from '../../../src/daemons/supervision-file.ts';
-import type { SuperviseRecord } from '../../../src/supervise/api.ts';
+import { createSystemClock } from '../../../src/system/system-clock.ts';
 
 test('a wish that could not be stored and was taken back is missing nowhere', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-supervision-'));

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { createStatusPort, type StatusPort } from '../../../src/http/status-port.ts';
+import { createStatusPort, type StatusPort } from '../../../src/http/server.ts';
 import { createFakeAgent, token } from './fake-agent.ts';
 
 const opened: StatusPort[] = [];

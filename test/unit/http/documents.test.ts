@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { problemKinds } from '../../../src/http/problem.ts';
-import { createStatusPort } from '../../../src/http/status-port.ts';
+import { createStatusPort } from '../../../src/http/server.ts';
 import { createFakeAgent } from './fake-agent.ts';
 
 const text = readFileSync(new URL('../../../docs/status-api.md', import.meta.url), 'utf8');

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createEventLog } from '../../../src/agent/event-log.ts';
+import { createEventLog } from '../../../src/node/telemetry/event-log.ts';
 import { openEventStore } from '../../../src/store/event-store.ts';
 import { openPorts } from './open-ports.ts';
 

@@ -8,11 +8,11 @@ import * as raw from 'multiformats/codecs/raw';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Agent, AgentEvent, LeaderAnswer, PinReport } from '../../../src/agent/api.ts';
 import { AgentError } from '../../../src/base/error.ts';
-import { pinPut, withKept } from '../../../src/catalog/pin-wish.ts';
+import { pinPut, withKept } from '../../../src/catalog/pin-request.ts';
 import { type DaemonType, daemonTypes } from '../../../src/daemons/api.ts';
 import type { Command, CommandResult } from '../../../src/wire/command.ts';
 import type { Role } from '../../../src/wire/member.ts';
-import { createFakeDaemons } from './dashboard/fake-daemons.ts';
+import { createFakeDaemons } from './compat/fake-daemons.ts';
 
 import { createFakeOperations, type FakeOperations } from './fake-operations.ts';
 

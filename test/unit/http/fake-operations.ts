@@ -1,13 +1,13 @@
 /** Operations in memory for the fake agent: what was asked is kept, and tests set the answers. */
 import type { LeaderAnswer } from '../../../src/agent/api.ts';
+import { AgentError } from '../../../src/base/error.ts';
 import type {
   DrainState,
   NetworkKeysState,
   Operations,
   PauseState,
   SafeToStop,
-} from '../../../src/agent/operations/api.ts';
-import { AgentError } from '../../../src/base/error.ts';
+} from '../../../src/operations/api.ts';
 
 export interface FakeOperations extends Operations {
   readonly asked: unknown[];

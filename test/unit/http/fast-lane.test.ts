@@ -5,7 +5,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { readFastHead } from '../../../src/http/fast-request.ts';
-import { createStatusPort, type StatusPort } from '../../../src/http/status-port.ts';
+import { createStatusPort, type StatusPort } from '../../../src/http/server.ts';
 import { createFakeAgent, type FakeAgent, token } from './fake-agent.ts';
 
 const opened: StatusPort[] = [];

@@ -1,6 +1,6 @@
 /** Status ports of fake agents, closed after each test of the file that asks for them. */
 import { afterEach } from 'vitest';
-import { createStatusPort, type StatusPort } from '../../../src/http/status-port.ts';
+import { createStatusPort, type StatusPort } from '../../../src/http/server.ts';
 import { createFakeAgent } from './fake-agent.ts';
 
 export function openPorts() {

@@ -9,7 +9,7 @@ import { createHost, type Host } from '../../../src/mesh/host.ts';
 import { updateWindowLazily } from '../../../src/mesh/lazy-window.ts';
 import { encodeGossip } from '../../../src/wire/gossip.ts';
 import { onlyNetworkKey } from '../../../src/wire/network-key.ts';
-import { createFlock, type Flock, peerOf, testKey, until } from './flock.ts';
+import { createFlock, type Flock, peerOf, testKey, until } from './cluster.ts';
 import { loseNextConnect, onCard, silentAddresses, silentNetwork } from './network.ts';
 
 let flock: Flock;

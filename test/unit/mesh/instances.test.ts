@@ -13,7 +13,7 @@ import {
   instanceRequest,
   provesClash,
 } from '../../../src/wire/instance.ts';
-import { acquaint, createFlock, type Flock, peerOf, until } from './flock.ts';
+import { acquaint, createFlock, type Flock, peerOf, until } from './cluster.ts';
 
 let flock: Flock | null = null;
 afterEach(() => flock?.stop());

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { encodeGossip } from '../../../src/wire/gossip.ts';
-import { createFlock, type Flock, type Node, peerOf, until } from './flock.ts';
+import { createFlock, type Flock, type Node, peerOf, until } from './cluster.ts';
 
 const program = fileURLToPath(new URL('./peer-process.ts', import.meta.url));
 

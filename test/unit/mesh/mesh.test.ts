@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { frameProtocol } from '../../../src/mesh/peer-lines.ts';
+import { frameProtocol } from '../../../src/mesh/peer-streams.ts';
 import { decodeGossip, encodeGossip } from '../../../src/wire/gossip.ts';
-import { acquaint, createFlock, type Flock, peerOf, until } from './flock.ts';
+import { acquaint, createFlock, type Flock, peerOf, until } from './cluster.ts';
 
 let flock: Flock;
 beforeEach(() => {

@@ -6,7 +6,7 @@
 import { createPrng } from '../../../src/base/prng.ts';
 import { createMesh } from '../../../src/mesh/mesh.ts';
 import { encodeGossip } from '../../../src/wire/gossip.ts';
-import { clock, testKey } from './flock.ts';
+import { clock, testKey } from './cluster.ts';
 
 const [dir = '', port = '0', seed = '1'] = process.argv.slice(2);
 

@@ -1,7 +1,7 @@
 /** Healthy peers whose connection is torn off: both sides redial, and nobody is taken for dead. */
 import { createServer, connect as dialTcp, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createFlock, type Flock, type Node, peerOf, until } from './flock.ts';
+import { createFlock, type Flock, type Node, peerOf, until } from './cluster.ts';
 
 let flock: Flock;
 let proxy: Server;

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/prng.ts';
 import type { ConfigurationChange } from '../../../src/consensus/api.ts';
 import { createRoster } from '../../../src/sim/roster.ts';
-import { masters } from '../../../src/sim/stage-directions.ts';
+import { masters } from '../../../src/sim/scenarios/setup.ts';
 import { createStage, stageTiming } from '../../../src/sim/staged-world.ts';
 
 const [departs, comesBack] = [1, 5];

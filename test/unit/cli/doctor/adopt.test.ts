@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
-import { loadConfig } from '../../../../src/agent/config.ts';
 import { findInstalls, proposalOf, urlOf } from '../../../../src/cli/doctor/adopt.ts';
+import { loadConfig } from '../../../../src/node/config/config.ts';
 import { needs } from '../../../machine.ts';
 
 let home: string;

@@ -1,7 +1,7 @@
 /** What `doctor` makes of an agent's pages: each trouble alone is one finding with its remedy. */
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import { createClient } from '../../../../src/cli/client.ts';
+import { createClient } from '../../../../src/cli/client/client.ts';
 import { findingsOf, lookAtCluster, type Page } from '../../../../src/cli/doctor/cluster.ts';
 
 const fine: Page = {

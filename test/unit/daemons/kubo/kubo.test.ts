@@ -16,8 +16,8 @@ import { takeStock } from '../../../../src/daemons/kubo/kubo-rpc.ts';
 import { onCards } from '../../mesh/network.ts';
 
 const { steps } = vi.hoisted(() => ({ steps: [] as string[] }));
-vi.mock('../../../../src/files/durable.ts', async (original) => {
-  const real = await original<typeof import('../../../../src/files/durable.ts')>();
+vi.mock('../../../../src/system/durable-file.ts', async (original) => {
+  const real = await original<typeof import('../../../../src/system/durable-file.ts')>();
   return {
     ...real,
     copyDurably: async (from: string, to: string) => {

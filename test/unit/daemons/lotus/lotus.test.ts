@@ -4,12 +4,12 @@
  * what a real Forest answered offline.
  */
 import { afterEach, describe, expect, test } from 'vitest';
-import { createDaemonJudge } from '../../../../src/agent/health/daemon-health.ts';
 import type { Finding } from '../../../../src/daemons/api.ts';
 import { createDaemonClient, type DaemonClient } from '../../../../src/daemons/daemon-client.ts';
 import { createLotus } from '../../../../src/daemons/lotus/lotus.ts';
 import { offView } from '../../../../src/daemons/off-daemon.ts';
-import { daemonComponent } from '../../../../src/health/daemon-score.ts';
+import { createDaemonJudge } from '../../../../src/health/daemon-health.ts';
+import { daemonComponent } from '../../../../src/health/rules/daemon-score.ts';
 import {
   type Answering,
   forestMethods,

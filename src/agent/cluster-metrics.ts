@@ -1,0 +1,69 @@
+/**
+ * What an operator alerts on, as gauges of `/metrics`: leader, quorum, log, members, pins and disk.
+ * All of it is in memory already, so that a scrape asks nobody; what is not known has no sample.
+ */
+
+import type { HealthWatch } from '../health/api.ts';
+import { spareVoters } from '../health/failure-tolerance.ts';
+import type { AgentMetrics } from '../node/telemetry/metrics.ts';
+import type { LeaderAnswer } from './api.ts';
+import type { Mode } from './mode.ts';
+import { type ReplicationSummary, type VotingInput, votes } from './status-page.ts';
+
+export interface FigureSources {
+  readonly leader: () => LeaderAnswer;
+  readonly mode: () => Mode;
+  readonly voting: () => VotingInput;
+  readonly health: Pick<HealthWatch, 'of' | 'resources'>;
+  readonly replication: () => ReplicationSummary | null;
+}
+
+const flag = (holds: boolean): number => (holds ? 1 : 0);
+
+function tellVoters(metrics: AgentMetrics, voting: () => VotingInput): void {
+  const spare = (): number => {
+    const input = voting();
+    return spareVoters(input.consensus.configuration, (peer) => votes(input, peer));
+  };
+  metrics.gauge('voters', 'Voters of the cluster', () => {
+    return voting().consensus.configuration.voters.length;
+  });
+  metrics.gauge('voters_reachable', 'Voters that take part in decisions, as seen here', () => {
+    const input = voting();
+    return input.consensus.configuration.voters.filter((peer) => votes(input, peer)).length;
+  });
+  metrics.gauge('has_quorum', 'Enough voters take part to decide: 1, else 0', () =>
+    flag(spare() >= 0),
+  );
+  metrics.gauge('failure_tolerance', 'Voters that may be lost before nothing is decided', () =>
+    Math.max(0, spare()),
+  );
+}
+
+export function tellClusterFigures(metrics: AgentMetrics, sources: FigureSources): void {
+  const { leader, mode, voting, health, replication } = sources;
+  metrics.gauge('has_leader', 'A leader is known here and heard: 1, else 0', () =>
+    flag(leader().leader !== null && mode().degradedReason !== 'leader-unheard'),
+  );
+  metrics.gauge('is_leader', 'This node leads and may act, as GET /leader says: 1, else 0', () =>
+    flag(leader().acting),
+  );
+  const log = () => voting().consensus;
+  metrics.gauge('term', 'Term of the election', () => log().term);
+  metrics.gauge('log_commit_index', 'Newest log entry known as committed', () => log().commitIndex);
+  metrics.gauge('log_applied_index', 'Newest log entry applied here', () => log().appliedIndex);
+  tellVoters(metrics, voting);
+  metrics.gauges('members', 'Members by state, as seen here', 'state', () => {
+    const counts = { alive: 0, suspect: 0, failed: 0, left: 0 };
+    for (const { peerId } of voting().consensus.configuration.members)
+      counts[health.of(peerId).state] += 1;
+    return counts;
+  });
+  metrics.gauge('pins', 'Pins of the cluster', () => replication()?.pins ?? null);
+  metrics.gauge('pins_under_replicated', 'Pins with fewer copies than their minimum', () => {
+    return replication()?.underReplicated ?? null;
+  });
+  metrics.gauge('disk_free_bytes', 'Free bytes of the disk that holds the data folder', () => {
+    return health.resources()?.diskFreeBytes ?? null;
+  });
+}

@@ -1,0 +1,229 @@
+/**
+ * The status port as the commands call it. A refusal comes back as the AgentError that the port
+ * told; a repeatable write carries an idempotency key, and while its outcome is unknown it is asked
+ * again under the same key, so that it is done once or not at all.
+ */
+import { randomUUID } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { text as readText } from 'node:stream/consumers';
+import { setTimeout as wait } from 'node:timers/promises';
+import { AgentError, type ErrorCode, errorText, systemCode } from '../../base/error.ts';
+import { problemKinds } from '../../http/problem.ts';
+import { ExitError } from '../exit-code.ts';
+import { isOwnUrl } from './is-loopback.ts';
+import { type Patience, patienceDefault, SilenceError, watchSilence } from './liveness-watchdog.ts';
+import { passes } from './poll.ts';
+
+const repeatsMax = 3;
+const repeatWaitMs = 300;
+
+/** Silent looks in a row that end a call. A stream may have run for hours: one is not enough. */
+const silentLooksMax = { call: 1, stream: 2 };
+
+export type Verb = 'GET' | 'PUT' | 'POST' | 'DELETE';
+
+export interface CallOptions {
+  readonly query?: Readonly<Record<string, string | number | undefined>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Sent as JSON. */
+  readonly json?: unknown;
+  /** JSON as somebody wrote it: parsed here, long numbers would reach the agent as others. */
+  readonly jsonText?: string;
+  /** Sent as it is; then the call is never repeated. */
+  readonly stream?: { readonly type: string; readonly body: AsyncIterable<Uint8Array> };
+  /** Statuses that are answers, besides 2xx, unless a problem document comes with them. */
+  readonly accept?: readonly number[];
+  /** Statuses whose problem document is the answer: it has more members than an error keeps. */
+  readonly acceptProblem?: readonly number[];
+}
+
+export interface Streamed {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
+  readonly body: AsyncIterable<Uint8Array>;
+}
+
+export interface Client {
+  readonly url: string;
+  /** The JSON that came back. */
+  call<T>(verb: Verb, path: string, options?: CallOptions): Promise<T>;
+  /** A write that may be repeated safely. */
+  write<T>(verb: Verb, path: string, options?: CallOptions): Promise<T>;
+  /** The body as it comes. */
+  open(path: string, options?: CallOptions): Promise<Streamed>;
+  close(): Promise<void>;
+}
+
+const isErrorCode = (code: string): code is ErrorCode => code in problemKinds;
+
+/** Null: no problem document. The code may be one that only a newer agent has. */
+function problemIn(body: string): { readonly code: string; readonly detail: string } | null {
+  try {
+    const { code, detail } = JSON.parse(body) as { code?: unknown; detail?: unknown };
+    return typeof code === 'string' && typeof detail === 'string' ? { code, detail } : null;
+  } catch {
+    return null;
+  }
+}
+
+interface Called {
+  readonly url: string;
+  readonly token: string | null;
+}
+
+/** Where the right token comes from. */
+function tokenRemedy({ url, token }: Called): string {
+  if (token !== null || isOwnUrl(url)) return '--data FOLDER takes it from there';
+  return (
+    "This machine's own token is sent only to its own addresses, and " +
+    `${new URL(url).hostname} is none: name the right one by --token, --token-file, --data or ` +
+    '$BELLWETHER_TOKEN'
+  );
+}
+
+/** The refusal that a problem document tells; an agent answers nothing else. */
+function refusalOf(called: Called, status: number, body: string): Error {
+  const problem = problemIn(body);
+  if (problem === null) {
+    const line = body.split('\n')[0]?.slice(0, 200) ?? '';
+    const text = `what answers at ${called.url} is no agent: HTTP ${status} ${line}`;
+    return new ExitError('no agent', text.trimEnd());
+  }
+  const { code, detail } = problem;
+  const text = code === 'unauthorized' ? `${detail}. ${tokenRemedy(called)}` : detail;
+  return new AgentError(isErrorCode(code) ? code : 'internal', text);
+}
+
+/** Nothing was sent, so nothing was done. */
+const neverConnected = new Set([
+  ...['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH', 'ENETUNREACH'],
+  'UND_ERR_CONNECT_TIMEOUT',
+]);
+
+/** Whether a call failed because nothing listens there; a silent or refusing agent is there. */
+export const isAbsent = (thrown: unknown): boolean =>
+  thrown instanceof ExitError && neverConnected.has(systemCode(thrown.cause));
+
+/** A read that broke off has changed nothing; of anything else nobody knows. */
+function unreachableOf(url: string, verb: Verb, thrown: unknown): Error {
+  const options = { cause: thrown };
+  const code = systemCode(thrown);
+  if (neverConnected.has(code))
+    return new ExitError(
+      'no agent',
+      `no agent answers at ${url} (${code}); start one or give another --url`,
+      options,
+    );
+  const why = errorText(thrown);
+  if (verb !== 'GET') {
+    const broke =
+      thrown instanceof SilenceError ? why : `the connection to ${url} broke off: ${why}`;
+    return new AgentError('outcome-unknown', `${broke}; what was asked may still happen`, options);
+  }
+  if (thrown instanceof SilenceError) return new ExitError('no agent', why, options);
+  if (thrown instanceof Error && thrown.name === 'HTTPParserError')
+    return new ExitError('no agent', `what answers at ${url} is no agent: ${why}`, options);
+  return new AgentError('unavailable', `the connection to ${url} broke off: ${why}`, options);
+}
+
+/** Loaded when something is asked: an agent, which only answers, does without it. */
+async function openHttp() {
+  const { HttpAgent, request } = await import('./http-client.ts');
+  // No deadline on answers: adding a large folder takes as long as it takes. Silence ends them.
+  const options = { headersTimeout: 0, bodyTimeout: 0, connections: 128 };
+  return {
+    ...{ request, dispatcher: new HttpAgent(options) },
+    livez: { request, dispatcher: new HttpAgent({ connections: 8 }) },
+  };
+}
+
+type Kind = keyof typeof silentLooksMax;
+
+export function createClient(
+  url: string,
+  token: string | null,
+  patience: Patience = patienceDefault,
+): Client {
+  let http: ReturnType<typeof openHttp> | null = null;
+
+  async function send(verb: Verb, path: string, options: CallOptions, kind: Kind) {
+    const { query = {}, json, stream } = options;
+    const text = options.jsonText ?? (json === undefined ? null : JSON.stringify(json));
+    const at = new URL(path, url);
+    for (const [name, value] of Object.entries(query))
+      if (value !== undefined) at.searchParams.set(name, String(value));
+    const headers: Record<string, string> = { ...options.headers };
+    if (token !== null) headers.authorization = `Bearer ${token}`;
+    if (text !== null) headers['content-type'] = 'application/json';
+    if (stream) headers['content-type'] = stream.type;
+    const body = stream ? Readable.from(stream.body, { objectMode: false }) : text;
+    http ??= openHttp();
+    const { request, dispatcher, livez } = await http;
+    const watch = watchSilence(url, livez, patience, silentLooksMax[kind]);
+    try {
+      const { signal } = watch;
+      const answer = await request(at, { method: verb, headers, body, dispatcher, signal });
+      answer.body.once('close', watch.end);
+      return answer;
+    } catch (thrown) {
+      watch.end();
+      if (thrown instanceof AgentError || thrown instanceof ExitError) throw thrown;
+      throw unreachableOf(url, verb, thrown);
+    }
+  }
+
+  /** The body as it comes; where it breaks off, that is told like any lost connection. */
+  async function* bytesOf(verb: Verb, body: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+    try {
+      yield* body;
+    } catch (thrown) {
+      throw unreachableOf(url, verb, thrown);
+    }
+  }
+
+  async function open(verb: Verb, path: string, options: CallOptions, kind: Kind) {
+    const { statusCode: status, headers, body } = await send(verb, path, options, kind);
+    const answer = { status, headers, body: bytesOf(verb, body) };
+    const isProblem = String(headers['content-type']).startsWith('application/problem+json');
+    const accepted = isProblem ? options.acceptProblem : options.accept;
+    if (status < 300 || accepted?.includes(status)) return answer;
+    throw refusalOf({ url, token }, status, await readText(answer.body));
+  }
+
+  async function call<T>(verb: Verb, path: string, options: CallOptions = {}): Promise<T> {
+    const { status, body } = await open(verb, path, options, options.stream ? 'stream' : 'call');
+    const text = await readText(body);
+    try {
+      return JSON.parse(text) as T;
+    } catch {
+      throw refusalOf({ url, token }, status, text);
+    }
+  }
+
+  return {
+    url,
+    call,
+    async write<T>(verb: Verb, path: string, options: CallOptions = {}): Promise<T> {
+      const headers = { 'idempotency-key': randomUUID(), ...options.headers };
+      /** Once nobody knows whether it was done, a try that reaches nobody tells nothing new. */
+      let unclear: unknown = null;
+      for (let repeats = 0; ; repeats++) {
+        try {
+          return await call<T>(verb, path, { ...options, headers });
+        } catch (thrown) {
+          const unknown = thrown instanceof AgentError && thrown.code === 'outcome-unknown';
+          const silent = thrown instanceof AgentError && thrown.cause instanceof SilenceError;
+          if (unknown) unclear ??= thrown;
+          if (unclear !== null && !unknown && passes(thrown)) throw unclear;
+          if (!unknown || silent || repeats === repeatsMax) throw thrown;
+          await wait(repeatWaitMs);
+        }
+      }
+    },
+    open: (path, options = {}) => open('GET', path, options, 'stream'),
+    async close() {
+      const opened = await http;
+      await Promise.all([opened?.dispatcher.destroy(), opened?.livez.dispatcher.destroy()]);
+    },
+  };
+}

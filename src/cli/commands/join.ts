@@ -1,0 +1,171 @@
+/**
+ * `init` and `join`: a data folder with a certificate, as the first master of a new cluster or by a
+ * token; `join` then runs the agent, in the foreground or as a service.
+ */
+import type { Command } from 'commander';
+import { AgentError } from '../../base/error.ts';
+import { type Config, loadConfig } from '../../node/config/config.ts';
+import { decodeJoinToken } from '../../wire/join-token.ts';
+import { tellError } from '../connection.ts';
+import { exitCodes } from '../exit-code.ts';
+import type { Io } from '../io.ts';
+import type { Run } from '../program.ts';
+import { programText } from '../program-name.ts';
+import { checkService, installService } from '../service-unit.ts';
+import { runAgent, withAgentOptions } from './agent.ts';
+
+interface FolderOptions {
+  readonly data?: string;
+  readonly name?: string;
+  readonly zone?: string;
+  readonly json?: boolean;
+}
+
+function howToStart(data: string): string {
+  const command = `${programText()} agent --data ${data}`;
+  return `start it: ${command}\nor as a systemd service: ${command} --service\n`;
+}
+
+async function init(options: FolderOptions, io: Io): Promise<number> {
+  const flags = { nodeId: options.name, zone: options.zone, data: options.data, role: 'master' };
+  const config = loadConfig({ file: null, env: io.env, flags, certified: () => ({}) });
+  const { data, nodeId: name, zone, rank, workersMayLead } = config;
+  const { openDataFolder } = await import('../../node/datadir/data-folder.ts');
+  const { foundCluster } = await import('../../node/trust/bootstrap.ts');
+  const folder = openDataFolder(data);
+  try {
+    const first = { name, zone, rank, workersMayLead };
+    const { clusterId, peerId } = await foundCluster(folder, first, Date.now());
+    if (options.json)
+      io.out(`${JSON.stringify({ ok: true, name, role: 'master', clusterId, peerId, data })}\n`);
+    else
+      io.out(
+        `${name} is the first master of cluster ${clusterId}; everything is in ${data}\n` +
+          howToStart(data),
+      );
+    return exitCodes.ok;
+  } finally {
+    folder.release();
+  }
+}
+
+interface JoinOptions extends FolderOptions {
+  readonly start: boolean;
+  readonly service?: boolean;
+  readonly config?: string;
+}
+
+interface Start {
+  readonly config: Config;
+  /** The node's name, if its folder is certified in the token's cluster already. */
+  readonly joined: string | null;
+}
+
+/**
+ * What the agent will run with, judged before the token is used: that counts once. The role is the
+ * token's; name and zone are those of the last try where nobody says otherwise. In a folder that
+ * has joined all three are the certificate's, whose role may be another one by now.
+ */
+async function startFor(
+  token: string,
+  nodeId: string | undefined,
+  agent: AgentOptions,
+  io: Io,
+): Promise<Start> {
+  const { certifiedAs, lastWish } = await import('../../node/datadir/data-folder.ts');
+  const { role, clusterId } = decodeJoinToken(token);
+  const { config: file, parentPipe: _, ...flags } = agent;
+  const config = loadConfig({
+    file: typeof file === 'string' ? file : null,
+    env: io.env,
+    flags: { ...flags, nodeId },
+    certified: (data) =>
+      certifiedAs(data, clusterId) === null ? { ...lastWish(data), role } : null,
+  });
+  const joined = certifiedAs(config.data, clusterId);
+  if (joined !== null || config.role === role) return { config, joined };
+  throw new AgentError(
+    'role-not-certified',
+    `the join token is for a ${role}, the configuration says ${config.role}`,
+  );
+}
+
+async function joinBy(token: string, config: Config, json: boolean, io: Io): Promise<string> {
+  const { data, nodeId, zone, rank } = config;
+  const { openDataFolder } = await import('../../node/datadir/data-folder.ts');
+  const { joinCluster } = await import('../../node/trust/join-client.ts');
+  const { createSystemClock } = await import('../../system/system-clock.ts');
+  const folder = openDataFolder(data);
+  try {
+    const wish = { name: nodeId, zone, rank };
+    const joined = await joinCluster(folder, token, wish, createSystemClock());
+    const { name, role, zone: certified, clusterId } = joined;
+    if (json) io.out(`${JSON.stringify({ ok: true, ...joined, data })}\n`);
+    else io.out(`${name} is certified as ${role} of cluster ${clusterId}, zone ${certified}\n`);
+    return name;
+  } finally {
+    folder.release();
+  }
+}
+
+/** A container repeats its command at every start, and so does a unit that somebody wrote. */
+function tellJoined(name: string, token: string, config: Config, json: boolean, io: Io): void {
+  const { clusterId } = decodeJoinToken(token);
+  const { role, zone, data } = config;
+  const joined = { ok: true, name, role, zone, clusterId, data, joinedBefore: true };
+  if (json) io.out(`${JSON.stringify(joined)}\n`);
+  else io.out(`${name} has joined cluster ${clusterId} already; the token was not used\n`);
+}
+
+type AgentOptions = Readonly<Record<string, unknown>>;
+
+async function joinAndStart(
+  token: string,
+  options: JoinOptions & AgentOptions,
+  io: Io,
+): Promise<number> {
+  const { start, service, json = false, name: wanted, ...rest } = options;
+  const { config, joined } = await startFor(token, wanted, rest, io);
+  const { data } = config;
+  if (service === true) checkService('join');
+  if (joined !== null) tellJoined(joined, token, config, json, io);
+  // The name is the certificate's from here on, whatever a variable or a file says.
+  const nodeId = joined ?? (await joinBy(token, config, json, io));
+  const agent = { ...rest, data, nodeId };
+  if (service === true) {
+    await installService({ name: nodeId, options: agent, env: io.env }, io);
+    return exitCodes.ok;
+  }
+  if (start) return runAgent(agent, io);
+  if (!json) io.out(howToStart(data));
+  return exitCodes.ok;
+}
+
+export function addJoinCommands(program: Command, io: Io, exit: Run): void {
+  const ended = (run: Promise<number>, json: boolean): Promise<void> =>
+    run
+      .catch((thrown: unknown) => tellError(thrown, io, json))
+      .then((code) => {
+        exit(code);
+        setImmediate(() => process.exit(code));
+      });
+  program
+    .command('init')
+    .description('makes a new cluster: its keys, and the folder of its first master')
+    .option('--name <name>', 'name of this node (default: the host name)')
+    .option('--zone <zone>', 'failure zone (default: default)')
+    .option('--data <folder>', 'folder for everything this node keeps (default: ~/.bellwether)')
+    .option('--json', 'answer as JSON')
+    .action((options: FolderOptions) => ended(init(options, io), options.json === true));
+  const command = program
+    .command('join <token>')
+    .description('joins a cluster by a token of `token create`, then runs the agent')
+    .option('--name <name>', 'name of this node, if the token leaves it open')
+    .option('--no-start', 'only join; start later with: bellwether agent')
+    .option('--service', 'install and start a systemd service instead of running here')
+    .option('--json', 'answer as JSON');
+  withAgentOptions(command).action(
+    (token: string, options: JoinOptions & Readonly<Record<string, unknown>>) =>
+      ended(joinAndStart(token, options, io), options.json === true),
+  );
+}

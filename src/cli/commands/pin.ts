@@ -1,0 +1,191 @@
+/**
+ * `pin add|rm|ls|status`: what is to be kept in how many copies, and where the copies are.
+ */
+import type { Command } from 'commander';
+import type { PinReport } from '../../agent/api.ts';
+import type { Client } from '../client/client.ts';
+import { askUntil } from '../client/poll.ts';
+import { durationMsOrNever, keyValue, wholeNumber } from '../option-values.ts';
+import type { Act, Context } from '../program.ts';
+import { ageOf, asOf, clean, sizeOf, tableOf } from '../table.ts';
+import { pinSince } from '../upload.ts';
+
+interface Written {
+  readonly cid: string;
+  readonly version: number | null;
+  readonly index: number;
+}
+
+const pageSize = 500;
+/** A copy that is older than this is told as old: nobody may have heard the leader for days. */
+const staleMsMax = 5000;
+/** Whoever made a pin waits no longer to hear more of it. */
+const pinnedMsMax = 3000;
+
+const pinPath = (cid: string | undefined): string => `/v1/pins/${encodeURIComponent(cid ?? '')}`;
+
+/** An end after so many milliseconds, or never. The agent counts them: this clock may be wrong. */
+const endIn = (ms: number) => (Number.isFinite(ms) ? { expiresInMs: ms } : { expiresAt: null });
+
+const confirmation = ({ confirmMany }: Readonly<Record<string, unknown>>) => ({
+  confirmMany: confirmMany === true ? 'true' : undefined,
+});
+
+/** `3 of 2-3`: verified copies, and how many are wanted; `?` while no leader knows. */
+export const copiesText = ({ verified, checking, min, max }: PinReport): string =>
+  `${verified ?? '?'} of ${min === max ? min : `${min}-${max}`}` +
+  (verified === null && checking ? ', checking' : '');
+
+/** Who has a verified copy. */
+export function holdersText({ verified, copies }: PinReport): string {
+  if (verified === null) return '?';
+  const holders = copies.filter((copy) => copy.verified);
+  return holders.map(({ node }) => node).join(', ');
+}
+
+const labelsText = ({ labels }: PinReport): string =>
+  Object.entries(labels)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(', ');
+
+/** One pin with its copies; labels and an end only where there are any. */
+export function pinText(pin: PinReport): string {
+  const labels = labelsText(pin);
+  const head =
+    `${pin.cid}  ${clean(pin.name)}\n` +
+    `size ${sizeOf(pin.bytes)}, copies verified ${copiesText(pin)}, version ${pin.version}\n` +
+    (labels === '' ? '' : `labels ${clean(labels)}\n`) +
+    (pin.expiresAt === null ? '\n' : `ends ${pin.expiresAt}\n\n`);
+  const rows = pin.copies.map(({ node, status, verified, ageMs }) => [
+    node,
+    status?.state ?? 'not reported',
+    verified === null ? (pin.checking ? 'checking' : '?') : verified ? 'yes' : 'no',
+    status ? sizeOf(status.bytesDone) : null,
+    ageOf(ageMs),
+    status?.lastError ?? '',
+  ]);
+  return head + tableOf(['NODE', 'STATE', 'VERIFIED', 'DONE', 'REPORTED', 'LAST ERROR'], rows);
+}
+
+/** A line for each pin; columns for labels and ends only where a pin has any. */
+export function pinsText(pins: readonly PinReport[]): string {
+  const columns: [string, (pin: PinReport) => string | null][] = [
+    ['CID', ({ cid }) => cid],
+    ['NAME', ({ name }) => name],
+    ['SIZE', ({ bytes }) => sizeOf(bytes)],
+    ['COPIES', copiesText],
+    ['NODES', holdersText],
+  ];
+  if (pins.some(({ expiresAt }) => expiresAt !== null))
+    columns.push(['ENDS', ({ expiresAt }) => expiresAt]);
+  if (pins.some((pin) => labelsText(pin) !== '')) columns.push(['LABELS', labelsText]);
+  return tableOf(
+    columns.map(([heading]) => heading),
+    pins.map((pin) => columns.map(([, cell]) => cell(pin))),
+  );
+}
+
+/** The pin that was just written; null: this node can't tell of it so soon. */
+async function pinAsWritten(client: Client, written: Written): Promise<PinReport | null> {
+  const ask = () => pinSince(client, written);
+  try {
+    const done = (now: unknown) => now !== null;
+    const pin = await askUntil(await ask(), { ask, done, limitMs: pinnedMsMax });
+    return pin === null || 'detail' in pin ? null : pin;
+  } catch {
+    return null; // it is pinned all the same
+  }
+}
+
+/** What whoever pins may not expect: an end that somebody set before, and that nobody has it. */
+function surprisesText(pin: PinReport): string {
+  const { expiresAt, verified } = pin;
+  const end = `it ends ${expiresAt} and is removed then; with --expire-in never it stays\n`;
+  const origin = 'members copy from each other, not from public IPFS';
+  const none = `${copiesText(pin)} copies yet: ${origin}\n`;
+  return (expiresAt === null ? '' : end) + (verified === 0 ? none : '');
+}
+
+/** Answers from a copy that may lack changes are told as such. */
+function warnIfStale({ io }: Context, ages: readonly (number | null)[]): void {
+  const oldestMs = Math.max(...ages.map((ms) => ms ?? Number.POSITIVE_INFINITY));
+  if (oldestMs <= staleMsMax) return;
+  const age = asOf(Number.isFinite(oldestMs) ? oldestMs : null);
+  io.err(`bellwether: this node's copy, ${age}; newer changes may be missing\n`);
+}
+
+interface Page {
+  readonly pins: readonly PinReport[];
+  readonly next: string | null;
+  readonly staleMs: number | null;
+}
+
+async function list(context: Context): Promise<void> {
+  const { client, tell } = context;
+  const pins: PinReport[] = [];
+  const ages: (number | null)[] = [];
+  for (let after: string | undefined, more = true; more; ) {
+    const page: Page = await client.call('GET', '/v1/pins', { query: { after, limit: pageSize } });
+    pins.push(...page.pins);
+    ages.push(page.staleMs);
+    more = page.next !== null;
+    after = page.next ?? undefined;
+  }
+  warnIfStale(context, ages);
+  tell(pins, () => pinsText(pins));
+}
+
+export function addPinCommands(program: Command, act: Act): void {
+  const pin = program.command('pin').description('what is kept, and in how many copies');
+  pin
+    .command('add')
+    .description('pins a CID, or changes what is wanted of it')
+    .argument('<cid>')
+    .option('--name <name>')
+    .option('--min <copies>', 'repair below this many', wholeNumber)
+    .option('--max <copies>', 'trim above this many', wholeNumber)
+    .option('--label <key=value>', 'replaces the labels; once for each', keyValue)
+    .option('--expire-in <duration>', 'ends then, such as 30d; never: stays', durationMsOrNever)
+    .option('--confirm-many', 'even though many pins were removed, and this one ends soon')
+    .action(
+      act(async ({ client, args: [cid], options, tell }) => {
+        const { name, min, max, label: labels, expireIn } = options;
+        const end = typeof expireIn === 'number' ? endIn(expireIn) : {};
+        const done = await client.write<Written>('PUT', pinPath(cid), {
+          query: confirmation(options),
+          json: { name, min, max, labels, ...end },
+        });
+        const now = await pinAsWritten(client, done);
+        tell({ ...done, expiresAt: now?.expiresAt, verified: now?.verified }, () => {
+          const text = `pinned ${done.cid}, version ${done.version}\n`;
+          return now === null ? text : text + surprisesText(now);
+        });
+      }),
+    );
+  pin
+    .command('rm')
+    .description('unpins; the nodes delete the blocks after it')
+    .argument('<cid>')
+    .option('--confirm-many', 'even though many pins were removed within the hour')
+    .action(
+      act(async ({ client, args: [cid], options, tell }) => {
+        const query = confirmation(options);
+        const done = await client.write<Written>('DELETE', pinPath(cid), { query });
+        tell(done, () => `unpinned ${done.cid}\n`);
+      }),
+    );
+  pin.command('ls').description('every pin with its copies').action(act(list));
+  pin
+    .command('status')
+    .description('one pin, node by node')
+    .argument('<cid>')
+    .action(
+      act(async (context) => {
+        const { client, args, tell } = context;
+        const path = pinPath(args[0]);
+        const report = await client.call<PinReport & Pick<Page, 'staleMs'>>('GET', path);
+        warnIfStale(context, [report.staleMs]);
+        tell(report, () => pinText(report));
+      }),
+    );
+}

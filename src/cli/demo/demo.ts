@@ -1,0 +1,127 @@
+/**
+ * The demo that stays up: five agents, the given files replicated, and a page that tells who leads,
+ * what is where and what to try. It ends with Ctrl-C and leaves no process and no port behind.
+ */
+import type { PinReport } from '../../agent/api.ts';
+import type { DaemonView } from '../../daemons/api.ts';
+import { copiesText, holdersText } from '../commands/pin.ts';
+import { exitCodes } from '../exit-code.ts';
+import type { Io } from '../io.ts';
+import { programText } from '../program-name.ts';
+import { sizeOf, tableOf } from '../table.ts';
+import type { DemoOptions } from './command.ts';
+import { addParts, partsOf, waitForPins } from './content.ts';
+import { allWork } from './daemons-script.ts';
+import { nodeRows, onStage, type Stage } from './harness.ts';
+import type { FlockNode } from './local-cluster.ts';
+import { actingLeader, votersOf } from './wait.ts';
+import { demoTiming, lockDemo } from './workspace.ts';
+
+const copies = { min: 2, max: 3 };
+const replicatedMsMax = 120_000;
+
+function nodesText(stage: Stage, leader: string): string {
+  return tableOf(
+    ['NODE', 'ROLE', 'LEADS', 'PID', 'STATUS PORT', 'DATA'],
+    stage.flock.nodes.map((node) => [
+      node.name,
+      node.role,
+      node.name === leader ? 'yes' : '',
+      node.pid(),
+      node.statusUrl,
+      node.data,
+    ]),
+  );
+}
+
+const pinsText = (pins: readonly PinReport[]): string =>
+  tableOf(
+    ['NAME', 'SIZE', 'COPIES', 'WHERE', 'CID'],
+    pins.map((pin) => [pin.name, sizeOf(pin.bytes), copiesText(pin), holdersText(pin), pin.cid]),
+  );
+
+const daemonsText = ({ flock }: Stage, seen: readonly (readonly DaemonView[])[]): string =>
+  tableOf(
+    ['NODE', 'DAEMON', 'PID', 'API', 'WHAT IT SAYS'],
+    flock.nodes.flatMap(({ name }, i) =>
+      (seen[i] ?? []).map((one) => [name, one.type, one.pid, one.url, one.finding?.detail ?? '']),
+    ),
+  );
+
+type Seen = Pick<FlockNode, 'statusUrl' | 'data' | 'pid'>;
+
+/** Each command names its agent: where it is typed BELLWETHER_URL may name another cluster. */
+export function tryText(
+  { first, leader, leecher }: Readonly<Record<'first' | 'leader' | 'leecher', Seen>>,
+  cid: string,
+  heir: string,
+): string {
+  const program = programText();
+  const url = ` --url ${first.statusUrl}`;
+  const token = `${url} --data ${first.data}`;
+  return [
+    'Try, in another terminal:',
+    `  ${program} status${url}`,
+    `  ${program} pin status ${cid}${url}`,
+    `  ${program} get ${cid} -o back --url ${leecher.statusUrl}`,
+    `  ${program} index put knowledge_graph hello '{"to":"world"}'${token}`,
+    `  ${program} switchover --to ${heir}${token}   # a master takes the lead back`,
+    `  kill -9 ${leader.pid()}   # the leader; then: ${program} leader --url ${leecher.statusUrl}`,
+    '',
+    `Timing as usual, but for the sake of watching: hold ${demoTiming.holdMs / 1000} s, ` +
+      `voter grace ${demoTiming.voterGraceMs / 1000} s, ` +
+      `repair grace ${demoTiming.repairGraceMs / 1000} s.`,
+    'Ctrl-C ends all five.',
+    '',
+  ].join('\n');
+}
+
+export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
+  const parts = await partsOf(options.files);
+  const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
+  const unlock = lockDemo();
+  const say = (text: string): void => io.err(`${text}\n`);
+  try {
+    say('starting five agents on this machine ...');
+    await onStage(
+      { keep: options.keep, bytes, usualPorts: true, daemons: options.daemons, say },
+      io,
+      async (stage) => {
+        const { flock } = stage;
+        const leading = flock.node(stage.leader.name);
+        if (options.daemons) {
+          say('waiting for kubo and ipfs-cluster on every node ...');
+          const seen = await Promise.all(flock.nodes.map(allWork));
+          if (!options.json) io.out(`${daemonsText(stage, seen)}\n`);
+        }
+        const startedMs = performance.now();
+        const { pins } = await addParts(leading.client(), parts, copies);
+        const cids = pins.map(({ cid }) => cid);
+        const reports = await waitForPins(() => leading, cids, replicatedMsMax);
+        const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+        say(
+          `${sizeOf(bytes)} in ${pins.length} pins have their verified copies after ${seconds} s\n`,
+        );
+        const leader = (await actingLeader(flock)) ?? stage.leader;
+        const told = { ok: true, nodes: nodeRows(flock), leader, pins: reports };
+        if (options.json) io.out(`${JSON.stringify(told)}\n`);
+        else {
+          const { name, role, term } = leader;
+          io.out(`${name} (${role}) leads in term ${term}.\n\n${nodesText(stage, name)}\n`);
+          const [first, leecher] = [flock.node('master-1'), flock.node('leecher-1')];
+          const seen = { first, leader: flock.node(name), leecher };
+          // Only a voter can take the lead, and which of the workers is one differs.
+          const voters = (await votersOf(seen.leader)) ?? [];
+          const heir = voters.findLast((voter) => voter !== name) ?? 'master-2';
+          io.out(`${pinsText(reports)}\n${tryText(seen, reports[0]?.cid ?? 'CID', heir)}`);
+        }
+        const signal = await stage.untilInterrupted();
+        say(`\n${signal}: ending the five agents ...`);
+      },
+    );
+    say('all ended');
+    return exitCodes.ok;
+  } finally {
+    unlock();
+  }
+}

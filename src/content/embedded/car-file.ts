@@ -1,0 +1,157 @@
+/**
+ * Blocks in and out as CAR files (version 1), the format that every IPFS program reads. Out go
+ * DAGs, each block once, to a backup or another engine such as kubo; what comes in is believed only
+ * block by block, after hashing, and a pin only when all of its blocks came.
+ */
+import { CarBlockIterator } from '@ipld/car/iterator';
+import { CarWriter } from '@ipld/car/writer';
+import type { CID } from 'multiformats/cid';
+import type { CidText } from '../../base/brand.ts';
+import { AgentError, errorText } from '../../base/error.ts';
+import { type BlockKey, blockKey, cidText, matchesKey, parseCid } from '../cid-text.ts';
+import type { BlockStore } from './block-store.ts';
+import { linksOf, listDag } from './dag.ts';
+import type { PinTable } from './pin-table.ts';
+
+/** Keys remembered so that a block goes out once; above it a block may be sent again. */
+const seenMax = 1_000_000;
+
+/** The blocks of one root, from wherever; throws for one that can't be had. */
+export type BlockLoader = (cid: CID) => Promise<Uint8Array>;
+
+/**
+ * Puts what is below `root` and not in `sent`, which grows once all of it is put. The root comes
+ * last: an engine that has it has all of the DAG, also when the stream broke off.
+ */
+async function putDag(
+  writer: Pick<CarWriter, 'put'>,
+  root: CID,
+  load: BlockLoader,
+  sent: Set<BlockKey>,
+): Promise<void> {
+  const own = new Set<BlockKey>();
+  const stack = [root];
+  let rootBytes: Uint8Array | null = null;
+  for (let cid = stack.pop(); cid !== undefined; cid = stack.pop()) {
+    const key = blockKey(cid);
+    if (sent.has(key) || own.has(key)) continue;
+    if (own.size < seenMax) own.add(key);
+    const bytes = await load(cid);
+    const links = linksOf(cid, bytes); // throws for what no reader would take
+    if (rootBytes === null) rootBytes = bytes;
+    else await writer.put({ cid, bytes });
+    for (const link of links.reverse()) stack.push(link.cid);
+  }
+  if (rootBytes !== null) await writer.put({ cid: root, bytes: rootBytes });
+  for (const key of own) if (sent.size < seenMax) sent.add(key);
+}
+
+/**
+ * The DAGs of `roots`, in order, each block once. One that can't be had whole ends the stream with
+ * its error, or is left where it is if `goesOn` says so.
+ */
+export async function* carOf(
+  roots: readonly CID[],
+  loaderOf: (root: CID) => BlockLoader,
+  goesOn: () => boolean = () => false,
+): AsyncGenerator<Uint8Array> {
+  const { writer, out } = CarWriter.create([...roots]);
+  const fill = async (): Promise<void> => {
+    try {
+      const sent = new Set<BlockKey>();
+      for (const root of roots)
+        try {
+          await putDag(writer, root, loaderOf(root), sent);
+        } catch (thrown) {
+          if (!goesOn()) throw thrown;
+        }
+    } finally {
+      await writer.close();
+    }
+  };
+  const filled = fill();
+  // The error is thrown after what was written before it; until then nobody waits for it.
+  filled.catch(() => undefined);
+  yield* out;
+  await filled;
+}
+
+export interface CarFacts {
+  /** Those that are whole in it. */
+  readonly roots: readonly CidText[];
+  readonly blocks: number;
+  readonly bytes: number;
+}
+
+/** The roots of which every block is among `links`, which has those of each block. */
+function wholeOf(
+  roots: readonly CID[],
+  links: ReadonlyMap<BlockKey, readonly BlockKey[]>,
+): readonly CID[] {
+  const whole = new Set<BlockKey>();
+  return roots.filter((root) => {
+    const own = new Set<BlockKey>();
+    const stack = [blockKey(root)];
+    for (let key = stack.pop(); key !== undefined; key = stack.pop()) {
+      if (whole.has(key) || own.has(key)) continue;
+      const below = links.get(key);
+      if (below === undefined) return false;
+      own.add(key);
+      for (const link of below) stack.push(link);
+    }
+    for (const key of own) whole.add(key);
+    return true;
+  });
+}
+
+/**
+ * Reads a CAR to its end and hands every block, once and hashed, to `keep`. Throws `damaged` when a
+ * block is not what its CID says.
+ */
+export async function readCar(
+  source: AsyncIterable<Uint8Array>,
+  keep: (key: BlockKey, bytes: Uint8Array) => Promise<void>,
+): Promise<CarFacts> {
+  const damaged = (what: string, cause?: unknown): AgentError =>
+    new AgentError('damaged', `the blocks (CAR): ${what}`, { cause });
+  const links = new Map<BlockKey, readonly BlockKey[]>();
+  let bytes = 0;
+  let roots: CID[];
+  try {
+    const blocks = await CarBlockIterator.fromIterable(source);
+    roots = await blocks.getRoots();
+    for await (const { cid, bytes: data } of blocks) {
+      const key = blockKey(cid);
+      if (!(await matchesKey(key, data))) throw damaged(`block ${cidText(cid)} has other bytes`);
+      if (links.has(key)) continue;
+      links.set(
+        key,
+        linksOf(cid, data).map((link) => blockKey(link.cid)),
+      );
+      bytes += data.length;
+      await keep(key, data);
+    }
+  } catch (thrown) {
+    if (thrown instanceof AgentError) throw thrown;
+    throw damaged(errorText(thrown), thrown);
+  }
+  return { roots: wholeOf(roots, links).map(cidText), blocks: links.size, bytes };
+}
+
+/** Stores all blocks of a CAR and pins the roots that are whole; durable when it resolves. */
+export async function importCar(
+  { store, table }: { readonly store: BlockStore; readonly table: PinTable },
+  source: AsyncIterable<Uint8Array>,
+  nowMs: number,
+): Promise<CarFacts> {
+  const holder = -1;
+  const facts = await readCar(source, (key, bytes) => store.put(holder, key, bytes));
+  await store.flush(holder);
+  for (const text of facts.roots) {
+    const list = await listDag(parseCid(text, 'cid'), store);
+    const [row] = table.ensure([text], nowMs);
+    if (row !== undefined) await table.complete(row.id, list.keys, list.bytes, nowMs);
+  }
+  store.release(holder);
+  return facts;
+}

@@ -1,0 +1,300 @@
+/**
+ * The libp2p host of the content thread, with a key and connections of its own, and bitswap on it.
+ * The private network key guards it as it guards the mesh, and only content hosts of certified
+ * members are let in (admission.ts). Bitswap's server side answers who wants what, and the blocks
+ * go out by themselves (block-server.ts). Of its client side only the sending and arrival are used
+ * (`network` and `wantList`, public on the class of 3.2.3 but not in its interface): its own want
+ * list broadcasts to every peer and never sends a cancel, so each block would come from everybody.
+ */
+import { yamux } from '@chainsafe/libp2p-yamux';
+import { type BitswapComponents, createBitswap } from '@helia/bitswap';
+import { type Identify, identify } from '@libp2p/identify';
+import type { Connection, Libp2p, PeerId, PrivateKey } from '@libp2p/interface';
+import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id';
+import { tcp } from '@libp2p/tcp';
+import type { AbstractStream } from '@libp2p/utils';
+import { createLibp2p } from 'libp2p';
+import type { CID } from 'multiformats/cid';
+import { assert } from '../../base/assert.ts';
+import { AgentError } from '../../base/error.ts';
+import { addressSorter, dialOpts, dialTargets } from '../../mesh/pnet/dial-options.ts';
+import { createPorch } from '../../mesh/pnet/handshake-limiter.ts';
+import { quietNoise } from '../../mesh/pnet/noise.ts';
+import { type OwnAddresses, ownAddresses } from '../../mesh/pnet/own-addresses.ts';
+import { createNetworkGuard } from '../../mesh/pnet/protector.ts';
+import { membersMax } from '../../wire/configuration.ts';
+import { createHandshakeWatch } from '../../wire/handshake-watch.ts';
+import type { NetworkKeys } from '../../wire/network-key.ts';
+import { blockKey, hasherOf } from '../cid-text.ts';
+import { type Admission, createAdmission } from './admission.ts';
+import type { WireBlock } from './block-sender.ts';
+import { type BlockServer, createBlockServer } from './block-server.ts';
+import type { BlockStore } from './block-store.ts';
+
+const connectionsMax = 2 * membersMax; // whoever looks for a root asks everybody
+const inboundPerSecondMax = 1000; // agents behind one address are not an attack
+const inboundPendingMax = 1024; // of all addresses; each has a share (pnet/porch.ts)
+const messageTimeoutMs = 60_000;
+/**
+ * Messages on their way to all peers together. libp2p lets each peer have a thousand streams; with
+ * room for fewer in all, one machine that stands still would soon keep them all waiting.
+ */
+const sendingMax = 1024 * connectionsMax;
+const questionBytesMax = 64 * 1024; // more are blocks; who only asks for some has not answered
+
+export type WantKind = 'have' | 'block' | 'cancel';
+
+export interface Want {
+  readonly cid: CID;
+  readonly kind: WantKind;
+}
+
+export interface HostHandlers {
+  /** A part of a block arrived: on a slow line whole ones are far between. */
+  onBytes(from: string): void;
+  /** `cid` was computed from the bytes: they are verified. */
+  onBlock(from: string, cid: CID, bytes: Uint8Array): void;
+  onPresence(from: string, cid: CID, has: boolean): void;
+  onLink(peer: string, connected: boolean): void;
+}
+
+/** Somebody who was not let in. */
+export interface RefusedPeer {
+  readonly code: 'handshake-failed' | 'not-a-member';
+  readonly address: string;
+  readonly peer: string | null;
+}
+
+export interface ContentHost {
+  readonly peerId: string;
+  start(handlers: HostHandlers): Promise<void>;
+  stop(): Promise<void>;
+  addresses(): string[];
+  dial(peerId: string, addresses: readonly string[], timeoutMs: number): Promise<void>;
+  connected(peerId: string): boolean;
+  /** Who may be connected: the content hosts of certified members; others are cut off. */
+  setMembers(peers: readonly string[]): void;
+  /** One message; rejects when it could not be sent. */
+  send(peerId: string, wants: readonly Want[]): Promise<void>;
+}
+
+interface WantEntry {
+  readonly cid: Uint8Array;
+  readonly priority: number;
+  readonly cancel: boolean;
+  readonly wantType: 'WantBlock' | 'WantHave';
+  readonly sendDontHave: boolean;
+}
+
+interface Message {
+  full: boolean;
+  pendingBytes: number;
+  wantlist: Map<string, WantEntry>;
+  blocks: Map<string, WireBlock>;
+  blockPresences: Map<string, unknown>;
+}
+
+/** What we use of the class behind createBitswap. */
+interface BitswapInside {
+  readonly network: {
+    sendMessage(peer: PeerId, message: Message, options?: unknown): Promise<void>;
+    /** Takes a stream of messages; registered when bitswap starts. */
+    _onStream(stream: Pick<AbstractStream, 'onData'>, connection: Connection): void;
+  };
+  readonly wantList: EventTarget;
+  start(): Promise<void>;
+  stop(): Promise<void>;
+}
+
+type BlockEvent = CustomEvent<{ sender: { toString(): string }; cid: CID; block: Uint8Array }>;
+type PresenceEvent = CustomEvent<{ sender: { toString(): string }; cid: CID; has: boolean }>;
+
+interface Door {
+  readonly admission: Admission;
+  readonly onRefused: (refused: RefusedPeer) => void;
+}
+
+async function createHost(
+  options: HostOptions,
+  { admission, onRefused }: Door,
+): Promise<Libp2p<{ identify: Identify; ownAddresses: OwnAddresses }>> {
+  const watch = createHandshakeWatch((address) =>
+    onRefused({ code: 'handshake-failed', address, peer: null }),
+  );
+  const porch = createPorch();
+  return createLibp2p({
+    start: false,
+    privateKey: options.privateKey,
+    addresses: { listen: [...options.listen], announce: [...options.announce] },
+    transports: [tcp({ dialOpts })],
+    connectionEncrypters: [quietNoise()],
+    streamMuxers: [yamux()],
+    connectionProtector: createNetworkGuard(options.networkKeys, { watch }),
+    connectionManager: {
+      maxConnections: connectionsMax,
+      inboundConnectionThreshold: inboundPerSecondMax,
+      maxIncomingPendingConnections: inboundPendingMax,
+      addressSorter,
+    },
+    connectionMonitor: { enabled: false },
+    services: { identify: identify(), ownAddresses },
+    // Inside a private network every address is one that we were told to use.
+    connectionGater: {
+      denyDialMultiaddr: () => false,
+      denyDialPeer: (peer) => !admission.has(peer.toString()),
+      denyInboundConnection: (connection) => !porch.admits(connection),
+      denyInboundEncryptedConnection: async (peer, connection) => {
+        watch.passed(connection);
+        if (await admission.admits(peer.toString())) {
+          porch.passed(connection);
+          return false;
+        }
+        const address = connection.remoteAddr.toString();
+        onRefused({ code: 'not-a-member', address, peer: peer.toString() });
+        return true;
+      },
+    },
+  });
+}
+
+function startBitswap(libp2p: Libp2p, store: BlockStore): BitswapInside {
+  const server = createBlockServer({ libp2p, store });
+  const components = {
+    libp2p,
+    logger: (libp2p as unknown as { logger: BitswapComponents['logger'] }).logger,
+    blockstore: server.names,
+    // Providers are exactly those that we are told; nothing is looked up.
+    routing: { findProviders: async function* () {} },
+    getHasher: (code: number) => {
+      const hasher = hasherOf(code);
+      if (hasher === null) throw new AgentError('bad-request', `hash 0x${code.toString(16)}`);
+      return hasher;
+    },
+  };
+  const made = createBitswap(components as unknown as BitswapComponents, {
+    messageSendTimeout: messageTimeoutMs,
+    messageReceiveTimeout: messageTimeoutMs,
+    messageSendConcurrency: sendingMax,
+    // Names are short: it would take each of them for a block that is sent at once.
+    maxSizeReplaceHasWithBlock: 0,
+  }) as unknown as BitswapInside;
+  assert(typeof made.network?.sendMessage === 'function', 'bitswap has a network');
+  assert(typeof made.network._onStream === 'function', 'bitswap takes streams');
+  assert(made.wantList instanceof EventTarget, 'bitswap has a want list');
+  sendBlocksApart(made, server);
+  return made;
+}
+
+/** Takes the blocks out of outgoing messages and sends them our way (see block-server.ts). */
+function sendBlocksApart({ network }: BitswapInside, server: BlockServer): void {
+  const sendPlain = network.sendMessage.bind(network);
+  network.sendMessage = async (peer, message, options) => {
+    const named = [...message.blocks.values()];
+    message.blocks.clear();
+    const rest = message.blockPresences.size + message.wantlist.size;
+    if (rest > 0 || message.full) await sendPlain(peer, message, options);
+    const missing = named.length > 0 ? await server.send(peer, named) : [];
+    if (missing.length > 0) await sendPlain(peer, messageOf([], missing));
+  };
+}
+
+export interface HostOptions {
+  readonly privateKey: PrivateKey;
+  readonly listen: readonly string[];
+  readonly announce: readonly string[];
+  /** Asked for at every connection: they may change while the host runs. */
+  readonly networkKeys: () => NetworkKeys;
+}
+
+function messageOf(wants: readonly Want[], missing: readonly CID[] = []): Message {
+  const wantlist = new Map<string, WantEntry>();
+  for (const { cid, kind } of wants) {
+    wantlist.set(blockKey(cid), {
+      cid: cid.bytes,
+      priority: 1,
+      cancel: kind === 'cancel',
+      wantType: kind === 'have' ? 'WantHave' : 'WantBlock',
+      sendDontHave: kind !== 'cancel',
+    });
+  }
+  const blockPresences = new Map(
+    missing.map((cid) => [blockKey(cid), { cid: cid.bytes, type: 'DoNotHaveBlock' }]),
+  );
+  return { full: false, pendingBytes: 0, wantlist, blocks: new Map(), blockPresences };
+}
+
+/** Tells whenever more of a block came, if only a part of it. */
+export function noticeBytes(stream: Pick<AbstractStream, 'onData'>, tell: () => void): void {
+  const take = stream.onData.bind(stream);
+  let bytes = 0;
+  stream.onData = (data) => {
+    bytes += data.byteLength;
+    if (bytes > questionBytesMax) tell();
+    take(data);
+  };
+}
+
+export async function createContentHost(
+  deps: { store: BlockStore; onRefused: (refused: RefusedPeer) => void },
+  options: HostOptions,
+): Promise<ContentHost> {
+  const admission = createAdmission();
+  const libp2p = await createHost(options, { admission, onRefused: deps.onRefused });
+  const bitswap = startBitswap(libp2p, deps.store);
+  /** Asked by names that come from gossip, where a member may have made one up. */
+  const linked = new Set<string>();
+
+  function listenTo(handlers: HostHandlers): void {
+    const { network } = bitswap;
+    const accept = network._onStream;
+    network._onStream = (stream, connection) => {
+      const from = connection.remotePeer.toString();
+      noticeBytes(stream, () => handlers.onBytes(from));
+      accept(stream, connection);
+    };
+    bitswap.wantList.addEventListener('block', (event) => {
+      const { sender, cid, block } = (event as BlockEvent).detail;
+      handlers.onBlock(sender.toString(), cid, block);
+    });
+    bitswap.wantList.addEventListener('presence', (event) => {
+      const { sender, cid, has } = (event as PresenceEvent).detail;
+      handlers.onPresence(sender.toString(), cid, has);
+    });
+    libp2p.addEventListener('peer:connect', ({ detail: peer }) => {
+      linked.add(peer.toString());
+      handlers.onLink(peer.toString(), true);
+    });
+    libp2p.addEventListener('peer:disconnect', ({ detail: peer }) => {
+      linked.delete(peer.toString());
+      handlers.onLink(peer.toString(), false);
+    });
+  }
+
+  return {
+    peerId: peerIdFromPrivateKey(options.privateKey).toString(),
+    start: async (handlers) => {
+      listenTo(handlers);
+      await libp2p.start();
+      await bitswap.start();
+    },
+    setMembers: (peers) => {
+      admission.set(peers);
+      for (const connection of libp2p.getConnections())
+        if (!admission.has(connection.remotePeer.toString()))
+          connection.abort(new Error('no certified member has this content host any more'));
+    },
+    stop: async () => {
+      admission.stop();
+      await bitswap.stop();
+      await libp2p.stop();
+    },
+    addresses: libp2p.services.ownAddresses.list,
+    dial: async (peerId, addresses, timeoutMs) => {
+      const targets = addresses.flatMap((address) => dialTargets(address, peerId));
+      await libp2p.dial(targets, { signal: AbortSignal.timeout(timeoutMs) });
+    },
+    connected: (peerId) => linked.has(peerId),
+    send: (peerId, wants) =>
+      bitswap.network.sendMessage(peerIdFromString(peerId), messageOf(wants)),
+  };
+}

@@ -1,0 +1,273 @@
+/**
+ * The content thread's composition: store, table, host, exchange and runner, and the operations on
+ * them. Started in order, stopped in reverse. It is the same whether it runs in a thread or, in a
+ * test, in the caller's own.
+ */
+import { present } from '../../base/assert.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { type NetworkKeys, onlyNetworkKey } from '../../wire/network-key.ts';
+import { type PinStatus, type Provider, pinPageMax, type StoredItem } from '../api.ts';
+import { blockKey, cidText, parseCid, wantedCid } from '../cid-text.ts';
+import { createBlockExchange } from './block-exchange.ts';
+import { createContentHost, type RefusedPeer } from './content-host.ts';
+import { createSameFolder, openStorage, type StorageDeps } from './content-storage.ts';
+import { listDag } from './dag.ts';
+import { createCollector, discardHolder } from './gc.ts';
+import { openHostKey } from './host-key.ts';
+import { adoptFound, releaseFound } from './orphan-blocks.ts';
+import { createPinRunner } from './pin-runner.ts';
+import { statusOf } from './pin-table.ts';
+import { createPossession } from './possession.ts';
+import { type ImportEntry, importUnixfs } from './unixfs-import.ts';
+import {
+  exportCar,
+  type FilePart,
+  type Listing,
+  listTree,
+  type ReadOptions,
+  readCar,
+  readFile,
+} from './unixfs-read.ts';
+import { createSoundBlocks } from './verified-blocks.ts';
+import type { EmbeddedOptions } from './worker-protocol.ts';
+
+/** Who is silent is given up much sooner; on a slow line the blocks of other pins come first. */
+const stallMsDefault = 120_000;
+const backoffMsMaxDefault = 300_000;
+const addsMax = 16;
+/** Gossip carries no more of one host. */
+const addressesMax = 16;
+/** The machine may get its address after the agent has started, and another one any time. */
+const lookAgainMs: Ms = 5000;
+
+export interface ContentService {
+  provider(): Provider;
+  setProviders(providers: readonly Provider[]): void;
+  /** Holds for connections from here on. */
+  setNetworkKeys(keys: NetworkKeys): void;
+  add(
+    entries: AsyncIterable<ImportEntry>,
+    onProgress: (bytes: number) => void,
+  ): Promise<StoredItem>;
+  cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
+  car(cid: CidText, options: ReadOptions): AsyncGenerator<Uint8Array>;
+  ls(where: { cid: CidText; path: string }, options: ReadOptions): Promise<Listing[]>;
+  exportCar(cids: readonly CidText[], options: ReadOptions): AsyncGenerator<Uint8Array>;
+  pin(cids: readonly CidText[]): void;
+  unpin(cid: CidText): Promise<void>;
+  pins(after?: CidText | null, limit?: number): PinStatus[];
+  pinsOf(cids: readonly CidText[]): PinStatus[];
+  /** Of these, the ones whose root is here and would go with the next collection. */
+  abandoned(cids: readonly CidText[]): CidText[];
+  prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
+  verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
+  collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
+  usage(): { bytesStored: number; bytesFree: number; blocks: number };
+  stop(): Promise<void>;
+}
+
+export interface ServiceDeps extends StorageDeps {
+  readonly onPinChange: (status: PinStatus) => void;
+  readonly onRefused: (refused: RefusedPeer) => void;
+  /** So many blocks were there that the table, a new or an older one, knew nothing of. */
+  readonly onFound: (blocks: number) => void;
+  /** Others reach this host elsewhere from now on. */
+  readonly onMoved: (provider: Provider) => void;
+}
+
+export async function openContentService(
+  deps: ServiceDeps,
+  options: EmbeddedOptions,
+): Promise<ContentService> {
+  const { db, files, store, table, generation, monoMs } = openStorage(deps, options);
+  const checkFolder = createSameFolder(options.dir);
+  const found = await adoptFound({ db, store, files, generation, nowMs: Date.now() });
+  const openedMs = monoMs();
+  if (found > 0) deps.onFound(found);
+  const { networkKey: given } = options;
+  let keys = typeof given === 'string' ? onlyNetworkKey(given) : given;
+  const host = await createContentHost(
+    { store, onRefused: deps.onRefused },
+    {
+      privateKey: await openHostKey(options.dir),
+      listen: options.listen,
+      announce: options.announce ?? [],
+      networkKeys: () => keys,
+    },
+  );
+  const onLost = (status: PinStatus): void => {
+    deps.onPinChange(status);
+    runner.kick(); // it is due again
+  };
+  const sound = createSoundBlocks({ table, store, onLost });
+  const exchange = createBlockExchange({ host, monoMs, random: Math.random });
+  const runner = createPinRunner(
+    {
+      table,
+      store,
+      sound,
+      exchange,
+      wallMs: Date.now,
+      random: Math.random,
+      onChange: deps.onPinChange,
+      discard: (holder) => discardHolder({ table, store }, holder),
+    },
+    {
+      stallMs: options.stallMs ?? stallMsDefault,
+      backoffMsMax: options.backoffMsMax ?? backoffMsMaxDefault,
+    },
+  );
+  await host.start(exchange.handlers);
+  runner.kick();
+
+  const provider = (): Provider => ({
+    peerId: host.peerId,
+    addresses: host.addresses().slice(0, addressesMax),
+  });
+  let place = provider();
+  const looking = setInterval(() => {
+    checkFolder(); // what it throws ends the thread, and the next one opens the right table
+    const last = place;
+    place = provider();
+    if (place.addresses.join() !== last.addresses.join()) deps.onMoved(place);
+  }, lookAgainMs);
+
+  const possession = createPossession({ table, store, sound, onLost });
+  const reading = { store, sound, exchange, waiting: new Set<() => void>() };
+  let adds = 0;
+  let lastHolder = 0;
+  /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
+  const exporting = new Set<number>();
+  const collector = createCollector({ table, store, files });
+  let collecting: Promise<{ blocks: number; bytes: number }> | null = null;
+
+  async function addHeld(
+    holder: number,
+    entries: AsyncIterable<ImportEntry>,
+    onProgress: (bytes: number) => void,
+  ): Promise<StoredItem> {
+    const made = await importUnixfs({ sound }, holder, entries, onProgress);
+    await store.flush(holder);
+    const cid = cidText(made.root);
+    const list = await listDag(made.root, store);
+    let isNew = false;
+    await runner.exclusively(cid, async () => {
+      isNew = table.find(cid) === null;
+      const [row] = table.ensure([cid], Date.now());
+      if (row === undefined || row.state === 'pinned') return;
+      await table.complete(row.id, list.keys, list.bytes, Date.now());
+      store.release(row.id);
+      deps.onPinChange(statusOf(present(table.find(cid), 'the pin just made')));
+    });
+    store.release(holder);
+    return { cid, bytes: made.bytes, blocks: list.keys.length, files: made.files, isNew };
+  }
+
+  async function add(
+    entries: AsyncIterable<ImportEntry>,
+    onProgress: (bytes: number) => void,
+  ): Promise<StoredItem> {
+    if (adds >= addsMax) throw new AgentError('overloaded', `${addsMax} adds are under way`);
+    adds += 1;
+    lastHolder -= 1; // holders of adds and exports are negative, those of pins positive
+    const holder = lastHolder;
+    try {
+      return await addHeld(holder, entries, onProgress);
+    } catch (thrown) {
+      await discardHolder({ table, store }, holder);
+      throw thrown;
+    } finally {
+      adds -= 1;
+    }
+  }
+
+  async function unpin(cid: CidText): Promise<void> {
+    const text = cidText(parseCid(cid, 'cid'));
+    await runner.exclusively(text, async () => {
+      const row = table.find(text);
+      if (row === null) return;
+      for (const holder of exporting) table.holdList(row.id, holder);
+      store.release(row.id);
+      table.remove(row.id);
+      collector.arrived([text]);
+    });
+  }
+
+  async function* exportPins(
+    cids: readonly CidText[],
+    read: ReadOptions,
+  ): AsyncGenerator<Uint8Array> {
+    lastHolder -= 1;
+    const holder = lastHolder;
+    exporting.add(holder);
+    try {
+      yield* exportCar(reading, cids, read);
+    } finally {
+      exporting.delete(holder);
+      store.release(holder);
+    }
+  }
+
+  async function collect(
+    spared: readonly CidText[] = [],
+  ): Promise<{ blocks: number; bytes: number }> {
+    checkFolder();
+    releaseFound(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
+    if (collecting === null) lastHolder -= 1;
+    collecting ??= collector.collect(lastHolder, spared).finally(() => {
+      collecting = null;
+    });
+    return collecting;
+  }
+
+  return {
+    provider,
+    setProviders: (providers) => {
+      host.setMembers(providers.map(({ peerId }) => peerId));
+      if (exchange.setProviders(providers)) runner.hurry();
+    },
+    setNetworkKeys: (next) => {
+      keys = next;
+    },
+    add,
+    cat: (where, read) => readFile(reading, where, read),
+    car: (cid, read) => readCar(reading, cid, read),
+    ls: (where, read) => listTree(reading, where, read),
+    exportCar: exportPins,
+    pin: (cids) => {
+      const texts = cids.map((cid) => cidText(parseCid(cid, 'cid')));
+      runner.pin(texts);
+      collector.arrived(texts);
+    },
+    unpin,
+    pins: (after = null, limit = pinPageMax) => table.page(after, limit),
+    pinsOf: (cids) =>
+      cids.flatMap((cid) => {
+        const row = table.find(cid);
+        return row === null ? [] : [statusOf(row)];
+      }),
+    abandoned: (cids) =>
+      cids.filter((cid) => {
+        const root = wantedCid(cid);
+        if (root === null) return false;
+        const key = blockKey(root);
+        return store.has(key) && !table.refers(key) && table.find(cid) === null;
+      }),
+    prove: possession.prove,
+    verify: possession.verify,
+    collectGarbage: collect,
+    usage: () => {
+      const { bytes, blocks } = store.totals();
+      return { bytesStored: bytes, bytesFree: store.bytesFree(), blocks };
+    },
+    stop: async () => {
+      clearInterval(looking);
+      exchange.stop();
+      await runner.stop();
+      await host.stop();
+      await store.settle(0);
+      db.close();
+    },
+  };
+}

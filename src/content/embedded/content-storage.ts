@@ -1,0 +1,93 @@
+/**
+ * The parts of the embedded engine that only touch this machine: block files, their table and the
+ * table of pins. They can be opened without the content thread, where no agent runs: that is how a
+ * backup's blocks get into a new folder.
+ */
+import { mkdirSync, readdirSync, statfsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { AgentError } from '../../base/error.ts';
+import { createBlockFiles } from './block-files.ts';
+import { createBlockStore } from './block-store.ts';
+import { type CarFacts, importCar } from './car-file.ts';
+import { openContentDb } from './content-db.ts';
+import { createGeneration } from './generation.ts';
+import { createPinTable } from './pin-table.ts';
+import { createLanes } from './semaphore.ts';
+import type { EmbeddedOptions } from './worker-protocol.ts';
+
+const diskLanesMax = 2; // of libuv's four threads; the others are the consensus log's
+const reserveBytesDefault = 256 * 1024 * 1024;
+
+export interface StorageDeps {
+  /** Free bytes of the disk that holds `dir`; tests hand in a small disk. */
+  readonly diskFree?: (dir: string) => number;
+}
+
+function statDiskFree(dir: string): number {
+  const { bavail, bsize } = statfsSync(dir);
+  return bavail * bsize;
+}
+
+function largestDatabase(dir: string): number {
+  const names = readdirSync(dir).filter((name) => name.endsWith('.sqlite'));
+  // One that is replaced may go at any moment.
+  const sizes = names.map((name) => statSync(join(dir, name), { throwIfNoEntry: false })?.size);
+  return Math.max(0, ...sizes.map((size) => size ?? 0));
+}
+
+/** Bytes of the disk that content leaves free now. */
+export function reserveOf(options: Pick<EmbeddedOptions, 'reserveBytes' | 'roomFor'>): number {
+  const { reserveBytes = reserveBytesDefault, roomFor } = options;
+  if (roomFor === undefined) return reserveBytes;
+  const { dir, leastBytes, times } = roomFor;
+  return Math.max(reserveBytes, leastBytes + times * largestDatabase(dir));
+}
+
+export function openStorage(
+  deps: StorageDeps,
+  options: Pick<EmbeddedOptions, 'dir' | 'reserveBytes' | 'roomFor' | 'storeBytesMax'>,
+) {
+  mkdirSync(options.dir, { recursive: true, mode: 0o700 });
+  const { storeBytesMax = null } = options;
+  const db = openContentDb(options.dir);
+  const lanes = createLanes(diskLanesMax);
+  const files = createBlockFiles({ lanes }, { dir: options.dir });
+  const monoMs = (): number => performance.now();
+  const diskFree = (): number => (deps.diskFree ?? statDiskFree)(options.dir);
+  const generation = createGeneration({ db, monoMs }, options);
+  const store = createBlockStore(
+    { db, files, generation, monoMs, diskFree },
+    { reserveBytes: () => reserveOf(options), storeBytesMax },
+  );
+  return { db, files, store, table: createPinTable(db), generation, monoMs };
+}
+
+/**
+ * Throws once another folder is where `dir` was, as when a disk is mounted there late: its files
+ * are not the ones that the open table speaks of.
+ */
+export function createSameFolder(dir: string): () => void {
+  const identity = (): string => {
+    const { dev, ino } = statSync(dir, { bigint: true });
+    return `${dev}:${ino}`;
+  };
+  const opened = identity();
+  return () => {
+    if (identity() !== opened) throw new AgentError('damaged', `${dir} is another folder now`);
+  };
+}
+
+/** Puts a CAR into the engine's folder `dir`, whose agent must not run, and pins its roots. */
+export async function importBlocks(
+  dir: string,
+  source: AsyncIterable<Uint8Array>,
+  nowMs: number,
+): Promise<CarFacts> {
+  const { db, store, table } = openStorage({}, { dir });
+  try {
+    return await importCar({ store, table }, source, nowMs);
+  } finally {
+    await store.settle(0);
+    db.close();
+  }
+}

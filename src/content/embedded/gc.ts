@@ -1,0 +1,115 @@
+/**
+ * Deleting blocks of no pin. A block goes only if no pin lists it, no pin or add in progress holds
+ * it, and nothing is writing it at that very moment; its row goes first, so a crash leaves a file
+ * that nobody trusts, never a row without a file. Files without a row are leftovers and go as well:
+ * those that a new or an older table did not know have got theirs by now (found-blocks.ts).
+ *
+ * A pin that is not whole yet holds only what it has walked over, and all that is missing may lie
+ * here: somebody took the pin away and made it again. So what such pins need is held first; on the
+ * other nodes the same content is in the same danger at the same time.
+ */
+import type { CidText } from '../../base/brand.ts';
+import { type BlockKey, wantedCid } from '../cid-text.ts';
+import type { BlockFiles } from './block-files.ts';
+import type { BlockStore } from './block-store.ts';
+import { holdPart } from './dag.ts';
+import type { PinTable } from './pin-table.ts';
+
+const batchMax = 256;
+const pageLimit = 1000;
+
+export interface Collected {
+  readonly blocks: number;
+  readonly bytes: number;
+}
+
+export interface GarbageDeps {
+  readonly table: PinTable;
+  readonly store: BlockStore;
+  readonly files: BlockFiles;
+}
+
+export interface Collector {
+  /** These became pins just now, or ceased to be: no collection under way takes their blocks. */
+  arrived(cids: readonly CidText[]): void;
+  /** `holder` is nobody else's; what `spared` would need stays. */
+  collect(holder: number, spared: readonly CidText[]): Promise<Collected>;
+}
+
+export function createCollector(deps: GarbageDeps): Collector {
+  const { table, store } = deps;
+  /** Pins that came during a collection; null: there is none. */
+  let arrivals: CidText[] | null = null;
+
+  async function holdAll(cids: readonly CidText[], holder: number): Promise<void> {
+    for (const cid of cids) {
+      const root = wantedCid(cid);
+      if (root !== null) await holdPart(root, store, holder);
+    }
+  }
+
+  return {
+    arrived: (cids) => void arrivals?.push(...cids),
+    collect: async (holder, spared) => {
+      const come: CidText[] = [...spared];
+      arrivals = come;
+      try {
+        for (let after: CidText | null = null; ; ) {
+          const page: CidText[] = table.unfinished(after, pageLimit);
+          await holdAll(page, holder);
+          after = page.at(-1) ?? null;
+          if (after === null) break;
+        }
+        return await collectGarbage(deps, async () => {
+          while (come.length > 0) await holdAll(come.splice(0), holder);
+        });
+      } finally {
+        arrivals = null;
+        store.release(holder);
+      }
+    },
+  };
+}
+
+/** `before`: called before each batch is removed. */
+export async function collectGarbage(
+  { table, store, files }: GarbageDeps,
+  before: () => Promise<void> = async () => undefined,
+): Promise<Collected> {
+  let [blocks, bytes] = [0, 0];
+  const isGarbage = (key: BlockKey): boolean => !store.busy(key) && !table.refers(key);
+
+  async function removeBatch(batch: readonly BlockKey[]): Promise<void> {
+    await before();
+    // Between the look at the folder and now a pin may have taken a block: ask again.
+    const keys = batch.filter(isGarbage);
+    for (const key of keys) bytes += store.bytesOf(key) ?? 0;
+    blocks += keys.length;
+    await store.remove(keys);
+  }
+
+  let batch: BlockKey[] = [];
+  for await (const key of files.keys()) {
+    if (!isGarbage(key)) continue;
+    batch.push(key);
+    if (batch.length < batchMax) continue;
+    await removeBatch(batch);
+    batch = [];
+  }
+  await removeBatch(batch);
+  return { blocks, bytes };
+}
+
+/** Gives up the blocks that only this holder wanted, at once: a refused add leaves no trace. */
+export async function discardHolder(
+  { table, store }: Pick<GarbageDeps, 'table' | 'store'>,
+  holder: number,
+): Promise<void> {
+  await store.settle(holder);
+  const keys = table.heldOnlyBy(holder);
+  store.release(holder);
+  for (let from = 0; from < keys.length; from += batchMax) {
+    const batch = keys.slice(from, from + batchMax);
+    await store.remove(batch.filter((key) => !store.busy(key) && !table.refers(key)));
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Block files that the table doesn't know: it was lost, or replaced by an older copy of itself, and
+ * they may be the only copies. Each gets its row back, by its name and size, before anything else
+ * happens; whoever reads it hashes it. Which of them a pin needs is known only when the pins have
+ * been walked anew, so all are held, also after a restart, until the table of pins lets go of them
+ * (see `foundHolder`); what no pin has listed for a week is let go of here.
+ */
+import type { Ms } from '../../base/brand.ts';
+import type { BlockFiles } from './block-files.ts';
+import type { BlockStore } from './block-store.ts';
+import type { ContentDb } from './content-db.ts';
+import type { Generation } from './generation.ts';
+import { foundHolder } from './pin-table.ts';
+
+const batchMax = 1000;
+const unlistedMsMax: Ms = 7 * 86_400_000;
+/** A clock that is wrong at a start may say that a week is over: first the pins get their time. */
+const upMsMin: Ms = 3_600_000;
+
+export interface FoundDeps {
+  readonly db: ContentDb;
+  readonly store: BlockStore;
+  readonly files: BlockFiles;
+  readonly generation: Generation;
+  readonly nowMs: Ms;
+}
+
+/** How many blocks were found, if the table is new or older than the files. */
+export async function adoptFound(deps: FoundDeps): Promise<number> {
+  const { db, store, files, generation } = deps;
+  if (!generation.isBehind()) return 0;
+  let found = 0;
+  for await (const key of files.keys()) {
+    if (!store.adopt(foundHolder, key)) continue;
+    found += 1;
+    if (found % batchMax === 0) await store.flush(foundHolder);
+  }
+  await store.flush(foundHolder);
+  if (found > 0) noteFound(db, deps.nowMs);
+  generation.caughtUp();
+  return found;
+}
+
+function noteFound({ sql }: ContentDb, nowMs: Ms): void {
+  sql.prepare('INSERT OR REPLACE INTO found (one, since_ms) VALUES (1, ?)').run(nowMs);
+}
+
+/** Lets go of the found blocks if no pin has wanted them for long; collections take them then. */
+export function releaseFound(db: ContentDb, { nowMs, upMs }: { nowMs: Ms; upMs: Ms }): void {
+  const { sql } = db;
+  const held = sql.prepare('SELECT 1 FROM holds WHERE holder = ? LIMIT 1').get(foundHolder);
+  if (held === undefined) return;
+  const noted = sql.prepare('SELECT since_ms FROM found').get() as { since_ms: Ms } | undefined;
+  // Found by an earlier version, or the clock was set back: the week begins now.
+  const isUnknown = noted === undefined || noted.since_ms > nowMs;
+  if (isUnknown) noteFound(db, nowMs);
+  if (isUnknown || nowMs - noted.since_ms < unlistedMsMax || upMs < upMsMin) return;
+  const open = sql.prepare("SELECT 1 FROM pins WHERE state <> 'pinned' LIMIT 1").get();
+  if (open === undefined) sql.prepare('DELETE FROM holds WHERE holder = ?').run(foundHolder);
+}

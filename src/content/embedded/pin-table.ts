@@ -1,0 +1,272 @@
+/**
+ * The durable table of pins: state, attempts, since when, and for a pinned one the ordered list of
+ * its blocks (depth first, each block once: the same on every node, so that a challenge can name a
+ * block by number). Invariant: `pinned` is committed together with the last of its list, after the
+ * blocks are durable. A pin that is not done keeps its partial blocks by holds.
+ */
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { PinState, PinStatus } from '../api.ts';
+import type { BlockKey } from '../cid-text.ts';
+import type { ContentDb } from './content-db.ts';
+
+const listChunkMax = 2000;
+
+/**
+ * Holds the blocks whose files the table did not know (found-blocks.ts). Once every pin is whole,
+ * those that a pin lists are like all others; what no pin lists stays for a week.
+ */
+export const foundHolder = 0;
+
+export interface PinRow extends PinStatus {
+  readonly id: number;
+}
+
+export interface PinTable {
+  /** Makes sure that the pins exist; new ones start as queued. */
+  ensure(cids: readonly CidText[], nowMs: Ms): PinRow[];
+  find(cid: CidText): PinRow | null;
+  /** In the order of their CIDs, after this one. */
+  page(after: CidText | null, limit: number): PinStatus[];
+  /**
+   * Pins that are due, fresh ones (never tried) or tried ones, oldest due time first. Those being
+   * fetched are among them: one whose end could not be written is known by nothing else.
+   */
+  due(lane: 'fresh' | 'tried', nowMs: Ms, limit: number): PinRow[];
+  /** Pins that are not whole yet, in the order of their CIDs, after this one. */
+  unfinished(after: CidText | null, limit: number): CidText[];
+  /** When the next tried pin is due, or null. */
+  nextDueMs(): Ms | null;
+  update(id: number, change: PinChange): void;
+  /** Stores the list and, in the last durable transaction, the state `pinned`. */
+  complete(id: number, list: readonly BlockKey[], bytes: number, nowMs: Ms): Promise<void>;
+  remove(id: number): void;
+  /** Holds all blocks that the pin lists. */
+  holdList(id: number, holder: number): void;
+  /** The block with that number in the pin's order, or null. */
+  blockAt(id: number, seq: number): BlockKey | null;
+  /** What would wait for longer than any pause lasts is due now: the clock was set back. */
+  endWaits(nowMs: Ms, waitMsMax: Ms): void;
+  /** Every unavailable pin becomes due within `spreadMs`. */
+  hurry(nowMs: Ms, spreadMs: Ms): void;
+  /** Pinned pins that list the block go back to queued. */
+  requeueUsers(key: BlockKey, nowMs: Ms, why: string): PinRow[];
+  /** The same for one pin, unless it is not pinned (any more). */
+  requeue(id: number, nowMs: Ms, why: string): PinRow[];
+  /** True when a pin's list or a hold refers to the block. */
+  refers(key: BlockKey): boolean;
+  /** Blocks that only this holder holds and no pin lists. */
+  heldOnlyBy(holder: number): BlockKey[];
+}
+
+export interface PinChange {
+  state: PinState;
+  sinceMs: Ms;
+  attempts: number;
+  nextTryMs: Ms;
+  bytesDone: number;
+  bytesTotal: number | null;
+  blocks: number;
+  lastError: string | null;
+}
+
+interface Raw {
+  id: number;
+  cid: string;
+  state: PinState;
+  since_ms: number;
+  attempts: number;
+  bytes_done: number;
+  bytes_total: number | null;
+  blocks: number;
+  last_error: string | null;
+}
+
+const columns = 'id, cid, state, since_ms, attempts, bytes_done, bytes_total, blocks, last_error';
+
+/** By the index, which `<>` would not use. */
+const isUnfinished = "state IN ('queued', 'fetching', 'failed', 'unavailable')";
+
+const requeuePinned = `UPDATE pins SET state = 'queued', since_ms = ?, next_try_ms = 0,
+  last_error = ? WHERE state = 'pinned'`;
+
+const rowOf = (raw: Raw): PinRow => ({
+  id: raw.id,
+  cid: raw.cid,
+  state: raw.state,
+  sinceMs: raw.since_ms,
+  attempts: raw.attempts,
+  bytesDone: raw.bytes_done,
+  bytesTotal: raw.bytes_total,
+  blocks: raw.blocks,
+  lastError: raw.last_error,
+});
+
+/** The status without what only this room needs. */
+export function statusOf(row: PinRow): PinStatus {
+  const { id: _, ...status } = row;
+  return status;
+}
+
+function prepareAll({ sql }: ContentDb) {
+  return {
+    insert: sql.prepare(
+      "INSERT OR IGNORE INTO pins (cid, state, since_ms) VALUES (?, 'queued', ?)",
+    ),
+    find: sql.prepare(`SELECT ${columns} FROM pins WHERE cid = ?`),
+    page: sql.prepare(`SELECT ${columns} FROM pins WHERE cid > ? ORDER BY cid LIMIT ?`),
+    unfinishedPage: sql.prepare(
+      `SELECT cid FROM pins WHERE ${isUnfinished} AND +cid > ? ORDER BY cid LIMIT ?`,
+    ),
+    due: sql.prepare(
+      `SELECT ${columns} FROM pins WHERE ${isUnfinished} AND next_try_ms <= ?
+       AND (attempts = 0) = ? ORDER BY next_try_ms, id LIMIT ?`,
+    ),
+    nextDue: sql.prepare(
+      `SELECT min(next_try_ms) AS at FROM pins WHERE state IN ('queued', 'failed', 'unavailable')`,
+    ),
+    update: sql.prepare(
+      `UPDATE pins SET state = ?, since_ms = ?, attempts = ?, next_try_ms = ?, bytes_done = ?,
+       bytes_total = ?, blocks = ?, last_error = ? WHERE id = ?`,
+    ),
+    done: sql.prepare(
+      `UPDATE pins SET state = 'pinned', since_ms = ?, bytes_done = ?, bytes_total = ?, blocks = ?,
+       last_error = NULL WHERE id = ?`,
+    ),
+    dropPin: sql.prepare('DELETE FROM pins WHERE id = ?'),
+    dropList: sql.prepare('DELETE FROM pin_blocks WHERE pin = ?'),
+    dropHolds: sql.prepare('DELETE FROM holds WHERE holder = ?'),
+    holdList: sql.prepare(
+      'INSERT OR IGNORE INTO holds SELECT ?, block FROM pin_blocks WHERE pin = ?',
+    ),
+    unfinished: sql.prepare(`SELECT 1 FROM pins WHERE ${isUnfinished} LIMIT 1`),
+    dropFound: sql.prepare(
+      `DELETE FROM holds WHERE holder = ${foundHolder}
+       AND EXISTS (SELECT 1 FROM pin_blocks WHERE block = holds.block)`,
+    ),
+    addToList: sql.prepare(
+      'INSERT INTO pin_blocks (pin, seq, block) SELECT ?, ?, id FROM blocks WHERE key = ?',
+    ),
+    blockAt: sql.prepare(
+      `SELECT b.key AS key FROM pin_blocks p JOIN blocks b ON b.id = p.block
+       WHERE p.pin = ? AND p.seq = ?`,
+    ),
+    endWaits: sql.prepare(
+      `UPDATE pins SET next_try_ms = ? WHERE state IN ('queued', 'failed', 'unavailable')
+       AND next_try_ms > ?`,
+    ),
+    hurry: sql.prepare(
+      `UPDATE pins SET next_try_ms = min(next_try_ms, ? + abs(random() % 1000) / 1000.0 * ?)
+       WHERE state = 'unavailable'`,
+    ),
+    requeueUsers: sql.prepare(
+      `${requeuePinned} AND id IN (SELECT pin FROM pin_blocks
+       WHERE block = (SELECT id FROM blocks WHERE key = ?)) RETURNING ${columns}`,
+    ),
+    requeue: sql.prepare(`${requeuePinned} AND id = ? RETURNING ${columns}`),
+    refers: sql.prepare(
+      `SELECT 1 FROM blocks b WHERE key = ? AND (
+       EXISTS (SELECT 1 FROM pin_blocks WHERE block = b.id) OR
+       EXISTS (SELECT 1 FROM holds WHERE block = b.id))`,
+    ),
+    heldOnly: sql.prepare(
+      `SELECT b.key AS key FROM holds h JOIN blocks b ON b.id = h.block WHERE h.holder = ?1
+       AND NOT EXISTS (SELECT 1 FROM pin_blocks WHERE block = b.id)
+       AND NOT EXISTS (SELECT 1 FROM holds WHERE block = b.id AND holder <> ?1)`,
+    ),
+  };
+}
+
+export function createPinTable(db: ContentDb): PinTable {
+  const q = prepareAll(db);
+  // What was being fetched when the process ended is due again at once.
+  db.sql.exec("UPDATE pins SET state = 'queued', next_try_ms = 0 WHERE state = 'fetching'");
+
+  function find(cid: CidText): PinRow | null {
+    const raw = q.find.get(cid) as Raw | undefined;
+    return raw === undefined ? null : rowOf(raw);
+  }
+
+  function update(id: number, c: PinChange): void {
+    q.update.run(
+      c.state,
+      c.sinceMs,
+      c.attempts,
+      c.nextTryMs,
+      c.bytesDone,
+      c.bytesTotal,
+      c.blocks,
+      c.lastError,
+      id,
+    );
+  }
+
+  function settleFound(): void {
+    if (q.unfinished.get() === undefined) q.dropFound.run();
+  }
+
+  async function complete(
+    id: number,
+    list: readonly BlockKey[],
+    bytes: number,
+    nowMs: Ms,
+  ): Promise<void> {
+    db.together(() => q.dropList.run(id));
+    let seq = 0;
+    const addOne = (key: BlockKey): void => {
+      if (q.addToList.run(id, seq, key).changes !== 1)
+        throw new AgentError('damaged', `block ${key} vanished while its pin was recorded`);
+      seq += 1;
+    };
+    while (list.length - seq > listChunkMax) {
+      const part = list.slice(seq, seq + listChunkMax);
+      db.together(() => part.forEach(addOne));
+      await new Promise((resolve) => setImmediate(resolve)); // other work goes on in between
+    }
+    const rest = list.slice(seq);
+    db.durably(() => {
+      rest.forEach(addOne);
+      q.done.run(nowMs, bytes, bytes, list.length, id);
+      q.dropHolds.run(id);
+      settleFound();
+    });
+  }
+
+  function remove(id: number): void {
+    db.durably(() => {
+      q.dropList.run(id);
+      q.dropHolds.run(id);
+      q.dropPin.run(id);
+      settleFound();
+    });
+  }
+
+  return {
+    ensure: (cids, nowMs) => {
+      db.together(() => {
+        for (const cid of cids) q.insert.run(cid, nowMs);
+      });
+      return cids.flatMap((cid) => find(cid) ?? []);
+    },
+    find,
+    page: (after, limit) =>
+      (q.page.all(after ?? '', limit) as unknown as Raw[]).map((raw) => statusOf(rowOf(raw))),
+    unfinished: (after, limit) =>
+      (q.unfinishedPage.all(after ?? '', limit) as { cid: CidText }[]).map(({ cid }) => cid),
+    due: (lane, nowMs, limit) =>
+      (q.due.all(nowMs, lane === 'fresh' ? 1 : 0, limit) as unknown as Raw[]).map(rowOf),
+    nextDueMs: () => (q.nextDue.get() as { at: number | null }).at,
+    update,
+    complete,
+    remove,
+    holdList: (id, holder) => void q.holdList.run(holder, id),
+    blockAt: (id, seq) => (q.blockAt.get(id, seq) as { key: string } | undefined)?.key ?? null,
+    endWaits: (nowMs, waitMsMax) => void q.endWaits.run(nowMs, nowMs + waitMsMax),
+    hurry: (nowMs, spreadMs) => void q.hurry.run(nowMs, spreadMs),
+    requeueUsers: (key, nowMs, why) =>
+      (q.requeueUsers.all(nowMs, why, key) as unknown as Raw[]).map(rowOf),
+    requeue: (id, nowMs, why) => (q.requeue.all(nowMs, why, id) as unknown as Raw[]).map(rowOf),
+    refers: (key) => q.refers.get(key) !== undefined,
+    heldOnlyBy: (holder) => (q.heldOnly.all(holder) as { key: string }[]).map((row) => row.key),
+  };
+}

@@ -1,0 +1,86 @@
+/**
+ * Proof that this node has what it says: the answer to a challenge on one block, and a re-reading
+ * of every block of a pin, after which a pin with a hole goes back to be fetched.
+ */
+import { createHash } from 'node:crypto';
+import type { CidText } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { type BlockKey, blockKey, cidText, parseCid } from '../cid-text.ts';
+import { linksOf } from './dag.ts';
+import { type PinRow, statusOf } from './pin-table.ts';
+import type { SoundBlocks, SoundBlocksDeps } from './verified-blocks.ts';
+
+const nonceCharsMax = 1024;
+const defectsShownMax = 3;
+
+export interface Possession {
+  prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
+  verify(cid: CidText): Promise<Reread>;
+}
+
+interface Reread {
+  readonly blocks: number;
+  readonly bytes: number;
+}
+
+export interface PossessionDeps extends SoundBlocksDeps {
+  readonly sound: SoundBlocks;
+}
+
+export function createPossession({ table, store, sound, onLost }: PossessionDeps): Possession {
+  const reading = new Map<CidText, Promise<Reread>>();
+
+  function pinnedRow(cid: CidText): PinRow {
+    const row = table.find(cidText(parseCid(cid, 'cid')));
+    if (row?.state === 'pinned') return row;
+    const state = row === null ? 'not pinned here' : `${row.state} here, not pinned`;
+    throw new AgentError('not-found', `${cid} is ${state}`);
+  }
+
+  async function prove(cid: CidText, blockIndex: number, nonce: string): Promise<string> {
+    if (!Number.isSafeInteger(blockIndex) || blockIndex < 0)
+      throw new AgentError('bad-request', `blockIndex ${blockIndex} is not a whole number from 0`);
+    if (typeof nonce !== 'string' || nonce === '' || nonce.length > nonceCharsMax)
+      throw new AgentError('bad-request', `nonce is not 1 to ${nonceCharsMax} characters`);
+    const key = table.blockAt(pinnedRow(cid).id, blockIndex);
+    if (key === null) throw new AgentError('not-found', `${cid} has no block ${blockIndex}`);
+    const bytes = await store.get(key);
+    return createHash('sha256').update(nonce).update(bytes).digest('hex');
+  }
+
+  /** From the root by the blocks themselves: what a list leaves out is missed all the same. */
+  async function reread({ id, cid }: PinRow): Promise<Reread> {
+    const seen = new Set<BlockKey>();
+    const stack = [parseCid(cid, 'cid')];
+    const defects: string[] = [];
+    let [bytes, bad] = [0, 0];
+    for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
+      const key = blockKey(next);
+      if (seen.has(key)) continue;
+      const found = await sound.look(key);
+      if (typeof found === 'string') {
+        bad += 1;
+        if (defects.length < defectsShownMax) defects.push(`block ${seen.size} (${key}) ${found}`);
+      } else {
+        bytes += found.length;
+        for (const link of linksOf(next, found).reverse()) stack.push(link.cid);
+      }
+      seen.add(key);
+    }
+    if (bad === 0) return { blocks: seen.size, bytes };
+    const rest = bad > defects.length ? ` and ${bad - defects.length} more` : '';
+    const why = `${defects.join('; ')}${rest}`;
+    for (const row of table.requeue(id, Date.now(), `damaged: ${why}`)) onLost(statusOf(row));
+    throw new AgentError('damaged', `${cid}: ${why}`);
+  }
+
+  /** A large copy is read for longer than anybody waits: whoever asks again gets that answer. */
+  async function verify(cid: CidText): Promise<Reread> {
+    const row = pinnedRow(cid);
+    const read = reading.get(row.cid) ?? reread(row).finally(() => reading.delete(row.cid));
+    reading.set(row.cid, read);
+    return read;
+  }
+
+  return { prove, verify };
+}

@@ -1,0 +1,202 @@
+/**
+ * Import as UnixFS: CID version 1, raw leaves of 1 MiB, balanced with 1024 children a node (the
+ * profile `unixfs-v1-2025`), directories sharded when their block passes 256 KiB. Files are read
+ * one after the other, as streams must be, and stored several at once. Memory is bounded by the
+ * stream's window and the store's writes, not by file sizes; the tree of names is held in memory.
+ */
+import { type ImportResult, importer, importFile } from 'ipfs-unixfs-importer';
+import type { CID } from 'multiformats/cid';
+import { present } from '../../base/assert.ts';
+import { AgentError } from '../../base/error.ts';
+import { blockKey } from '../cid-text.ts';
+import { entryNames } from '../entry-path.ts';
+import type { SoundBlocks } from './verified-blocks.ts';
+
+const filesAtOnceMax = 8;
+const blockWriteConcurrency = 6;
+const entriesMax = 2_000_000;
+
+/** One entry of an add; `content` is null for a directory. */
+export interface ImportEntry {
+  readonly path: string;
+  readonly content: AsyncIterable<Uint8Array> | null;
+}
+
+export interface ImportDeps {
+  readonly sound: Pick<SoundBlocks, 'put'>;
+}
+
+export interface Imported {
+  readonly root: CID;
+  readonly bytes: number;
+  readonly files: number;
+}
+
+type Progress = (bytes: number) => void;
+
+/** Refuses a path twice, and one name as a file and as a folder. */
+function createPathLedger() {
+  const kinds = new Map<string, 'file' | 'directory'>();
+
+  function note(path: string, kind: 'file' | 'directory', twice: boolean): void {
+    const known = kinds.get(path);
+    if (known !== undefined && (known !== kind || twice)) {
+      const text = `path ${JSON.stringify(path)} comes twice`;
+      throw new AgentError(
+        'bad-request',
+        known === kind ? text : `${text}, as ${known} and ${kind}`,
+      );
+    }
+    if (known === undefined && kinds.size >= entriesMax)
+      throw new AgentError('too-large', `more than ${entriesMax} entries`);
+    kinds.set(path, kind);
+  }
+
+  return (path: string, isFile: boolean): void => {
+    const names = entryNames(path);
+    for (let i = 1; i < names.length; i++) note(names.slice(0, i).join('/'), 'directory', false);
+    note(path, isFile ? 'file' : 'directory', isFile);
+  };
+}
+
+function countingContent(content: AsyncIterable<Uint8Array>, onBytes: Progress) {
+  return (async function* () {
+    for await (const chunk of content) {
+      onBytes(chunk.length);
+      yield chunk;
+    }
+  })();
+}
+
+/** A stored file, or (with null) a folder that has yet to be made. */
+interface Stored {
+  readonly path: string;
+  readonly file: ImportResult | null;
+}
+
+type Target = Parameters<typeof importer>[1];
+const profile = 'unixfs-v1-2025';
+
+/** Stores the files, at most so many at once, and yields each as it is done. */
+async function* importFiles(
+  entries: AsyncIterable<ImportEntry>,
+  storeOne: (entry: ImportEntry) => Promise<Stored>,
+): AsyncGenerator<Stored> {
+  const active = new Set<Promise<void>>();
+  const done: Stored[] = [];
+  let failure: { error: unknown } | null = null;
+  for await (const entry of entries) {
+    const work: Promise<void> = storeOne(entry)
+      .then(
+        (result) => void done.push(result),
+        (error: unknown) => {
+          failure ??= { error };
+        },
+      )
+      .finally(() => active.delete(work));
+    active.add(work);
+    if (active.size >= filesAtOnceMax) await Promise.race(active);
+    if (failure !== null) break;
+    yield* done.splice(0);
+  }
+  await Promise.all(active);
+  if (failure !== null) throw present<{ error: unknown }>(failure, 'the failure').error;
+  yield* done.splice(0);
+}
+
+export async function importUnixfs(
+  { sound }: ImportDeps,
+  holder: number,
+  entries: AsyncIterable<ImportEntry>,
+  onProgress: Progress,
+): Promise<Imported> {
+  const note = createPathLedger();
+  let [bytes, files] = [0, 0];
+  const blocks = {
+    put: async (cid: CID, block: Uint8Array): Promise<CID> => {
+      await sound.put(holder, blockKey(cid), block);
+      return cid;
+    },
+  };
+  // The importer's own types ask for a whole store; it only ever puts.
+  const target = blocks as unknown as Target;
+  const onBytes = (count: number): void => {
+    bytes += count;
+    onProgress(bytes);
+  };
+
+  async function storeOne({ path, content }: ImportEntry): Promise<Stored> {
+    if (content === null) return { path, file: null };
+    files += 1;
+    const counted = countingContent(content, onBytes);
+    const file = await importFile({ content: counted }, target, { profile, blockWriteConcurrency });
+    return { path, file };
+  }
+
+  async function* checked(): AsyncGenerator<ImportEntry> {
+    for await (const entry of entries) {
+      note(entry.path, entry.content !== null);
+      yield entry;
+    }
+  }
+
+  const root = await buildTree(importFiles(checked(), storeOne), target);
+  return { root, bytes, files };
+}
+
+/** Path of a folder ('' for the one around all) and what is in it, by name. */
+type Folders = Map<string, Map<string, ImportResult>>;
+
+function placeOf(path: string): readonly [folder: string, name: string] {
+  const at = path.lastIndexOf('/');
+  return [path.slice(0, Math.max(0, at)), path.slice(at + 1)];
+}
+
+/** What is in the folder; made with the folders above it, which stand before it in the map. */
+function childrenOf(folders: Folders, path: string): Map<string, ImportResult> {
+  const known = folders.get(path);
+  if (known !== undefined) return known;
+  if (path !== '') childrenOf(folders, placeOf(path)[0]);
+  const made = new Map<string, ImportResult>();
+  folders.set(path, made);
+  return made;
+}
+
+/**
+ * Gives the files their folders; the only top entry is the root, several get a folder around. Each
+ * folder is made once all in it is: the importer's own tree loses entries where a folder comes
+ * after its files, or grows on after another one was sharded, and never shards a folder of folders.
+ */
+async function buildTree(stored: AsyncIterable<Stored>, target: Target): Promise<CID> {
+  const folders: Folders = new Map();
+  for await (const { path, file } of stored) {
+    const [folder, name] = placeOf(path);
+    if (file === null) childrenOf(folders, path);
+    else childrenOf(folders, folder).set(name, { cid: file.cid, size: file.size });
+  }
+  const top = childrenOf(folders, '');
+  for (const [path, children] of [...folders].reverse()) {
+    if (path === '') continue;
+    const [folder, name] = placeOf(path);
+    childrenOf(folders, folder).set(name, await makeFolder(children, target));
+  }
+  const [only] = top.values();
+  if (only === undefined) throw new AgentError('bad-request', 'entries: nothing to add');
+  return (top.size === 1 ? only : await makeFolder(top, target)).cid;
+}
+
+async function makeFolder(
+  children: ReadonlyMap<string, ImportResult>,
+  target: Target,
+): Promise<ImportResult> {
+  const results = importer([], target, {
+    profile,
+    wrapWithDirectory: true,
+    // All in it is stored already: its results go straight to the tree builder.
+    dagBuilder: async function* () {
+      for (const [path, made] of children) yield async () => ({ ...made, path });
+    },
+  });
+  for await (const made of results) if (made.path === '') return made;
+  throw new AgentError('internal', 'the importer made no folder');
+}

@@ -1,0 +1,97 @@
+/**
+ * Where one daemon stands, with what each phase has to remember, and how a phase is shown. The
+ * machine moves between phases in `supervisor.ts`.
+ */
+import type { Ms } from '../../base/brand.ts';
+import type { Cause, DaemonState, StartReason, SupervisePolicy } from './api.ts';
+
+export interface Starting {
+  readonly type: 'starting';
+  readonly sinceMs: Ms;
+  progress: string | null;
+  deadlineMs: Ms;
+  /** Its time was over while nobody might heal it, and that has been told. */
+  late: boolean;
+}
+
+export const startingAt = (nowMs: Ms, readyMsMax: Ms): Starting => ({
+  ...{ type: 'starting', sinceMs: nowMs, progress: null },
+  ...{ deadlineMs: nowMs + readyMsMax, late: false },
+});
+
+export type Phase =
+  | { readonly type: 'new' }
+  | { readonly type: 'stopped' }
+  /** It starts once what it needs runs. */
+  | { readonly type: 'needing'; readonly reason: StartReason }
+  /** Asked to start; the process is not there yet. */
+  | { readonly type: 'preparing' }
+  | Starting
+  | { readonly type: 'running'; answeredMs: Ms }
+  | { readonly type: 'unresponsive'; healAtMs: Ms }
+  /** For its next start; `loop`: it is a crash loop. */
+  | { readonly type: 'waiting'; readonly untilMs: Ms; readonly loop: boolean }
+  /** `next`: what follows once the process has gone. */
+  | {
+      readonly type: 'stopping';
+      next: 'rest' | 'start' | 'failed';
+      readonly cause: Cause;
+      readonly detail: string;
+      /** It is ended in order to be started again, and has waited for that. */
+      readonly healing: boolean;
+    };
+
+/** What is known of the process that is there. */
+export interface Life {
+  pid: number | null;
+  adopted: boolean;
+  healthySinceMs: Ms | null;
+  /** Healthy for long enough for its start to count as a success. */
+  steady: boolean;
+  /** What it has run into, as of the last look. */
+  limitHit: { readonly cause: Cause; readonly detail: string } | null;
+}
+
+export const noLife = (): Life => ({
+  ...{ pid: null, adopted: false, healthySinceMs: null, steady: false, limitHit: null },
+});
+
+/** Ticks come many times a second: whoever ticks later than this stood still itself. */
+const tickMsMax: Ms = 1000;
+
+/**
+ * Time in which the agent itself stood still since its last tick counts against no daemon, nor does
+ * time in which one has nobody to work with: twice, as it was kept waiting before that was noticed.
+ * A daemon that hangs while the other one is merely slow is still found out.
+ */
+export function excuse(
+  phase: Phase,
+  { sinceTickMs, nowMs, lacks }: { sinceTickMs: Ms; nowMs: Ms; lacks: boolean },
+  { readyMsMax, silentMsMax }: SupervisePolicy,
+): void {
+  if (sinceTickMs <= tickMsMax && !lacks) return;
+  const freeMs = Math.max(0, sinceTickMs) * (lacks ? 2 : 1);
+  if (phase.type === 'running') phase.answeredMs = Math.min(nowMs, phase.answeredMs + freeMs);
+  if (phase.type === 'starting')
+    phase.deadlineMs = Math.min(nowMs + readyMsMax, phase.deadlineMs + freeMs);
+  if (phase.type === 'unresponsive' && lacks)
+    phase.healAtMs = Math.max(phase.healAtMs, nowMs + silentMsMax);
+}
+
+/** `heals`: a failure is healed now; who isn't has stopped, and waits for nothing. */
+export function stateOf(phase: Phase, heals: boolean): DaemonState {
+  if (phase.type === 'new') return 'stopped';
+  if (phase.type === 'needing') return heals || phase.reason !== 'heal' ? 'starting' : 'stopped';
+  if (phase.type === 'preparing') return 'starting';
+  if (phase.type === 'starting') return phase.late ? 'unresponsive' : 'starting';
+  if (phase.type !== 'waiting') return phase.type;
+  if (!heals) return 'stopped';
+  return phase.loop ? 'crash-loop' : 'cooling-down';
+}
+
+/** How long until the next automatic act may happen. */
+export function remainingMs(phase: Phase, heals: boolean, nowMs: Ms): Ms {
+  if (!heals) return 0;
+  if (phase.type === 'waiting') return Math.max(0, phase.untilMs - nowMs);
+  return phase.type === 'unresponsive' ? Math.max(0, phase.healAtMs - nowMs) : 0;
+}

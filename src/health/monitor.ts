@@ -1,0 +1,300 @@
+/**
+ * Looks after health: scores this node every second, says so in signed gossip when it changes and
+ * every ten seconds anyway, holds what the others say, watches who is alive, and mends the mesh
+ * when it hangs badly. Everything is answered from memory.
+ */
+import { randomInt } from 'node:crypto';
+import type { Ms, PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import { createPrng } from '../base/prng.ts';
+import type { MeshHealing } from '../mesh/api.ts';
+import type { Node } from '../node/node.ts';
+import { encodeGossip } from '../wire/gossip.ts';
+import {
+  detailCharactersMax,
+  type HealthGossip,
+  type Resources,
+  reasonsSaidMax,
+} from '../wire/health-record.ts';
+import type { HealthWatch, MemberHealth } from './api.ts';
+import { meshFactsOf, meshReportOf } from './mesh-stats.ts';
+import { createProber } from './prober.ts';
+import { createSpeaker } from './publisher.ts';
+import { type DaemonFacts, daemonComponent } from './rules/daemon-score.ts';
+import { createFailureDetector } from './rules/failure-detector.ts';
+import { flapsForMs } from './rules/flaps.ts';
+import { type Grading, healthyFrom, regrade } from './rules/grade.ts';
+import { agentComponent, machineComponent } from './rules/machine-score.ts';
+import { meshComponent } from './rules/mesh-score.ts';
+import { createSaying } from './rules/publish-schedule.ts';
+import { createRecordBook } from './rules/record-table.ts';
+import { type NodeScore, nodeScore } from './rules/score.ts';
+
+const lookEveryMs: Ms = 1000;
+const resourcesEveryMs: Ms = 5000;
+const healEveryMs: Ms = 30_000;
+/** After its start a node has this long to find the others. */
+const settleMs: Ms = 10_000;
+
+export interface DaemonHealth {
+  readonly facts: DaemonFacts;
+  readonly mode: string;
+  readonly version: string | null;
+  /** Switched off, or stopped by a person: shown, but not judged. */
+  readonly judged: boolean;
+}
+
+export interface HealthWatchDeps {
+  readonly node: Node;
+  readonly clock: Clock;
+  readonly resources: () => Promise<Resources>;
+  readonly contentUp: () => boolean;
+  readonly bootstrapPeers: number;
+  readonly alsoSaid: () => Pick<HealthGossip, 'dialable' | 'notDialledBy' | 'networkKeys'>;
+  readonly daemons: () => readonly DaemonHealth[];
+  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
+  const { node, clock } = deps;
+  const { directory, mesh, runtime, self } = node;
+  const nowMs = (): Ms => clock.now().monoMs;
+  const startedMs = nowMs();
+  const book = createRecordBook<HealthGossip>();
+  let beat = 0;
+  let own: NodeScore | null = null;
+  let grading: Grading | null = null;
+  let resources: Resources | null = null;
+  let resourcesMs = Number.NEGATIVE_INFINITY;
+  let gossipMs: Ms | null = null;
+  const saying = createSaying(startedMs);
+  let lookTimer: NodeJS.Timeout | null = null;
+  let healedMs = Number.NEGATIVE_INFINITY;
+  let lastHealAt: string | null = null;
+  let leaving = false;
+  let flapsUntilMs = startedMs;
+  /** Those whose health is watched; the directory changes with every word of any of them. */
+  let watched: readonly unknown[] = [];
+
+  const detector = createFailureDetector({
+    self,
+    own: () => ({ incarnation: mesh.incarnation, beat }),
+    prng: createPrng(randomInt(2 ** 48 - 1)),
+    nowMs: startedMs,
+  });
+  const prober = createProber({
+    ...{ node, clock, detector },
+    onSay: (above) => {
+      beat = Math.max(beat, above);
+      speaker.soon();
+    },
+    onChanged: ({ peer, from, to, accusers, why, doubt }) => {
+      const names = accusers.map((accuser) => directory.nameOf(accuser));
+      const name = directory.nameOf(peer);
+      deps.event(`member-${to}`, { name, peer, from, why, by: names, doubt });
+    },
+  });
+
+  const meshFacts = () =>
+    meshFactsOf({
+      self,
+      directory,
+      links: mesh.links(),
+      alive: (peer) => detector.view(peer)?.state === 'alive',
+      gossipAgeMs: gossipMs === null ? null : nowMs() - gossipMs,
+      upForMs: nowMs() - startedMs,
+    });
+
+  function measure(): NodeScore {
+    const settled = nowMs() - startedMs >= settleMs;
+    const components = [
+      agentComponent({
+        storeWritable: runtime.storage.failure() === null,
+        loopLagMs: runtime.loopLagMs(),
+        contentUp: !settled || deps.contentUp(),
+        leaderKnown: !settled || node.leadership.view().leader !== null,
+        identityClash: node.clashes.own() !== null,
+      }),
+      ...(resources === null ? [] : [machineComponent(resources)]),
+      ...(settled ? [meshComponent(meshFacts())] : []),
+      ...deps
+        .daemons()
+        .filter(({ judged }) => judged)
+        .map(({ facts }) => daemonComponent(facts, nowMs())),
+    ];
+    return nodeScore(components);
+  }
+
+  function record(): HealthGossip {
+    const judged = new Map(own?.components.map((component) => [component.name, component]));
+    return {
+      type: 'health',
+      incarnation: mesh.incarnation,
+      beat,
+      score: own?.score ?? null,
+      grade: grading?.grade ?? null,
+      reasons: (own?.reasons ?? [])
+        .slice(0, reasonsSaidMax)
+        .map((reason) => ({ ...reason, detail: reason.detail.slice(0, detailCharactersMax) })),
+      components: (own?.components ?? []).map(({ name, score, weight }) => {
+        return { name, score, weight };
+      }),
+      resources,
+      daemons: deps.daemons().map(({ facts, mode, version }) => ({
+        type: facts.type,
+        mode,
+        state: facts.state,
+        score: judged.get(facts.type)?.score ?? null,
+        version: version?.slice(0, 64) ?? null,
+      })),
+      ...deps.alsoSaid(),
+      leaving,
+      accused: detector.accusations().map((one) => ({ ...one })),
+    };
+  }
+
+  const graded = () => ({ score: own?.score ?? null, grade: grading?.grade ?? null });
+
+  const speaker = createSpeaker({
+    nowMs,
+    members: () => watched.length,
+    doubt: detector.doubt,
+    say: async (again) => {
+      beat += 1;
+      saying.said(graded(), watched.length, nowMs());
+      await mesh.publish('health', encodeGossip('health', record()), again);
+    },
+    onFailure: (error) => deps.onFailure('the health record was not published', error),
+  });
+
+  async function readResources(): Promise<void> {
+    if (nowMs() - resourcesMs < resourcesEveryMs) return;
+    resourcesMs = nowMs();
+    const first = resources === null;
+    resources = await deps.resources();
+    if (first) speaker.soon();
+  }
+
+  async function healMesh(why: string): Promise<MeshHealing> {
+    healedMs = nowMs();
+    const done = await mesh.heal();
+    lastHealAt = new Date(clock.wallMs()).toISOString();
+    const names = (peers: readonly PeerId[]) => peers.map((peer) => directory.nameOf(peer));
+    deps.event('mesh-healed', {
+      why,
+      redialled: names(done.redialled),
+      asked: names(done.asked),
+      rejoined: names(done.rejoined),
+    });
+    return done;
+  }
+
+  function healWhereNeeded(): void {
+    const hangs = own?.components.find(({ name }) => name === 'mesh');
+    if (hangs === undefined || hangs.score >= healthyFrom) return;
+    if (nowMs() - healedMs < healEveryMs) return;
+    const why = hangs.reasons.map(({ code }) => code).join(', ');
+    healMesh(why).catch((error: unknown) => deps.onFailure('the mesh was not mended', error));
+  }
+
+  function look(): void {
+    readResources().catch((error: unknown) =>
+      deps.onFailure('the use of this machine could not be read', error),
+    );
+    own = measure();
+    const before = grading?.grade ?? null;
+    grading = regrade(grading, own.score, nowMs());
+    if (before !== null && before !== grading.grade)
+      deps.event('health-changed', {
+        from: before,
+        to: grading.grade,
+        score: own.score,
+        reasons: own.reasons.map(({ component, code }) => `${component}: ${code}`),
+      });
+    healWhereNeeded();
+    const due = saying.due(graded(), watched.length, nowMs());
+    if (due !== null) speaker.soon(due === 'news');
+  }
+
+  function setMembers(): void {
+    const { members } = directory.configuration();
+    if (members === watched) return;
+    watched = members;
+    const peers = members.map(({ peerId }) => peerId);
+    book.setMembers(peers);
+    detector.setMembers(peers, nowMs());
+    for (const { peerId, connected } of mesh.links())
+      if (connected && detector.view(peerId)?.heardMs === null)
+        detector.link(peerId, true, nowMs());
+    prober.turn();
+  }
+
+  function ownHealth(): MemberHealth {
+    const score = own?.score ?? null;
+    return {
+      state: leaving ? 'left' : 'alive',
+      lastSeenMs: 0,
+      health: grading?.grade ?? 'unknown',
+      score,
+      record: own === null ? null : record(),
+      recordAgeMs: own === null ? null : 0,
+      flapsForMs: Math.max(0, flapsUntilMs - nowMs()),
+    };
+  }
+
+  return {
+    start: () => {
+      node.peers.watch({
+        onWord: (peer) => detector.heard(peer, nowMs()),
+        onLink: (peer, open) => {
+          detector.link(peer, open, nowMs());
+          prober.turn();
+        },
+        onGossip: (peer, said, saidMs) => {
+          if (peer !== self) gossipMs = nowMs();
+          if (said.type !== 'health' || peer === self) return;
+          book.take(peer, said, saidMs);
+          detector.record(peer, said, nowMs(), saidMs);
+          prober.soon();
+        },
+      });
+      prober.start();
+      setMembers();
+      directory.onChange(setMembers);
+      node.networkKeys.onTold(() => speaker.soon());
+      lookTimer = setInterval(look, lookEveryMs);
+      look();
+    },
+    stop: async () => {
+      if (lookTimer !== null) clearInterval(lookTimer);
+      prober.stop();
+      leaving = true;
+      await speaker.end();
+    },
+    of: (peer) => {
+      if (peer === self) return ownHealth();
+      const view = detector.view(peer);
+      const held = book.of(peer);
+      const state = view?.state ?? 'suspect';
+      const heardMs = view?.heardMs ?? null;
+      const gone = state === 'failed' || state === 'left';
+      return {
+        state,
+        lastSeenMs: heardMs === null ? null : Math.max(0, nowMs() - heardMs),
+        health: gone ? 'unhealthy' : (held?.record.grade ?? 'unknown'),
+        score: gone ? 0 : (held?.record.score ?? null),
+        record: held?.record ?? null,
+        recordAgeMs: held === null ? null : nowMs() - held.atMs,
+        flapsForMs: view === null ? 0 : flapsForMs(view.flaps, nowMs()),
+      };
+    },
+    flaps: (forMs) => {
+      flapsUntilMs = nowMs() + forMs;
+    },
+    ...{ score: () => own?.score ?? null, resources: () => resources },
+    meshReport: () =>
+      meshReportOf(meshFacts(), mesh, { bootstrapPeers: deps.bootstrapPeers, lastHealAt }),
+    healMesh,
+  };
+}

@@ -1,0 +1,153 @@
+/**
+ * The failure detector on a real mesh: carries out its probes and requests for help, feeds it what
+ * comes, and wakes it when it wants. A request that merely takes long is no result: the detector's
+ * own deadline decides, which its standstills postpone.
+ */
+import type { Ms, PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import { asAgentError } from '../base/error.ts';
+import type { Node } from '../node/node.ts';
+import {
+  decodeNodeMessage,
+  encodeNodeMessage,
+  probeRequest,
+  type ReachAnswer,
+  reachAnswerSchema,
+  reachRequest,
+  reachSchema,
+} from '../wire/node-message.ts';
+import type { DetectorAction, FailureDetector } from './rules/failure-detector.ts';
+import { lagMsMin } from './rules/local-health.ts';
+import type { ProbeResult } from './rules/probes.ts';
+
+/** A request is given up after this; long past every deadline of the detector that matters. */
+const requestMsMax: Ms = 5000;
+/** How long a helper waits for the one it asks about. */
+const reachMs: Ms = 400;
+/** What others say is weighed together: each look goes over all members. */
+const gatherMs: Ms = 50;
+/**
+ * The detector steps from timers alone: so it sees that the loop was late. In the midst of reading
+ * sockets it would blame others for answers that are not read yet.
+ */
+const atOnceMs: Ms = 1;
+
+export interface Prober {
+  start(): void;
+  stop(): void;
+  /** After an input of this node's own: does what is due. */
+  turn(): void;
+  /** After the word of another node; there may be hundreds a second. */
+  soon(): void;
+}
+
+export interface ProberDeps {
+  readonly node: {
+    readonly mesh: Pick<Node['mesh'], 'peerId' | 'request'>;
+    readonly peers: Pick<Node['peers'], 'serve'>;
+  };
+  readonly clock: Clock;
+  readonly detector: Pick<FailureDetector, 'step' | 'nextWakeMs' | 'result' | 'knowsLink'>;
+  /** The next record's beat has to be above this. */
+  readonly onSay: (above: number) => void;
+  readonly onChanged: (change: Extract<DetectorAction, { type: 'changed' }>) => void;
+}
+
+export function createProber(deps: ProberDeps): Prober {
+  const { node, clock, detector } = deps;
+  let timer: NodeJS.Timeout | null = null;
+  let dueMs: Ms = Number.POSITIVE_INFINITY;
+  let running = false;
+  const nowMs = (): Ms => clock.now().monoMs;
+
+  const ask = (peer: PeerId, timeoutMs: Ms): Promise<Uint8Array> =>
+    node.mesh.request(peer, probeRequest, new Uint8Array(0), { timeoutMs, linkedOnly: true });
+
+  function tell(result: ProbeResult): void {
+    if (!running) return;
+    detector.result(result, nowMs());
+    soon(atOnceMs);
+  }
+
+  function probe(id: number, peer: PeerId): void {
+    ask(peer, requestMsMax).then(
+      () => tell({ type: 'answered', id, peer }),
+      (thrown: unknown) => {
+        const { code } = asAgentError(thrown);
+        // An older node that knows no such request lives all the same.
+        if (code === 'not-built') tell({ type: 'answered', id, peer });
+        else if (code !== 'timeout') tell({ type: 'no-link', id, peer });
+      },
+    );
+  }
+
+  function askHelp(id: number, helper: PeerId, peer: PeerId): void {
+    const body = encodeNodeMessage({ peer });
+    node.mesh
+      .request(helper, reachRequest, body, { timeoutMs: requestMsMax, linkedOnly: true })
+      .then((bytes) => decodeNodeMessage('reach', reachAnswerSchema, bytes).answer)
+      .then(
+        (answer) => tell({ type: 'helped', id, helper, answer }),
+        (thrown: unknown) => {
+          // It answered, if only that it can't help.
+          if (asAgentError(thrown).code !== 'timeout')
+            tell({ type: 'helped', id, helper, answer: 'unknown' });
+        },
+      );
+  }
+
+  async function help(body: Uint8Array): Promise<Uint8Array> {
+    const { peer } = decodeNodeMessage('reach', reachSchema, body);
+    const say = (answer: ReachAnswer['answer']): Uint8Array => encodeNodeMessage({ answer });
+    if (peer === node.mesh.peerId) return say('reached');
+    if (!detector.knowsLink(peer)) return say('unknown');
+    const begunMs = nowMs();
+    try {
+      await ask(peer, reachMs);
+      return say('reached');
+    } catch (thrown) {
+      if (asAgentError(thrown).code === 'not-built') return say('reached');
+      // Who stood still meanwhile is no witness: the answer may lie there unread.
+      return say(nowMs() - begunMs > reachMs + lagMsMin ? 'unknown' : 'not-reached');
+    }
+  }
+
+  function arm(atMs: Ms): void {
+    if (timer !== null) clearTimeout(timer);
+    dueMs = atMs;
+    timer = setTimeout(turn, Math.max(1, atMs - nowMs()));
+    timer.unref();
+  }
+
+  function soon(afterMs: Ms): void {
+    const atMs = nowMs() + afterMs;
+    if (running && atMs < dueMs) arm(atMs);
+  }
+
+  function turn(): void {
+    if (!running) return;
+    let above: number | null = null;
+    for (const action of detector.step(nowMs()))
+      if (action.type === 'say') above = Math.max(above ?? 0, action.above);
+      else if (action.type === 'changed') deps.onChanged(action);
+      else if (action.type === 'probe') probe(action.id, action.peer);
+      else askHelp(action.id, action.helper, action.peer);
+    arm(detector.nextWakeMs());
+    if (above !== null) deps.onSay(above);
+  }
+
+  return {
+    turn: () => soon(atOnceMs),
+    soon: () => soon(gatherMs),
+    start: () => {
+      running = true;
+      node.peers.serve(probeRequest, 'member', () => new Uint8Array(0));
+      node.peers.serve(reachRequest, 'member', (_, body) => help(body));
+      turn();
+    },
+    stop: () => {
+      running = false;
+      if (timer !== null) clearTimeout(timer);
+    },
+  };
+}

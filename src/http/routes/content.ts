@@ -1,0 +1,236 @@
+/**
+ * Content in and out by streaming: a single file or a folder as tar goes in, is stored and pinned;
+ * bytes or a tar come out. Memory stays bounded, a slow reader slows the source, and a caller who
+ * leaves ends the work.
+ */
+import { PassThrough, Readable } from 'node:stream';
+import { z } from 'zod';
+import type { Agent } from '../../agent/api.ts';
+import { AgentError } from '../../base/error.ts';
+import type { AddEntry } from '../../content/api.ts';
+import { rangeText, spanOf } from '../byte-range.ts';
+import { appliedOf, checkCopies, cidOf, idempotencyKeyOf, wholeNumber } from '../fields.ts';
+import { mediaTypeOf } from '../media-type.ts';
+import { type Exchange, type Route, route } from '../route.ts';
+import { pathInside, readTar, writeTar } from '../tar-folder.ts';
+import { wrongField } from '../validation.ts';
+
+const fileType = 'application/octet-stream';
+const tarType = 'application/x-tar';
+
+const copies = wholeNumber(1, 100).optional();
+const addQuery = z.strictObject({
+  name: z.string().min(1).max(512),
+  min: copies,
+  max: copies,
+  /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
+  bytes: wholeNumber(0).optional(),
+});
+const added = z.object({
+  cid: z.string(),
+  name: z.string(),
+  bytes: z.int(),
+  blocks: z.int(),
+  files: z.int(),
+  min: z.int(),
+  max: z.int(),
+  version: z.int().nullable(),
+  index: z.int(),
+  task: z.string(),
+});
+const item = z.object({ path: z.string(), type: z.enum(['file', 'directory']), bytes: z.int() });
+const listing = z.object({ cid: z.string(), path: z.string(), items: z.array(item) });
+const getQuery = z.strictObject({ list: z.enum(['true', 'false']).default('false') });
+const getHeaders = { Range: 'One range of a file, such as bytes=0-99, bytes=100- or bytes=-100' };
+const getAnswers = {
+  200: {
+    description: 'The bytes of a file, or a folder as tar; with `list=true` what is in it',
+    schema: listing,
+    types: [fileType, tarType, 'application/json'],
+  },
+  206: { description: 'The part of a file that one `Range` of bytes names', types: [fileType] },
+  304: { description: 'If-None-Match names this CID: content never changes' },
+  404: { description: 'Nothing is there under this path' },
+  416: { description: 'The file ends before the `Range` begins' },
+};
+
+async function* oneFile(name: string, content: AsyncIterable<Uint8Array>): AsyncIterable<AddEntry> {
+  const path = pathInside(name);
+  if (path === null || path.includes('/'))
+    throw wrongField('query.name', name, "It takes a file's bare name");
+  yield { path, content: whole(content) };
+}
+
+/**
+ * An archive is what a folder holds. The engine takes the only top entry for the root, so a folder
+ * around all of them keeps one with a single entry, or with none, what it was.
+ */
+async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEntry> {
+  let isEmpty = true;
+  for await (const { path, content } of entries) {
+    isEmpty = false;
+    yield { path: `folder/${path}`, content };
+  }
+  if (isEmpty) yield { path: 'folder', content: null };
+}
+
+/** A body that breaks off is the caller's doing, not a bug of ours. */
+async function* whole(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  try {
+    yield* content;
+  } catch (cause) {
+    throw new AgentError('bad-request', 'the body broke off before its end', { cause });
+  }
+}
+
+/** Reads one chunk ahead, so that a failure is still a proper answer and not a broken stream. */
+async function started(source: AsyncIterable<Uint8Array>): Promise<Readable> {
+  const iterator = source[Symbol.asyncIterator]();
+  const first = await iterator.next();
+  async function* rest(): AsyncIterable<Uint8Array> {
+    let ended = first.done === true;
+    try {
+      if (first.done !== true) yield first.value;
+      while (!ended) {
+        const next = await iterator.next();
+        ended = next.done === true;
+        if (next.done !== true) yield next.value;
+      }
+    } finally {
+      if (!ended) await iterator.return?.();
+    }
+  }
+  const bytes = Readable.from(rest(), { objectMode: false });
+  // Whoever left before it was begun: then `rest` runs no `finally`.
+  bytes.once('close', () => void iterator.return?.());
+  return bytes;
+}
+
+/**
+ * Hands on a body apart from its request, which whoever stops reading would leave standing. What is
+ * refused midway is read on for nobody: many callers send all before they look at the answer, and
+ * ask the next question on the same connection.
+ */
+async function reading<T>(request: Readable, use: (body: Readable) => Promise<T>): Promise<T> {
+  const body = new PassThrough();
+  request.pipe(body);
+  request.once('close', () => {
+    if (!request.readableEnded) body.destroy();
+  });
+  try {
+    return await use(body);
+  } finally {
+    request.unpipe(body);
+    request.resume();
+  }
+}
+
+async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, reply }: Exchange) {
+  const isTar = request.headers['content-type']?.toLowerCase().startsWith(tarType) === true;
+  const length = Number(request.headers['content-length']);
+  const source = request.body;
+  if (!(source instanceof Readable))
+    throw new AgentError('bad-request', `the body is missing: send ${fileType} or ${tarType}`);
+  const { min, max } = query;
+  checkCopies('query', query);
+  const {
+    task,
+    item: stored,
+    result,
+  } = await reading(source, (body) =>
+    agent.add(isTar ? oneFolder(readTar(body)) : oneFile(query.name, body), {
+      name: query.name,
+      bytesTotal: query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null),
+      min,
+      max,
+      idempotencyKey: idempotencyKeyOf(request),
+    }),
+  );
+  const { version, index, value } = appliedOf(result);
+  // A pin that was there keeps what was left out: the first command of the batch tells it.
+  const [policy] = (value as { values: [{ min: number; max: number }] }).values;
+  reply.code(201).header('location', `/v1/pins/${stored.cid}`);
+  return { ...stored, name: query.name, ...policy, version, index, task };
+}
+
+/** Stored bytes are foreign: a browser must neither guess their type nor run them as our page. */
+function guard({ reply }: Exchange): void {
+  reply.header('x-content-type-options', 'nosniff');
+  reply.header('content-security-policy', "sandbox; default-src 'none'");
+}
+
+async function get(
+  agent: Agent,
+  at: { cid: string; path: string; list: boolean },
+  exchange: Exchange,
+) {
+  const { request, reply } = exchange;
+  const cid = cidOf(at.cid);
+  const path = pathInside(at.path) ?? '';
+  const etag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
+  if (!at.list && request.headers['if-none-match'] === etag) return reply.code(304).send();
+  const items = await agent.ls(cid, path);
+  if (at.list) return { cid, path, items };
+  guard(exchange);
+  const [only] = items;
+  // A stream would be read to its end, and perhaps fetched from afar, for nobody.
+  const isHead = request.method === 'HEAD';
+  if (items.length === 1 && only?.path === '' && only.type === 'file') {
+    const span = spanOf(exchange, etag, only.bytes);
+    const source = isHead ? null : await started(agent.cat(cid, path, span));
+    if (span) reply.code(206).header('content-range', rangeText(span, only.bytes));
+    return reply
+      .header('etag', etag)
+      .header('accept-ranges', 'bytes')
+      .header('content-length', String(span?.length ?? only.bytes))
+      .header('content-type', mediaTypeOf(path))
+      .send(source);
+  }
+  const read = (below: string) => agent.cat(cid, path === '' ? below : `${path}/${below}`);
+  reply.header('etag', etag).header('content-type', tarType);
+  return reply.send(isHead ? null : writeTar(items, read));
+}
+
+export function createContentRoutes(agent: Agent): Route[] {
+  const list = (query: z.infer<typeof getQuery>): boolean => query.list === 'true';
+  return [
+    route({
+      method: 'POST',
+      url: '/v1/content',
+      summary: 'Stores a file, or a folder sent as tar, and pins it',
+      access: 'write',
+      query: addQuery,
+      streams: [fileType, tarType],
+      headers: { 'Idempotency-Key': 'A repeat with the same content pins it only once' },
+      answers: {
+        201: { description: 'Stored here and its pin is committed', schema: added },
+        507: { description: 'No room on this node' },
+      },
+      handle: ({ query }, exchange) => add(agent, query, exchange),
+    }),
+    route({
+      method: 'GET',
+      url: '/v1/content/{cid}',
+      summary: 'A file, or a folder as tar; `?list=true` names what is in it as JSON',
+      access: 'read',
+      params: z.object({ cid: z.string().min(1).max(200) }),
+      query: getQuery,
+      headers: getHeaders,
+      answers: getAnswers,
+      handle: ({ params, query }, exchange) =>
+        get(agent, { cid: params.cid, path: '', list: list(query) }, exchange),
+    }),
+    route({
+      method: 'GET',
+      url: '/v1/content/{cid}/{*path}',
+      summary: 'What lies under a path of a folder',
+      access: 'read',
+      params: z.object({ cid: z.string().min(1).max(200), '*': z.string().max(4096) }),
+      query: getQuery,
+      headers: getHeaders,
+      answers: getAnswers,
+      handle: ({ params, query }, exchange) =>
+        get(agent, { cid: params.cid, path: params['*'], list: list(query) }, exchange),
+    }),
+  ];
+}

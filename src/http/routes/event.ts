@@ -1,0 +1,145 @@
+/**
+ * What happened on this node, as a list or as a stream that follows. A follower who doesn't read is
+ * dropped at a fixed backlog instead of growing the agent; it comes back with `Last-Event-ID`.
+ */
+import { PassThrough } from 'node:stream';
+import { z } from 'zod';
+import type { Agent, AgentEvent } from '../../agent/api.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
+import { limit, wholeNumber } from '../fields.ts';
+import { type Exchange, type Route, route } from '../route.ts';
+
+const followersMax = 64;
+const backlogBytesMax = 256 * 1024;
+const pageEventsMax = 100;
+const keepAliveMs = 15_000;
+
+const event = z.object({
+  seq: z.int(),
+  at: z.string(),
+  type: z.string(),
+  data: z.record(z.string(), z.unknown()),
+});
+
+const frame = ({ seq, at, type, data }: AgentEvent): string =>
+  `id: ${seq}\nevent: ${type.replace(/[\r\n]/g, ' ')}\n` +
+  `data: ${JSON.stringify({ seq, at, type, data })}\n\n`;
+
+/** Starts after `Last-Event-ID` or `after`; without either with what happens from now on. */
+function startOf({ request }: Exchange, after: number | undefined): number | null {
+  const last = request.headers['last-event-id'];
+  if (typeof last === 'string' && /^\d{1,15}$/.test(last)) return Number(last);
+  return after ?? null;
+}
+
+/** Told first to who asks for more than this node ever had; its number lets one go on from here. */
+const restartOf = (after: number): AgentEvent => ({
+  seq: 0,
+  at: new Date().toISOString(),
+  type: 'history-restarted',
+  data: { after },
+});
+
+export function createEventRoutes(agent: Agent): Route[] {
+  let followers = 0;
+
+  /** The number is from another history: this node was set up anew since. */
+  function isForeign(seq: number): boolean {
+    const next = agent.nextEvent();
+    return next !== null && seq >= next;
+  }
+
+  function follow(from: number | null, { request, reply }: Exchange) {
+    reply.header('content-type', 'text/event-stream').header('cache-control', 'no-store');
+    // nginx would keep the events until it has a buffer full of them.
+    reply.header('x-accel-buffering', 'no');
+    // The head of a stream that has no end is all there is to tell.
+    if (request.method === 'HEAD') return reply.send(null);
+    if (followers >= followersMax)
+      throw new AgentError('overloaded', `${followersMax} callers follow the events already`);
+    followers += 1;
+    const stream = new PassThrough({ highWaterMark: backlogBytesMax });
+    let sent = from ?? 0;
+    let isLive = from === null;
+    /** The agent starts: what happened since `from` can be told once the history is open. */
+    let isEarly = from !== null && agent.nextEvent() === null;
+    const send = (each: AgentEvent): void => {
+      if (!isLive || stream.destroyed) return;
+      if (isEarly || isForeign(sent)) {
+        isEarly = false;
+        goOn();
+        return;
+      }
+      if (each.seq <= sent) return;
+      sent = each.seq;
+      if (!stream.write(frame(each)) && stream.writableLength >= backlogBytesMax) stream.destroy();
+    };
+    /** What happened before goes out as fast as it is read; only then what happens. */
+    const catchUp = async (): Promise<void> => {
+      isLive = false;
+      if (isForeign(sent)) {
+        stream.write(frame(restartOf(sent)));
+        sent = 0;
+      }
+      for (;;) {
+        const found = agent.eventsSince(sent, pageEventsMax);
+        // What is in memory is taken at once: nothing happens between the last page and now.
+        const page = found instanceof Promise ? await found : found;
+        isLive = page.length === 0;
+        if (isLive || stream.destroyed) return;
+        for (const each of page) {
+          sent = each.seq;
+          if (stream.write(frame(each))) continue;
+          stream.once('drain', goOn);
+          return;
+        }
+      }
+    };
+    const goOn = (): void => {
+      catchUp().catch((thrown: unknown) => stream.destroy(asAgentError(thrown)));
+    };
+    // Who loses the connection before the first event must know where to go on as well.
+    const next = from === null ? agent.nextEvent() : null;
+    stream.write(next === null ? ': follows\n\n' : `: follows\nid: ${next - 1}\n\n`);
+    const stop = agent.onEvent(send);
+    if (!isLive) goOn();
+    const keepAlive = setInterval(() => stream.write(': still here\n\n'), keepAliveMs);
+    keepAlive.unref();
+    // Here nothing is left to be answered to somebody who has closed its side.
+    request.raw.socket.once('end', () => stream.destroy());
+    stream.on('close', () => {
+      clearInterval(keepAlive);
+      stop();
+      followers -= 1;
+    });
+    return reply.send(stream);
+  }
+
+  return [
+    route({
+      method: 'GET',
+      url: '/v1/events',
+      summary: 'Events of this node; with `Accept: text/event-stream` it follows them',
+      access: 'read',
+      query: z.strictObject({ after: wholeNumber(0).optional(), limit }),
+      headers: { 'Last-Event-ID': 'Where a broken stream goes on' },
+      answers: {
+        200: {
+          description:
+            'Events after `after`, oldest first; `next` goes into `after`. `restarted`: this ' +
+            'node never had `after`, it was set up anew, and this begins with its oldest event',
+          schema: z.object({ events: z.array(event), next: z.int(), restarted: z.boolean() }),
+          types: ['application/json', 'text/event-stream'],
+        },
+      },
+      handle: async ({ query }, exchange) => {
+        if (exchange.request.headers.accept?.includes('text/event-stream') === true)
+          return follow(startOf(exchange, query.after), exchange);
+        const restarted = isForeign(query.after ?? 0);
+        const after = restarted ? 0 : (query.after ?? 0);
+        const events = await agent.eventsSince(after, query.limit);
+        return { events, next: events.at(-1)?.seq ?? after, restarted };
+      },
+    }),
+  ];
+}

@@ -1,0 +1,238 @@
+/**
+ * Pins: what is to be kept, in how many copies, and where the copies are. Desired state is changed
+ * by proposals; where copies are is what the answering node knows, with the age of each report.
+ */
+import { z } from 'zod';
+import type { Agent, PinReport } from '../../agent/api.ts';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { pinPut } from '../../catalog/pin-request.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CatalogStats } from '../../catalog/query-records.ts';
+import type { Command } from '../../wire/command.ts';
+import {
+  after,
+  appliedOf,
+  checkCopies,
+  cidOf,
+  contentCidOf,
+  expectedVersion,
+  expectedVersionOf,
+  freshness,
+  limit,
+  proposeFor,
+  timeoutMs,
+  timeoutMsDefault,
+  withFreshness,
+} from '../fields.ts';
+import { ProblemError } from '../problem.ts';
+import { type Exchange, type Route, route } from '../route.ts';
+import { wrongField } from '../validation.ts';
+
+/** To end a pin that soon is to remove it, as far as the guard against mistakes goes. */
+const soonMs: Ms = 3_600_000;
+/** Three thousand years; far beyond them there are no dates. */
+const expiresInMsMax = 1e14;
+const labelsMax = 64;
+const takesTime = 'It takes a time such as 2030-01-31T12:00:00Z, or null';
+
+const copies = z.int().min(1).max(100);
+const wish = {
+  name: z.string().max(512).optional(),
+  min: copies.optional(),
+  max: copies.optional(),
+  labels: z
+    .record(z.string().max(63), z.string().max(255))
+    .refine((labels) => Object.keys(labels).length <= labelsMax, `It takes ${labelsMax} at most`)
+    .optional(),
+  /** RFC 3339; the pin ends then. null: it stays for good. */
+  expiresAt: z.iso.datetime({ offset: true, error: takesTime }).nullable().optional(),
+  /** Instead of it: the pin ends so long after now, whatever the caller's clock shows. */
+  expiresInMs: z.int().min(1).max(expiresInMsMax).optional(),
+};
+const pinWish = z.strictObject(wish);
+type PinWish = z.infer<typeof pinWish>;
+
+const pinReport = z.object({
+  cid: z.string(),
+  name: z.string(),
+  bytes: z.int().nullable(),
+  blocks: z.int().nullable(),
+  min: z.int(),
+  max: z.int(),
+  labels: z.record(z.string(), z.string()),
+  /** null: it stays for good. */
+  expiresAt: z.string().nullable(),
+  createdAt: z.string(),
+  version: z.int(),
+  allocations: z.array(z.string()),
+  verified: z.int().nullable(),
+  checking: z.int().nullable(),
+  copies: z.array(z.record(z.string(), z.unknown())),
+});
+const written = z.object({ cid: z.string(), version: z.int().nullable(), index: z.int() });
+const cidParams = z.object({ cid: z.string().min(1).max(200) });
+const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
+const countedQuery = writeQuery.extend({ confirmMany: z.stringbool().default(false) });
+const writeHeaders = {
+  'Idempotency-Key': 'A repeat with the same key answers the result of the first, on any node',
+  'If-Match': 'The version in quotes that the pin must have',
+};
+
+/** The pin as it is, or null. */
+async function pinNow(agent: Agent, cid: string): Promise<PinReport | null> {
+  try {
+    return await agent.pin(cid);
+  } catch (thrown) {
+    if (thrown instanceof AgentError && thrown.code === 'not-found') return null;
+    throw thrown;
+  }
+}
+
+/**
+ * What makes the leader count a removal: that there is a pin, and that it would stay beyond
+ * `untilMs`.
+ */
+async function countedOf(agent: Agent, cid: string, expected: number | null, untilMs: Ms) {
+  const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
+  const pin = (await agent.query('pins.get', { cid }, local)).value as PinRecord | null;
+  if (pin === null || (expected ?? pin.version) !== pin.version) return {};
+  if (pin.expiresAtMs !== null && pin.expiresAtMs <= untilMs) return {};
+  const { counts } = (await agent.query('stats', {}, local)).value as CatalogStats;
+  return { ofPins: counts.pins ?? 0 };
+}
+
+interface End {
+  /** null: never; undefined: as it was. */
+  readonly atMs: Ms | null | undefined;
+  readonly isSoon: boolean;
+}
+
+/** When a pin is to end, as a wish has it; what is over already is refused. */
+function endOf({ expiresAt, expiresInMs }: PinWish, clusterWallMs: () => Ms): End {
+  if (expiresInMs !== undefined) {
+    if (expiresAt === undefined)
+      return { atMs: clusterWallMs() + expiresInMs, isSoon: expiresInMs < soonMs };
+    throw wrongField('body.expiresInMs', expiresInMs, 'It takes the place of expiresAt: give one');
+  }
+  if (typeof expiresAt !== 'string') return { atMs: expiresAt, isSoon: false };
+  const [atMs, nowMs] = [Date.parse(expiresAt), clusterWallMs()];
+  if (atMs > nowMs) return { atMs, isSoon: atMs < nowMs + soonMs };
+  const now = new Date(nowMs).toISOString();
+  const takes =
+    `It takes a time to come (it is ${now} in this cluster), or null for a pin that stays. ` +
+    'To remove a pin, DELETE it';
+  throw wrongField('body.expiresAt', expiresAt, takes);
+}
+
+export function createPinRoutes(agent: Agent): Route[] {
+  async function put(
+    text: string,
+    wanted: PinWish,
+    query: z.infer<typeof countedQuery>,
+    { request }: Exchange,
+  ) {
+    const cid = contentCidOf(text);
+    const expected = expectedVersionOf(request, query.expectedVersion);
+    checkCopies('body', wanted);
+    const { atMs, isSoon } = endOf(wanted, agent.clusterWallMs);
+    const isRemoval = typeof atMs === 'number' && isSoon && !query.confirmMany;
+    const counted = isRemoval ? await countedOf(agent, cid, expected, atMs) : {};
+    const { name, min, max, labels } = wanted;
+    const wish = { name, min, max, labels, expiresAtMs: atMs };
+    const command = pinPut(cid, wish, { expectedVersion: expected, ...counted });
+    // How many pins there are changes; what is asked for does not.
+    const asked = { pin: cid, wanted, expected };
+    const result = appliedOf(await proposeFor(agent, request, command, query.timeoutMs, asked));
+    return { cid, version: result.version, index: result.index };
+  }
+
+  return [
+    route({
+      method: 'GET',
+      url: '/v1/pins',
+      summary: 'Pins in the order of their CIDs, with their copies',
+      access: 'read',
+      query: z.strictObject({ after, limit }),
+      answers: {
+        200: {
+          description: 'A page; `next` goes into `after`, null at the end',
+          schema: z.object({ pins: z.array(pinReport), next: z.string().nullable(), ...freshness }),
+        },
+      },
+      handle: async ({ query }, { reply }) => {
+        // Taken first: the answer is at least as new as it says.
+        const fresh = agent.freshness();
+        const page = await agent.pins(query.after ?? null, query.limit);
+        return withFreshness(reply, fresh, page);
+      },
+    }),
+    route({
+      method: 'GET',
+      url: '/v1/pins/{cid}',
+      summary: 'One pin with its copies per node',
+      access: 'read',
+      params: cidParams,
+      query: z.strictObject({}),
+      answers: {
+        200: { description: 'The pin', schema: pinReport.extend(freshness) },
+        404: { description: 'Not pinned, as far as this node knows: `appliedIndex`' },
+      },
+      handle: async ({ params }, { reply }) => {
+        const cid = cidOf(params.cid);
+        const fresh = agent.freshness();
+        const pin = await pinNow(agent, cid);
+        if (pin === null)
+          throw new ProblemError('not-found', `no pin ${cid}`, withFreshness(reply, fresh, {}));
+        reply.header('etag', `"${pin.version}"`);
+        return withFreshness(reply, fresh, pin);
+      },
+    }),
+    route({
+      method: 'PUT',
+      url: '/v1/pins/{cid}',
+      summary: 'Pins a CID, or changes what is wanted of it',
+      access: 'write',
+      params: cidParams,
+      query: countedQuery,
+      body: pinWish.nullish(),
+      headers: { ...writeHeaders, 'If-None-Match': '* : it must not be pinned yet' },
+      answers: { 200: { description: 'Committed and applied', schema: written } },
+      handle: ({ params, query, body }, exchange) => put(params.cid, body ?? {}, query, exchange),
+    }),
+    route({
+      method: 'POST',
+      url: '/v1/pins',
+      summary: 'Pins a CID named in the body',
+      access: 'write',
+      query: countedQuery,
+      body: z.strictObject({ cid: z.string().min(1).max(200), ...wish }),
+      headers: writeHeaders,
+      answers: { 200: { description: 'Committed and applied', schema: written } },
+      handle: ({ query, body: { cid, ...wanted } }, exchange) => put(cid, wanted, query, exchange),
+    }),
+    route({
+      method: 'DELETE',
+      url: '/v1/pins/{cid}',
+      summary: 'Unpins; nodes delete the blocks once they have applied it',
+      access: 'write',
+      params: cidParams,
+      query: countedQuery,
+      headers: writeHeaders,
+      answers: {
+        200: { description: 'Committed and applied', schema: written },
+        404: { description: 'Not pinned' },
+        409: { description: 'Another version, or `needs-confirmation`: many are gone already' },
+      },
+      handle: async ({ params, query }, { request }) => {
+        const cid = cidOf(params.cid);
+        const expected = expectedVersionOf(request, query.expectedVersion);
+        const asked = { type: 'pin.rm', cid, expectedVersion: expected } as const;
+        const counted = query.confirmMany ? {} : await countedOf(agent, cid, expected, Date.now());
+        const command: Command = { ...asked, ...counted };
+        const result = appliedOf(await proposeFor(agent, request, command, query.timeoutMs, asked));
+        return { cid, version: result.version, index: result.index };
+      },
+    }),
+  ];
+}

@@ -1,0 +1,270 @@
+/**
+ * The status port: one HTTP server over the agent's facade. It owns the order in which a request is
+ * judged (access, then role, then its fields) and how every failure is told. Handlers only ask the
+ * agent; a failure of one request never ends the process.
+ */
+import { Readable } from 'node:stream';
+import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
+import Fastify from 'fastify';
+import { z } from 'zod';
+import type { Agent } from '../agent/api.ts';
+import { AgentError, systemCode } from '../base/error.ts';
+import { createAccess } from './access.ts';
+import { createDashboardRoutes } from './compat/routes.ts';
+import { answerEverybody, limitBody, refuseBytes } from './connections.ts';
+import { createFastLane } from './fast-lane.ts';
+import { createHttpMetrics } from './http-metrics.ts';
+import { takeJson } from './json-body.ts';
+import { openApiOf } from './openapi.ts';
+import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
+import { type Route, route } from './route.ts';
+import { createAuthorityRoutes } from './routes/authority.ts';
+import { createContentRoutes } from './routes/content.ts';
+import { createDaemonRoutes } from './routes/daemon.ts';
+import { createEventRoutes } from './routes/event.ts';
+import { createFederationRoutes } from './routes/federation.ts';
+import { createIdentityRoutes } from './routes/identity.ts';
+import { createNetworkKeyRoutes } from './routes/network-key.ts';
+import { createOperationRoutes } from './routes/operation.ts';
+import { createPinRoutes } from './routes/pin.ts';
+import { createProbeRoutes } from './routes/probe.ts';
+import { createRecoveryRoutes } from './routes/recovery.ts';
+import { createIndexRoutes } from './routes/shared-index.ts';
+import { createStatusRoutes } from './routes/status.ts';
+import { validatorOf } from './validation.ts';
+import { createUnknown, verbsOf, withoutBody } from './verbs.ts';
+
+/** Largest JSON body: what fits into one log entry. */
+const bodyBytesMax = 1024 * 1024;
+const connectionsMax = 4096;
+const paramCharactersMax = 6000;
+
+export interface StatusPortOptions {
+  /** Address to listen on; beyond loopback every path asks for the token. */
+  readonly host: string;
+  /** 0 takes a free one. */
+  readonly port: number;
+  /** More names that `Host` may carry. */
+  readonly names: readonly string[];
+  /** Whether everybody may ask `/livez`, `/readyz`, `/leader` and `/metrics`. @default false */
+  readonly openProbes?: boolean;
+  readonly version: string;
+  /** Told of every error that is a bug of ours; the caller of the port gets a neutral text. */
+  readonly onBug: (error: unknown, request: string) => void;
+}
+
+export interface StatusPort {
+  /** Throws `port-in-use`. */
+  listen(): Promise<{ port: number }>;
+  close(): Promise<void>;
+  /** For tests without a socket. */
+  readonly server: FastifyInstance;
+  readonly routes: readonly Route[];
+}
+
+const pathOf = (request: FastifyRequest): string => request.url.split('?')[0] ?? '';
+
+/** A leecher only reads; the text says where writes are taken. */
+function refuseByRole(agent: Agent, { fromLeecher }: Route): void {
+  const { name, statusUrl } = agent.leader().leader ?? {};
+  const where = statusUrl
+    ? `the leader at ${statusUrl} on ${name}`
+    : (name ?? 'a master or worker');
+  const instead = fromLeecher?.(where) ?? `send it to ${where}`;
+  throw new AgentError(
+    'forbidden',
+    `this node is a leecher: it reads and keeps no say in the cluster; ${instead}`,
+  );
+}
+
+/**
+ * The server takes every type that some path takes; this is about the one that was asked. No path
+ * takes a compressed body, or a part of one.
+ */
+function refuseByType(request: FastifyRequest, { streams, body }: Route, all: Set<string>): void {
+  const { 'content-encoding': encoding = 'identity' } = request.headers;
+  const isPlain = /^\s*(identity)?\s*$/i.test(encoding);
+  const takesBody = streams !== undefined || body !== undefined;
+  if (!isPlain && takesBody) throw encodingRefusal(encoding);
+  const range = request.headers['content-range'];
+  if (takesBody && range !== undefined) refusePart(range);
+  const type = request.headers['content-type']?.split(';')[0]?.trim().toLowerCase();
+  if (type === undefined) return;
+  if (streams ? !streams.includes(type) : body !== undefined && all.has(type)) throw typeRefusal();
+}
+
+function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, version: string) {
+  const routes: Route[] = [
+    ...createProbeRoutes(agent),
+    ...createStatusRoutes(agent, metrics),
+    ...createContentRoutes(agent),
+    ...createPinRoutes(agent),
+    ...createIndexRoutes(agent),
+    ...createIdentityRoutes(agent),
+    ...createNetworkKeyRoutes(agent),
+    ...createAuthorityRoutes(agent),
+    ...createEventRoutes(agent),
+    ...createOperationRoutes(agent),
+    ...createRecoveryRoutes(agent),
+    ...createDaemonRoutes(agent),
+    ...createDashboardRoutes(agent),
+    ...createFederationRoutes(agent),
+  ];
+  let document: unknown = null;
+  routes.push(
+    route({
+      method: 'GET',
+      url: '/openapi.json',
+      summary: 'This description',
+      access: 'read',
+      answers: { 200: { description: 'OpenAPI 3.1', schema: z.record(z.string(), z.unknown()) } },
+      handle: () => {
+        document ??= openApiOf(routes, version);
+        return document;
+      },
+    }),
+  );
+  return routes;
+}
+
+const fastifyPath = (url: string): string =>
+  url.replace(/\{\*\w+\}/, '*').replace(/\{(\w+)\}/g, ':$1');
+
+/** Bytes of another type, which nobody reads, say nothing either. */
+const isNothing = (body: unknown): boolean =>
+  body === undefined || body === null || body instanceof Readable || Object.keys(body).length === 0;
+const noBody = z.custom(isNothing, 'This path takes no body');
+
+/**
+ * What a path of ours doesn't take is refused, not passed over: `expectedVersion` in the body of a
+ * removal, or a name in the query of a hand-over, would be thought to count.
+ */
+function schemaOf({ method, url, params, query, body, streams }: Route): Record<string, z.ZodType> {
+  const isOurs = url.startsWith('/v1/');
+  const taken = body ?? (isOurs && method !== 'GET' && !streams ? noBody : undefined);
+  const asked = query ?? (isOurs ? z.strictObject({}) : undefined);
+  return {
+    ...(params ? { params } : {}),
+    ...(asked ? { querystring: asked } : {}),
+    ...(taken ? { body: taken } : {}),
+  };
+}
+
+export function createStatusPort(agent: Agent, options: StatusPortOptions): StatusPort {
+  const { host, names, openProbes = false, version, onBug } = options;
+  const metrics = createHttpMetrics();
+  const access = createAccess({ host, names, token: agent.token, openProbes });
+  const routes = routesOf(agent, metrics, version);
+  const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
+    const problem = problemOf(thrown);
+    if (problem.code === 'internal') onBug(thrown, `${request.method} ${pathOf(request)}`);
+    return sendProblem(reply, problem);
+  };
+  const app = Fastify({
+    logger: false,
+    // Who sends no Host is told so by our own check.
+    http: { requireHostHeader: false },
+    clientErrorHandler: refuseBytes,
+    frameworkErrors: (thrown, request, reply) => {
+      try {
+        access.check(request, false);
+        refuse(thrown, request, reply);
+      } catch (refused) {
+        refuse(refused, request, reply);
+      }
+    },
+    bodyLimit: bodyBytesMax,
+    forceCloseConnections: true,
+    exposeHeadRoutes: false,
+    routerOptions: { maxParamLength: paramCharactersMax },
+  });
+  app.server.maxConnections = connectionsMax;
+  answerEverybody(app.server);
+  app.removeContentTypeParser('text/plain');
+  takeJson(app);
+  const streams = new Set(routes.flatMap((each) => each.streams ?? []));
+  for (const type of streams)
+    app.addContentTypeParser(type, (_request, payload, done) => done(null, payload));
+  app.setValidatorCompiler<z.ZodType>(({ schema, httpPart }) =>
+    validatorOf(schema, httpPart ?? 'body'),
+  );
+
+  app.setErrorHandler(refuse);
+  const streaming = new Set(routes.filter((each) => each.streams).map(({ url }) => url));
+  app.addHook('onRequest', (request, reply, done) => {
+    limitBody(request, reply, streaming.has(request.routeOptions.url ?? ''));
+    done();
+  });
+  const unknownPath = metrics.observer('unknown');
+  const answerUnknown = createUnknown(routes);
+  app.setNotFoundHandler((request, reply) => {
+    // Who may not call learns nothing about what there is.
+    access.check(request, false);
+    answerUnknown(request, reply);
+    unknownPath(reply.statusCode, reply.elapsedTime / 1000);
+    return reply;
+  });
+  const observers = new Map<string, ReturnType<typeof metrics.observer>>();
+  for (const each of routes) {
+    const write = each.access !== 'read';
+    const name = `${each.method} ${each.url}`;
+    const observe = metrics.observer(name);
+    observers.set(name, observe);
+    const served: RouteOptions = {
+      method: verbsOf(each),
+      url: fastifyPath(each.url),
+      schema: schemaOf(each),
+      onRequest: (request, _reply, done) => {
+        access.check(request, write);
+        if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
+        refuseByType(request, each, streams);
+        done();
+      },
+      onResponse: (_request, reply, done) => {
+        observe(reply.statusCode, reply.elapsedTime / 1000);
+        done();
+      },
+      handler: (request, reply) => {
+        if (each.writesIf?.(request.body) === true) access.check(request, true);
+        return each.handle({ request, reply });
+      },
+    };
+    if (each.probe === true) {
+      app.route({ ...served, onSend: withoutBody });
+      app.route({ ...served, onSend: withoutBody, url: `${served.url}/` });
+    } else app.route(served);
+  }
+
+  const lane = createFastLane(app.server, {
+    agent,
+    access,
+    bodyBytesMax,
+    observe: (name, status, seconds) => observers.get(name)?.(status, seconds),
+    onBug,
+  });
+  app.addHook('preClose', (done) => {
+    lane.close();
+    done();
+  });
+
+  return {
+    server: app,
+    routes,
+    async listen() {
+      try {
+        await app.listen({ host, port: options.port });
+      } catch (thrown) {
+        if (systemCode(thrown) === 'EADDRINUSE')
+          throw new AgentError(
+            'port-in-use',
+            `port ${options.port} of ${host} is in use; give another one with --http-port`,
+            { cause: thrown },
+          );
+        throw thrown;
+      }
+      const address = app.server.address();
+      return { port: typeof address === 'object' && address ? address.port : options.port };
+    },
+    close: () => app.close(),
+  };
+}

@@ -1,0 +1,72 @@
+/**
+ * The cipher of a private network within the socket's own stream. @libp2p/pnet puts a second stream
+ * on top of it, and each message then passes the lists and events of both. The cipher lives in one
+ * WebAssembly memory per thread. That memory grows with the largest piece ciphered at once and with
+ * every state ever made, and after its first growth it grows again at each switch between states,
+ * until it throws. So pieces are kept far below the memory's first size, and a closed connection
+ * gives its two states back.
+ */
+import type { MultiaddrConnection } from '@libp2p/interface';
+import type { AbstractMultiaddrConnection } from '@libp2p/utils';
+import type { Xor } from 'xsalsa20';
+import { assert } from '../../base/assert.ts';
+
+/** Ciphered at once; reads of a socket are no larger. */
+const pieceBytesMax = 64 * 1024;
+/** A socket may still tell what it had read when it was destroyed. */
+const releaseAfterMs = 30_000;
+
+export interface Ciphers {
+  readonly inbound: Xor;
+  readonly outbound: Xor;
+}
+
+/** The part of a socket's stream that this depends on; checked at run time. */
+type Inside = Pick<AbstractMultiaddrConnection, 'sendData' | 'onData' | 'maxMessageSize'> & {
+  /** What came while nobody listened. */
+  readonly readBuffer: Parameters<AbstractMultiaddrConnection['sendData']>[0];
+};
+export type SocketStream = MultiaddrConnection & Inside;
+
+function hasInside(connection: object): connection is Inside {
+  const { sendData, onData, readBuffer } = connection as Partial<Inside>;
+  return (
+    typeof sendData === 'function' &&
+    typeof onData === 'function' &&
+    typeof readBuffer?.consume === 'function' &&
+    typeof readBuffer.append === 'function'
+  );
+}
+
+/** With a release of libp2p that passes bytes elsewhere no connection comes about, in any test. */
+export function socketStreamOf(connection: MultiaddrConnection): SocketStream {
+  assert(hasInside(connection), 'a socket passes its bytes through sendData and onData');
+  return connection;
+}
+
+/** From here on `stream` takes and gives the plain bytes, beginning with those that wait in it. */
+export function cipherInline(stream: SocketStream, { inbound, outbound }: Ciphers): void {
+  const write = stream.sendData.bind(stream);
+  const take = stream.onData.bind(stream);
+  stream.maxMessageSize = pieceBytesMax;
+  stream.sendData = (data) => {
+    const bytes = outbound.update(data.subarray());
+    data.consume(data.byteLength);
+    data.append(bytes);
+    const result = write(data);
+    // The stream would send what is left over again, under what comes next of the cipher.
+    assert(result.sentBytes === bytes.length, 'a socket takes a single piece whole');
+    return result;
+  };
+  stream.onData = (data) => take(inbound.update(data.subarray()));
+  const waiting = [...stream.readBuffer];
+  stream.readBuffer.consume(stream.readBufferLength);
+  for (const piece of waiting) stream.readBuffer.append(inbound.update(piece));
+  const release = (): void => {
+    inbound.finalize();
+    outbound.finalize();
+  };
+  stream.addEventListener('close', () => setTimeout(release, releaseAfterMs).unref(), {
+    once: true,
+  });
+}

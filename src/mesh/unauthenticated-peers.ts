@@ -1,0 +1,31 @@
+/**
+ * The network key alone lets anybody connect: a machine that joins has nothing else yet. So whoever
+ * is no member keeps a connection only as long as joining takes, and all of them together hold a
+ * small share of the connections; members, whose keys are proved, always find room. Where strangers
+ * crowd, the address with the most of them gives way first.
+ */
+import type { Connection } from '@libp2p/interface';
+import type { Ms } from '../base/brand.ts';
+import { hostOf } from './pnet/handshake-limiter.ts';
+
+export const strangersMax = 64;
+/** Joining asks twice, and waits up to 15 seconds for each answer. */
+const visitMsMax: Ms = 40_000;
+
+export type Visitor = Pick<Connection, 'remoteAddr' | 'timeline'>;
+
+/** Which of these connections end now. */
+export function overstaying<T extends Visitor>(strangers: readonly T[], wallMs: Ms): T[] {
+  const isLate = ({ timeline }: T): boolean => wallMs - timeline.open > visitMsMax;
+  const leaving = strangers.filter(isLate);
+  const byHost = Map.groupBy(
+    strangers.filter((one) => !isLate(one)).sort((a, b) => a.timeline.open - b.timeline.open),
+    hostOf,
+  );
+  for (let over = strangers.length - leaving.length - strangersMax; over > 0; over--) {
+    const crowds = [...byHost.values()];
+    const largest = crowds.reduce((a, b) => (b.length > a.length ? b : a));
+    leaving.push(...largest.splice(0, 1));
+  }
+  return leaving;
+}

@@ -1,0 +1,269 @@
+/**
+ * Reads the configuration: defaults, then the YAML file, then BELLWETHER_* variables, then flags.
+ * All mistakes are collected and told at once, each with the field and where it came from; nothing
+ * is adjusted in silence. The result is frozen.
+ */
+import { readFileSync } from 'node:fs';
+import { homedir, hostname } from 'node:os';
+import { join, resolve } from 'node:path';
+import { z } from 'zod';
+import { AgentError } from '../../base/error.ts';
+import { daemonTypes } from '../../daemons/api.ts';
+import { readStored } from '../../system/stored-file.ts';
+import { certificateFile } from '../trust/credentials.ts';
+import { type Config, completeConfig, configSchema, crossFieldMistakes } from './schema.ts';
+import { parseConfigYaml } from './yaml.ts';
+
+export type { Config } from './schema.ts';
+
+export interface ConfigSources {
+  readonly file: string | null;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** camelCase names of the command line's options, only those that were given. */
+  readonly flags: Readonly<Record<string, unknown>>;
+  /** What counts where none of these says it; null: what the data folder's certificate says. */
+  readonly certified?: (data: string) => Readonly<Record<string, unknown>> | null;
+}
+
+type Kind = 'text' | 'number' | 'flag' | 'list';
+
+/** How a text from the environment or a flag becomes a value. */
+const fields: Readonly<Record<string, Kind>> = {
+  role: 'text',
+  nodeId: 'text',
+  zone: 'text',
+  data: 'text',
+  httpHost: 'text',
+  httpPort: 'number',
+  httpHosts: 'list',
+  openProbes: 'flag',
+  meshHost: 'text',
+  meshPort: 'number',
+  announce: 'list',
+  dialOutOnly: 'flag',
+  peers: 'list',
+  mdns: 'flag',
+  logLevel: 'text',
+  startCluster: 'flag',
+  networkKeyFile: 'text',
+  rank: 'number',
+  workersMayLead: 'flag',
+};
+
+const variableOf = (field: string): string =>
+  `BELLWETHER_${field.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
+
+/**
+ * Kubernetes puts `NAME_PORT=tcp://IP:PORT` of every service into its pods: one that is called
+ * bellwether-http does not mean the port of this agent.
+ */
+const isServiceLink = (text: string): boolean => /^(tcp|udp|sctp):\/\//.test(text);
+
+/** A text as the kind asks; what doesn't fit stays text, so that the schema names it. */
+function typedValue(kind: Kind, given: unknown): unknown {
+  if (typeof given !== 'string') return given;
+  const text = given.trim();
+  if (kind === 'number') return /^-?\d+$/.test(text) ? Number(text) : given;
+  if (kind === 'flag') return text === 'true' || text === '1' || (text !== 'false' && given);
+  if (kind === 'list')
+    return text
+      .split(',')
+      .map((part) => part.trim())
+      .filter((part) => part !== '');
+  return given;
+}
+
+/** A host name as the name of a node. */
+function nodeNameOf(host: string): string {
+  return host
+    .toLowerCase()
+    .replace(/[^a-z0-9.-]/g, '-')
+    .slice(0, 63);
+}
+
+/** What a data folder's certificate says, unverified: the agent checks it when it starts. */
+const peeked = z.object({ name: z.string(), role: z.string(), zone: z.string() });
+
+/** Role, name and zone are the certificate's where nobody says otherwise. */
+function certifiedDefaults(data: string): Record<string, unknown> {
+  const file = join(data, certificateFile);
+  const text = readStored(file);
+  if (text === null) return {};
+  const [, payload = ''] = text.split('.');
+  try {
+    const claims = peeked.parse(JSON.parse(Buffer.from(payload, 'base64url').toString('utf8')));
+    return { nodeId: claims.name, role: claims.role, zone: claims.zone };
+  } catch (cause) {
+    throw new AgentError('damaged', `${file} holds no certificate`, { cause });
+  }
+}
+
+function defaults(): Record<string, unknown> {
+  return {
+    nodeId: nodeNameOf(hostname()),
+    zone: 'default',
+    data: join(homedir(), '.bellwether'),
+    httpHost: '127.0.0.1',
+    httpPort: 9099,
+    httpHosts: [],
+    openProbes: false,
+    meshHost: '0.0.0.0',
+    meshPort: 4101,
+    announce: [],
+    dialOutOnly: false,
+    peers: [],
+    mdns: false,
+    logLevel: 'info',
+    startCluster: false,
+    networkKeyFile: null,
+    rank: 0,
+    workersMayLead: true,
+    timing: {},
+    content: {},
+    log: {},
+    daemons: {},
+  };
+}
+
+function readFile(file: string, mistakes: string[]): Record<string, unknown> {
+  let text: string;
+  try {
+    text = readFileSync(file, 'utf8');
+  } catch (cause) {
+    mistakes.push(`config file ${file} can't be read: ${(cause as Error).message}`);
+    return {};
+  }
+  try {
+    const value = parseConfigYaml(text);
+    if (value === null) return {};
+    if (typeof value === 'object' && !Array.isArray(value)) return value as Record<string, unknown>;
+    mistakes.push(`config file ${file}: must be a mapping of names to values`);
+  } catch (cause) {
+    mistakes.push(`config file ${file} is not YAML: ${(cause as Error).message.split('\n')[0]}`);
+  }
+  return {};
+}
+
+const gotCharactersMax = 80;
+
+/** Of what a person writes: without what the schema makes of it. */
+const asWritten = { io: 'input', unrepresentable: 'any' } as const;
+
+/** The names that the section of the file at this path may have. */
+function namesAt(path: readonly PropertyKey[]): string {
+  let section: z.core.JSONSchema.BaseSchema = z.toJSONSchema(configSchema, asWritten);
+  for (const key of path) {
+    const inner = section.properties?.[String(key)];
+    section = typeof inner === 'object' ? inner : {};
+  }
+  return Object.keys(section.properties ?? {}).join(', ');
+}
+
+function issueText(issue: z.core.$ZodIssue, origin: ReadonlyMap<string, string>): string {
+  const told = (path: readonly PropertyKey[], what: string): string => {
+    const from = origin.get(String(path[0]));
+    return `${path.join('.')}${from === undefined ? '' : ` (${from})`}: ${what}`;
+  };
+  if (issue.code === 'unrecognized_keys') {
+    const what = `no such setting; there are ${namesAt(issue.path)}`;
+    return issue.keys.map((key) => told([...issue.path, key], what)).join('\n  ');
+  }
+  const got = JSON.stringify(issue.input)?.slice(0, gotCharactersMax);
+  return told(issue.path, `${issue.message}${got === undefined ? '' : `; got ${got}`}`);
+}
+
+function freeze<T>(value: T): T {
+  if (typeof value === 'object' && value !== null) {
+    for (const inner of Object.values(value)) freeze(inner);
+    Object.freeze(value);
+  }
+  return value;
+}
+
+/** `--start-daemon`: the named ones are managed, whatever else the file says about them. */
+function withManaged(daemons: unknown, named: unknown, mistakes: string[]): unknown {
+  const types = typedValue('list', named === true ? 'ipfs' : named) as readonly string[];
+  for (const type of types)
+    if (!daemonTypes.some((known) => known === type))
+      mistakes.push(`--start-daemon: got '${type}'. It takes ${daemonTypes.join(', ')}`);
+  if (typeof daemons !== 'object' || mistakes.length > 0) return daemons;
+  const section: Record<string, unknown> = { ...daemons };
+  for (const type of types)
+    section[type] = { ...(section[type] as Record<string, unknown> | null), mode: 'managed' };
+  return section;
+}
+
+/** `~/` where no shell has replaced it: in a file, in a variable, behind `--data=`. */
+const fromHome = (path: unknown): unknown =>
+  typeof path === 'string' ? path.replace(/^~(?=\/|$)/, homedir()) : path;
+
+interface Merged {
+  readonly values: Record<string, unknown>;
+  /** Where each field comes from that somebody has given. */
+  readonly origin: ReadonlyMap<string, string>;
+  readonly mistakes: string[];
+}
+
+function merge(sources: ConfigSources): Merged {
+  const mistakes: string[] = [];
+  const origin = new Map<string, string>();
+  const values = defaults();
+  if (sources.file !== null)
+    for (const [key, value] of Object.entries(readFile(sources.file, mistakes))) {
+      // A section whose lines are all comments.
+      if (value === null) continue;
+      values[key] = value;
+      origin.set(key, `in ${sources.file}`);
+    }
+  for (const [field, kind] of Object.entries(fields)) {
+    const text = sources.env[variableOf(field)];
+    if (text === undefined || text === '') continue;
+    if (kind === 'number' && isServiceLink(text)) continue;
+    values[field] = typedValue(kind, text);
+    origin.set(field, variableOf(field));
+  }
+  for (const [field, value] of Object.entries(sources.flags)) {
+    if (value === undefined) continue;
+    if (field === 'startDaemon') {
+      values.daemons = withManaged(values.daemons, value, mistakes);
+      continue;
+    }
+    const kind = fields[field];
+    values[field] = kind === undefined ? value : typedValue(kind, value);
+    origin.set(field, 'on the command line');
+  }
+  values.data = fromHome(values.data);
+  // Any other value is a mistake that is told with the rest.
+  if (typeof values.data !== 'string') return { values, origin, mistakes };
+  const granted = sources.certified?.(values.data) ?? null;
+  for (const [field, value] of Object.entries(granted ?? certifiedDefaults(values.data)))
+    if (!origin.has(field)) values[field] = value;
+  if (granted !== null && !origin.has('role')) origin.set('role', 'in the token');
+  return { values, origin, mistakes };
+}
+
+/** What a folder without a certificate needs. */
+export function uncertified(path: string): AgentError {
+  return new AgentError(
+    'role-not-certified',
+    `${path} holds no certificate. To join a cluster, run 'bellwether token create --role ROLE' ` +
+      "on one of its masters and 'bellwether join TOKEN' here; a new cluster is made by " +
+      "'bellwether init', or by agent --role master --start-cluster in an empty folder",
+  );
+}
+
+/** The configuration of an agent; throws `bad-request` whose text lists every mistake. */
+export function loadConfig(sources: ConfigSources): Config {
+  const { values, origin, mistakes } = merge(sources);
+  const parsed = configSchema.safeParse(values, { reportInput: true });
+  if (!parsed.success)
+    mistakes.push(...parsed.error.issues.map((issue) => issueText(issue, origin)));
+  // Neither a person nor a certificate has said what this node is, and nothing else is wrong.
+  const isBare = values.role === undefined && values.startCluster === false;
+  if (isBare && mistakes.length === 1) throw uncertified(resolve(String(values.data)));
+  const config = parsed.success ? completeConfig(parsed.data) : null;
+  if (config !== null) mistakes.push(...crossFieldMistakes(config, origin.has('role')));
+  if (config === null || mistakes.length > 0)
+    throw new AgentError('bad-request', `configuration:\n  ${mistakes.join('\n  ')}`);
+  return freeze({ ...config, data: resolve(config.data) });
+}

@@ -1,0 +1,76 @@
+/**
+ * Exchanges what a data folder keeps, whole or not at all: what is new lies prepared beside as
+ * `NAME.new`, what was there goes to a dated folder below `archive/`, and `change.json` says so
+ * until all of it is done. Whoever opens the folder finishes a change that was interrupted.
+ */
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { AgentError } from '../../base/error.ts';
+import { syncPathSync, writeDurablySync } from '../../system/durable-file.ts';
+import { readStoredJson } from '../../system/stored-file.ts';
+
+const changeName = 'change.json';
+const newSuffix = '.new';
+const preparedNames = ['log', 'catalog', 'repair'] as const;
+
+const changeSchema = z.strictObject({
+  version: z.literal(1),
+  /** What it is, in a word, for people. */
+  what: z.string().min(1).max(64),
+  archive: z.string().regex(/^[0-9TZ-]+-[a-z-]+$/),
+  /** Files and folders that are archived; `NAME.new` takes the place where there is one. */
+  moves: z.array(z.string().regex(/^[a-z0-9.-]+$/)).max(16),
+  /** The next `node.json`; null: the folder belongs to no node afterwards. */
+  node: z.record(z.string(), z.unknown()).nullable(),
+});
+export type FolderChange = z.infer<typeof changeSchema>;
+
+/** A name for the archive of this change: when it was, and what. */
+export function archiveName(what: string, wallMs: number): string {
+  return `${new Date(wallMs).toISOString().replaceAll(':', '-').replace(/\..*$/, 'Z')}-${what}`;
+}
+
+/** Where something new is prepared; what an earlier attempt left there is removed. */
+export function prepared(dir: string, name: (typeof preparedNames)[number]): string {
+  const path = join(dir, `${name}${newSuffix}`);
+  rmSync(path, { recursive: true, force: true });
+  return path;
+}
+
+/** From here on the change happens, now or when the folder is opened next. */
+export function beginChange(dir: string, change: FolderChange): string {
+  const archive = join(dir, 'archive', change.archive);
+  if (existsSync(archive)) throw new AgentError('conflict', `${archive} exists already`);
+  mkdirSync(archive, { recursive: true, mode: 0o700 });
+  writeDurablySync(join(dir, changeName), `${JSON.stringify(change)}\n`);
+  finishChange(dir);
+  return archive;
+}
+
+/** Finishes a change that was begun, if there is one; each step may have been done before. */
+export function finishChange(dir: string): void {
+  const file = join(dir, changeName);
+  const change = readStoredJson(file, changeSchema);
+  if (change === null) {
+    // Made for a change that never began: another one would take it for its own.
+    for (const name of preparedNames) prepared(dir, name);
+    return;
+  }
+  const archive = join(dir, 'archive', change.archive);
+  mkdirSync(archive, { recursive: true, mode: 0o700 });
+  const nodeFile = join(dir, 'node.json');
+  if (existsSync(nodeFile) && !existsSync(join(archive, 'node.json')))
+    writeDurablySync(join(archive, 'node.json'), readFileSync(nodeFile, 'utf8'));
+  for (const name of change.moves) {
+    const [from, to, next] = [join(dir, name), join(archive, name), join(dir, name + newSuffix)];
+    if (existsSync(from) && !existsSync(to)) renameSync(from, to);
+    if (existsSync(next) && !existsSync(from)) renameSync(next, from);
+  }
+  for (const path of [archive, dir]) syncPathSync(path);
+  if (change.node === null) rmSync(nodeFile, { force: true });
+  else writeDurablySync(nodeFile, `${JSON.stringify(change.node, null, 1)}\n`);
+  syncPathSync(dir);
+  rmSync(file);
+  syncPathSync(dir);
+}

@@ -1,0 +1,225 @@
+/**
+ * The node's folder: who it is (`node.json`), the token of its HTTP port, the network key and the
+ * lock that keeps a second agent out. Identity key and log live and die together: `node.json` is
+ * written as `founding` or `joining` before the key is made, and as `member` after the log exists,
+ * so that a key without its log, or a log without its key, is noticed and refuses to start. Between
+ * the two the certificate comes last: with it the folder has all that a start needs.
+ */
+import { randomBytes } from 'node:crypto';
+import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { z } from 'zod';
+import type { ClusterId } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { identityFile } from '../../mesh/identity.ts';
+import { diskError } from '../../store/disk.ts';
+import { writeDurably, writeDurablySync } from '../../system/durable-file.ts';
+import { makeFolder } from '../../system/make-folder.ts';
+import { createTurns } from '../../system/mutex.ts';
+import { readStoredJson } from '../../system/stored-file.ts';
+import { certificateSchema } from '../../wire/member.ts';
+import { certificateFile } from '../trust/credentials.ts';
+import { finishChange } from './atomic-swap.ts';
+
+const hex32 = z.string().regex(/^[0-9a-f]{32}$/);
+
+/** More recoveries than that call for a new key. */
+export const pastEpochsMax = 64;
+
+/** Where the cluster was met: as many addresses as a configuration may name. */
+const metAt = z.array(z.string().max(512)).max(256);
+
+const nodeFileSchema = z.discriminatedUnion('state', [
+  /** A key and no certificate yet; name and zone are what was asked for last. */
+  z.object({
+    ...{ version: z.literal(1), state: z.literal('joining'), name: z.string() },
+    zone: z.string().nullable().default(null),
+  }),
+  /** The first master of a new cluster; its log is still empty. */
+  z.object({
+    ...{ version: z.literal(1), state: z.literal('founding'), name: z.string() },
+    ...{ clusterId: hex32, epoch: hex32 },
+  }),
+  /** Let in by a master. */
+  z.object({
+    ...{ version: z.literal(1), state: z.literal('enrolled'), name: z.string() },
+    clusterId: hex32,
+    peers: metAt,
+  }),
+  z.object({
+    version: z.literal(1),
+    state: z.literal('member'),
+    name: z.string(),
+    clusterId: hex32,
+    epoch: hex32,
+    /** 0 until another member has told it. */
+    epochNumber: z.int().min(0),
+    /** The epoch that this one was made from by force. */
+    parentEpoch: hex32.nullable().default(null),
+    /** Epochs that this key has been in: it may have voted there, so it never goes back. */
+    pastEpochs: z.array(hex32).max(pastEpochsMax).default([]),
+    /** Null until the leader has admitted this node. */
+    certificate: certificateSchema.nullable(),
+    /** This node made the cluster, and its first entry may not be in the log yet. */
+    bootstrap: z.boolean(),
+    /** The way back until the members' addresses are kept; absent: it made the cluster. */
+    peers: metAt.optional(),
+    /** It left its cluster by itself; the folder does not start again. */
+    left: z.boolean().optional(),
+  }),
+]);
+export type NodeFile = z.infer<typeof nodeFileSchema>;
+export type MemberFile = Extract<NodeFile, { state: 'member' }>;
+
+export interface DataFolder {
+  readonly path: string;
+  readonly logDir: string;
+  readonly catalogDir: string;
+  readonly contentDir: string;
+  readonly eventsDir: string;
+  readonly incomingDir: string;
+  /** Made at the first start, mode 0600. */
+  readonly token: string;
+  node(): NodeFile | null;
+  /** Writes are made one after the other. */
+  writeNode(file: NodeFile): Promise<void>;
+  /** `next` is told what the file says when its turn comes; null: nothing is to be changed. */
+  changeMember(next: (file: MemberFile) => MemberFile | null): Promise<void>;
+  release(): void;
+}
+
+const sqliteBusy = 5;
+
+/** SQLite says only that it can't open the file; the operating system says why. */
+function openLock(path: string): DatabaseSync {
+  const file = join(path, 'lock.sqlite');
+  try {
+    return new DatabaseSync(file);
+  } catch (thrown) {
+    try {
+      closeSync(openSync(file, 'a'));
+    } catch (cause) {
+      throw diskError(cause, `the data folder ${path} can't be used`);
+    }
+    throw thrown;
+  }
+}
+
+/**
+ * A lock that the kernel drops with the process, however it ends: an open exclusive transaction of
+ * a database that nobody else uses.
+ */
+function takeLock(path: string): DatabaseSync {
+  const db = openLock(path);
+  try {
+    db.exec('PRAGMA journal_mode = MEMORY; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE');
+    return db;
+  } catch (cause) {
+    db.close();
+    const isBusy = cause instanceof Error && 'errcode' in cause && cause.errcode === sqliteBusy;
+    if (!isBusy) throw diskError(cause, `the data folder ${path} can't be locked`);
+    throw new AgentError('already-running', `another agent uses the data folder ${path}`, {
+      cause,
+    });
+  }
+}
+
+function readToken(path: string): string {
+  const file = join(path, 'http.token');
+  if (!existsSync(file)) writeDurablySync(file, `${randomBytes(32).toString('hex')}\n`);
+  const token = readFileSync(file, 'utf8').trim();
+  if (token.length < 16)
+    throw new AgentError('damaged', `${file}: a token of at least 16 characters is expected`);
+  return token;
+}
+
+const readNode = (path: string): NodeFile | null =>
+  readStoredJson(join(path, 'node.json'), nodeFileSchema);
+
+/** Whether nobody began a node here, or it was interrupted before it had its certificate. */
+export function mayBegin(path: string, node: NodeFile | null): boolean {
+  if (node === null || node.state === 'joining') return true;
+  return node.state !== 'member' && !existsSync(join(path, certificateFile));
+}
+
+/** What the last `join` from this folder asked for, if it came to nothing. */
+export function lastWish(path: string): { readonly nodeId?: string; readonly zone?: string } {
+  const node = readNode(path);
+  if (node === null || !mayBegin(path, node)) return {};
+  const zone = node.state === 'joining' ? node.zone : null;
+  return { nodeId: node.name, ...(zone !== null && { zone }) };
+}
+
+/** The name under which the node of this folder is certified in that cluster, if it is. */
+export function certifiedAs(path: string, clusterId: ClusterId): string | null {
+  const node = readNode(path);
+  if (node?.state !== 'enrolled' && node?.state !== 'member') return null;
+  if (mayBegin(path, node)) return null;
+  const isOut = node.state === 'member' && node.left === true;
+  return node.clusterId === clusterId && !isOut ? node.name : null;
+}
+
+/** An older copy of a voter's folder lacks votes and writes that it has acknowledged. */
+const wayBack =
+  'forget it in the cluster, and join anew with a token and an empty folder; no older copy of ' +
+  'this one may be started';
+
+/** Key, log and `node.json` must tell the same story. */
+function checkTogether(folder: { path: string; logDir: string }, node: NodeFile | null): void {
+  const key = existsSync(join(folder.path, identityFile));
+  const log = existsSync(folder.logDir);
+  const story = `${folder.path} has ${key ? 'an' : 'no'} identity key and ${log ? 'a' : 'no'} log`;
+  if (node === null && (key || log))
+    throw new AgentError('damaged', `${story}, but no node.json: ${wayBack}`);
+  if (node?.state === 'joining' && log)
+    throw new AgentError('damaged', `${story}, but never joined; start with an empty folder`);
+  if (node?.state === 'member' && !(key && log))
+    throw new AgentError('damaged', `${story}, and they live and die together: ${wayBack}`);
+}
+
+export function openDataFolder(path: string): DataFolder {
+  try {
+    makeFolder(path, 0o700);
+  } catch (cause) {
+    const text = (cause as Error).message;
+    throw new AgentError('bad-request', `data folder ${path} can't be made: ${text}`, { cause });
+  }
+  const lock = takeLock(path);
+  let open = true;
+  const release = (): void => {
+    if (open) lock.close();
+    open = false;
+  };
+  const logDir = join(path, 'log');
+  try {
+    finishChange(path);
+    let node = readNode(path);
+    const inTurn = createTurns();
+    const write = (next: (file: NodeFile | null) => NodeFile | null): Promise<void> =>
+      inTurn(async () => {
+        const file = next(node);
+        if (file === null) return;
+        await writeDurably(join(path, 'node.json'), `${JSON.stringify(file, null, 1)}\n`);
+        node = file;
+      });
+    checkTogether({ path, logDir }, node);
+    const token = readToken(path);
+    return {
+      path,
+      logDir,
+      catalogDir: join(path, 'catalog'),
+      contentDir: join(path, 'content'),
+      eventsDir: join(path, 'events'),
+      incomingDir: join(path, 'incoming'),
+      token,
+      node: () => node,
+      writeNode: (file) => write(() => file),
+      changeMember: (next) => write((file) => (file?.state === 'member' ? next(file) : null)),
+      release,
+    };
+  } catch (error) {
+    release();
+    throw error;
+  }
+}

@@ -1,0 +1,238 @@
+/**
+ * What keeps a running node's standing: it hears of revocations and of certificates in another role
+ * from its catalog, keeps its own certificate alive, and, on a master, lets others in.
+ */
+
+import type { IdentityFace } from '../agent/api.ts';
+import type { PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import type {
+  LoggedStatement,
+  NetworkKeyRecord,
+  Revocation,
+  TokenRecord,
+} from '../catalog/query-identity.ts';
+import { whyGone } from '../consensus/departures.ts';
+import type { Mesh } from '../mesh/api.ts';
+import type { Refusal } from '../wire/certificate.ts';
+import type { Certificate } from '../wire/member.ts';
+import type { Config } from './config/config.ts';
+import type { Stores } from './datadir/stores.ts';
+import type { Membership } from './membership/membership.ts';
+import type { PeerService } from './membership/peer-service.ts';
+import type { Leadership } from './replica/leadership.ts';
+import type { Directory } from './replica/peer-directory.ts';
+import type { Runtime } from './replica/replica.ts';
+import type { AgentMetrics } from './telemetry/metrics.ts';
+import { createEnrolment } from './trust/ca/enrolment.ts';
+import { createVault, type KeyCustody } from './trust/ca/key-store.ts';
+import { createRenewal, type Renewal } from './trust/ca/renewal.ts';
+import type { IssuedCertificates } from './trust/ca/roles.ts';
+import { createTokenDoor } from './trust/ca/token-check.ts';
+import { createLooks } from './trust/catalog-sync.ts';
+import { createKeptPapers } from './trust/credential-writer.ts';
+import type { Papers } from './trust/credentials.ts';
+import type { KeyRing } from './trust/network-key-ring.ts';
+import type { DoorLog } from './trust/refusal-log.ts';
+import { kidOf } from './trust/signatures.ts';
+import type { Trust } from './trust/verifier.ts';
+
+const readTimeoutMs = 10_000;
+const handOverTimeoutMs = 2000;
+/** Between two members that ask for a certificate of a new authority. */
+const renewalSpreadMs = 20;
+
+export interface StandingDeps {
+  readonly config: Config;
+  readonly dir: string;
+  readonly clock: Clock;
+  readonly metrics: AgentMetrics;
+  readonly peers: PeerService;
+  readonly doors: DoorLog;
+  readonly trust: Trust;
+  readonly papers: Papers;
+  readonly networkKeys: KeyRing;
+  /** Of the log that is applied here. */
+  readonly epoch: () => string;
+  readonly mesh: Mesh;
+  readonly directory: Directory;
+  readonly leadership: Leadership;
+  readonly membership: Membership;
+  readonly stores: Stores;
+  readonly event: (type: string, data: Record<string, unknown>) => void;
+  /** This node counts as something else from here on. */
+  readonly onCertified: (certificate: Certificate) => void;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface Standing {
+  /** What the catalog says of certificates, into the judge; this node's own is adopted. */
+  look(): Promise<void>;
+  /** Entries were applied: there may be something among them. */
+  onApplied(): void;
+  readonly custody: KeyCustody;
+  /** Serves newcomers and renews; the log can be written to by now. */
+  start(runtime: Runtime): IdentityFace;
+  stop(): Promise<void>;
+}
+
+export function createStanding(deps: StandingDeps): Standing {
+  const { trust, papers, mesh, directory, stores, clock, event, onFailure } = deps;
+  let renewal: Renewal | null = null;
+  const kept = createKeptPapers({
+    ...{ dir: deps.dir, authorities: trust.authorities, authority: papers.authority },
+    onAuthority: () => event('authority-changed', { authority: kidOf(trust.authorities.signer()) }),
+  });
+
+  const linked = () => mesh.links().flatMap((link) => (link.connected ? link.peerId : []));
+  /** Those that are linked first; the others are dialled when they are asked. */
+  function masters(): PeerId[] {
+    const near = new Set(linked());
+    const all = directory
+      .configuration()
+      .members.filter(({ role, peerId }) => role === 'master' && peerId !== mesh.peerId)
+      .map(({ peerId }) => peerId);
+    return [...all.filter((peer) => near.has(peer)), ...all.filter((peer) => !near.has(peer))];
+  }
+  /**
+   * Masters that may certify this node. Its log may name only such as were replaced while it was
+   * away, and it gets no further log without a certificate: so also whoever shows to be a master.
+   */
+  function certifiers(): PeerId[] {
+    const shown = linked().filter((peer) => trust.judge(peer).certificate?.role === 'master');
+    return [...new Set([...shown, ...masters()])];
+  }
+  deps.networkKeys.onTold(() => {
+    const { accepts, sends } = deps.networkKeys.told();
+    event('network-keys-changed', { accepts, sends });
+  });
+  const { secret, next } = papers;
+  const vault = createVault({ ...{ trust, mesh, secret, next, masters }, dir: deps.dir, event });
+
+  async function issued(): Promise<IssuedCertificates> {
+    const { value } = await stores.catalog.query('certificates.list', {});
+    return value as IssuedCertificates;
+  }
+
+  const looks = createLooks({
+    appliedIndex: () => stores.catalog.appliedIndex(),
+    look,
+    onFailure: (error) => onFailure('certificates could not be read', error),
+  });
+
+  async function look(): Promise<void> {
+    const { value } = await stores.catalog.query('revocations.list', {});
+    const { value: signed } = await stores.catalog.query('statements.list', {});
+    const { statements } = signed as { statements: LoggedStatement[] };
+    await trust.follow(statements, (value as { revocations: Revocation[] }).revocations);
+    // A restart begins with what counts now, also without its catalog.
+    await kept.authority();
+    await trust.setIssued((await issued()).certificates);
+    await adopt();
+    await followKeys();
+  }
+
+  /** Keys of another cluster came with a backup; none at all: the key was never rotated. */
+  async function followKeys(): Promise<void> {
+    const { value } = await stores.catalog.query('network-keys.list', {});
+    const { keys } = value as { keys: NetworkKeyRecord[] };
+    const own = keys.filter(({ cluster }) => cluster === trust.clusterId);
+    await deps.networkKeys.adopt(own, deps.epoch());
+  }
+
+  /** Not everybody at once: each asks at its place in the list of members. */
+  function renewSoon(): void {
+    const { members } = directory.configuration();
+    const place = members.findIndex(({ peerId }) => peerId === mesh.peerId);
+    renewal?.poke(Math.max(0, place) * renewalSpreadMs);
+  }
+
+  /** The authority made something else of this node. */
+  async function adopt(): Promise<void> {
+    const next = trust.issued(mesh.peerId);
+    const own = trust.own();
+    if (next === null || !trust.isNewer(next, own)) return;
+    // A restart in the middle finds the new one in the folder or again in the catalog.
+    await kept.certificate(next.text);
+    await trust.setOwn(next.text);
+    event('role-changed', { from: own.member.role, to: next.member.role });
+    deps.onCertified(next.member);
+    renewal?.poke();
+    tell();
+  }
+
+  /** Whoever is linked hears of a new certificate at once. */
+  function tell(): void {
+    const { name, role } = trust.own().member;
+    event('own-certificate-renewed', { name, role });
+    for (const { peerId, connected } of mesh.links())
+      if (connected)
+        deps.membership
+          .greet(peerId)
+          .catch((error: unknown) => onFailure('a peer did not take the hello', error));
+  }
+
+  function startRenewal(): void {
+    renewal = createRenewal({
+      ...{ trust, mesh, clock, vault, onFailure },
+      masters: certifiers,
+      write: kept.certificate,
+      onRenewed: tell,
+    });
+    renewal.start();
+    trust.authorities.onChanged(renewSoon);
+  }
+
+  return {
+    look: looks.now,
+    onApplied: looks.poke,
+    custody: vault,
+    start: (runtime) => {
+      startRenewal();
+      looks.start();
+      const { networkKeys, metrics, peers } = deps;
+      return createEnrolment({
+        ...{ trust, networkKeys, directory, clock, peers, metrics, event },
+        vault,
+        workersMayLead: deps.config.workersMayLead,
+        addresses: () => mesh.addresses(),
+        leader: () => deps.leadership.view().leader,
+        propose: (command, timeoutMs) =>
+          runtime.proposer.propose(command, { idempotency: null, timeoutMs }),
+        reconfigure: (change, timeoutMs) => runtime.reconfigure(change, timeoutMs),
+        handOver: () => runtime.transfer(null, handOverTimeoutMs),
+        tokenDoor: createTokenDoor({
+          ...{ clock, doors: deps.doors },
+          refusal: async (question) => {
+            const gone = whyGone(directory.configuration(), question.peer);
+            if (gone !== null)
+              return { code: 'forbidden', detail: `${gone}, with another data folder` };
+            const { value } = await stores.catalog.query('tokens.refusal', question);
+            return (value as { refusal: Refusal | null }).refusal;
+          },
+          catchUp: async () => void (await runtime.read(readTimeoutMs)),
+          addressOf: (peer) =>
+            mesh.links().find(({ peerId }) => peerId === peer)?.remoteAddress ?? null,
+        }),
+        issued: async () => {
+          await runtime.read(readTimeoutMs);
+          return issued();
+        },
+        catchUp: async () => {
+          await runtime.read(readTimeoutMs);
+          await looks.now();
+        },
+        ask: (peer, name, body, timeoutMs) => mesh.request(peer, name, body, { timeoutMs }),
+        linked,
+        tokens: async () => {
+          const { value } = await stores.catalog.query('tokens.list', {});
+          return (value as { tokens: TokenRecord[] }).tokens;
+        },
+      });
+    },
+    stop: async () => {
+      looks.stop();
+      await renewal?.stop();
+    },
+  };
+}

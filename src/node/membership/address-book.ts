@@ -1,0 +1,77 @@
+/**
+ * Where the members were last reached, kept for the next start, so that a cluster whose nodes all
+ * went down finds itself again also where the configured peers have moved. Where this node was is
+ * kept as well: somebody else may have that address next time. Hints only: a missing or broken file
+ * costs nothing but time.
+ */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+import type { PeerId } from '../../base/brand.ts';
+import { systemCode } from '../../base/error.ts';
+import { withoutPeer } from '../../mesh/dialer.ts';
+import { writeDurably } from '../../system/durable-file.ts';
+import type { Directory } from '../replica/peer-directory.ts';
+
+const writeDelayMs = 1000;
+const addressesMax = 16;
+const schema = z.record(z.string().max(128), z.array(z.string().max(256)).max(addressesMax));
+
+export interface AddressBookDeps {
+  readonly dir: string;
+  /** Where this node is now. */
+  readonly own: () => readonly string[];
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface AddressBook {
+  /**
+   * Puts what was kept into the directory and keeps what it learns from now on. Answers all places
+   * where members were, this node among them, without their ids.
+   */
+  start(directory: Directory): Promise<readonly string[]>;
+  stop(): Promise<void>;
+}
+
+export function createAddressBook({ dir, own, onFailure }: AddressBookDeps): AddressBook {
+  const path = join(dir, 'addresses.json');
+  let timer: NodeJS.Timeout | null = null;
+  let writing: Promise<void> = Promise.resolve();
+  let written = '';
+  let last: Record<PeerId, readonly string[]> = {};
+
+  function write(directory: Directory): void {
+    timer = null;
+    const book: Record<PeerId, readonly string[]> = {};
+    for (const { peerId, addresses } of directory.meshPeers())
+      if (addresses.length > 0) book[peerId] = addresses;
+    const places = [...own(), ...(last[directory.self] ?? [])];
+    book[directory.self] = [...new Set(places)].slice(0, addressesMax);
+    const text = JSON.stringify(book);
+    if (text === written) return;
+    written = text;
+    writing = writing
+      .then(() => writeDurably(path, text))
+      .catch((error: unknown) => onFailure('the address book could not be written', error));
+  }
+
+  return {
+    start: async (directory) => {
+      try {
+        written = await readFile(path, 'utf8');
+        last = schema.parse(JSON.parse(written));
+        for (const [peer, addresses] of Object.entries(last)) directory.hint(peer, addresses);
+      } catch (error) {
+        if (systemCode(error) !== 'ENOENT') onFailure('the address book could not be read', error);
+      }
+      directory.onChange(() => {
+        timer ??= setTimeout(() => write(directory), writeDelayMs);
+      });
+      return [...new Set(Object.values(last).flat().map(withoutPeer))];
+    },
+    stop: async () => {
+      if (timer !== null) clearTimeout(timer);
+      await writing;
+    },
+  };
+}

@@ -1,0 +1,91 @@
+/**
+ * How a node gets its record where no configuration names it yet: it shows its certificate again
+ * and again, and stops with a clear error when the answer can't change by waiting.
+ */
+import type { EpochId, Ms, PeerId } from '../../base/brand.ts';
+import type { Clock } from '../../base/clock.ts';
+import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
+import type { Mesh } from '../../mesh/api.ts';
+import { pause } from '../../system/deadline.ts';
+import type { Certificate } from '../../wire/member.ts';
+import { admittedSchema, decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+import type { Trust } from '../trust/verifier.ts';
+import { hopeless, type Obstacle } from './join-blocker.ts';
+
+export const admitTimeoutMs: Ms = 5000;
+const retryMs: Ms = 100;
+/**
+ * A node that was away while the authority changed hears of it from whoever it meets, and gets a
+ * certificate of the new one beside this; with masters that are hard to reach, after some tries.
+ */
+const renewalMsMax: Ms = 60_000;
+
+export interface AdmissionDeps {
+  readonly config: { readonly data: string };
+  readonly mesh: Pick<Mesh, 'peerId' | 'links' | 'request'>;
+  readonly trust: Pick<Trust, 'own'>;
+  readonly clock: Clock;
+  readonly cluster: () => { readonly epoch: EpochId | null };
+  readonly leader: () => PeerId | null;
+}
+
+/**
+ * Whom to ask: the leader if it is known and linked, else everybody who is linked: they pass it on.
+ * In a large cluster a newcomer is linked to a handful, perhaps without the leader.
+ */
+function doorsOf({ mesh, leader: known }: AdmissionDeps): PeerId[] {
+  const leader = known();
+  const linked = mesh
+    .links()
+    .filter((link) => link.connected)
+    .map((link) => link.peerId);
+  return leader !== null && linked.includes(leader) ? [leader] : linked;
+}
+
+function isFinal(code: ErrorCode, askedForMs: Ms): boolean {
+  // A door into an epoch that this node has left is the wrong one; others may be right.
+  if (code === 'epoch-mismatch') return false;
+  if (code === 'authority-retired') return askedForMs >= renewalMsMax;
+  return hopeless.has(code);
+}
+
+/** Who was forgotten stays out under its key, but not its blocks; so does who has a taken name. */
+function finalError(error: AgentError, data: string): AgentError {
+  if (error.code !== 'forbidden' && error.code !== 'conflict') return error;
+  const way = `bellwether repair --as-new-node --force --data ${data}`;
+  const then = error.code === 'conflict' ? ', then join with a new token and another --name' : '';
+  const text = `${error.message}. To do so with its blocks, first: ${way}${then}`;
+  return new AgentError(error.code, text, { cause: error });
+}
+
+/** Asks until the leader has made the record; returns it. */
+export async function askAdmission(
+  deps: AdmissionDeps,
+  obstacle: Obstacle,
+  signal: AbortSignal,
+): Promise<Certificate> {
+  const { mesh, trust, clock } = deps;
+  const { epoch } = deps.cluster();
+  if (epoch === null) throw new AgentError('internal', 'admission is asked for before hello');
+  const sinceMs = clock.now().monoMs;
+  let last = 'no member is linked';
+  while (!signal.aborted) {
+    for (const door of doorsOf(deps))
+      try {
+        const certificate = trust.own().text; // another one than before, once it is renewed
+        const asked = { peerId: mesh.peerId, certificate, epoch, forwarded: false };
+        const body = encodeNodeMessage(asked);
+        const answer = await mesh.request(door, 'admit', body, { timeoutMs: admitTimeoutMs });
+        obstacle.over();
+        return decodeNodeMessage('admitted', admittedSchema, answer).certificate;
+      } catch (thrown) {
+        const error = asAgentError(thrown);
+        if (isFinal(error.code, clock.now().monoMs - sinceMs))
+          throw finalError(error, deps.config.data);
+        last = error.message;
+      }
+    obstacle.met('this node was not admitted', last);
+    await pause(retryMs, signal);
+  }
+  throw new AgentError('stopped', `stopped before this node was admitted: ${last}`);
+}

@@ -1,0 +1,258 @@
+/**
+ * How a node gets into a cluster and knows the others. Whoever has the network key can ask who
+ * somebody is (`hello`); who shows a certificate of the cluster is let in (`admit`): the leader
+ * makes the member record out of it, other nodes pass the request on by one hop. The same name by
+ * another key is refused.
+ */
+import type { ClusterId, EpochId, Ms, PeerId } from '../../base/brand.ts';
+import type { Clock } from '../../base/clock.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
+import { tcpAddress } from '../../base/tcp-address.ts';
+import type { ConfigurationChange } from '../../consensus/api.ts';
+import type { Mesh } from '../../mesh/api.ts';
+import { pause } from '../../system/deadline.ts';
+import { createTurns } from '../../system/mutex.ts';
+import { version } from '../../system/version.ts';
+import type { Certificate } from '../../wire/member.ts';
+import {
+  admitSchema,
+  agreedVersion,
+  decodeNodeMessage,
+  encodeNodeMessage,
+  type Hello,
+  helloSchema,
+  nodeProtocol,
+} from '../../wire/node-message.ts';
+import type { Config } from '../config/config.ts';
+import type { Directory } from '../replica/peer-directory.ts';
+import type { Trust } from '../trust/verifier.ts';
+import { admitTimeoutMs, askAdmission } from './admission.ts';
+import { createObstacle, hopeless } from './join-blocker.ts';
+import type { EntryPace } from './proposal-limiter.ts';
+
+const helloTimeoutMs = 3000;
+const retryMs = 100;
+/** Refusals by the configured peers after which looking for a cluster is given up. */
+const refusalsMax = 5;
+/** Peers whose failure is told in one text. */
+const whysMax = 8;
+
+export interface Identified {
+  readonly clusterId: ClusterId | null;
+  readonly epoch: EpochId | null;
+  readonly epochNumber: number;
+  readonly parentEpoch: EpochId | null;
+}
+
+/** The cluster that a newcomer found. */
+export type FoundCluster = Identified & {
+  readonly clusterId: ClusterId;
+  readonly epoch: EpochId;
+};
+
+export interface MembershipDeps {
+  readonly config: Config;
+  readonly mesh: Mesh;
+  readonly directory: Directory;
+  readonly clock: Clock;
+  readonly trust: Trust;
+  readonly cluster: () => Identified;
+  readonly statusUrl: () => string | null;
+  readonly leader: () => PeerId | null;
+  readonly leads: () => boolean;
+  /** Somebody of this cluster is in another epoch. */
+  readonly strayed: (hello: Hello, certificate: Certificate) => void;
+  /** This one is in the epoch of this node, wherever it was before. */
+  readonly returned: (peer: PeerId) => void;
+  /** Number and parent of this node's own epoch, from a member that knows them. */
+  readonly learnEpoch: (hello: Hello) => void;
+  readonly reconfigure: (change: ConfigurationChange, timeoutMs: Ms) => Promise<void>;
+  readonly pace: EntryPace;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface Membership {
+  /** Asks a peer who it is; both sides know each other afterwards. */
+  greet(peer: PeerId): Promise<Hello>;
+  /** Answers `hello` and `admit`. */
+  onHello(from: PeerId, body: Uint8Array): Promise<Uint8Array>;
+  onAdmit(from: PeerId, body: Uint8Array): Promise<Uint8Array>;
+  /** Dials the configured addresses until a member of a cluster answers. */
+  findCluster(peers: readonly string[], signal: AbortSignal): Promise<FoundCluster>;
+  /** Asks until the leader has made the record; returns it. */
+  join(signal: AbortSignal): Promise<Certificate>;
+  /** What `findCluster` or `join` met last while it is under way. */
+  obstacle(): string | null;
+}
+
+/** `host:port` as a multiaddr; a multiaddr stays as it is. */
+export function multiaddrOf(peer: string): string {
+  if (peer.startsWith('/')) return peer;
+  const at = peer.lastIndexOf(':');
+  const port = peer.slice(at + 1);
+  if (at <= 0 || !/^\d+$/.test(port))
+    throw new AgentError('bad-request', `peers: ${peer} is neither a multiaddr nor host:port`);
+  return tcpAddress(peer.slice(0, at), port);
+}
+
+/** Where this node listens; nowhere if it only dials out. */
+export const listenOf = ({ dialOutOnly, meshHost }: Config, port: number): string[] =>
+  dialOutOnly ? [] : [tcpAddress(meshHost, port)];
+
+const encodesSame = (a: Certificate, b: Certificate): boolean =>
+  (Object.keys(b) as (keyof Certificate)[]).every((key) => a[key] === b[key]);
+
+export function createMembership(deps: MembershipDeps): Membership {
+  const { config, mesh, directory, clock, trust } = deps;
+  const obstacle = createObstacle(deps);
+  const inTurn = createTurns();
+
+  function chainPart(): Pick<Hello, 'chain'> {
+    const chain = trust.authorities.chain();
+    return chain.length === 0 ? {} : { chain: [...chain] };
+  }
+
+  const ownHello = (): Hello => ({
+    ...chainPart(),
+    protocol: nodeProtocol,
+    certificate: trust.own().text,
+    ...deps.cluster(),
+    version,
+    statusUrl: deps.statusUrl(),
+    addresses: mesh.addresses().slice(0, 16),
+    leader: deps.leader(),
+    members: directory
+      .meshPeers()
+      .slice(0, 256)
+      .map(({ peerId, addresses }) => ({ peerId, addresses: [...addresses] })),
+  });
+
+  /**
+   * Refuses whoever can't work with us; notes everybody else. A machine that is being enrolled has
+   * no certificate: it gets an answer and is nobody yet.
+   */
+  async function meet(peer: PeerId, hello: Hello): Promise<void> {
+    const { min, max } = hello.protocol;
+    if (agreedVersion(nodeProtocol, hello.protocol) === null)
+      throw new AgentError(
+        'forbidden',
+        `${peer} speaks node protocol ${min} to ${max}, this node ${nodeProtocol.min} to ` +
+          `${nodeProtocol.max}`,
+      );
+    if (hello.chain !== undefined) await trust.authorities.offer(hello.chain);
+    if (hello.certificate === null) return;
+    const certificate = await trust.learn(peer, hello.certificate);
+    const own = deps.cluster();
+    if (hello.epoch !== null && own.epoch !== null) {
+      if (hello.epoch !== own.epoch) {
+        deps.strayed(hello, certificate);
+        throw new AgentError(
+          'epoch-mismatch',
+          `${certificate.name} belongs to epoch ${hello.epoch}, ${config.nodeId} to ${own.epoch}`,
+        );
+      }
+      deps.returned(peer);
+      if (own.epochNumber === 0 && hello.epochNumber > 0) deps.learnEpoch(hello);
+    }
+    directory.hello(peer, hello, certificate, clock.now().monoMs);
+    for (const member of hello.members) directory.hint(member.peerId, member.addresses);
+  }
+
+  async function greet(peer: PeerId): Promise<Hello> {
+    const body = encodeNodeMessage(ownHello());
+    const answer = await mesh.request(peer, 'hello', body, { timeoutMs: helloTimeoutMs });
+    const hello = decodeNodeMessage('hello', helloSchema, answer);
+    await meet(peer, hello);
+    return hello;
+  }
+
+  async function onHello(from: PeerId, body: Uint8Array): Promise<Uint8Array> {
+    try {
+      await meet(from, decodeNodeMessage('hello', helloSchema, body));
+    } catch (thrown) {
+      const { code, message } = asAgentError(thrown);
+      if (code !== 'authority-retired' || !directory.isMember(from)) throw thrown;
+      // It was away while the authority changed: from the answer it learns which one to ask.
+      trust.refused(from, 'hello', { code, detail: message });
+    }
+    return encodeNodeMessage(ownHello());
+  }
+
+  /** The leader's decision about a certified member; one at a time. */
+  async function decide(member: Certificate): Promise<Certificate> {
+    const { members } = directory.configuration();
+    const known = members.find(({ peerId }) => peerId === member.peerId);
+    if (known !== undefined && encodesSame(known, member)) return known;
+    const namesake = members.find(({ name }) => name === member.name);
+    if (namesake !== undefined && namesake.peerId !== member.peerId)
+      throw new AgentError(
+        'conflict',
+        `the name ${member.name} belongs to the key ${namesake.peerId}; choose another name, ` +
+          'or forget that member first',
+      );
+    const change = { type: 'admit', member } as const;
+    await deps.pace.write(member.peerId, 'admit', () => deps.reconfigure(change, admitTimeoutMs));
+    return member;
+  }
+
+  async function onAdmit(from: PeerId, body: Uint8Array): Promise<Uint8Array> {
+    const admit = decodeNodeMessage('admit', admitSchema, body);
+    const own = deps.cluster();
+    if (admit.epoch !== own.epoch)
+      throw new AgentError('epoch-mismatch', `this is epoch ${own.epoch}`);
+    if (!admit.forwarded && admit.peerId !== from)
+      throw new AgentError('forbidden', `${from} asks for ${admit.peerId}`);
+    const member = await trust.learn(admit.peerId, admit.certificate);
+    if (deps.leads()) return encodeNodeMessage({ certificate: await inTurn(() => decide(member)) });
+    const leader = deps.leader();
+    if (admit.forwarded || leader === null)
+      throw new AgentError('not-leader', `${config.nodeId} knows no leader to admit a member`);
+    const forwarded = encodeNodeMessage({ ...admit, forwarded: true });
+    return mesh.request(leader, 'admit', forwarded, { timeoutMs: admitTimeoutMs });
+  }
+
+  /** Who listens at a configured address; null when that is this node itself. */
+  async function greetAt(address: string): Promise<Hello | null> {
+    try {
+      return await greet(await mesh.dial(address, { timeoutMs: helloTimeoutMs }));
+    } catch (error) {
+      if (asAgentError(error).code === 'conflict') return null;
+      throw error;
+    }
+  }
+
+  async function findCluster(peers: readonly string[], signal: AbortSignal): Promise<FoundCluster> {
+    const addresses = peers.map(multiaddrOf);
+    let refusals = 0;
+    while (!signal.aborted) {
+      const answers = await Promise.allSettled(addresses.map(greetAt));
+      const whys: string[] = [];
+      for (const [i, answer] of answers.entries()) {
+        if (answer.status === 'fulfilled') {
+          const { clusterId = null, epoch = null } = answer.value ?? {};
+          if (clusterId === null || epoch === null) {
+            whys.push(`${peers[i]} is ${answer.value ? 'in no cluster yet' : 'this node itself'}`);
+            continue;
+          }
+          obstacle.over();
+          const { epochNumber = 0, parentEpoch = null } = answer.value ?? {};
+          return { clusterId, epoch, epochNumber, parentEpoch };
+        }
+        const error = asAgentError(answer.reason);
+        whys.push(error.message);
+        // A peer that goes down in the middle of a handshake looks like a refusal, once.
+        if (hopeless.has(error.code)) refusals += 1;
+        if (refusals >= refusalsMax) throw error;
+      }
+      obstacle.met('no member was reached at the given peers', whys.slice(0, whysMax).join('; '));
+      await pause(retryMs, signal);
+    }
+    throw new AgentError('stopped', 'stopped while looking for a cluster');
+  }
+
+  return {
+    ...{ greet, onHello, onAdmit, findCluster },
+    join: (signal) => askAdmission(deps, obstacle, signal),
+    obstacle: obstacle.why,
+  };
+}

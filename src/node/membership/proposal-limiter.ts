@@ -1,0 +1,81 @@
+/**
+ * How fast others may fill the log. Whoever may not write to it can still say something new of
+ * itself that the cluster keeps as an entry, on everybody's disk. So each peer has an account for
+ * each kind: some entries at once, then one at a time. Who says its last word again gets it in.
+ */
+import type { Ms, PeerId } from '../../base/brand.ts';
+import type { Clock } from '../../base/clock.ts';
+import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
+
+const atOnceMax = 10;
+const periodMs: Ms = 10_000;
+const accountsMax = 4096;
+
+/** After these nobody knows whether there is an entry; any other refusal left none. */
+const unsure = new Set<ErrorCode>(['outcome-unknown', 'session-expired', 'timeout', 'internal']);
+
+export interface EntryPaceDeps {
+  readonly clock: Pick<Clock, 'now'>;
+  /** An entry was held back; `isNews` until the peer has been quiet for a while. */
+  readonly onHeldBack: (peer: PeerId, what: string, isNews: boolean) => void;
+}
+
+export interface EntryPace {
+  /** Whether this peer may cause an entry now; if so, it counts. */
+  take(peer: PeerId, what: string): boolean;
+  /** Has an entry written for this peer, or throws `overloaded`. */
+  write<T>(peer: PeerId, what: string, propose: () => Promise<T>): Promise<T>;
+}
+
+interface Account {
+  /** When the entries so far are made up for. */
+  evenMs: Ms;
+  told: boolean;
+}
+
+export function createEntryPace({ clock, onHeldBack }: EntryPaceDeps): EntryPace {
+  const accounts = new Map<string, Account>();
+
+  function accountOf(key: string, nowMs: Ms): Account {
+    const known = accounts.get(key);
+    const account =
+      known !== undefined && known.evenMs > nowMs ? known : { evenMs: nowMs, told: false };
+    accounts.delete(key);
+    accounts.set(key, account);
+    const [oldest] = accounts.keys();
+    if (accounts.size > accountsMax && oldest !== undefined) accounts.delete(oldest);
+    return account;
+  }
+
+  /** The account that it was taken from; null: nothing is left there. */
+  function charge(peer: PeerId, what: string): Account | null {
+    const nowMs = clock.now().monoMs;
+    const account = accountOf(`${what} ${peer}`, nowMs);
+    if (account.evenMs - nowMs <= (atOnceMax - 1) * periodMs) {
+      account.evenMs += periodMs;
+      return account;
+    }
+    onHeldBack(peer, what, !account.told);
+    account.told = true;
+    return null;
+  }
+
+  return {
+    take: (peer, what) => charge(peer, what) !== null,
+    write: async (peer, what, propose) => {
+      const account = charge(peer, what);
+      if (account === null)
+        throw new AgentError(
+          'overloaded',
+          `${what}: ${peer} has changed too much in too short a time: it gets ${atOnceMax} log ` +
+            `entries at once, then one every ${periodMs / 1000} s; try later`,
+        );
+      try {
+        return await propose();
+      } catch (thrown) {
+        if (!unsure.has(asAgentError(thrown).code)) account.evenMs -= periodMs;
+        throw thrown;
+      }
+    },
+  };
+}

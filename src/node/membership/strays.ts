@@ -1,0 +1,66 @@
+/**
+ * Members of this cluster that are in another epoch, as their hellos said: neither side listens to
+ * the other, so a person has to see them. The newest few are kept. A node that has rejoined and met
+ * nobody of its epoch yet may have been given a wrong id: then they say where the others are.
+ */
+import type { EpochId, Ms, PeerId } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { Certificate } from '../../wire/member.ts';
+import type { Hello } from '../../wire/node-message.ts';
+import type { DataFolder } from '../datadir/data-folder.ts';
+
+const straysMax = 64;
+/** A stray that said nothing for this long has left. */
+const forgetMs: Ms = 120_000;
+
+export interface Stray {
+  readonly name: string;
+  readonly epochId: EpochId;
+  readonly epoch: number;
+  readonly parentEpochId: EpochId | null;
+}
+
+export interface Strays {
+  note(hello: Hello, certificate: Certificate, nowMs: Ms): void;
+  /** It is in the epoch of this node now. */
+  returned(peer: PeerId): void;
+  list(nowMs: Ms): Stray[];
+}
+
+export function createStrays(
+  folder: Pick<DataFolder, 'path' | 'node'>,
+  onFailure: (text: string, error: unknown) => void,
+): Strays {
+  const seen = new Map<string, { readonly stray: Stray; readonly atMs: Ms }>();
+
+  function tellWay(name: string, epoch: EpochId): void {
+    const own = folder.node();
+    if (own?.state !== 'member' || own.epochNumber !== 0 || own.pastEpochs.includes(epoch)) return;
+    const text =
+      `${name} is in epoch ${epoch}, ${own.name} was told to join epoch ${own.epoch} and has met ` +
+      'nobody there. If that id was wrong, stop this agent and run `bellwether rejoin ' +
+      `--accept-epoch ${epoch} --data ${folder.path}\``;
+    onFailure('nobody is known in the epoch of this node', new AgentError('epoch-mismatch', text));
+  }
+
+  return {
+    note: (hello, certificate, nowMs) => {
+      const { peerId, name } = certificate;
+      const { epoch, epochNumber, parentEpoch } = hello;
+      seen.delete(peerId);
+      if (epoch === null) return;
+      tellWay(name, epoch);
+      const oldest = seen.keys().next();
+      if (seen.size >= straysMax && oldest.done === false) seen.delete(oldest.value);
+      const stray = { name, epochId: epoch, epoch: epochNumber, parentEpochId: parentEpoch };
+      seen.set(peerId, { stray, atMs: nowMs });
+    },
+    returned: (peer) => {
+      seen.delete(peer);
+    },
+    list: (nowMs) => {
+      for (const [peer, { atMs }] of seen) if (nowMs - atMs > forgetMs) seen.delete(peer);
+      return [...seen.values()].map(({ stray }) => stray);
+    },
+  };
+}

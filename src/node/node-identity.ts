@@ -1,0 +1,101 @@
+/**
+ * Who this node is and whom it knows: what exists of a node before its log is open. The folder must
+ * hold a certificate, and its role must be the configured one.
+ */
+import { randomInt } from 'node:crypto';
+import type { PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import { createPrng } from '../base/prng.ts';
+import type { Mesh, MeshHandlers } from '../mesh/api.ts';
+import { createMesh } from '../mesh/mesh.ts';
+import { type Config, uncertified } from './config/config.ts';
+import type { DataFolder, NodeFile } from './datadir/data-folder.ts';
+import {
+  createMembership,
+  listenOf,
+  type Membership,
+  type MembershipDeps,
+} from './membership/membership.ts';
+import { createLeadership, type Leadership } from './replica/leadership.ts';
+import { createDirectory, type Directory } from './replica/peer-directory.ts';
+import { checkRole } from './start-plan.ts';
+import { type Papers, readPapers } from './trust/credentials.ts';
+import { type KeyRing, openKeyRing } from './trust/network-key-ring.ts';
+import { openTrust, type Trust, type TrustDeps } from './trust/verifier.ts';
+
+export interface Identity {
+  readonly trust: Trust;
+  readonly papers: Papers;
+  readonly mesh: Mesh;
+  readonly networkKeys: KeyRing;
+  readonly directory: Directory;
+  readonly leadership: Leadership;
+  readonly membership: Membership;
+}
+
+export type IdentityDeps = Pick<
+  MembershipDeps,
+  | 'cluster'
+  | 'statusUrl'
+  | 'strayed'
+  | 'returned'
+  | 'learnEpoch'
+  | 'reconfigure'
+  | 'pace'
+  | 'onFailure'
+> &
+  Pick<TrustDeps, 'onRefused'> & {
+    readonly config: Config;
+    readonly folder: DataFolder;
+    readonly clock: Clock;
+    readonly handlers: MeshHandlers;
+  };
+
+/**
+ * Whether a former authority key may speak for this peer. A node that gave up its epoch has no log
+ * yet, and gets it perhaps from one that was away when the key changed: it takes everybody's word
+ * as it did before.
+ */
+export function countsAsMember(
+  peer: PeerId,
+  members: readonly { readonly peerId: PeerId }[],
+  file: NodeFile | null,
+): boolean {
+  const hasRejoined = file?.state === 'member' && file.pastEpochs.length > 0;
+  if (members.length === 0 && hasRejoined) return true;
+  return members.some(({ peerId }) => peerId === peer);
+}
+
+/** The mesh is made and not started. */
+export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
+  const { config, folder, clock, handlers, cluster } = deps;
+  const papers = await readPapers(folder.path);
+  if (papers === null) throw uncertified(folder.path);
+  const networkKeys = await openKeyRing({ dir: folder.path, file: config.networkKeyFile });
+  const mesh = await createMesh(
+    { handlers, clock, prng: createPrng(randomInt(2 ** 48 - 1)) },
+    {
+      dir: folder.path,
+      listen: listenOf(config, config.meshPort),
+      announce: config.announce,
+      networkKey: networkKeys.keys,
+      clusterId: () => cluster().clusterId,
+    },
+  );
+  const { onRefused } = deps;
+  const trust = await openTrust({
+    ...{ self: mesh.peerId, clock, papers, onRefused },
+    isMember: (peer) => countsAsMember(peer, directory.configuration().members, folder.node()),
+  });
+  checkRole(config.nodeId, trust.own().member.role, config.role);
+  const directory = createDirectory(mesh.peerId, () => trust.own().member);
+  const leadership = createLeadership(mesh.peerId, clock);
+  const { statusUrl, strayed, returned, learnEpoch, reconfigure, pace, onFailure } = deps;
+  const membership = createMembership({
+    ...{ config, mesh, directory, clock, trust, cluster },
+    ...{ statusUrl, strayed, returned, learnEpoch, reconfigure, pace, onFailure },
+    leader: () => leadership.view().leader,
+    leads: () => leadership.view().state === 'leader',
+  });
+  return { trust, papers, mesh, networkKeys, directory, leadership, membership };
+}

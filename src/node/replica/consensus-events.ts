@@ -1,0 +1,111 @@
+/**
+ * Where the facts of the step machine go: counters, the event log, and two entries that the
+ * cluster keeps (the winner's ballot, at most one a term, and take-overs). The ballots of a node
+ * that has no majority don't fill the history: what led there must still be in it.
+ */
+import type { PeerId } from '../../base/brand.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Fact } from '../../consensus/api.ts';
+import { machineMonoMs } from '../../system/system-clock.ts';
+import type { Command } from '../../wire/command.ts';
+import type { EventLog } from '../telemetry/event-log.ts';
+import type { AgentMetrics } from '../telemetry/metrics.ts';
+import type { Directory } from './peer-directory.ts';
+
+/** So many of one kind are told as they come, and then as many in each such time. */
+const sameMax = 3;
+const sameMs = 600_000;
+const kindsMax = 256;
+
+export interface FactSinkDeps {
+  readonly clock: Clock;
+  readonly metrics: AgentMetrics;
+  readonly events: EventLog;
+  /** Proposes without anybody waiting; a failure is told by event. */
+  readonly propose: (command: Command) => void;
+}
+
+/**
+ * Who has no majority, or no way to the leader, stands again and again, up to thirty times a
+ * second, perhaps for days.
+ */
+function createRepeats(clock: Clock): (kind: readonly unknown[]) => boolean {
+  const told = new Map<string, { readonly count: number; readonly atMs: number }>();
+  return (parts) => {
+    const kind = JSON.stringify(parts);
+    const atMs = clock.now().monoMs;
+    const last = told.get(kind);
+    const count = last !== undefined && atMs - last.atMs < sameMs ? last.count : 0;
+    if (count >= sameMax) return false;
+    if (told.size >= kindsMax) told.clear();
+    told.set(kind, { count: count + 1, atMs });
+    return true;
+  };
+}
+
+export function createFactSink(deps: FactSinkDeps): (fact: Fact, directory: Directory) => void {
+  const { clock, metrics, events } = deps;
+  const isNews = createRepeats(clock);
+
+  return (fact, directory) => {
+    const nameOf = (peer: PeerId): string => directory.nameOf(peer);
+    const refused = (peerId: PeerId, code: string, detail: string): void =>
+      events.append('message-refused', { node: nameOf(peerId), peerId, code, detail });
+    switch (fact.type) {
+      case 'state-changed': {
+        metrics.count('elections');
+        const leader = fact.leader === null ? null : nameOf(fact.leader);
+        const { state, term, reason } = fact;
+        if (isNews([state, term, leader, reason]))
+          events.append('state-changed', { state, term, leader, reason });
+        return;
+      }
+      case 'acting-changed': {
+        const { acting, term, reason } = fact;
+        // Processes of one machine share this clock, so their intervals can be compared.
+        const machineMs = machineMonoMs() - clock.now().monoMs + fact.atMs;
+        events.append('acting-changed', { acting, term, reason, machineMs });
+        return;
+      }
+      case 'configuration-changed': {
+        const { members, voters, outgoing } = fact.configuration;
+        events.append('configuration-changed', {
+          index: fact.index,
+          members: members.map((member) => member.name),
+          voters: voters.map(nameOf),
+          outgoing: outgoing?.map(nameOf) ?? null,
+        });
+        return;
+      }
+      case 'refused-message':
+        refused(fact.from, fact.code, fact.detail);
+        return;
+      case 'corruption':
+        events.append('corruption', { detail: fact.detail });
+        return;
+      case 'takeover':
+        events.append('takeover', { ...fact, from: nameOf(fact.from), to: nameOf(fact.to) });
+        return;
+      case 'resigned': {
+        const { term, reason, to } = fact;
+        events.append('resigned', { term, reason, to: to === null ? null : nameOf(to) });
+        return;
+      }
+      case 'degraded':
+        events.append('leader-degraded', { term: fact.term, reason: fact.reason });
+        return;
+      case 'not-a-member':
+        refused(fact.from, fact.type, 'pull');
+        return;
+      case 'ballot': {
+        const { ballot } = fact;
+        const { won, term, kind, linksClosed, answers } = ballot;
+        if (won || isNews(['ballot', term, kind, linksClosed, answers]))
+          events.append('ballot', { ...ballot });
+        if (ballot.won && ballot.kind === 'vote' && ballot.candidate === directory.self)
+          deps.propose({ type: 'ballot.put', ballot: { ...ballot } });
+        return;
+      }
+    }
+  };
+}

@@ -1,0 +1,146 @@
+/**
+ * Catalog snapshots to members that lag. Each of them gets one at a time however often it is asked
+ * for, and two members beside each other at most, so that a slow one doesn't hold up the rest. The
+ * catalog is written out for one of them after the other. The end of the agent waits for no
+ * transfer.
+ */
+import { createReadStream } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import type { LogIndex, PeerId } from '../../base/brand.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
+import type { Event, Ready, SnapshotMeta } from '../../consensus/api.ts';
+import type { Mesh } from '../../mesh/api.ts';
+import type { CatalogStore } from '../../store/api.ts';
+import { pause } from '../../system/deadline.ts';
+import { createTurns } from '../../system/mutex.ts';
+import { encode as encodeCbor } from '../../wire/cbor.ts';
+import type { AgentMetrics } from '../telemetry/metrics.ts';
+
+export const snapshotStream = 'snapshot';
+const wantedMax = 64;
+const besideMax = 2;
+/** Where it, or this node, has no room now: each further try would write out the whole catalog. */
+const restMs = 15_000;
+
+export type SnapshotWant = Ready['sendSnapshots'][number];
+
+export interface OutgoingDeps {
+  readonly mesh: Pick<Mesh, 'sendStream' | 'links'>;
+  readonly catalog: Pick<CatalogStore, 'snapshot'>;
+  readonly metrics: AgentMetrics;
+  readonly metaAt: (index: LogIndex) => SnapshotMeta | null;
+  readonly post: (event: Event) => void;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface Outgoing {
+  send(want: SnapshotWant): void;
+  /** Resolves when nothing is wanted or sent any more. */
+  idle(): Promise<void>;
+  /** Gives up what is under way. */
+  stop(): Promise<void>;
+}
+
+export function createOutgoing(deps: OutgoingDeps): Outgoing {
+  const { mesh, catalog, metrics } = deps;
+  const wanted = new Map<PeerId, SnapshotWant>();
+  const sending = new Map<PeerId, Promise<void>>();
+  const resting = new Set<PeerId>();
+  const aborter = new AbortController();
+  const { signal } = aborter;
+  const aborted = new Promise<never>((_, reject) => {
+    signal.addEventListener('abort', () => reject(signal.reason));
+  });
+  aborted.catch(() => undefined);
+  const inTurn = createTurns();
+
+  async function dumpOne(): ReturnType<CatalogStore['snapshot']> {
+    signal.throwIfAborted();
+    const facts = await catalog.snapshot();
+    // Nobody has waited for it.
+    if (signal.aborted) await rm(facts.path, { force: true });
+    return facts;
+  }
+
+  const isLinked = (peer: PeerId): boolean =>
+    mesh.links().some(({ peerId, connected }) => peerId === peer && connected);
+
+  /** One after the other: each reads all of the catalog and writes it to the disk. */
+  function dump(): ReturnType<CatalogStore['snapshot']> {
+    return Promise.race([inTurn(dumpOne), aborted]);
+  }
+
+  async function sendOne({ to, requestId, atLeast }: SnapshotWant): Promise<void> {
+    const { path, index, bytes, sha256 } = await dump();
+    try {
+      const meta = deps.metaAt(index);
+      if (index < atLeast || meta === null)
+        throw new AgentError('unavailable', `snapshot of ${index} where ${atLeast} is wanted`);
+      const header = encodeCbor({ meta, requestId, bytes, sha256 });
+      const source = createReadStream(path, { signal });
+      const sent = Promise.race([mesh.sendStream(to, snapshotStream, header, source), aborted]);
+      // Nobody reads it where the peer is gone: open, it would keep the room of the removed file.
+      await sent.finally(() => source.destroy());
+    } finally {
+      await rm(path, { force: true });
+    }
+  }
+
+  /** Before the step machine is told, which asks again soon afterwards. */
+  async function rest(to: PeerId): Promise<void> {
+    resting.add(to);
+    await pause(restMs, signal);
+    resting.delete(to);
+  }
+
+  async function run(want: SnapshotWant): Promise<void> {
+    const { to, requestId } = want;
+    let [ok, full] = [true, false];
+    try {
+      await sendOne(want);
+      metrics.count('snapshots_sent');
+    } catch (error) {
+      ok = false;
+      full = ['overloaded', 'disk-full'].includes(asAgentError(error).code);
+      if (!signal.aborted) {
+        metrics.count('snapshots_failed');
+        deps.onFailure(`snapshot for ${to} was not sent`, error);
+      }
+    }
+    sending.delete(to);
+    startMore();
+    if (full) await rest(to);
+    deps.post({ type: 'snapshot-sent', to, requestId, ok });
+  }
+
+  function startMore(): void {
+    for (const [to, want] of wanted) {
+      if (sending.size >= besideMax) return;
+      wanted.delete(to);
+      sending.set(to, run(want));
+    }
+  }
+
+  return {
+    send: (want) => {
+      const { to, requestId } = want;
+      // It is on its way, or was refused just now: the word about that one answers this one, too.
+      if (sending.has(to) || resting.has(to) || signal.aborted) return;
+      // For a member that is away the step machine asks twice a second, for weeks if need be.
+      if (!isLinked(to) || (wanted.size >= wantedMax && !wanted.has(to))) {
+        deps.post({ type: 'snapshot-sent', to, requestId, ok: false });
+        return;
+      }
+      wanted.set(to, want);
+      startMore();
+    },
+    idle: async () => {
+      while (sending.size > 0) await Promise.all(sending.values());
+    },
+    stop: async () => {
+      wanted.clear();
+      aborter.abort(new AgentError('stopped', 'the agent is stopping'));
+      await Promise.all(sending.values());
+    },
+  };
+}

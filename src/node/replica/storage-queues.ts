@@ -1,0 +1,244 @@
+/**
+ * The persist queue and the apply queue. Each takes whatever has gathered while it was busy as one
+ * batch: one fsync, one transaction. They run side by side; only the installation of a snapshot
+ * waits for the running apply, because it replaces what that writes to, and it reaches the catalog
+ * before the log forgets what led there. After a failed write nothing more is written: the pages
+ * that the kernel gave up on can't be trusted to have been kept.
+ */
+import type { LogIndex } from '../../base/brand.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
+import type { AppliedResult } from '../../catalog/api.ts';
+import type { PersistJob, SnapshotMeta } from '../../consensus/api.ts';
+import type { CatalogStore, LogStore } from '../../store/api.ts';
+import type { Entry } from '../../wire/entry.ts';
+
+/** Entries in one transaction of the catalog; keeps one apply below its 50 ms. */
+const applyEntriesMax = 1024;
+/** Where nobody waits for it, what is to be applied gathers: so long, or until it is so much. */
+const gatherMs = 50;
+const gatherEntriesMax = 256;
+/** Jobs in one fsync. */
+const persistJobsMax = 1024;
+/** Bytes in either, unless the first alone has more: so progress is told, and no store overrun. */
+const groupBytesMax = 4 * 1024 * 1024;
+
+/** `changed`: there was more among them than writes to the shared index. */
+type AppliedListener = (
+  index: LogIndex,
+  results: readonly AppliedResult[],
+  changed: boolean,
+) => void;
+
+export interface StorageQueues {
+  persist(job: PersistJob): void;
+  /** `soon`: somebody waits for these entries or for earlier ones. */
+  apply(entries: readonly Entry[], soon: boolean): void;
+  /**
+   * Makes what is applied durable and answers up to where; null once the store has failed. Only a
+   * lack of room may be tried again: after a failed sync the next one succeeds with bytes lost.
+   */
+  checkpoint(): Promise<LogIndex | null>;
+  compact(meta: SnapshotMeta): void;
+  /** Fails the store if the log was removed or replaced below it. */
+  look(): Promise<void>;
+  onPersisted(listener: (id: number, lastIndex: LogIndex | null) => void): void;
+  onApplied(listener: AppliedListener): void;
+  onFailed(listener: (detail: string, error: AgentError) => void): void;
+  /** Resolves when both queues are empty or have failed. */
+  idle(): Promise<void>;
+  failure(): string | null;
+}
+
+export interface StorageDeps {
+  readonly log: LogStore;
+  readonly catalog: CatalogStore;
+  /** Called when a snapshot is to be installed: its file is needed from now on. */
+  readonly onInstalling: (ref: string) => void;
+  /** Called after a snapshot was installed, e.g. to delete the file it came in. */
+  readonly onInstalled: (ref: string) => void;
+  readonly onCompacted: (index: LogIndex) => void;
+}
+
+const bytesOfEntry = (entry: Entry): number => entry.data.length;
+const bytesOfJob = ({ append }: PersistJob): number =>
+  append.reduce((sum, entry) => sum + bytesOfEntry(entry), 0);
+
+/** How many of the first `count` items go together. */
+function groupOf<T>(items: readonly T[], count: number, bytesOf: (item: T) => number): number {
+  let bytes = 0;
+  const end = items.slice(0, count).findIndex((item, i) => {
+    bytes += bytesOf(item);
+    return i > 0 && bytes > groupBytesMax;
+  });
+  return end < 0 ? count : end;
+}
+
+export function createStorageQueues(deps: StorageDeps): StorageQueues {
+  const { log, catalog } = deps;
+  let jobs: PersistJob[] = [];
+  let entries: Entry[] = [];
+  let persisting: Promise<void> | null = null;
+  let applying: Promise<void> | null = null;
+  let compacting: Promise<void> | null = null;
+  let gathering: NodeJS.Timeout | null = null;
+  let soon = true;
+  let failed: string | null = null;
+  let persisted = (_id: number, _lastIndex: LogIndex | null): void => undefined;
+  let applied: AppliedListener = () => undefined;
+  let onFailed = (_detail: string, _error: AgentError): void => undefined;
+
+  const fail = (what: string, thrown: unknown): void => {
+    if (failed !== null) return;
+    const error = asAgentError(thrown);
+    failed = `${what}: ${error.message}`;
+    jobs = [];
+    entries = [];
+    // With nothing to apply it would begin a run that counts as under way for ever.
+    if (gathering !== null) clearTimeout(gathering);
+    gathering = null;
+    onFailed(failed, error);
+  };
+
+  /** The jobs of the next fsync: up to, and never beyond, one that installs a snapshot. */
+  function nextJobs(): PersistJob[] {
+    const install = jobs.findIndex((job) => job.installSnapshot !== null);
+    const count = install === 0 ? 1 : install > 0 ? install : jobs.length;
+    return jobs.splice(0, groupOf(jobs, Math.min(count, persistJobsMax), bytesOfJob));
+  }
+
+  /** A job with a snapshot is alone in its batch (see `nextJobs`). */
+  async function writeBatch(batch: readonly PersistJob[]): Promise<void> {
+    const install = batch[0]?.installSnapshot ?? null;
+    if (install !== null) {
+      await appliedAll();
+      const index = await catalog.install(install.ref);
+      if (index !== install.meta.index)
+        throw new AgentError(
+          'damaged',
+          `snapshot ${install.ref} is of ${index}, not of ${install.meta.index}`,
+        );
+    }
+    await log.persist(batch);
+    if (install !== null) deps.onInstalled(install.ref);
+  }
+
+  async function runPersist(): Promise<void> {
+    while (jobs.length > 0 && failed === null) {
+      const batch = nextJobs();
+      try {
+        await writeBatch(batch);
+        for (const job of batch) persisted(job.id, job.append.at(-1)?.index ?? null);
+        startApply();
+      } catch (error) {
+        fail('the log could not be written', error);
+      }
+    }
+    // Cleared in the same turn as the last look at the queue: a job pushed later starts anew.
+    persisting = null;
+  }
+
+  /** The next entries that are durable in the own log; the catalog never gets ahead of it. */
+  function nextEntries(): Entry[] {
+    const durable = log.lastIndex();
+    const beyond = entries.findIndex((entry) => entry.index > durable);
+    const count = Math.min(applyEntriesMax, beyond < 0 ? entries.length : beyond);
+    return entries.splice(0, groupOf(entries, count, bytesOfEntry));
+  }
+
+  const mayGather = (): boolean => !soon && entries.length < gatherEntriesMax;
+
+  /** Not before there is something to do: a run that never waits would end before it is noted. */
+  function startApply(): void {
+    const next = entries[0];
+    if (applying !== null || next === undefined || next.index > log.lastIndex()) return;
+    if (mayGather()) gathering ??= setTimeout(applyGathered, gatherMs);
+    else applyGathered();
+  }
+
+  function applyGathered(): void {
+    if (gathering !== null) clearTimeout(gathering);
+    gathering = null;
+    applying ??= runApply();
+  }
+
+  async function runApply(): Promise<void> {
+    let batch = nextEntries();
+    while (batch.length > 0 && failed === null) {
+      try {
+        const before = catalog.changedIndex();
+        const results = await catalog.apply(batch);
+        applied(batch.at(-1)?.index ?? 0, results, catalog.changedIndex() !== before);
+      } catch (error) {
+        fail('the catalog could not be written', error);
+      }
+      batch = mayGather() ? [] : nextEntries();
+    }
+    applying = null;
+    startApply();
+  }
+
+  /** Resolves when nothing is left to apply. */
+  async function appliedAll(): Promise<void> {
+    soon = true;
+    startApply();
+    await applying;
+  }
+
+  return {
+    persist: (job) => {
+      if (failed !== null) return;
+      if (job.installSnapshot !== null) deps.onInstalling(job.installSnapshot.ref);
+      jobs.push(job);
+      persisting ??= runPersist();
+    },
+    apply: (more, isSoon) => {
+      if (failed !== null) return;
+      soon = isSoon;
+      for (const entry of more) entries.push(entry);
+      startApply();
+    },
+    checkpoint: async () => {
+      if (failed !== null) return null;
+      try {
+        return await catalog.checkpoint();
+      } catch (error) {
+        if (['disk-full', 'overloaded', 'stopped'].includes(asAgentError(error).code)) throw error;
+        fail('the catalog could not be synced', error);
+        return null;
+      }
+    },
+    compact: (meta) => {
+      if (failed !== null || compacting !== null) return;
+      compacting = log
+        .compact(meta)
+        .then(() => deps.onCompacted(meta.index))
+        .catch((error: unknown) => fail('the log could not be compacted', error))
+        .finally(() => {
+          compacting = null;
+        });
+    },
+    look: async () => {
+      const path = failed === null ? await log.lost() : null;
+      if (path === null) return;
+      const text = `${path} was removed or replaced while the agent runs`;
+      fail('the data folder is lost', new AgentError('damaged', text));
+    },
+    onPersisted: (listener) => {
+      // What was being written when the store failed may be gone, as its folder is.
+      persisted = (id, lastIndex) => {
+        if (failed === null) listener(id, lastIndex);
+      };
+    },
+    onApplied: (listener) => {
+      applied = listener;
+    },
+    onFailed: (listener) => {
+      onFailed = listener;
+    },
+    idle: async () => {
+      while (persisting !== null || applying !== null || compacting !== null || gathering !== null)
+        await Promise.all([persisting, appliedAll(), compacting]);
+    },
+    failure: () => failed,
+  };
+}

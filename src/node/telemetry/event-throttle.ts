@@ -1,0 +1,62 @@
+/**
+ * The history of events is bounded, and some events anybody who reaches a port can cause as often
+ * as they like. Those are told at once the first time, the same again after ever longer pauses, and
+ * all of them together from a budget, so that no stranger pushes out what matters. Each one is
+ * counted elsewhere (`/metrics`), and the last refusal stands on the status page.
+ */
+import type { Ms } from '../../base/brand.ts';
+
+const foreign: ReadonlySet<string> = new Set([
+  ...['frame-refused', 'gossip-refused', 'hello-failed', 'peer-refused', 'message-refused'],
+  ...['connection-refused', 'token-refused'],
+]);
+
+const pauseMsMin: Ms = 10_000;
+const pauseMsMax: Ms = 3_600_000;
+const pauseGrowth = 4;
+/** Of a kind that was quiet for so long the next one is news. */
+const forgetMs: Ms = 3_600_000;
+const kindsMax = 1024;
+/** So many at once, and then one for each `refillMs`. */
+const budgetMax = 100;
+const refillMs: Ms = 300_000;
+
+/** Ports differ with each attempt, and so do keys that are made up. */
+function kindOf(type: string, data: Record<string, unknown>): string {
+  const { address, peer, peerId, code, what } = data;
+  const from = typeof address === 'string' ? address.replace(/\/tcp\/\d+.*$/, '') : undefined;
+  return [type, code, what, from ?? peer ?? peerId].join(' ');
+}
+
+/** Answers whether an event is to be told. */
+export function createForeignEvents(
+  nowMs: () => Ms,
+): (type: string, data: Record<string, unknown>) => boolean {
+  const told = new Map<string, { readonly atMs: Ms; readonly pauseMs: Ms }>();
+  let budget = budgetMax;
+  let filledMs = nowMs();
+
+  function mayPay(atMs: Ms): boolean {
+    const due = Math.floor((atMs - filledMs) / refillMs);
+    filledMs += due * refillMs;
+    budget = Math.min(budgetMax, budget + due);
+    if (budget === 0) return false;
+    budget -= 1;
+    return true;
+  }
+
+  return (type, data) => {
+    if (!foreign.has(type)) return true;
+    const atMs = nowMs();
+    const kind = kindOf(type, data);
+    const last = told.get(kind);
+    const quietMs = last === undefined ? forgetMs : atMs - last.atMs - last.pauseMs;
+    if (quietMs < 0 || !mayPay(atMs)) return false;
+    const grownMs = Math.min(pauseMsMax, (last?.pauseMs ?? 0) * pauseGrowth);
+    told.delete(kind);
+    told.set(kind, { atMs, pauseMs: quietMs < forgetMs ? grownMs : pauseMsMin });
+    const [oldest] = told.keys();
+    if (told.size > kindsMax && oldest !== undefined) told.delete(oldest);
+    return true;
+  };
+}

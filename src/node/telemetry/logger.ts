@@ -1,0 +1,95 @@
+/**
+ * The agent's log for people: events and failures as lines of JSON. It is written aside and never
+ * waited for; a reader that stands still costs lines, not heartbeats, and so does a full disk.
+ */
+import { write, writeSync } from 'node:fs';
+import pino, { type Logger } from 'pino';
+import type { Config } from '../config/config.ts';
+import type { EventLog } from './event-log.ts';
+
+const bytesWaitingMax = 1024 * 1024;
+const stderr = 2;
+const againMs = 100;
+
+/** What of the events an operator wants to see in the log without asking for it. */
+const levels: Readonly<Record<string, 'error' | 'warn' | 'info'>> = {
+  corruption: 'error',
+  'identity-clash': 'warn',
+  'member-failed': 'warn',
+  'daemon-failed': 'warn',
+  'daemon-alert': 'warn',
+  resigned: 'warn',
+  'member-alive': 'info',
+  'daemon-ready': 'info',
+  'peer-refused': 'info',
+  'token-refused': 'info',
+  'certificate-issued': 'info',
+  'certificate-revoked': 'info',
+  'state-changed': 'info',
+  'acting-changed': 'info',
+  takeover: 'info',
+  started: 'info',
+  stopping: 'info',
+  'leader-degraded': 'info',
+  standing: 'info',
+  'member-removed': 'info',
+  'content-not-announced': 'info',
+};
+
+/** One listener for all agents of a process. */
+const atEnd: (() => void)[] = [];
+function onEnd(act: () => void): void {
+  if (atEnd.length === 0)
+    process.once('exit', () => {
+      for (const each of atEnd) each();
+    });
+  atEnd.push(act);
+}
+
+/**
+ * What can't be written is lost. (The package's own destination throws then, which ends the
+ * process, and at the end of the process it tries for ever.)
+ */
+function createOutput(fd: number): { write(line: string): void } {
+  let waiting = '';
+  let writing = Buffer.alloc(0);
+  const next = (): void => {
+    if (writing.length === 0) [writing, waiting] = [Buffer.from(waiting), ''];
+    if (writing.length === 0) return;
+    write(fd, writing, (error, written) => {
+      // A pipe that takes nothing just now.
+      if (error?.code === 'EAGAIN') {
+        setTimeout(next, againMs).unref();
+        return;
+      }
+      writing = writing.subarray(error === null ? written : writing.length);
+      next();
+    });
+  };
+  // The last words before a sudden end tell why it came; they are tried once.
+  onEnd(() => {
+    try {
+      writeSync(fd, waiting);
+    } catch {
+      // Lost as well.
+    }
+  });
+  return {
+    write: (line) => {
+      if (waiting.length + line.length > bytesWaitingMax) return;
+      waiting += line;
+      if (writing.length === 0) next();
+    },
+  };
+}
+
+export function createAgentLog(config: Config, events: EventLog): Logger {
+  const logger = pino(
+    { level: config.logLevel, base: { node: config.nodeId } },
+    createOutput(stderr),
+  );
+  events.onEvent(({ type, data }) => {
+    logger[levels[type] ?? 'debug'](data, type);
+  });
+  return logger;
+}

@@ -1,0 +1,207 @@
+/**
+ * How one authority follows another. The old key signs its successor, which proves that it has its
+ * own secret; the newest retires former ones. The log holds these statements in one order; where
+ * they lead is decided in `src/node/trust/rules/authority-log.ts`.
+ */
+import type { ClusterId, LogIndex, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { LoggedStatement } from '../../catalog/query-identity.ts';
+import {
+  chainMax,
+  type Possession,
+  possessionSchema,
+  type Retirement,
+  type RevocationClaims,
+  retirementSchema,
+  revocationSchema,
+  type Succession,
+  successionSchema,
+} from '../../wire/authority-statement.ts';
+import { decodeStatement } from '../../wire/certificate.ts';
+import type { AuthorityPair } from '../../wire/enrolment.ts';
+import {
+  afterStatement,
+  firstAuthority,
+  type LoggedAuthority,
+  type Statement,
+} from './rules/authority-log.ts';
+import type { OfferedKey } from './rules/known-keys.ts';
+import { createVerifier, kindOf, signStatement } from './signatures.ts';
+
+const stamp = (clusterId: ClusterId, wallMs: Ms) =>
+  ({ v: 1, iss: clusterId, iat: Math.floor(wallMs / 1000) }) as const;
+
+export async function signSuccession(
+  clusterId: ClusterId,
+  pairs: { readonly from: AuthorityPair; readonly to: AuthorityPair },
+  wallMs: Ms,
+): Promise<string> {
+  const link = { ...stamp(clusterId, wallMs), from: pairs.from.x, to: pairs.to.x };
+  const proof = await signStatement(pairs.to, 'possession', link satisfies Possession);
+  return signStatement(pairs.from, 'succession', { ...link, proof } satisfies Succession);
+}
+
+export const signRetirement = (
+  clusterId: ClusterId,
+  by: AuthorityPair,
+  keys: readonly string[],
+  wallMs: Ms,
+): Promise<string> => {
+  const retirement = { ...stamp(clusterId, wallMs), keys: [...keys] } satisfies Retirement;
+  return signStatement(by, 'retirement', retirement);
+};
+
+export const signRevocation = (
+  clusterId: ClusterId,
+  by: AuthorityPair,
+  what: Pick<RevocationClaims, 'sub' | 'floor' | 'reason'>,
+  wallMs: Ms,
+): Promise<string> => {
+  const { sub, floor, reason } = what;
+  const revocation = { ...stamp(clusterId, wallMs), sub, floor, reason } satisfies RevocationClaims;
+  return signStatement(by, 'revocation', revocation);
+};
+
+const wrong = (why: string): AgentError => new AgentError('certificate-invalid', why);
+
+/** A link signed by one of `keys`, with its successor's proof; throws what is wrong with it. */
+export async function readSuccession(
+  clusterId: ClusterId,
+  keys: readonly string[],
+  text: string,
+): Promise<Succession> {
+  const { payload, by } = await (await createVerifier(keys)).verify('succession', text);
+  const link = decodeStatement('succession', successionSchema, payload);
+  if (link.iss !== clusterId) throw wrong('the succession is of another cluster');
+  if (link.from !== by) throw wrong('the succession is not signed by the key that it follows');
+  const possession = await (await createVerifier([link.to])).verify('possession', link.proof);
+  const proof = decodeStatement('possession', possessionSchema, possession.payload);
+  if (proof.iss !== clusterId || proof.from !== link.from || proof.to !== link.to)
+    throw wrong('the proof of the succession is for another one');
+  return link;
+}
+
+/** What the log says of the authority. */
+export interface Followed extends LoggedAuthority {
+  /** Successions and retirements that count, in order. */
+  readonly chain: readonly string[];
+  /** The first place with a statement that counts: from here on nothing unsigned does. */
+  readonly signedSince: LogIndex | null;
+  /** Statements of this cluster that count for nothing. */
+  readonly ignored: number;
+}
+
+interface Signed {
+  readonly by: string;
+  readonly said: Statement;
+}
+
+/** Of a text that nobody verified: a log that was restored holds those of the old cluster. */
+function claimsCluster(text: string, clusterId: ClusterId): boolean {
+  try {
+    const body: unknown = JSON.parse(
+      Buffer.from(text.split('.')[1] ?? '', 'base64url').toString('utf8'),
+    );
+    return typeof body === 'object' && body !== null && 'iss' in body && body.iss === clusterId;
+  } catch (thrown) {
+    if (thrown instanceof SyntaxError) return true;
+    throw thrown;
+  }
+}
+
+export interface Follower {
+  /**
+   * All statements of the log so far; those that were gone through before are not verified again.
+   * One call at a time.
+   */
+  follow(statements: readonly LoggedStatement[]): Promise<Followed>;
+}
+
+export function createFollower(clusterId: ClusterId, root: string): Follower {
+  let state = firstAuthority(root);
+  let chain: string[] = [];
+  let signedSince: LogIndex | null = null;
+  let ignored = 0;
+  let seen: string[] = [];
+
+  function begin(): void {
+    state = firstAuthority(root);
+    [chain, seen] = [[], []];
+    [signedSince, ignored] = [null, 0];
+  }
+
+  /** Signed by any key that ever was: whether that one may say so is decided by its place. */
+  async function read({ kind, statement }: LoggedStatement): Promise<Signed> {
+    const known = state.keys.map(({ x }) => x);
+    if (kind === 'succession') {
+      const link = await readSuccession(clusterId, known, statement);
+      return { by: link.from, said: { ...link, kind } };
+    }
+    const { payload, by } = await (await createVerifier(known)).verify(kind, statement);
+    if (kind === 'retirement')
+      return { by, said: { ...decodeStatement(kind, retirementSchema, payload), kind } };
+    return { by, said: { ...decodeStatement(kind, revocationSchema, payload), kind } };
+  }
+
+  async function take(one: LoggedStatement): Promise<void> {
+    const { by, said } = await read(one);
+    state = afterStatement(state, said, { by, clusterId, atIndex: one.atIndex });
+    if (one.kind !== 'revocation') chain.push(one.statement);
+  }
+
+  async function follow(statements: readonly LoggedStatement[]): Promise<Followed> {
+    // Another log, after a restore or another epoch.
+    if (!seen.every((text, i) => statements[i]?.statement === text)) begin();
+    for (const one of statements.slice(seen.length)) {
+      try {
+        await take(one);
+        signedSince ??= one.atIndex;
+      } catch (thrown) {
+        // Whoever leads may write to the log; what the authority didn't sign is worth nothing.
+        if (!(thrown instanceof AgentError)) throw thrown;
+        if (claimsCluster(one.statement, clusterId)) ignored += 1;
+      }
+      seen.push(one.statement);
+    }
+    return { ...state, chain: chain.slice(-chainMax), signedSince, ignored };
+  }
+
+  return { follow };
+}
+
+export interface OfferedLink extends OfferedKey {
+  readonly to: string;
+}
+
+export interface Offered {
+  /** Keys that follow from what was known, each with the one that it follows. */
+  readonly links: readonly OfferedLink[];
+  readonly retired: ReadonlySet<string>;
+}
+
+/** What a chain that was shown proves to whoever believes `known`; the rest is passed over. */
+export async function followOffer(
+  clusterId: ClusterId,
+  known: readonly string[],
+  texts: readonly string[],
+): Promise<Offered> {
+  const keys = [...known];
+  const links: OfferedLink[] = [];
+  const retired = new Set<string>();
+  for (const text of texts)
+    try {
+      if (kindOf(text) === 'retirement') {
+        const { payload } = await (await createVerifier(keys)).verify('retirement', text);
+        const { iss, keys: ended } = decodeStatement('retirement', retirementSchema, payload);
+        if (iss === clusterId) for (const x of ended) retired.add(x);
+        continue;
+      }
+      const { from, to } = await readSuccession(clusterId, keys, text);
+      if (keys.includes(to)) continue;
+      keys.push(to);
+      links.push({ from, to, text });
+    } catch (thrown) {
+      if (!(thrown instanceof AgentError)) throw thrown;
+    }
+  return { links, retired };
+}

@@ -1,0 +1,157 @@
+/**
+ * Whom this node believes, and what: certificates are verified here, once, and judged by the rules
+ * in `src/trust/`. Whoever is refused is counted and remembered for the status page.
+ */
+import type { ClusterId, Ms, PeerId } from '../../base/brand.ts';
+import type { Clock } from '../../base/clock.ts';
+import { AgentError, type ErrorCode } from '../../base/error.ts';
+import type {
+  CertificateRecord,
+  LoggedStatement,
+  Revocation,
+} from '../../catalog/query-identity.ts';
+import { decodeClaims, generationMax, memberOf, type Refusal } from '../../wire/certificate.ts';
+import type { Certificate } from '../../wire/member.ts';
+import type { Papers } from './credentials.ts';
+import {
+  createJudge,
+  type Examined,
+  type Issued,
+  type Judge,
+  nothingShown,
+  type Shown,
+} from './rules/certificate-policy.ts';
+import { type Authorities, openAuthorities } from './trust-anchors.ts';
+
+export interface LastRefusal {
+  readonly atMs: Ms;
+  readonly peer: PeerId;
+  readonly name: string | null;
+  readonly what: string;
+  readonly code: ErrorCode;
+  readonly detail: string;
+}
+
+export interface Trust extends Pick<Judge, 'own' | 'known' | 'isNewer' | 'issued' | 'judge'> {
+  readonly clusterId: ClusterId;
+  readonly authorities: Authorities;
+  /** Takes what the log brought; what is not signed by the authority counts for nothing. */
+  setIssued(records: readonly CertificateRecord[]): Promise<void>;
+  /** Takes a newer certificate of this node; throws when it is not one. */
+  setOwn(text: string): Promise<Shown>;
+  /**
+   * Verifies what a peer showed and keeps it; throws with the code of what is wrong. The answer is
+   * what the peer counts as: an old certificate proves who it is, never more than the newest.
+   */
+  learn(peer: PeerId, text: string | null): Promise<Certificate>;
+  /**
+   * Checks a certificate of any time: signature, cluster and revocation, not its validity. Answers
+   * the newest claims of that key.
+   */
+  examine(peer: PeerId, text: string): Promise<Examined>;
+  /** Takes what the log says of the authority and of revoked keys. */
+  follow(statements: readonly LoggedStatement[], rows: readonly Revocation[]): Promise<void>;
+  /** Whether no certificate of this key will ever count, by the log. */
+  isRevoked(peer: PeerId): boolean;
+  /** Statements and revocations of the log that count for nothing: nobody who may signed them. */
+  ignored(): number;
+  /** Counts and remembers a refusal. */
+  refused(peer: PeerId, what: string, refusal: Refusal): void;
+  refusals(): { readonly total: number; readonly last: LastRefusal | null };
+}
+
+export interface TrustDeps {
+  readonly self: PeerId;
+  readonly clock: Clock;
+  readonly papers: Papers;
+  /** By the log, as far as this node has it. */
+  readonly isMember: (peer: PeerId) => boolean;
+  /** Told of every refusal; which of them become events is decided in `foreign-events.ts`. */
+  readonly onRefused: (refusal: LastRefusal) => void;
+}
+
+/** Without a signature it counts in the part of a log that was written before there were any. */
+function floorsOf(authorities: Authorities, rows: readonly Revocation[]) {
+  const { floors: signed = new Map<PeerId, number>(), signedSince = null } =
+    authorities.followed() ?? {};
+  const until = authorities.papers().unsignedUntil ?? signedSince ?? Number.POSITIVE_INFINITY;
+  const floors = new Map(signed);
+  let ignored = 0;
+  for (const { peer, floor, atIndex } of rows) {
+    const known = floors.get(peer) ?? 0;
+    if (known >= floor) continue;
+    if (atIndex <= until) floors.set(peer, floor);
+    else ignored += 1;
+  }
+  return { floors, ignored };
+}
+
+export async function openTrust(deps: TrustDeps): Promise<Trust> {
+  const { self, clock, papers } = deps;
+  const { clusterId } = papers.authority;
+  const authorities = await openAuthorities(papers.authority);
+  const read = async (text: string): Promise<Shown> => {
+    const { payload, by } = await authorities.verifier().verify('certificate', text);
+    const claims = decodeClaims(payload);
+    return { text, claims, member: memberOf(claims), by };
+  };
+  const own = await read(papers.certificate);
+  const judge = createJudge({
+    ...{ self, clusterId, own, keys: authorities },
+    wallMs: () => clock.wallMs(),
+    isMember: deps.isMember,
+  });
+  let revoked = floorsOf(authorities, []);
+  let total = 0;
+  let last: LastRefusal | null = null;
+
+  async function setIssued(records: readonly CertificateRecord[]): Promise<void> {
+    const all: Issued[] = [];
+    for (const { peer, certificate, atIndex } of records)
+      try {
+        const known = judge.issued(peer);
+        const found = known?.text === certificate ? known : await read(certificate);
+        all.push({ peer, atIndex, found });
+      } catch (thrown) {
+        // Anybody may write to the log; by another authority it is worth nothing.
+        if (!(thrown instanceof AgentError)) throw thrown;
+      }
+    judge.setIssued(all);
+  }
+
+  return {
+    clusterId,
+    authorities,
+    own: judge.own,
+    known: judge.known,
+    isNewer: judge.isNewer,
+    issued: judge.issued,
+    judge: judge.judge,
+    setIssued,
+    setOwn: async (text) => {
+      const next = await read(text);
+      judge.setOwn(next);
+      return next;
+    },
+    learn: async (peer, text) => {
+      if (text === null) throw new AgentError(nothingShown.code, nothingShown.detail);
+      const known = judge.shown(peer);
+      return judge.learn(peer, known?.text === text ? known : await read(text));
+    },
+    examine: async (peer, text) => judge.examine(peer, await read(text)),
+    follow: async (statements, rows) => {
+      await authorities.follow(statements);
+      revoked = floorsOf(authorities, rows);
+      judge.setFloors(revoked.floors);
+    },
+    isRevoked: (peer) => (revoked.floors.get(peer) ?? 1) >= generationMax,
+    ignored: () => revoked.ignored + (authorities.followed()?.ignored ?? 0),
+    refused: (peer, what, { code, detail }) => {
+      total += 1;
+      const name = judge.shown(peer)?.member.name ?? null;
+      last = { atMs: clock.wallMs(), peer, name, what, code, detail };
+      deps.onRefused(last);
+    },
+    refusals: () => ({ total, last }),
+  };
+}

@@ -1,0 +1,40 @@
+/**
+ * `forget`: a member that is gone for good stops being one. It is refused where the member is
+ * alive, or may be the last that has the authority key: who was forgotten never brings it back.
+ */
+import type { PeerId } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { KeyCustody } from '../node/trust/ca/key-store.ts';
+import type { Operations } from './api.ts';
+
+export interface ForgetDeps {
+  readonly self: PeerId;
+  /** Throws where nobody is called so. */
+  readonly peerOf: (name: string) => PeerId;
+  readonly isAlive: (peer: PeerId) => boolean;
+  readonly custody: Pick<KeyCustody, 'whyLost'>;
+  /** The configuration without this member, in the log. */
+  readonly remove: (peer: PeerId, owner: string) => Promise<void>;
+}
+
+export function createForget(deps: ForgetDeps): Operations['forget'] {
+  /** All of it at once: whoever then repeats it with force has to know what is lost. */
+  async function mustBeSpared(name: string, peer: PeerId): Promise<void> {
+    const whys = deps.isAlive(peer) ? ['it is alive: let it leave by itself'] : [];
+    const whyLost = await deps.custody.whyLost(peer);
+    if (whyLost !== null)
+      whys.push(`${whyLost}: start it again and make another master first, role set NAME master`);
+    if (whys.length === 0) return;
+    const text = `${name} stays a member: ${whys.join('; and ')}; or repeat this with force`;
+    throw new AgentError('conflict', text);
+  }
+
+  return async (name, { owner, force }) => {
+    const peer = deps.peerOf(name);
+    if (peer === deps.self)
+      throw new AgentError('conflict', `${name} is this node: use leave, it is alive`);
+    if (!force) await mustBeSpared(name, peer);
+    await deps.remove(peer, owner);
+    return { peerId: peer };
+  };
+}

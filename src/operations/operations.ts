@@ -1,0 +1,228 @@
+/**
+ * Maintenance of a running cluster, as the status port and the commands ask for it. What changes
+ * state is a log entry; what asks for the present asks the leader now. This file only puts together
+ * what the others in this folder know.
+ */
+import { hash } from 'node:crypto';
+import type { AgentEvent, LeaderAnswer } from '../agent/api.ts';
+import type { Ms, PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import { AgentError } from '../base/error.ts';
+import type { Pause } from '../catalog/query-operations.ts';
+import { whyGone } from '../consensus/departures.ts';
+import type { Config } from '../node/config/config.ts';
+import type { Node } from '../node/node.ts';
+import type { Replication } from '../replication/api.ts';
+import type { Command } from '../wire/command.ts';
+import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.ts';
+import { createElectionAccounts } from './election-history.ts';
+import { createForget } from './forget.ts';
+import { createLeave, createOwnRemoval } from './leave.ts';
+import type { StandingView } from './maintenance-state.ts';
+import { createSafety, reasonsAgainst } from './safe-to-stop.ts';
+import { createOwnTurn } from './stop-reservation.ts';
+import { createSwitchover } from './switchover.ts';
+
+const proposeTimeoutMs: Ms = 10_000;
+const reconfigureTimeoutMs: Ms = 15_000;
+
+export interface OperationsDeps {
+  readonly node: Node;
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly standing: StandingView;
+  readonly replication: () => Replication;
+  readonly leader: () => LeaderAnswer;
+  /** As far as this node knows: it has neither failed nor stopped. */
+  readonly isAlive: (peer: PeerId) => boolean;
+  readonly event: (type: string, data: Record<string, unknown>) => void;
+  /** The newest events of this node, oldest first. */
+  readonly events: () => readonly AgentEvent[];
+  /** Adds that have not been committed yet. */
+  readonly adding: () => number;
+  /** This node is no member any more: note it in the folder and end the process. */
+  readonly onLeft: () => Promise<void>;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+const iso = (ms: Ms): string => new Date(ms).toISOString();
+
+const pauseState = ({ owner, reason, sinceMs, expiresAtMs }: Pause): PauseState => ({
+  by: owner,
+  reason,
+  since: iso(sinceMs),
+  until: expiresAtMs === null ? null : iso(expiresAtMs),
+});
+
+export function createOperations(
+  deps: OperationsDeps,
+): Omit<Operations, 'networkKeys'> & { handBack(): void } {
+  const { node, clock, standing } = deps;
+  const { directory, leadership, runtime, self } = node;
+  const switchover = createSwitchover(node);
+  const accounts = createElectionAccounts({ node, events: deps.events });
+  const safety = createSafety({
+    node,
+    turn: async () => (await standing.read()).stopping,
+    propose: (command, timeoutMs) =>
+      runtime.proposer.propose(command, { idempotency: null, timeoutMs }),
+    leaseMs: deps.config.timing.leaseMs,
+    nowMs: () => clock.now().monoMs,
+    holding: (peer) => deps.replication().holding(peer),
+  });
+
+  async function commit(command: Command): Promise<void> {
+    const options = { idempotency: null, timeoutMs: proposeTimeoutMs };
+    const result = await runtime.proposer.propose(command, options);
+    if (!result.ok) throw new AgentError(result.code, result.detail);
+    deps.event(command.type, { ...command });
+    // This node's own copy is what is read next: it has to be as new as the answer.
+    await runtime.read(proposeTimeoutMs);
+    standing.poke();
+  }
+
+  function memberNamed(name: string | null): { name: string; peer: PeerId } {
+    if (name === null) return { name: node.certificate().name, peer: self };
+    const member = directory.byName(name);
+    if (member !== null) return { name, peer: member.peerId };
+    const { departed = [] } = directory.configuration();
+    const gone = departed.findLast((one) => one.name === name);
+    const how = gone?.how === 'left' ? 'has left' : 'was forgotten';
+    const text = gone ? `${name} ${how} and is no member` : `no member is called ${name}`;
+    throw new AgentError('not-found', text);
+  }
+
+  async function drainState(name: string | null): Promise<DrainState> {
+    const { name: known, peer } = memberNamed(name);
+    const { drains } = await standing.read();
+    const drain = drains.find((one) => one.peer === peer) ?? null;
+    const { acting, leads, reasons, pinsAtRisk, allocated } = await safety.ask(peer);
+    const reported = acting && !reasons.some(({ code }) => code === 'not-reported');
+    return {
+      ...{ name: known, peerId: peer, draining: drain !== null, leads },
+      pinsAtRisk: reported ? pinsAtRisk : null,
+      allocated: acting ? allocated : null,
+      drained: drain !== null && reported && !leads && pinsAtRisk === 0,
+      owner: drain?.owner ?? null,
+      reason: drain?.reason ?? null,
+      since: drain === null ? null : iso(drain.sinceMs),
+    };
+  }
+
+  /** The configuration without `peer`, in the log. */
+  async function remove(peer: PeerId, how: 'left' | 'forgotten', by: string): Promise<void> {
+    const change = { type: 'forget' as const, peerId: peer, how, by, atMs: clock.wallMs() };
+    await runtime.reconfigure(change, reconfigureTimeoutMs);
+    deps.event('member-removed', { node: directory.nameOf(peer), peerId: peer, how, by });
+  }
+
+  /**
+   * By what is committed, and is over: a change that only began may need this node's vote to be
+   * completed, or come to nothing.
+   */
+  function isOut(peer: PeerId): boolean {
+    const committed = runtime.snapshotMeta(runtime.status().commitIndex)?.configuration;
+    if (committed === undefined) return false;
+    const isMember = committed.members.some(({ peerId }) => peerId === peer);
+    return !isMember && whyGone(committed, peer) !== null;
+  }
+
+  async function giveUpLead(): Promise<void> {
+    if (leadership.view().leader !== self) return;
+    const { moved, refused } = await switchover.run({ to: null, dryRun: false });
+    if (!moved) throw new AgentError('conflict', `this node leads and stays: ${refused}`);
+  }
+
+  async function pausedNow(): Promise<PauseState | null> {
+    await standing.read();
+    const pause = standing.pause();
+    return pause === null ? null : pauseState(pause);
+  }
+
+  async function releaseTurn(version: number): Promise<void> {
+    const command = { type: 'stop.release', peer: self } as const;
+    const key = `${command.type} ${self} ${version}`;
+    const idempotency = { key, requestHash: hash('sha256', key, 'hex') };
+    const options = { idempotency, timeoutMs: proposeTimeoutMs };
+    const { ok } = await runtime.proposer.propose(command, options);
+    if (ok) deps.event(command.type, { ...command });
+    standing.poke();
+  }
+
+  const ownTurn = createOwnTurn({
+    self,
+    nowMs: () => clock.now().monoMs,
+    turn: async () => {
+      await runtime.read(proposeTimeoutMs);
+      return (await standing.read()).stopping;
+    },
+    release: releaseTurn,
+    onFailure: (error) => deps.onFailure('the turn to stop', error),
+  });
+
+  /** By this node's own copy of the catalog. */
+  async function allocatedHere(): Promise<number> {
+    const { value } = await node.stores.catalog.query('allocations.count', { peer: self });
+    return (value as { count: number }).count;
+  }
+
+  async function safeToStop(reserveMs: Ms | null): Promise<SafeToStop> {
+    const adding = deps.adding();
+    const own = adding > 0 ? [{ code: 'adding', detail: `${adding} adds are under way here` }] : [];
+    const { votes } = node.certificate();
+    // No quorum counts on a leecher, and no pin unless it stored before it became one: it may stop
+    // beside others, and without a leader.
+    if (!votes && (await allocatedHere()) === 0 && !(await deps.replication().holdsCopies()))
+      return { safe: own.length === 0, reserved: false, reasons: own };
+    const turnMs = votes && own.length === 0 ? reserveMs : null;
+    const found =
+      turnMs === null
+        ? await reasonsAgainst(safety, self)
+        : await ownTurn.take(turnMs, () => reasonsAgainst(safety, self, turnMs));
+    const reasons = [...own, ...found];
+    const safe = reasons.length === 0;
+    return { safe, reserved: safe && turnMs !== null, reasons };
+  }
+
+  return {
+    ...accounts,
+    stay: ownTurn.giveBack,
+    handBack: ownTurn.seen,
+    safeToStop,
+    drainState,
+    paused: pausedNow,
+    switchover: async (how) => ({ ...(await switchover.run(how)), ...deps.leader() }),
+    drain: async (name, { owner, reason }: By) => {
+      const { peer } = memberNamed(name);
+      await commit({ type: 'drain.set', peer, owner, reason });
+      return drainState(name);
+    },
+    undrain: async (name) => {
+      await commit({ type: 'drain.clear', peer: memberNamed(name).peer });
+      return drainState(name);
+    },
+    forget: createForget({
+      ...{ self, isAlive: deps.isAlive, custody: node.custody },
+      peerOf: (name) => memberNamed(name).peer,
+      remove: (peer, owner) => remove(peer, 'forgotten', owner),
+    }),
+    leave: createLeave({
+      isGone: () => leadership.denied() || isOut(self),
+      reasons: async () => (await safeToStop(null)).reasons,
+      custody: node.custody,
+      remove: createOwnRemoval(node, {
+        reasons: (peer) => reasonsAgainst(safety, peer),
+        ...{ isOut, giveUpLead },
+        remove: (peer, by) => remove(peer, 'left', by),
+      }),
+      onLeft: deps.onLeft,
+    }),
+    pause: async ({ owner, reason }, forMs) => {
+      const expiresAtMs = forMs === null ? null : clock.wallMs() + forMs;
+      await commit({ type: 'pause.set', owner, reason, expiresAtMs });
+      const paused = await pausedNow();
+      return paused ?? pauseState({ owner, reason, sinceMs: clock.wallMs(), expiresAtMs });
+    },
+    resume: () => commit({ type: 'pause.clear' }),
+  };
+}

@@ -1,0 +1,68 @@
+/** What the agent gives to its content side, and what it gets from it. */
+
+import type { PinReport, Task } from '../agent/api.ts';
+import type { ReplicationSummary } from '../agent/status-page.ts';
+import type { CidText, PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import type { ContentEngine, Provider, Span } from '../content/api.ts';
+import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
+import type { HealthWatch } from '../health/api.ts';
+import type { Config } from '../node/config/config.ts';
+import type { DataFolder } from '../node/datadir/data-folder.ts';
+import type { Node } from '../node/node.ts';
+import type { AgentMetrics } from '../node/telemetry/metrics.ts';
+import type { Adding } from './add.ts';
+import type { HeldPin } from './plan/safety.ts';
+
+export interface ReplicationDeps {
+  readonly node: Node;
+  readonly config: Config;
+  readonly clock: Clock;
+  readonly metrics: AgentMetrics;
+  readonly folder: Pick<DataFolder, 'contentDir' | 'catalogDir'>;
+  /** Of this process. */
+  readonly incarnation: number;
+  readonly health: Pick<HealthWatch, 'of' | 'flaps'>;
+  /** No automatic action may be carried out now. */
+  readonly paused: () => boolean;
+  readonly isDraining: (peer: PeerId) => boolean;
+  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly onEngine: (event: EngineEvent) => void;
+  /** What only somebody who looks for it wants to read: a line of the log at `debug`. */
+  readonly trace: (type: string, data: Record<string, unknown>) => void;
+  readonly onProvider: (provider: Provider) => void;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface Replication {
+  start(): Promise<void>;
+  stop(): Promise<void>;
+  /** Entries were applied here. */
+  onApplied(): void;
+  readonly add: Adding['add'];
+  cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
+  car(cid: CidText): AsyncIterable<Uint8Array>;
+  ls(cid: CidText, path: string): ReturnType<ContentEngine['ls']>;
+  pin(cid: CidText): Promise<PinReport>;
+  pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
+  /** The blocks of these pins as a CAR, as far as they can be had; for a backup. */
+  blocks(cids: readonly CidText[]): Promise<AsyncIterable<Uint8Array>>;
+  tasks(): Task[];
+  /** For the status page; null until the leader has told. */
+  summary(): ReplicationSummary | null;
+  /** Where this node's content host listens; null while it doesn't run. */
+  provider(): Provider | null;
+  /** This node should hold content, and its engine does not run. */
+  contentGone(): boolean;
+  /** Whether copies are here, or may be. */
+  holdsCopies(): Promise<boolean>;
+  /** As the leader sees it: what would be missed without this member. */
+  holding(peer: PeerId): Promise<Holding>;
+}
+
+export interface Holding {
+  /** null: the leader has not heard all of it yet. */
+  readonly held: readonly HeldPin[] | null;
+  /** Pins whose allocation names it. */
+  readonly allocated: number;
+}

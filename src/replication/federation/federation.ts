@@ -1,0 +1,300 @@
+/**
+ * The ipfs-cluster that the agents run together: secret, addresses and trust from the replicated
+ * catalog, told to this node's daemons. Level-triggered: every round compares what the catalog
+ * says with what each daemon was started with, and starts it again where that matters, so a new
+ * leader, a new member or a new address reaches everybody without a hand.
+ */
+import { randomBytes } from 'node:crypto';
+import { setTimeout as wait } from 'node:timers/promises';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
+import type { FederationRecord } from '../../catalog/query-federation.ts';
+import {
+  daemonMistake,
+  type Federation,
+  type FederationPeer,
+  type FederationView,
+} from '../../daemons/cluster/federation.ts';
+import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { Config } from '../../node/config/config.ts';
+import type { Node } from '../../node/node.ts';
+import { createRounds } from '../../system/reconcile-loop.ts';
+import {
+  type ClusterDaemon,
+  clusterDaemonAnswerSchema,
+  clusterDaemonSchema,
+} from '../../wire/federation-message.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+import { createLaunchNotes, launchOf } from './launch-config.ts';
+import { createPinsets } from './pinsets.ts';
+import { createRestartTurns } from './restart-lock.ts';
+import { createRenewal } from './rolling-restart.ts';
+
+const roundMs: Ms = 2000;
+const lookAgainMs: Ms = 250;
+const askMsMax: Ms = 3000;
+/** How long a daemon that starts for the first time waits for the daemons of the other leaders. */
+const othersMsMax: Ms = 8000;
+/** A change must have stood for so long, and a lost connection too, before a daemon restarts. */
+const settleMs: Ms = 4000;
+const lostMsMax: Ms = 15_000;
+
+const kinds = ['ipfs_cluster_service', 'ipfs_cluster_follow'] as const;
+
+export interface FederationDeps {
+  readonly config: Config;
+  readonly dataFolder: string;
+  readonly node: () => Node | null;
+  readonly daemons: () => Daemons;
+  readonly templateUrl: () => string;
+  readonly nowMs: () => Ms;
+  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface AgentFederation extends Federation {
+  start(): void;
+  stop(): Promise<void>;
+  /** Answers followers of this leader; the mirror hands in what its service holds. */
+  readonly pinsets: ReturnType<typeof createPinsets>;
+  record(): FederationRecord | null;
+}
+
+type Told = Pick<FederationPeer, 'kind' | 'peerId' | 'addresses'>;
+
+const sameDaemon = (a: Told, b: Told): boolean =>
+  a.kind === b.kind &&
+  a.peerId === b.peerId &&
+  JSON.stringify(a.addresses) === JSON.stringify(b.addresses);
+
+/** `/ip4/1.2.3.4/tcp/4001/...` with another port and nothing behind it. */
+const withPort = (address: string, port: number): string | null => {
+  const host = /^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+(?=\/tcp\/)/.exec(address)?.[0];
+  return host === undefined ? null : `${host}/tcp/${port}`;
+};
+
+/** Where the others reach this machine, on another port. */
+function addressesOf(node: Node, port: number): string[] {
+  const found = node.mesh.addresses().flatMap((address) => withPort(address, port) ?? []);
+  return [...new Set(found)].slice(0, 16).sort();
+}
+
+export function createFederation(deps: FederationDeps): AgentFederation {
+  const notes = createLaunchNotes(deps.dataFolder);
+  const pinsets = createPinsets({ node: deps.node });
+  let record: FederationRecord | null = null;
+  let own: ClusterDaemon | null = null;
+  let stopped = false;
+  const turns = createRestartTurns(deps.node, deps.nowMs);
+  const renewal = createRenewal({ ...deps, turns, coolDownMs: deps.config.daemons.coolDownMs });
+
+  const joined = (): Node => {
+    const node = deps.node();
+    if (node === null) throw new AgentError('unavailable', 'the agent has not joined');
+    return node;
+  };
+
+  async function read(): Promise<FederationRecord> {
+    const { value } = await joined().stores.catalog.query('federation.get', {});
+    record = value as FederationRecord;
+    return record;
+  }
+
+  function viewOf({ secret, peers }: FederationRecord): FederationView | null {
+    if (secret === null) return null;
+    const { members } = joined().directory.configuration();
+    const leads = new Set(members.filter((member) => member.leads).map(({ peerId }) => peerId));
+    const known = peers.map(
+      (peer): FederationPeer => ({
+        ...peer,
+        trusted: peer.kind === 'ipfs_cluster_service' && leads.has(peer.node),
+      }),
+    );
+    return { secret, peers: known };
+  }
+
+  const rowOf = (node: string) => record?.peers.find((peer) => peer.node === node);
+
+  /** The leader writes what a member says of its own daemon. */
+  async function take(from: string, daemon: ClusterDaemon): Promise<boolean> {
+    const { runtime, directory, peers } = joined();
+    if (runtime.mayAct() === null) return false;
+    if (!directory.isMember(from))
+      throw new AgentError('forbidden', `${from} is no member, so it has no cluster daemon`);
+    const mistake = daemonMistake(daemon);
+    if (mistake !== null) throw new AgentError('bad-request', mistake);
+    const { kind, peerId, addresses } = daemon;
+    const known = (await read()).peers.find((peer) => peer.node === from);
+    if (known !== undefined && sameDaemon(known, daemon)) return true;
+    const command = { type: 'federation-peer.put', node: from, kind, peerId, addresses } as const;
+    const result = await peers.pace.write(from, 'cluster-daemon', () =>
+      runtime.proposer.propose(command, { idempotency: null, timeoutMs: askMsMax }),
+    );
+    if (!result.ok) throw new AgentError(result.code, result.detail);
+    return true;
+  }
+
+  /** The daemon if it runs by what the catalog said, and not for somebody else's cluster. */
+  function runningOf(kind: (typeof kinds)[number]) {
+    const { mode, state, finding, ports } = deps.daemons().one(kind).view();
+    if (mode !== 'managed' || state !== 'running' || finding === null) return null;
+    const launched = notes.read(kind);
+    if (launched === null || deps.config.daemons[kind]?.follow !== undefined) return null;
+    return { launched, ports, facts: finding.facts };
+  }
+
+  /** A machine may get other addresses while its daemon runs, also one that was found running. */
+  function lookAtOwn(): void {
+    for (const kind of kinds.filter(speaks)) {
+      const daemon = runningOf(kind);
+      if (daemon === null) continue;
+      const addresses = addressesOf(joined(), daemon.ports.cluster ?? 0);
+      own = { kind, peerId: String(daemon.facts.peer_id), addresses };
+    }
+  }
+
+  /** Says who this node's daemon is, unless the catalog says so already. */
+  async function tell(): Promise<void> {
+    lookAtOwn();
+    const { self, leadership, mesh } = joined();
+    const { leader } = leadership.view();
+    const row = rowOf(self);
+    if (own === null || leader === null || (row !== undefined && sameDaemon(row, own))) return;
+    if (leader === self) {
+      await take(self, own);
+      return;
+    }
+    const body = encodeNodeMessage(own);
+    const answer = await mesh.request(leader, 'cluster-daemon', body, { timeoutMs: askMsMax });
+    decodeNodeMessage('cluster daemon answer', clusterDaemonAnswerSchema, answer);
+  }
+
+  /** The next round says it again; the rest of this one doesn't wait for that. */
+  function unlessHeldBack(thrown: unknown): void {
+    if (asAgentError(thrown).code !== 'overloaded') throw thrown;
+  }
+
+  /** The secret is made once, by the first leader that is told of a daemon. */
+  async function found(now: FederationRecord): Promise<void> {
+    const { runtime } = joined();
+    if (now.secret !== null || now.peers.length === 0 || runtime.mayAct() === null) return;
+    const secret = randomBytes(32).toString('hex');
+    await runtime.proposer.propose(
+      { type: 'federation.found', secret },
+      { idempotency: null, timeoutMs: askMsMax },
+    );
+  }
+
+  const leaderService = (): string | null => {
+    const leader = deps.node()?.leadership.view().leader ?? null;
+    const row = leader === null ? undefined : rowOf(leader);
+    return row?.kind === 'ipfs_cluster_service' ? row.peerId : null;
+  };
+
+  /** A daemon reads trust and addresses when it starts, and only then. */
+  function refresh(type: (typeof kinds)[number], view: FederationView): void {
+    const daemon = runningOf(type);
+    if (daemon === null) return;
+    const { launched, facts } = daemon;
+    const wanted = launchOf(view, String(facts.peer_id));
+    const leader = leaderService();
+    const peers = String(facts.cluster_peers ?? '').split(' ');
+    const apart = leader !== null && !peers.includes(leader);
+    const moved = launched.addresses !== wanted.addresses && apart;
+    const trust = renewal.lasted(`${type} trust`, launched.trusted !== wanted.trusted, settleMs);
+    const address = renewal.lasted(`${type} address`, moved, lostMsMax);
+    if (trust) renewal.want(type, 'the trusted peers have changed');
+    else if (address) renewal.want(type, 'the peers have other addresses');
+  }
+
+  const rounds = createRounds({
+    periodMs: roundMs,
+    gatherMs: 50,
+    apartMs: 200,
+    run: async () => {
+      if (deps.node() === null) return 0;
+      renewal.look();
+      const begunMs = deps.nowMs();
+      const now = await read();
+      const tookMs = deps.nowMs() - begunMs;
+      await tell().catch(unlessHeldBack);
+      await found(now);
+      const view = viewOf(now);
+      if (view !== null && !stopped) for (const type of kinds) refresh(type, view);
+      if (!stopped) await renewal.takeTurn();
+      return tookMs;
+    },
+    onFailure: (error) => deps.onFailure('a round of the ipfs-cluster federation failed', error),
+  });
+
+  /** Do all nodes that may lead have told of their daemon? */
+  function othersThere(now: FederationRecord): boolean {
+    const { members } = joined().directory.configuration();
+    return members.every(
+      ({ leads, peerId }) => !leads || now.peers.some(({ node }) => node === peerId),
+    );
+  }
+
+  /**
+   * The cluster knows one daemon of each node. Where both run it is the service: if each named
+   * itself, trust would change with every start and start everybody's daemons again. A follower
+   * dials the others, and nobody has to know of it.
+   */
+  const speaks = (kind: FederationPeer['kind']): boolean =>
+    kind === 'ipfs_cluster_service' ||
+    deps.daemons().one('ipfs_cluster_service').view().mode !== 'managed';
+
+  async function announce(
+    { kind, peerId, port }: { kind: FederationPeer['kind']; peerId: string; port: number },
+    signal: AbortSignal,
+  ): Promise<FederationView> {
+    let othersUntilMs: Ms | null = null;
+    for (;;) {
+      signal.throwIfAborted();
+      const node = deps.node();
+      if (node !== null) {
+        if (speaks(kind)) own = { kind, peerId, addresses: addressesOf(node, port) };
+        const now = await read();
+        const row = rowOf(node.self);
+        const view = viewOf(now);
+        const isTold = !speaks(kind) || (own !== null && row !== undefined && sameDaemon(row, own));
+        if (isTold && view !== null) {
+          othersUntilMs ??= deps.nowMs() + (row === undefined ? othersMsMax : 0);
+          if (deps.nowMs() >= othersUntilMs || othersThere(now)) {
+            await notes.write(kind, launchOf(view, peerId));
+            return view;
+          }
+        } else {
+          // New to the cluster: the others may be starting just now, too.
+          othersUntilMs = deps.nowMs() + othersMsMax;
+          rounds.poke();
+        }
+      }
+      await wait(lookAgainMs, undefined, { signal });
+    }
+  }
+
+  return {
+    pinsets,
+    peerName: deps.config.nodeId,
+    announce,
+    view: () => (record === null || deps.node() === null ? null : viewOf(record)),
+    record: () => record,
+    leaderService,
+    expectedPins: pinsets.ask,
+    templateUrl: deps.templateUrl,
+    start: () => {
+      joined().peers.serve('cluster-daemon', 'member', async (from, body) => {
+        const daemon = decodeNodeMessage('cluster daemon', clusterDaemonSchema, body);
+        return encodeNodeMessage({ leads: await take(from, daemon) });
+      });
+      pinsets.serve();
+      turns.serve();
+      rounds.start();
+    },
+    stop: () => {
+      stopped = true;
+      return rounds.stop();
+    },
+  };
+}

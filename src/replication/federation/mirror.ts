@@ -1,0 +1,227 @@
+/**
+ * The leader's hand on ipfs-cluster: the catalog's pins are what its own, trusted service shall
+ * have. Level-triggered and idempotent; only while this node may act and nobody has paused the
+ * cluster, asked again before every single change. A pinset that did not arrive whole changes
+ * nothing. A pin that somebody else made there stays as it is, and one of the mirror's is taken
+ * away only if the catalog remembers that it was removed.
+ */
+import type { Ms, PeerId } from '../../base/brand.ts';
+import { asAgentError } from '../../base/error.ts';
+import type { FederationRecord } from '../../catalog/query-federation.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import { allocations, type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
+import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
+import { withDeadline } from '../../daemons/deadline.ts';
+import type { Node } from '../../node/node.ts';
+import { createRounds } from '../../system/reconcile-loop.ts';
+import { createArrivals } from './import-queue.ts';
+import { createMirrorRoom, type MirrorRoomDeps } from './mirror-capacity.ts';
+import { createMirrorChanges, type MirrorChangesDeps, type Target } from './mirror-changes.ts';
+import { matches, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
+import { createRefills } from './reimport.ts';
+
+const roundMs: Ms = 3000;
+const listMsMax: Ms = 60_000;
+const changesMax = 64;
+const pageLimit = 500;
+/** A change that did not bring what was asked for (peers without metrics) is tried again then. */
+const againMs: Ms = 8000;
+const triedMax = 10_000;
+
+export interface MirrorDeps extends Omit<MirrorChangesDeps, 'room'>, MirrorRoomDeps {
+  readonly node: () => Node | null;
+  readonly hold: (pins: readonly ClusterAllocation[]) => void;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface MirrorState {
+  readonly state: 'off' | 'following' | 'mirroring' | 'queued';
+  readonly code: 'no-trusted-service' | 'service-unreachable' | 'paused' | 'no-room' | null;
+  readonly detail: string | null;
+  readonly pins: number;
+  /** Of these, not yet in ipfs-cluster as the catalog wants them. */
+  readonly queued: number;
+}
+
+const off: MirrorState = { state: 'off', code: null, detail: null, pins: 0, queued: 0 };
+
+export interface Mirror {
+  start(): void;
+  stop(): Promise<void>;
+  poke(): void;
+  state(): MirrorState;
+}
+
+export function createMirror(deps: MirrorDeps): Mirror {
+  let state: MirrorState = off;
+  let service: { readonly url: string; readonly client: DaemonClient } | null = null;
+  let tried = new Map<string, Ms>();
+  let toldCode: string | null = null;
+  /** Up to which CID pins had their turn to be moved, where that takes several rounds. */
+  let movedTo = '';
+  const aborter = new AbortController();
+  const stop = aborter.signal;
+  const room = createMirrorRoom(deps);
+  const change = createMirrorChanges({ ...deps, room }, stop);
+  const arrivals = createArrivals();
+  const tell = (text: string) => (error: unknown) => {
+    if (!stop.aborted) deps.onFailure(text, error);
+  };
+  const refills = createRefills(change, {
+    nowMs: deps.nowMs,
+    onFailure: tell('blocks for a peer of ipfs-cluster were not brought anew'),
+  });
+
+  function clientFor(url: string): DaemonClient {
+    if (service?.url === url) return service.client;
+    service?.client
+      .close()
+      .catch((error: unknown) => deps.onFailure('closing the client of the service', error));
+    const endpoint = { url, authorization: null, tls: null };
+    service = { url, client: createDaemonClient(endpoint) };
+    return service.client;
+  }
+
+  async function* desired(node: Node, record: FederationRecord): AsyncGenerator<Wanted> {
+    let after: string | null = null;
+    do {
+      const { value } = await node.stores.catalog.query('pins.list', { after, limit: pageLimit });
+      const page = value as { pins: PinRecord[]; next: string | null };
+      for (const one of page.pins) {
+        const wanted = wantedOf(one, record, node.directory.isMember);
+        if (wanted !== null) yield wanted;
+      }
+      after = page.next;
+    } while (after !== null);
+  }
+
+  const mayTry = (cid: string): boolean =>
+    deps.nowMs() - (tried.get(cid) ?? Number.NEGATIVE_INFINITY) >= againMs;
+
+  async function put(to: Target, wanted: Wanted, known?: ClusterAllocation): Promise<void> {
+    if (tried.size >= triedMax) tried = new Map();
+    tried.set(wanted.cid, deps.nowMs());
+    const told = (work: Promise<void>): Promise<void> =>
+      work
+        .catch(tell('a pin did not get into ipfs-cluster'))
+        .finally(() => room.arrived(wanted.cid));
+    if (known !== undefined) await told(change.move(to, wanted, known));
+    else await arrivals.begin(wanted.cid, () => told(change.add(to, wanted.cid)));
+    stop.throwIfAborted();
+  }
+
+  async function mirror(node: Node, record: FederationRecord, url: string): Promise<MirrorState> {
+    const client = clientFor(url);
+    const to = { client, node };
+    const list = (signal: AbortSignal) => allocations(client, signal);
+    const have = await withDeadline(listMsMax, 'the pinset', list, stop);
+    deps.hold(have);
+    const paused = await change.isPaused(node);
+    const most = paused ? 0 : changesMax;
+    const there = new Map(have.map((one) => [one.cid, one]));
+    const leftover = new Set(have.filter(isOurs).map(({ cid }) => cid));
+    const full = new Set<PeerId>();
+    await room.look(node.self);
+    let pins = 0;
+    let queued = 0;
+    let changes = 0;
+    for await (const wanted of desired(node, record)) {
+      pins += 1;
+      leftover.delete(wanted.cid);
+      const known = there.get(wanted.cid);
+      if (known !== undefined && (!isOurs(known) || matches(known, wanted))) continue;
+      const takers = takersOf(wanted, record, known, node.self);
+      const lacking = room.lacking(wanted, takers);
+      if (known === undefined || lacking !== null) queued += 1;
+      if (lacking !== null) {
+        full.add(lacking);
+        continue;
+      }
+      if (changes >= most || !mayTry(wanted.cid)) continue;
+      if (known === undefined ? !arrivals.isDue(wanted.cid) : wanted.cid <= movedTo) continue;
+      if (known !== undefined) movedTo = wanted.cid;
+      changes += 1;
+      room.begin(wanted, takers);
+      await put(to, wanted, known);
+    }
+    arrivals.passed(changes < most);
+    if (changes < most) movedTo = '';
+    let removed = 0;
+    for (const cid of leftover) {
+      if (removed >= most || stop.aborted) break;
+      // One that the catalog knows nothing of stays, and neither keeps the rounds going nor the
+      // others from being removed.
+      if (await change.remove(to, cid)) removed += 1;
+    }
+    if (changes + removed > 0) rounds.poke();
+    if (paused)
+      return { state: 'queued', code: 'paused', detail: 'the cluster is paused', pins, queued };
+    refills.poke(to);
+    if (full.size > 0) {
+      const names = [...full].map((peer) => node.directory.nameOf(peer)).join(', ');
+      const detail = `no room for a second copy on ${names}`;
+      return { state: 'queued', code: 'no-room', detail, pins, queued };
+    }
+    return { state: 'mirroring', code: null, detail: null, pins, queued };
+  }
+
+  async function next(): Promise<MirrorState> {
+    const node = deps.node();
+    const record = deps.record();
+    if (node === null || record === null || record.peers.length === 0) return off;
+    if (node.runtime.mayAct() === null) return { ...off, state: 'following' };
+    const { value } = await node.stores.catalog.query('stats', {});
+    const pins = (value as { counts: Record<string, number> }).counts.pins ?? 0;
+    const waiting = { state: 'queued', pins, queued: pins } as const;
+    const own = record.peers.find((peer) => peer.node === node.self);
+    if (own?.kind !== 'ipfs_cluster_service') {
+      const detail = 'the leader runs no ipfs-cluster-service, so it can change no pinset';
+      return { ...waiting, code: 'no-trusted-service', detail };
+    }
+    const daemon = deps.daemons().one('ipfs_cluster_service');
+    const url = daemon.endpoint()?.url;
+    if (daemon.view().state !== 'running' || url === undefined) {
+      const detail = `the leader's ipfs-cluster-service is ${daemon.view().state}`;
+      return { ...waiting, code: 'no-trusted-service', detail };
+    }
+    try {
+      return await mirror(node, record, url);
+    } catch (thrown) {
+      const detail = asAgentError(thrown).message;
+      return { ...waiting, code: 'service-unreachable', detail };
+    }
+  }
+
+  const rounds = createRounds({
+    periodMs: roundMs,
+    gatherMs: 100,
+    apartMs: 500,
+    run: async () => {
+      const begunMs = deps.nowMs();
+      state = await next();
+      if (state.code !== toldCode && !stop.aborted) {
+        toldCode = state.code;
+        const { code, detail, queued } = state;
+        deps.event(code === null ? 'mirror-recovered' : 'mirror-waits', { code, detail, queued });
+      }
+      return Math.min(deps.nowMs() - begunMs, roundMs);
+    },
+    onFailure: (error) => deps.onFailure('a round of the ipfs-cluster mirror failed', error),
+  });
+
+  return {
+    start: rounds.start,
+    poke: rounds.poke,
+    stop: async () => {
+      aborter.abort();
+      await Promise.all([rounds.stop(), arrivals.ended(), refills.ended()]);
+      await service?.client.close();
+    },
+    state: () => {
+      // A round waits for a long list; what is wrong with the service is known before it ends.
+      const wrong = deps.daemons().one('ipfs_cluster_service').view().checkError;
+      if (state.state !== 'mirroring' || wrong === null) return state;
+      return { ...state, state: 'queued', code: 'service-unreachable', detail: wrong };
+    },
+  };
+}

@@ -1,0 +1,129 @@
+/**
+ * Starts daemons again that run with what no longer holds: another address of their kubo, a rotated
+ * key, a change of trust. Level-triggered: whoever is asked for in every round is started again
+ * once the reason has lasted. What concerns all machines at once is done by one after another, and
+ * the next one has its turn when the daemons of this one run again. Like all that happens by itself
+ * it waits while healing is held back.
+ */
+import type { Ms } from '../../base/brand.ts';
+import {
+  type DaemonType,
+  type DaemonView,
+  outdated,
+  outdatedEverywhere,
+} from '../../daemons/api.ts';
+import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { RestartTurns } from './restart-lock.ts';
+
+const restartMsMax: Ms = 60_000;
+/** Longer than a daemon that was just started takes to find what it needs. */
+const outdatedMsMax: Ms = 10_000;
+/** A daemon that does not come back holds up the other machines for so long. */
+const turnMsMax: Ms = 300_000;
+
+export interface RenewalDeps {
+  readonly daemons: () => Pick<Daemons, 'one' | 'views'>;
+  readonly turns: Pick<RestartTurns, 'tell'>;
+  readonly nowMs: () => Ms;
+  /** One that a new start did not help is not started again for this reason before. */
+  readonly coolDownMs: Ms;
+  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface Renewal {
+  /** Has `what` been so for as long as `forMs`? */
+  lasted(what: string, is: boolean, forMs: Ms): boolean;
+  /** To be started again when this machine has its turn; said anew in every round. */
+  want(type: DaemonType, reason: string): void;
+  /** Looks for daemons that say of themselves that only a new start helps. */
+  look(): void;
+  /** Starts those again that are wanted, if it is this machine's turn. */
+  takeTurn(): Promise<void>;
+}
+
+export function createRenewal(deps: RenewalDeps): Renewal {
+  const sinceMs = new Map<string, Ms>();
+  /** Kinds whose restart is under way. */
+  const restarting = new Set<DaemonType>();
+  /** When one that was outdated was started again. */
+  const renewedMs = new Map<DaemonType, Ms>();
+  const wanted = new Map<DaemonType, string>();
+  /** Since when this machine has the turn, and what it started again; null: it has none. */
+  let turn: { readonly sinceMs: Ms; readonly types: Set<DaemonType> } | null = null;
+
+  function lasted(what: string, is: boolean, forMs: Ms): boolean {
+    if (!is) {
+      sinceMs.delete(what);
+      return false;
+    }
+    const beganMs = sinceMs.get(what) ?? deps.nowMs();
+    sinceMs.set(what, beganMs);
+    return deps.nowMs() - beganMs >= forMs;
+  }
+
+  function mayRenew(type: DaemonType): boolean {
+    const { mode, state, held } = deps.daemons().one(type).view();
+    return mode === 'managed' && state === 'running' && held === null && !restarting.has(type);
+  }
+
+  function renew(type: DaemonType, reason: string): void {
+    restarting.add(type);
+    if (sinceMs.has(`${type} ${outdated}`)) renewedMs.set(type, deps.nowMs());
+    for (const what of sinceMs.keys()) if (what.startsWith(`${type} `)) sinceMs.delete(what);
+    deps.event('daemon-renewed', { daemon: type, reason });
+    deps
+      .daemons()
+      .one(type)
+      .ask('restart', { force: true, timeoutMs: restartMsMax })
+      .catch((error: unknown) => deps.onFailure(`${type} was not started again`, error))
+      .finally(() => restarting.delete(type));
+  }
+
+  function consider({ type, finding }: DaemonView): void {
+    const codes = [outdated, outdatedEverywhere];
+    const problem = finding?.problems.find(({ code }) => codes.includes(code));
+    const isLasting = lasted(`${type} ${outdated}`, problem !== undefined, outdatedMsMax);
+    if (problem === undefined || !isLasting) return;
+    const lastMs = renewedMs.get(type) ?? Number.NEGATIVE_INFINITY;
+    if (deps.nowMs() - lastMs < deps.coolDownMs || !mayRenew(type)) return;
+    if (problem.code === outdatedEverywhere) wanted.set(type, problem.text);
+    else renew(type, problem.text);
+  }
+
+  /** All that was started again runs, or has had its time. */
+  function isDone({ sinceMs: fromMs, types }: NonNullable<typeof turn>): boolean {
+    if (deps.nowMs() - fromMs >= turnMsMax) return true;
+    const isBack = (type: DaemonType): boolean => {
+      const { state, desired } = deps.daemons().one(type).view();
+      return !restarting.has(type) && (state === 'running' || desired === 'stopped');
+    };
+    return [...types].every(isBack);
+  }
+
+  async function takeTurn(): Promise<void> {
+    const due = [...wanted].filter(([type]) => mayRenew(type));
+    wanted.clear();
+    if (turn !== null && due.length === 0 && isDone(turn)) {
+      turn = null;
+      await deps.turns.tell('done');
+      return;
+    }
+    if (turn === null && due.length === 0) return;
+    const isOurs = await deps.turns.tell(turn === null ? 'wanted' : 'begun');
+    if (!isOurs) return;
+    turn ??= { sinceMs: deps.nowMs(), types: new Set() };
+    for (const [type, reason] of due) {
+      turn.types.add(type);
+      renew(type, reason);
+    }
+  }
+
+  return {
+    ...{ lasted, takeTurn },
+    want: (type, reason) => wanted.set(type, reason),
+    look: () => {
+      for (const view of deps.daemons().views()) consider(view);
+    },
+  };
+}

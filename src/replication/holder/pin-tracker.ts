@@ -1,0 +1,271 @@
+/**
+ * Makes this node hold what its own applied catalog says, and nothing that a committed entry took
+ * away. Each round looks at the pins that have changed, and walks on a part of the way through all
+ * that is allocated or held here: what was missed costs a walk and never a copy, and the pins that
+ * rest cost next to nothing, however many they are. Up to a thousand are one part.
+ *
+ * A copy is forgotten only because of a committed entry: the pin's removal (its tombstone), the
+ * refusal of the pin that an add here made it for, or an allocation that doesn't name this node and
+ * names the verified copies it relied on; and for the latter only while the leader says, too, that
+ * they are there. A pin that no leader took is as good as refused. Absence proves nothing, and
+ * neither does a catalog that may have missed a later pin of the same content: after a cut this
+ * node may hold the last copy of what was removed meanwhile, and pinned again.
+ *
+ * A part of what was removed may be a pin of its own whose copies are still being made from here:
+ * then it is held like any other copy that nobody has let go yet.
+ *
+ * Blocks of no pin are collected a while after a copy was forgotten, and after every start: an
+ * agent that ends in between, or in the middle of an add, leaves some. And once a day, since some
+ * become needless by time alone.
+ */
+import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import { mayDrop, type PinRecord, type Tombstone } from '../../catalog/query-pins.ts';
+import type { ContentEngine, PinStatus } from '../../content/api.ts';
+import { createRounds } from '../../system/reconcile-loop.ts';
+import type { Adding } from '../add.ts';
+import { createPinChanges } from '../pin-changes.ts';
+import { differenceOf } from './list-difference.ts';
+
+const collectAfterMs = 30_000;
+const collectEveryMs = 86_400_000;
+const pageLimit = 1000;
+/** Copies that one round looks at because something may be wrong with them. */
+const looksMax = 5000;
+
+export interface HoldingsDeps {
+  readonly self: PeerId;
+  readonly engine: ContentEngine;
+  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly appliedIndex: () => LogIndex;
+  /** What adds have made or are making: their copies are not in the catalog yet. */
+  readonly adding: Pick<Adding, 'active' | 'added'>;
+  /** Resolves when the catalog here has all that was committed before; rejects without a leader. */
+  readonly caughtUp: () => Promise<LogIndex>;
+  /** While the cluster is paused nothing is forgotten and nothing collected. */
+  readonly paused: () => boolean;
+  /** A pin that is new or was changed has its copy here already: the leader may not know that. */
+  readonly onHeld: (copy: PinStatus) => void;
+  readonly onForgotten: (cid: CidText, reason: string) => void;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface Holdings {
+  start(): void;
+  stop(): Promise<void>;
+  /** The catalog may have changed. */
+  poke(): void;
+  /** The leader says now that these, and no others, have their verified copies elsewhere. */
+  release(cids: readonly CidText[]): void;
+  /** The engine began anew: what was under way in it may have left blocks. */
+  restarted(): void;
+}
+
+export function createHoldings(deps: HoldingsDeps): Holdings {
+  const { self, engine } = deps;
+  const { active, added } = deps.adding;
+  const changes = createPinChanges(deps);
+  /** Pins whose copy here may not be as the catalog wants it. */
+  const open = new Set<CidText>();
+  let walkedTo: CidText | null = null;
+  /** Until the end of the walk, its next part comes at once. */
+  let hurried = true;
+  /** The next walk has to hurry, too: something that may go had to stay. */
+  let postponed = false;
+  let released: ReadonlySet<CidText> = new Set();
+  /** This round has waited for all that was committed before it. */
+  let isCurrent = false;
+  let collectTimer: NodeJS.Timeout | null = null;
+  /** When copies were forgotten whose blocks have to stay for a while. */
+  const recent = new Map<CidText, Ms>();
+  let daily: NodeJS.Timeout | undefined;
+  let running = false;
+  const rounds = createRounds({
+    periodMs: 5000,
+    gatherMs: 20,
+    apartMs: 200,
+    run: reconcile,
+    onFailure: (error) => deps.onFailure('holdings were not reconciled', error),
+  });
+
+  /** Compares the next part of what is allocated here with what is here: where they differ. */
+  async function walk(): Promise<CidText[]> {
+    const page = (await deps.query('allocations.forPeer', {
+      ...{ peer: self, after: walkedTo, limit: pageLimit },
+    })) as { pins: PinRecord[]; next: string | null };
+    const held = await engine.pins(walkedTo, pageLimit);
+    for (const { cid, version } of page.pins) added.seen(cid, version);
+    const { onlyFirst, onlySecond, after } = differenceOf(
+      { keys: page.pins.map(({ cid }) => cid), last: page.next === null },
+      { keys: held.map(({ cid }) => cid), last: held.length < pageLimit },
+    );
+    walkedTo = after;
+    if (after === null) {
+      hurried = postponed;
+      postponed = false;
+    }
+    return [...onlyFirst, ...onlySecond];
+  }
+
+  function fetch(cid: CidText): void {
+    try {
+      engine.pin(cid);
+    } catch (error) {
+      // What the engine refuses now it refuses later: it must not stand in the way of the others.
+      open.delete(cid);
+      deps.onFailure("a pin can't be held here", error);
+    }
+  }
+
+  /** Fetches what is missing here; answers what may be here needlessly. */
+  async function look(cids: readonly CidText[]): Promise<CidText[]> {
+    const needless: CidText[] = [];
+    const answer = (await deps.query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
+    const held = new Map((await engine.pinsOf(cids)).map((copy) => [copy.cid, copy]));
+    for (const [i, cid] of cids.entries()) {
+      const pin = answer.pins[i] ?? null;
+      const copy = held.get(cid);
+      if (pin !== null) {
+        added.seen(cid, pin.version);
+        if (copy?.state === 'pinned') deps.onHeld(copy);
+      }
+      const wanted = pin?.allocation.peers.includes(self) ?? false;
+      // It stays open until the engine has it.
+      if (wanted && copy === undefined) fetch(cid);
+      else if (!wanted && copy !== undefined && (pin === null || isReleased(pin)))
+        needless.push(cid);
+      else open.delete(cid);
+    }
+    return needless;
+  }
+
+  const isReleased = (pin: PinRecord): boolean => mayDrop(pin, self) && released.has(pin.cid);
+
+  /** The committed entry by which this node may forget the copy, or null. */
+  async function licence(cid: CidText): Promise<string | null> {
+    const appliedIndex = deps.appliedIndex();
+    const pin = (await deps.query('pins.get', { cid })) as PinRecord | null;
+    if (pin === null) {
+      if (added.isRefused(cid, appliedIndex)) return 'refused';
+      const tombstone = (await deps.query('tombstones.get', { cid })) as Tombstone | null;
+      return tombstone !== null && added.removedSince(cid, tombstone.removedIndex)
+        ? 'removed'
+        : null;
+    }
+    added.seen(cid, pin.version);
+    return mayDrop(pin, self) && released.has(cid) ? 'allocated-elsewhere' : null;
+  }
+
+  /**
+   * The same, for sure: the pin may have been made again by an entry that is still to be applied
+   * here. One that was refused during this round may have been pinned by somebody else since it
+   * began. Without a leader the copy stays for a later round.
+   */
+  async function sureLicence(cid: CidText): Promise<string | null> {
+    const reason = await licence(cid);
+    if (reason === null || (isCurrent && reason !== 'refused')) return reason;
+    await deps.caughtUp();
+    isCurrent = true;
+    return licence(cid);
+  }
+
+  async function forget(cid: CidText): Promise<void> {
+    const reason = deps.paused() ? null : await sureLicence(cid);
+    // An add stores its blocks before its pin is committed: an old tombstone must not take them.
+    const mustWait = deps.paused() || (reason !== 'allocated-elsewhere' && active() > 0);
+    postponed ||= mustWait;
+    if (reason === null || mustWait) return;
+    await engine.unpin(cid);
+    recent.delete(cid); // the oldest comes first
+    recent.set(cid, performance.now());
+    added.forget(cid);
+    collectLater();
+    deps.onForgotten(cid, reason);
+  }
+
+  async function reconcile(): Promise<Ms> {
+    const begunMs = performance.now();
+    isCurrent = false;
+    if (open.size < looksMax) {
+      for (const cid of await changes.next(pageLimit)) open.add(cid);
+      for (const cid of await walk()) open.add(cid);
+    }
+    const cids = [...open].slice(0, looksMax);
+    const needless: CidText[] = [];
+    for (let at = 0; at < cids.length; at += pageLimit)
+      needless.push(...(await look(cids.slice(at, at + pageLimit))));
+    for (const cid of needless) {
+      await forget(cid);
+      open.delete(cid);
+    }
+    const goesOn = hurried && !deps.paused() && active() === 0;
+    if (open.size > 0 || changes.more() || goesOn) rounds.poke();
+    return performance.now() - begunMs;
+  }
+
+  /** One at a time: what was forgotten during a collection is spared by it, and needs the next. */
+  function collectLater(afterMs: Ms = collectAfterMs): void {
+    if (!running) return;
+    collectTimer ??= setTimeout(async () => {
+      const againMs = await collect().catch((error: unknown) => {
+        if (running) deps.onFailure('garbage was not collected', error);
+        return collectAfterMs;
+      });
+      collectTimer = null;
+      if (againMs !== null) collectLater(againMs);
+    }, afterMs);
+  }
+
+  async function keepParts(): Promise<void> {
+    for (let after: CidText | null = null; ; ) {
+      const page = (await deps.query('pins.list', { after, limit: pageLimit })) as {
+        pins: PinRecord[];
+        next: CidText | null;
+      };
+      const needed = page.pins.filter((pin) => !mayDrop(pin, self)).map(({ cid }) => cid);
+      for (const cid of await engine.abandoned(needed)) engine.pin(cid);
+      after = page.next;
+      if (after === null) return;
+    }
+  }
+
+  /** Says after how long there is more to collect, or null. */
+  async function collect(): Promise<Ms | null> {
+    if (deps.paused()) return collectAfterMs;
+    await keepParts();
+    const dueMs = performance.now() - collectAfterMs;
+    for (const [cid, atMs] of recent) if (atMs <= dueMs) recent.delete(cid);
+    // Somebody may take a removal back, and all nodes collect at about the same time.
+    await engine.collectGarbage([...recent.keys()]);
+    const [oldestMs] = recent.values();
+    if (oldestMs === undefined) return null;
+    return Math.max(1, oldestMs + collectAfterMs - performance.now());
+  }
+
+  return {
+    start: () => {
+      running = true;
+      rounds.start();
+      collectLater();
+      daily = setInterval(collectLater, collectEveryMs);
+    },
+    stop: async () => {
+      running = false;
+      clearInterval(daily);
+      if (collectTimer !== null) clearTimeout(collectTimer);
+      await rounds.stop();
+    },
+    poke: rounds.poke,
+    release: (cids) => {
+      if (open.size < looksMax) for (const cid of cids) if (!released.has(cid)) open.add(cid);
+      released = new Set(cids);
+      if (cids.length > 0) rounds.poke();
+    },
+    restarted: () => {
+      // Calls that it lost left gaps anywhere: after this walk comes another one.
+      hurried = true;
+      postponed = true;
+      collectLater();
+      rounds.poke();
+    },
+  };
+}

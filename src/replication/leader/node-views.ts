@@ -1,0 +1,82 @@
+/**
+ * The members as the planner sees them, from what the leader has observed. A node is alive while
+ * its reports come; how long it is gone counts from its last report to this leader, or from when
+ * this node began to lead, so a fresh leader never calls anybody long gone. Where the lead moves
+ * all the time nobody would ever be: after a minute a leader takes what all know of who failed.
+ */
+import type { Ms, PeerId } from '../../base/brand.ts';
+import type { MemberHealth } from '../../health/api.ts';
+import type { Certificate } from '../../wire/member.ts';
+import type { NodeView } from '../plan/observed.ts';
+import type { Observed, ObservedNode } from './observed.ts';
+
+const reportMsUsual: Ms = 2000;
+/** Up to so many members report at that pace; more share what the leader takes from them. */
+const membersUsual = 10;
+/** Two lost reports make a node suspect, three failed. */
+const [suspectReports, failedReports] = [2.25, 3.25];
+
+/** The pause between two reports of a node, so that the leader's work does not grow with them. */
+export const reportPeriodMs = (members: number): Ms =>
+  reportMsUsual * Math.max(1, members / membersUsual);
+
+/** Without a report for so long a node counts as gone, and so does the leader's word to it. */
+export const reportLastsMs = (members: number): Ms => failedReports * reportPeriodMs(members);
+
+/**
+ * When a new leader hears of a node first, by `chance` from 0 to 1. Most have no link to it: all at
+ * once they would keep it busy with handshakes while it still has to settle.
+ */
+export const firstReportMs = (members: number, chance: number): Ms =>
+  (chance * (reportPeriodMs(members) - reportMsUsual)) / 2;
+
+/** What of a member's health bears on its copies. */
+export type HealthOf = (
+  peer: PeerId,
+) => Pick<MemberHealth, 'health' | 'flapsForMs' | 'state' | 'lastSeenMs'>;
+
+/** A lead that is younger may still have to hear of somebody. */
+const youngMs: Ms = 60_000;
+
+export function nodeViews(input: {
+  readonly members: readonly Certificate[];
+  readonly observed: Observed;
+  readonly nowMs: Ms;
+  readonly leadsSinceMs: Ms;
+  readonly healthOf: HealthOf;
+  readonly isDraining: (peer: PeerId) => boolean;
+}): NodeView[] {
+  const periodMs = reportPeriodMs(input.members.length);
+  return input.members.map((member) => {
+    const node = input.observed.node(member.peerId);
+    const silentMs = input.nowMs - (node?.reportedMs ?? input.leadsSinceMs);
+    const state = stateOf(node, silentMs / periodMs);
+    const { health, flapsForMs, state: told, lastSeenMs } = input.healthOf(member.peerId);
+    const isKnown = told === 'failed' && input.nowMs - input.leadsSinceMs >= youngMs;
+    const goneForMs = Math.max(silentMs, isKnown ? (lastSeenMs ?? 0) : 0);
+    return {
+      peer: member.peerId,
+      role: member.role,
+      zone: member.zone,
+      state,
+      goneForMs: state === 'alive' ? null : goneForMs,
+      steadyForMs: node === null ? 0 : input.nowMs - node.steadySinceMs,
+      draining: input.isDraining(member.peerId),
+      flapping: flapsForMs > 0,
+      health,
+      bytesFree: node === null || !node.holdsContent ? 0 : node.usage.bytesFree,
+      bytesQueued: node?.totals.bytesQueued ?? 0,
+    };
+  });
+}
+
+/** `missed`: for how many periods nothing came. */
+function stateOf(node: ObservedNode | null, missed: number): NodeView['state'] {
+  if (missed >= failedReports) return 'failed';
+  return node?.complete !== true || missed >= suspectReports ? 'suspect' : 'alive';
+}
+
+/** Peers whose copies can be counted on now. */
+export function alivePeers(nodes: readonly NodeView[]): Set<PeerId> {
+  return new Set(nodes.filter((node) => node.state === 'alive').map((node) => node.peer));
+}

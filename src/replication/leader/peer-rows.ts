@@ -1,0 +1,79 @@
+/**
+ * The leader keeps the `peer_lists` index in step with who belongs and where they are; only a
+ * material change is an entry, so a quiet cluster writes nothing. What others wrote there under
+ * keys of their own is none of its business.
+ */
+import type { Ms, PeerId } from '../../base/brand.ts';
+import type { Node } from '../../node/node.ts';
+import type { Directory } from '../../node/replica/peer-directory.ts';
+import type { Command, CommandResult } from '../../wire/command.ts';
+import {
+  isWrittenByLeader,
+  type PeerFacts,
+  type PeerRow,
+  planPeerLists,
+} from '../plan/peer-lists.ts';
+
+const pageLimit = 1000;
+/** So begins the peer ID of an Ed25519 key, which every member has; others may keep more here. */
+const idPrefix = '12D3KooW';
+const proposeTimeoutMs = 5000;
+
+export interface PeerRowsDeps {
+  readonly node: Pick<Node, 'directory' | 'peers'>;
+  readonly mayAct: () => unknown;
+  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly propose: (
+    command: Command,
+    options: { idempotency: null; timeoutMs: number },
+  ) => Promise<CommandResult>;
+}
+
+/** One round: reads the rows, proposes what differs; answers how long reading took, ms. */
+export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
+  if (deps.mayAct() === null) return 0;
+  const begunMs = performance.now();
+  const { directory, peers } = deps.node;
+  const { members } = directory.configuration();
+  const ids = new Set(members.map((member) => member.peerId));
+  const rows: PeerRow[] = [];
+  let after: string | null = null;
+  do {
+    const page = (await deps.query('index.list', {
+      index: 'peer_lists',
+      prefix: idPrefix,
+      after,
+      limit: pageLimit,
+    })) as { entries: PeerRow[]; next: string | null };
+    rows.push(...page.entries.filter((row) => ids.has(row.key) || isWrittenByLeader(row)));
+    after = page.next;
+  } while (after !== null);
+  const readMs = performance.now() - begunMs;
+  const facts = members.flatMap((member) => factsOf(directory, member.peerId));
+  for (const command of planPeerLists({ rows, facts, members: ids })) {
+    if (deps.mayAct() === null) break;
+    // Who moves all the time gets its newest row in a later round.
+    if (command.type === 'index.put' && !peers.pace.take(command.key, 'peer_lists')) continue;
+    await deps.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs });
+  }
+  return readMs;
+}
+
+/** What is known of a member, or nothing while it has said nothing of itself. */
+function factsOf(directory: Directory, peer: PeerId): PeerFacts[] {
+  const { certificate, addresses, statusUrl, version, content } = directory.factsOf(peer);
+  if (certificate === null || version === null || addresses.length === 0) return [];
+  return [
+    {
+      peer,
+      name: certificate.name,
+      role: certificate.role,
+      zone: certificate.zone,
+      addresses,
+      contentPeer: content?.peerId ?? null,
+      contentAddresses: content?.addresses ?? [],
+      statusUrl,
+      version,
+    },
+  ];
+}

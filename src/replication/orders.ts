@@ -1,0 +1,117 @@
+/**
+ * Orders between the acting leader and the nodes. An order carries (epoch, term); the node passes
+ * it through its fence before it does anything, so an order of a leader that was replaced is
+ * refused however late it arrives. Orders are hints and questions: none of them deletes anything.
+ */
+
+import { assert } from '../base/assert.ts';
+import type { CidText, Ms, PeerId } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { ActingRight } from '../consensus/api.ts';
+import type { ContentEngine } from '../content/api.ts';
+import type { AgentMetrics } from '../node/telemetry/metrics.ts';
+import { within } from '../system/deadline.ts';
+import {
+  decodeNodeMessage,
+  encodeNodeMessage,
+  type Order,
+  type OrderAnswer,
+  orderAnswerSchema,
+  orderSchema,
+} from '../wire/node-message.ts';
+
+/**
+ * Whoever gives such an order waits for so long, and whoever executes it, too: with enough answers
+ * owed to a peer, all its calls are refused.
+ */
+export const proofMsMax: Ms = 10_000;
+/** Hashing a whole copy again takes as long as its disk needs. */
+export const rereadMsMax: Ms = 600_000;
+
+export interface OrdersDeps {
+  readonly self: PeerId;
+  readonly engine: ContentEngine;
+  readonly metrics: AgentMetrics;
+  /** The fence: durable before the order may be executed. */
+  readonly order: (right: ActingRight) => Promise<{ execute: boolean; fence: number }>;
+  readonly mayAct: () => ActingRight | null;
+  readonly request: (to: PeerId, body: Uint8Array, timeoutMs: Ms) => Promise<Uint8Array>;
+  readonly onHurry: () => void;
+  readonly onRefused: (from: PeerId, order: Order, fence: number) => void;
+  /** An order passed the fence and is being executed. */
+  readonly onExecuted: (from: PeerId, order: Order, fence: number) => void;
+}
+
+export interface Orders {
+  /** Sends an order as the acting leader; throws `not-leader` when this node may not act now. */
+  give(to: PeerId, order: Order['order'], timeoutMs: Ms): Promise<OrderAnswer>;
+  /** Executes a peer's order. */
+  take(from: PeerId, body: Uint8Array): Promise<Uint8Array>;
+}
+
+export function createOrders(deps: OrdersDeps): Orders {
+  const { engine, metrics } = deps;
+
+  async function execute(order: Order['order']): Promise<Pick<OrderAnswer, 'proof' | 'blocks'>> {
+    switch (order.type) {
+      case 'hurry':
+        deps.onHurry();
+        return { proof: null, blocks: null };
+      case 'challenge': {
+        const proof = engine.prove(order.cid, order.blockIndex, order.nonce);
+        return { proof: await within(proofMsMax, 'the proof', proof), blocks: null };
+      }
+      case 'verify': {
+        const reread = within(rereadMsMax, 'reading the copy again', engine.verify(order.cid));
+        return { proof: null, blocks: (await reread).blocks };
+      }
+    }
+  }
+
+  async function takeOrder(from: PeerId, order: Order): Promise<OrderAnswer> {
+    const { execute: allowed, fence } = await deps.order({ epoch: order.epoch, term: order.term });
+    if (!allowed) {
+      metrics.count('orders_refused');
+      deps.onRefused(from, order, fence);
+      return { executed: false, fence, proof: null, blocks: null };
+    }
+    // The fence has said yes; this is the one place that executes, so it looks once more.
+    assert(order.term >= fence, `order of term ${order.term} below the fence ${fence}`);
+    metrics.count('orders_executed');
+    deps.onExecuted(from, order, fence);
+    return { executed: true, fence, ...(await execute(order.order)) };
+  }
+
+  return {
+    give: async (to, order, timeoutMs) => {
+      const right = deps.mayAct();
+      if (right === null)
+        throw new AgentError('not-leader', 'this node does not act as leader now');
+      const full: Order = { ...right, order };
+      const answer =
+        to === deps.self
+          ? // Its own disk may hang, too.
+            await within(timeoutMs, `the order ${order.type} to itself`, takeOrder(to, full))
+          : decodeNodeMessage(
+              'order answer',
+              orderAnswerSchema,
+              await deps.request(to, encodeNodeMessage(full), timeoutMs),
+            );
+      if (!answer.executed)
+        throw new AgentError(
+          'not-leader',
+          `order of term ${right.term} refused: the fence is ${answer.fence}`,
+        );
+      return answer;
+    },
+    take: async (from, body) =>
+      encodeNodeMessage(await takeOrder(from, decodeNodeMessage('order', orderSchema, body))),
+  };
+}
+
+/** One block of a copy, chosen by the leader, and a nonce that nobody could have known. */
+export interface Challenge {
+  readonly cid: CidText;
+  readonly blockIndex: number;
+  readonly nonce: string;
+}

@@ -1,0 +1,164 @@
+/**
+ * Where the copies of a pin are, as every node can tell it: policy and allocation from its own
+ * catalog, the copies from the leader, which hears every node's reports. Without a leader only this
+ * node's own copy is known, and nobody else's is made up.
+ */
+
+import type { PinReport } from '../agent/api.ts';
+import { present } from '../base/assert.ts';
+import type { CidText, Ms, PeerId } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { PinRecord } from '../catalog/query-pins.ts';
+import type { ContentEngine } from '../content/api.ts';
+import {
+  type Copies,
+  type CopiesAnswer,
+  copiesAnswerSchema,
+  copiesSchema,
+  decodeNodeMessage,
+  encodeNodeMessage,
+} from '../wire/node-message.ts';
+import type { Copy, Observed } from './leader/observed.ts';
+import type { NodeView } from './plan/observed.ts';
+
+const askTimeoutMs = 1000;
+
+const timeText = (wallMs: Ms): string => new Date(wallMs).toISOString();
+
+export interface PinReportsDeps {
+  readonly self: PeerId;
+  readonly engine: ContentEngine;
+  readonly observed: Observed;
+  /** What a node holds whose reports don't come nobody can count on now. */
+  readonly nodes: () => readonly Pick<NodeView, 'peer' | 'state'>[];
+  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly leads: () => boolean;
+  readonly leader: () => PeerId | null;
+  readonly nameOf: (peer: PeerId) => string;
+  readonly nowMs: () => Ms;
+  readonly request: (to: PeerId, body: Uint8Array, timeoutMs: Ms) => Promise<Uint8Array>;
+}
+
+export interface PinReports {
+  pin(cid: CidText): Promise<PinReport>;
+  pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
+  /** Answers a peer's `copies` request. */
+  onCopies(body: Uint8Array): Uint8Array;
+}
+
+type Row = PinReport['copies'][number];
+type PinCopies = CopiesAnswer['pins'][number]['copies'];
+
+const isUnasked = ({ status, verifiedTerm, doubtedSinceMs }: Copy): boolean =>
+  status.state === 'pinned' && verifiedTerm === null && doubtedSinceMs === null;
+
+export function createPinReports(deps: PinReportsDeps): PinReports {
+  const { observed } = deps;
+
+  function known(cids: readonly CidText[]): CopiesAnswer {
+    const nowMs = deps.nowMs();
+    const states = new Map(deps.nodes().map(({ peer, state }) => [peer, state]));
+    const pins = cids.map((cid) => ({
+      cid,
+      copies: observed.copiesOf(cid).map(({ peer, copy }) => {
+        const state = states.get(peer) ?? 'failed';
+        return {
+          peerId: peer,
+          status: { ...copy.status },
+          verified: copy.verifiedTerm !== null && state === 'alive',
+          unasked: isUnasked(copy) && state !== 'failed',
+          ageMs: Math.max(0, nowMs - (observed.node(peer)?.reportedMs ?? copy.atMs)),
+        };
+      }),
+    }));
+    return { leads: deps.leads(), gathering: [...states.values()].includes('suspect'), pins };
+  }
+
+  async function ownOnly(cids: readonly CidText[]): Promise<CopiesAnswer> {
+    const own = new Map((await deps.engine.pinsOf(cids)).map((status) => [status.cid, status]));
+    const pins = cids.map((cid) => {
+      const status = own.get(cid);
+      const told = { peerId: deps.self, verified: false, unasked: false, ageMs: 0 };
+      return { cid, copies: status === undefined ? [] : [{ ...told, status: { ...status } }] };
+    });
+    return { leads: false, gathering: false, pins };
+  }
+
+  async function reportsOf(pins: readonly PinRecord[]): Promise<PinReport[]> {
+    const cids = pins.map(({ cid }) => cid);
+    let answer: CopiesAnswer | null = null;
+    const leader = deps.leader();
+    if (deps.leads()) answer = known(cids);
+    else if (leader !== null && cids.length > 0) {
+      const asked: Copies = { cids };
+      // Without the leader's word the page still answers, with what this node knows itself.
+      answer = await deps
+        .request(leader, encodeNodeMessage(asked), askTimeoutMs)
+        .then((body) => decodeNodeMessage('copies answer', copiesAnswerSchema, body))
+        .catch(() => null);
+    }
+    if (answer?.leads !== true) answer = await ownOnly(cids);
+    const { leads, gathering } = answer;
+    const copies = new Map(answer.pins.map((pin) => [pin.cid, pin.copies]));
+    return pins.map((pin) => report(pin, copies.get(pin.cid) ?? [], { leads, gathering }));
+  }
+
+  /**
+   * Which copies are proved only the leader knows: without its word that is null, and so it is
+   * while the leader is new and has still to hear of a copy or to ask for its proof.
+   */
+  function report(
+    pin: PinRecord,
+    copies: PinCopies,
+    { leads, gathering }: Pick<CopiesAnswer, 'leads' | 'gathering'>,
+  ): PinReport {
+    const { cid, name, bytes, blocks, min, max, labels, version, allocation } = pin;
+    const rows: Row[] = copies.map(({ peerId, status, verified, unasked, ageMs }) => ({
+      peerId,
+      node: deps.nameOf(peerId),
+      status,
+      // Only copies that are allocated are sure to be asked.
+      verified: leads && !(unasked && allocation.peers.includes(peerId)) ? verified : null,
+      ageMs,
+    }));
+    for (const peer of allocation.peers)
+      if (!rows.some((row) => row.peerId === peer))
+        rows.push({
+          peerId: peer,
+          node: deps.nameOf(peer),
+          status: null,
+          verified: leads && !gathering ? false : null,
+          ageMs: null,
+        });
+    const verified = rows.filter((row) => row.verified).length;
+    const checking = rows.filter((row) => row.verified === null).length;
+    const known = leads && (checking === 0 || verified >= min);
+    return {
+      ...{ cid, name, bytes, blocks, min, max, labels },
+      expiresAt: pin.expiresAtMs === null ? null : timeText(pin.expiresAtMs),
+      createdAt: timeText(pin.createdAtMs),
+      version,
+      allocations: allocation.peers,
+      verified: known ? verified : null,
+      checking: leads ? checking : null,
+      copies: rows,
+    };
+  }
+
+  return {
+    pin: async (cid) => {
+      const pin = (await deps.query('pins.get', { cid })) as PinRecord | null;
+      if (pin === null) throw new AgentError('not-found', `no pin ${cid}`);
+      return present((await reportsOf([pin]))[0], 'the report of one pin');
+    },
+    pins: async (after, limit) => {
+      const page = (await deps.query('pins.list', { after, limit })) as {
+        pins: PinRecord[];
+        next: string | null;
+      };
+      return { pins: await reportsOf(page.pins), next: page.next };
+    },
+    onCopies: (body) =>
+      encodeNodeMessage(known(decodeNodeMessage('copies', copiesSchema, body).cids)),
+  };
+}

@@ -1,0 +1,36 @@
+/** What nodes should be told or asked about a pin: it changes no allocation. */
+import type { CidText, PeerId } from '../../base/brand.ts';
+import type { Action } from './action.ts';
+import type { Standing } from './copy-state.ts';
+import type { PlanRules } from './observed.ts';
+
+export type Hint = Extract<Action, { type: 'hurry' | 'challenge' }>;
+
+export function hintsOf(standing: Standing, rules: PlanRules): Hint[] {
+  const { cid } = standing.pin;
+  const hints: Hint[] = [];
+  const dueMs = standing.verified.length > 1 ? rules.challengeAgeMs : rules.rereadAgeMs;
+  for (const { peer, node, report } of standing.copies) {
+    if (node?.state !== 'alive') continue;
+    if (report === null) hints.push(hurry(peer, cid, 'not-reported'));
+    else if (report.state === 'failed') hints.push(hurry(peer, cid, 'copy-failed'));
+    else if (report.state !== 'pinned') continue;
+    else if (report.verifiedForMs === null) hints.push(challenge(peer, cid, 'unverified'));
+    else if (report.verifiedForMs >= dueMs) hints.push(challenge(peer, cid, 'due-again'));
+  }
+  return hints;
+}
+
+const hurry = (peer: PeerId, cid: CidText, code: 'not-reported' | 'copy-failed'): Hint => ({
+  type: 'hurry',
+  peer,
+  cid,
+  reason: { code },
+});
+
+const challenge = (peer: PeerId, cid: CidText, code: 'unverified' | 'due-again'): Hint => ({
+  type: 'challenge',
+  peer,
+  cid,
+  reason: { code },
+});

@@ -1,0 +1,281 @@
+/**
+ * One round of the leader's replication plan: desired (pins, page by page) against observed. Level,
+ * not edge: a round recomputes everything, so a lost action or a new leader costs a round and never
+ * a pin. Allocations change in two steps: first copies are added, and only when enough are verified
+ * others are trimmed; cut after any step, no copy is lost and the next round goes on.
+ * Repairs wait until the last page, to take those with the fewest copies first.
+ */
+import type { Ms, PeerId, Term } from '../../base/brand.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { Action, Shortfall } from './action.ts';
+import { isFailing, placeOf, type Standing, standingOf } from './copy-state.ts';
+import { type Hint, hintsOf } from './hints.ts';
+import {
+  bytesUnknown,
+  type CopiesOf,
+  type NodeView,
+  type PlanRules,
+  planRules,
+} from './observed.ts';
+import { hasCandidate, type PlacementRequest, placeCopies } from './placement.ts';
+import { createSample } from './sample.ts';
+import { planRelease, planTrim } from './trim.ts';
+import { outside, wantsZone } from './zones.ts';
+
+export interface PlanInput {
+  readonly nodes: readonly NodeView[];
+  /** The term in which this is planned. */
+  readonly term: Term;
+  readonly copiesOf: CopiesOf;
+  /** Wall time, ms, for expiry only. */
+  readonly wallMs: Ms;
+  /** Bytes that repairs may start to copy now; a repair is begun while any is left. */
+  readonly repairBytes: number;
+  /** Picks among hints when there are more than fit into a round. */
+  readonly prng: Prng;
+  readonly rules?: PlanRules;
+}
+
+/** What the planner counted on its way, over all pages. */
+export interface PlanTotals {
+  pins: number;
+  /** Pins with at least `min` verified copies. */
+  placed: number;
+  /** Pins that have them, too, unless a copy that is still to be asked lacks. */
+  checking: number;
+  belowMin: number;
+  unallocated: number;
+  verifiedCopies: number;
+}
+
+export interface Plan {
+  readonly actions: readonly Action[];
+  readonly shortfalls: readonly Shortfall[];
+  /** Bytes that the planned repairs will copy; goes off the budget. */
+  readonly repairBytes: number;
+  /** Repairs left for a later round: no budget, or more than `actionsMax`. */
+  readonly repairsDeferred: number;
+  /** A limit of this round left something to do for the next one. */
+  readonly more: boolean;
+  readonly totals: Readonly<PlanTotals>;
+}
+
+export interface PlanRound {
+  /** Considers them, and answers how each of them stands. */
+  page(pins: readonly PinRecord[]): readonly Standing[];
+  finish(): Plan;
+}
+
+export const planReplication = (
+  input: PlanInput & { readonly pins: readonly PinRecord[] },
+): Plan => {
+  const round = createPlanRound(input);
+  round.page(input.pins);
+  return round.finish();
+};
+
+interface Wish {
+  readonly standing: Standing;
+  readonly code: 'below-min' | 'below-max' | 'zone';
+  readonly count: number;
+  readonly bytes: number;
+}
+
+export function createPlanRound(input: PlanInput): PlanRound {
+  const rules = input.rules ?? planRules;
+  const nodes = new Map(input.nodes.map((node) => [node.peer, node]));
+  const zoneCount = new Set(input.nodes.map(({ zone }) => zone)).size;
+  const bytesPlanned = new Map<PeerId, number>();
+  const actions: Action[] = [];
+  const shortfalls: Shortfall[] = [];
+  const made = new Map<Action['type'], number>();
+  const wishes: Wish[] = [];
+  const hints = {
+    hurry: createSample<Hint>(rules.actionsMax, input.prng),
+    challenge: createSample<Hint>(rules.actionsMax, input.prng),
+  };
+  const totals: PlanTotals = {
+    pins: 0,
+    placed: 0,
+    checking: 0,
+    belowMin: 0,
+    unallocated: 0,
+    verifiedCopies: 0,
+  };
+  let repairsDeferred = 0;
+  let refused = false;
+
+  const act = (action: Action): void => {
+    const count = made.get(action.type) ?? 0;
+    if (count >= rules.actionsMax) {
+      refused = true;
+      return;
+    }
+    made.set(action.type, count + 1);
+    actions.push(action);
+  };
+
+  const request = ({ standing, count, bytes, code }: Wish): PlacementRequest => ({
+    cid: standing.pin.cid,
+    bytes,
+    count,
+    needed: standing.pin.min - standing.counted.length,
+    nodes: code === 'zone' ? outside(standing, input.nodes) : input.nodes,
+    holders: new Set(standing.pin.allocation.peers),
+    failing: new Set([
+      ...standing.copies.filter(({ report }) => isFailing(report)).map(({ peer }) => peer),
+      ...standing.reports.filter((copy) => copy.doubtedForMs !== null).map(({ peer }) => peer),
+    ]),
+    strays: new Set(standing.strays),
+    zones: standing.counted.map((peer) => nodes.get(peer)?.zone ?? ''),
+    bytesPlanned,
+  });
+
+  const place = (wish: Wish): readonly PeerId[] => {
+    const { standing, count, bytes } = wish;
+    const { chosen, excluded } = placeCopies(request(wish));
+    const isShort = chosen.length < count && wish.code !== 'zone';
+    if (isShort && shortfalls.length < rules.actionsMax)
+      shortfalls.push({ cid: standing.pin.cid, wanted: count, found: chosen.length, excluded });
+    for (const peer of chosen) {
+      if (standing.strays.includes(peer)) continue;
+      bytesPlanned.set(peer, (bytesPlanned.get(peer) ?? 0) + bytes);
+    }
+    return chosen;
+  };
+
+  const consider = (standing: Standing): void => {
+    const { pin } = standing;
+    if (pin.expiresAtMs !== null && pin.expiresAtMs <= input.wallMs) {
+      act({
+        type: 'expire',
+        cid: pin.cid,
+        expectedVersion: pin.version,
+        reason: { code: 'expired', expiredAtMs: pin.expiresAtMs },
+      });
+      return;
+    }
+    const bytes = pin.bytes ?? bytesUnknown;
+    for (const hint of hintsOf(standing, rules)) hints[hint.type].offer(hint);
+    if (pin.allocation.peers.length === 0) {
+      const peers = place({ standing, code: 'below-min', count: pin.max, bytes });
+      if (peers.length > 0) act(allocation(pin, peers));
+      return;
+    }
+    const wish = wishOf(standing, bytes) ?? zoneWishOf(standing, bytes, input.term, zoneCount);
+    if (wish !== null && hasCandidate(request(wish))) {
+      wishes.push(wish);
+      if (wishes.length > rules.actionsMax * 4) repairsDeferred += dropLeastUrgent(wishes, rules);
+      return;
+    }
+    if (wish !== null && wish.code !== 'zone') place(wish); // names why nobody can take it
+    const drop = planTrim(standing) ?? planRelease(standing);
+    if (drop !== null) act(drop);
+  };
+
+  return {
+    page: (pins) =>
+      pins.map((pin) => {
+        const standing = standingOf(pin, { nodes, reports: input.copiesOf(pin.cid), rules });
+        countPin(totals, standing);
+        consider(standing);
+        return standing;
+      }),
+    finish: () => {
+      let spent = 0;
+      wishes.sort(byUrgency);
+      for (const wish of wishes) {
+        if (spent >= input.repairBytes || (made.get('reallocate') ?? 0) >= rules.actionsMax) {
+          repairsDeferred++;
+          continue;
+        }
+        const added = place(wish);
+        if (added.length === 0) continue;
+        const action = reallocation(wish, added);
+        spent += action.bytes;
+        act(action);
+      }
+      const challenges = hints.challenge.items();
+      actions.push(...hints.hurry.items(), ...challenges);
+      // Who isn't hurried tries again by itself.
+      const more = refused || repairsDeferred > 0 || challenges.length === rules.actionsMax;
+      return { actions, shortfalls, repairBytes: spent, repairsDeferred, more, totals };
+    },
+  };
+}
+
+/** Lost copies whose place goes to somebody else at once. */
+const placesGiven = { 'not-a-member': true, role: true, draining: true };
+
+/** Copies to add: up to `min` if fewer are counted on; up to `max` if fewer were ever allocated. */
+function wishOf(standing: Standing, bytes: number): Wish | null {
+  const { pin, counted, lost } = standing;
+  if (counted.length < pin.min)
+    return { standing, code: 'below-min', count: pin.min - counted.length, bytes };
+  // A member that is merely gone keeps its place, so that an outage alone moves nothing here.
+  const strangers = lost.filter(({ code }) => code in placesGiven).length;
+  const places = pin.allocation.peers.length - strangers;
+  if (places >= pin.max) return null;
+  return { standing, code: 'below-max', count: pin.max - places, bytes };
+}
+
+/** One copy for a zone that has none: the trim then takes one of those that share another. */
+function zoneWishOf(standing: Standing, bytes: number, term: Term, zones: number): Wish | null {
+  return wantsZone(standing, term, zones) ? { standing, code: 'zone', count: 1, bytes } : null;
+}
+
+const urgency = { 'below-min': 0, 'below-max': 1, zone: 2 };
+
+/** Repairs before top-ups, fewest copies first, then the small before the large. */
+function byUrgency(a: Wish, b: Wish): number {
+  return (
+    urgency[a.code] - urgency[b.code] ||
+    a.standing.verified.length - b.standing.verified.length ||
+    a.standing.counted.length - b.standing.counted.length ||
+    a.bytes - b.bytes ||
+    (a.standing.pin.cid < b.standing.pin.cid ? -1 : 1)
+  );
+}
+
+/** Keeps memory bounded over a million pins: the least urgent wishes wait for another round. */
+function dropLeastUrgent(wishes: Wish[], rules: PlanRules): number {
+  wishes.sort(byUrgency);
+  return wishes.splice(rules.actionsMax).length;
+}
+
+function allocation(pin: PinRecord, peers: readonly PeerId[]): Action {
+  return {
+    type: 'allocate',
+    cid: pin.cid,
+    peers,
+    expectedVersion: pin.allocation.version,
+    reason: { code: 'new-pin', wanted: pin.max },
+  };
+}
+
+function reallocation(
+  wish: Wish,
+  added: readonly PeerId[],
+): Extract<Action, { type: 'reallocate' }> {
+  const { pin, counted, lost, strays } = wish.standing;
+  return {
+    type: 'reallocate',
+    cid: pin.cid,
+    peers: [...pin.allocation.peers, ...added],
+    added,
+    bytes: added.filter((peer) => !strays.includes(peer)).length * wish.bytes,
+    expectedVersion: pin.allocation.version,
+    reason: { code: wish.code, standing: counted.length, wanted: wish.count, lost },
+  };
+}
+
+function countPin(totals: PlanTotals, standing: Standing): void {
+  const { pin, verified, counted } = standing;
+  const place = placeOf(standing);
+  totals.pins++;
+  totals.verifiedCopies += verified.length;
+  if (place !== 'short') totals[place]++;
+  if (counted.length < pin.min) totals.belowMin++;
+  if (pin.allocation.peers.length === 0) totals.unallocated++;
+}

@@ -1,0 +1,300 @@
+/**
+ * Content on one node and, where this node leads, over the cluster: engine, reports, holdings,
+ * orders, planner and proofs wired together. The engine starts after the node has joined; whatever
+ * the others ask before that is refused as `unavailable`. Observed state belongs to one lead: it is
+ * forgotten when the lead is lost.
+ */
+import { randomInt } from 'node:crypto';
+import type { CidText, Ms, PeerId } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { createPrng } from '../base/prng.ts';
+import { isVoteless } from '../consensus/voter-liveness.ts';
+import type { Span } from '../content/api.ts';
+import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
+import { createSteadyQuery } from '../node/replica/cached-query.ts';
+import { createExpiryClock } from '../node/replica/cluster-clock.ts';
+import { leaderKnown } from '../node/replica/leadership.ts';
+import { within } from '../system/deadline.ts';
+import { createRounds } from '../system/reconcile-loop.ts';
+import {
+  decodeNodeMessage,
+  encodeNodeMessage,
+  type Report,
+  type ReportAnswer,
+  reportAnswerSchema,
+  reportSchema,
+} from '../wire/node-message.ts';
+import { createAdding, metadataFrom } from './add.ts';
+import type { Replication, ReplicationDeps } from './api.ts';
+import { exportBlocks } from './block-export.ts';
+import { createToldSummary } from './holder/leader-summary.ts';
+import { createHoldings } from './holder/pin-tracker.ts';
+import { createReporter } from './holder/reporter.ts';
+import { createChallenges } from './leader/challenges.ts';
+import { alivePeers, reportLastsMs } from './leader/node-views.ts';
+import { createObserved } from './leader/observed.ts';
+import { updatePeerRows } from './leader/peer-rows.ts';
+import { createDriver } from './leader/reconciler.ts';
+import { createReportDesk } from './leader/report-handler.ts';
+import { createNodeEngine } from './node-engine.ts';
+import { createOrders } from './orders.ts';
+import { createPinReports } from './pin-reports.ts';
+import { createRepairBudget } from './plan/repair-budget.ts';
+import { engineRuns, holdingOf, storingRoles } from './stop-impact.ts';
+import { createTasks } from './tasks.ts';
+
+const reportTimeoutMs: Ms = 3000;
+const readIndexTimeoutMs: Ms = 5000;
+const readTimeoutMs: Ms = 60_000;
+const startTimeoutMs: Ms = 30_000;
+/** Repairs may copy this much in all; new pins don't count. */
+const repairBudget = { bytesPerSecond: 100 * 1024 * 1024, burstSeconds: 10 };
+
+export function createReplication(deps: ReplicationDeps): Replication {
+  const { node, config, clock, metrics } = deps;
+  const { self, mesh, runtime, directory, leadership } = node;
+  const nowMs = (): Ms => clock.now().monoMs;
+  const wallMs = (): Ms => clock.wallMs();
+  const leads = (): boolean => leadership.view().state === 'leader';
+  const { propose } = runtime.proposer;
+  const mayChange = () => (deps.paused() ? null : runtime.mayAct());
+  const { appliedIndex } = node.stores.catalog;
+  const query = createSteadyQuery(node.stores.catalog);
+  const request = (name: string) => (to: PeerId, body: Uint8Array, timeoutMs: Ms) =>
+    mesh.request(to, name, body, { timeoutMs });
+  const engine = createNodeEngine(deps, onEngine);
+  const observed = createObserved(() => reportLastsMs(directory.configuration().members.length));
+  const tasks = createTasks(wallMs);
+  const adding = createAdding({
+    ...{ engine, tasks, node: config.nodeId, wallMs, propose, appliedIndex },
+    isPinned: async (cid) => (await query('pins.get', { cid })) !== null,
+    metadataOf: metadataFrom(query),
+  });
+  const told = createToldSummary(nowMs, () => directory.configuration().members.length);
+  let leadsSinceMs = nowMs();
+  let usage: Report['usage'] | null = null;
+  let starting: Promise<void> | null = null;
+  let everRan = false;
+  const holdsContent = (): boolean => storingRoles.has(node.certificate().role);
+
+  const holdings = createHoldings({
+    ...{ self, engine, query, appliedIndex, adding, paused: deps.paused },
+    caughtUp: () => runtime.read(readIndexTimeoutMs),
+    onHeld: (copy) => reporter.tell(copy),
+    onForgotten: (cid, reason) => {
+      reporter.gone(cid);
+      deps.event('copy-forgotten', { cid, reason });
+    },
+    onFailure: deps.onFailure,
+  });
+  const orders = createOrders({
+    ...{ self, engine, metrics },
+    order: runtime.order,
+    mayAct: runtime.mayAct,
+    request: request('order'),
+    onHurry: holdings.poke,
+    onRefused: (from, order, fence) =>
+      deps.event('order-refused', { from, term: order.term, epoch: order.epoch, fence }),
+    onExecuted: (from, { term, epoch, order }, fence) =>
+      deps.trace('order-executed', { from, term, epoch, fence, order: order.type }),
+  });
+  const challenges = createChallenges({
+    ...{ self, observed, orders, metrics, nowMs },
+    alive: () => alivePeers(driver.nodes()),
+    actingTerm: () => runtime.mayAct()?.term ?? null,
+    onVerified: (cid) => onCopies([cid]),
+    onUnproved: (cid) => driver.touch([cid]),
+    onFailed: (cid, peer, detail) =>
+      deps.event('possession-failed', { cid, node: directory.nameOf(peer), detail }),
+  });
+  const driver = createDriver({
+    ...{ observed, challenges },
+    budget: createRepairBudget(repairBudget),
+    metrics,
+    prng: createPrng(randomInt(2 ** 48 - 1)),
+    repairGraceMs: config.timing.repairGraceMs,
+    nowMs,
+    wallMs: createExpiryClock({ clock, directory, event: deps.event }),
+    ...{ leadsSinceMs: () => leadsSinceMs, healthOf: deps.health.of },
+    ...{ mayAct: runtime.mayAct, mayChange, isDraining: deps.isDraining },
+    members: () => directory.configuration().members,
+    ...{ query, appliedIndex, propose, give: orders.give },
+    ...{ event: deps.event, onFailure: deps.onFailure },
+  });
+  const planning = createRounds({
+    periodMs: 5000,
+    gatherMs: 20,
+    apartMs: 100,
+    run: async () => {
+      if (!leads()) return 0;
+      // Elected, but an older promise still runs: look again as soon as it may be over.
+      if (runtime.mayAct() === null) setTimeout(planning.poke, 50);
+      return driver.round();
+    },
+    onFailure: (error) => deps.onFailure('a round of the plan failed', error),
+  });
+  const peerRows = createRounds({
+    periodMs: 10_000,
+    gatherMs: 500,
+    apartMs: 1000,
+    run: () => updatePeerRows({ node, mayAct: mayChange, query, propose }),
+    onFailure: (error) => deps.onFailure('peer_lists was not updated', error),
+  });
+  const reports = createPinReports({
+    ...{ self, engine, observed, query, leads },
+    nodes: driver.nodes,
+    leader: () => leadership.view().leader,
+    nameOf: directory.nameOf,
+    nowMs,
+    request: request('copies'),
+  });
+  const reportDesk = createReportDesk({
+    ...{ observed, challenges, query, nowMs, onCopies },
+    actingTerm: () => runtime.mayAct()?.term ?? null,
+  });
+  const reporter = createReporter({
+    ...{ engine, incarnation: deps.incarnation, holdsContent },
+    epoch: () => node.member.epoch,
+    // Who takes no entries any more never hears of new pins: its place is to go to others.
+    leader: () => (isVoteless(runtime.status().cannotLeadReason) ? null : leadership.view().leader),
+    members: () => directory.configuration().members.length,
+    deliver: async (leader, report) => {
+      usage = report.usage;
+      if (leader === self) return onReport(self, report);
+      const body = encodeNodeMessage(report);
+      const answer = await mesh.request(leader, 'report', body, { timeoutMs: reportTimeoutMs });
+      return decodeNodeMessage('report answer', reportAnswerSchema, answer);
+    },
+    onAnswer: (answer) => {
+      if (answer.leads) deps.health.flaps(answer.flapsForMs);
+      if (answer.summary !== null && !leads()) told.note(answer.summary);
+      holdings.release(answer.released);
+    },
+    onFailure: deps.onFailure,
+  });
+
+  function onCopies(cids: readonly CidText[]): void {
+    driver.touch(cids);
+    planning.poke();
+  }
+
+  /** A node's report, where this node leads. */
+  async function onReport(from: PeerId, report: Report): Promise<ReportAnswer> {
+    if (!leads())
+      return { leads: false, resend: false, released: [], summary: null, flapsForMs: 0 };
+    const { resend } = await reportDesk.take(from, report);
+    const released = [...driver.releasable(from)];
+    const { flapsForMs } = deps.health.of(from);
+    return { leads: leads(), resend, released, summary: driver.summary(), flapsForMs };
+  }
+
+  function tellProviders(): void {
+    engine.setProviders(directory.providers((peer) => node.trust.judge(peer).refusal === null));
+  }
+
+  function onLeader(): void {
+    if (leads()) leadsSinceMs = nowMs();
+    else {
+      observed.clear();
+      challenges.clear();
+      driver.reset();
+    }
+    told.note(null);
+    // What another leader said of copies elsewhere is no word of this one.
+    holdings.release([]);
+    reporter.leaderChanged();
+    planning.poke();
+    peerRows.poke();
+  }
+
+  function onEngine(event: EngineEvent): void {
+    deps.onEngine(event);
+    if (event.type === 'content-restarted') holdings.restarted();
+    if ('provider' in event) deps.onProvider(event.provider);
+  }
+
+  /** Rejects if the engine fails at first; it tries again by itself, and the rest waits for it. */
+  async function startAll(): Promise<void> {
+    const [first] = await Promise.allSettled([engine.start()]);
+    // From here on an engine that does not run is one that failed.
+    everRan = true;
+    if (first.status === 'fulfilled') deps.onProvider(engine.provider());
+    node.peers.serve('report', 'member', async (from, body) =>
+      encodeNodeMessage(await onReport(from, decodeNodeMessage('report', reportSchema, body))),
+    );
+    node.peers.serve('order', 'leads', (from, body) => orders.take(from, body));
+    node.peers.serve('copies', 'member', (_from, body) => reports.onCopies(body));
+    directory.onChange(() => {
+      tellProviders();
+      peerRows.poke();
+    });
+    tellProviders();
+    leadership.onChange(onLeader);
+    reporter.start();
+    holdings.start();
+    planning.start();
+    peerRows.start();
+    if (first.status === 'rejected') throw first.reason;
+  }
+
+  /** Content starts beside the rest; whoever needs it while it starts waits for it. */
+  async function started(): Promise<void> {
+    if (engineRuns(engine)) return;
+    if (starting === null) throw new AgentError('unavailable', 'content is not running');
+    await within(startTimeoutMs, 'content is starting', starting);
+  }
+
+  async function* cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array> {
+    await started();
+    yield* engine.cat(cid, path, { timeoutMs: readTimeoutMs, span });
+  }
+
+  return {
+    start: () => {
+      starting ??= leaderKnown(leadership).then(startAll);
+      return starting;
+    },
+    stop: async () => {
+      challenges.clear();
+      await Promise.all([peerRows.stop(), planning.stop(), holdings.stop(), reporter.stop()]);
+      await engine.stop();
+    },
+    onApplied: () => {
+      holdings.poke();
+      if (leads()) planning.poke();
+    },
+    add: async (entries, options) => {
+      await started();
+      return adding.add(entries, options);
+    },
+    ...{ cat, car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }) },
+    ls: async (cid, path) => {
+      await started();
+      return engine.ls(cid, path, { timeoutMs: readTimeoutMs });
+    },
+    pin: reports.pin,
+    pins: reports.pins,
+    blocks: async (cids) => {
+      await started();
+      return exportBlocks(engine, cids, readTimeoutMs);
+    },
+    tasks: tasks.list,
+    provider: () => (engineRuns(engine) ? engine.provider() : null),
+    contentGone: () => holdsContent() && everRan && !engineRuns(engine),
+    holdsCopies: async () =>
+      engineRuns(engine) ? (await engine.pins(null, 1)).length > 0 : everRan,
+    holding: (peer) =>
+      holdingOf(peer, {
+        ...{ observed, query, nowMs, links: mesh.links, isDraining: deps.isDraining },
+        ...{ leadsSinceMs: () => leadsSinceMs, members: () => directory.configuration().members },
+        term: () => runtime.mayAct()?.term ?? null,
+      }),
+    summary: () => {
+      const summary = leads() ? driver.summary() : told.now();
+      if (summary === null || usage === null) return null;
+      const checking = leads() ? driver.checking() : null;
+      const { bytesStored, bytesFree } = usage;
+      return { ...summary, checking, bytesStored, bytesFree };
+    },
+  };
+}

@@ -1,0 +1,159 @@
+/**
+ * What one simulated machine holds of the cluster's identity, and what it makes of it by the rules
+ * of the agent (`src/trust/`). A signature is the name of the key that made it: real ones would
+ * cost more than all the rest.
+ */
+import { present } from '../base/assert.ts';
+import type { ClusterId, Ms, PeerId } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import {
+  afterStatement,
+  firstAuthority,
+  type Statement,
+} from '../node/trust/rules/authority-log.ts';
+import { createJudge, type Judge, type Shown } from '../node/trust/rules/certificate-policy.ts';
+import {
+  acceptedKeys,
+  type KnownKeys,
+  keyCounts,
+  keyOrder,
+  withLogged,
+} from '../node/trust/rules/known-keys.ts';
+import { endsSoon, isOutdated, nextClaims } from '../node/trust/rules/renewal.ts';
+import { type Claims, datedFrom, memberOf } from '../wire/certificate.ts';
+import type { Certificate } from '../wire/member.ts';
+import type { PapersAt } from './logged-certificates.ts';
+
+interface Signed<T> {
+  readonly by: string;
+  readonly said: T;
+}
+
+export const sign = (by: string, said: object): string => JSON.stringify({ by, said });
+export const read = <T>(text: string): Signed<T> => JSON.parse(text);
+
+/** What nodes show each other. */
+export interface Hello {
+  readonly certificate: string;
+  /** How the newest authority came to be. */
+  readonly chain: readonly string[];
+}
+
+export interface NodePapers extends Pick<Judge, 'own' | 'judge'> {
+  /** Secrets of the authority, also of successors that the log did not bring yet. */
+  readonly secrets: Set<string>;
+  /** The key that signs by the log, if its secret is here; null: this node certifies nobody. */
+  signer(): string | null;
+  /** false: a peer has shown that another key follows the one that signs here. */
+  isSignerNewest(): boolean;
+  /** Keys that count, oldest first. */
+  accepted(): string[];
+  hello(): Hello;
+  /** A new process knows what is in the folder, and nobody yet. */
+  restart(): void;
+  /** Takes over what the log says; true: it brought this node another certificate. */
+  follow(logged: PapersAt): boolean;
+  /** Throws why what the peer shows does not count. */
+  meet(peer: PeerId, hello: Hello): void;
+  isDue(): boolean;
+  /** The next certificate of a member that shows this one. */
+  certify(peer: PeerId, certificate: string, record: Certificate): string;
+  /** Takes it, unless it is by an older authority. */
+  take(hello: Hello): void;
+}
+
+export interface PapersDeps {
+  readonly self: PeerId;
+  readonly clusterId: ClusterId;
+  readonly wallMs: () => Ms;
+  /** By this node's log. */
+  readonly isMember: (peer: PeerId) => boolean;
+  /** The cluster's first authority. */
+  readonly root: string;
+  readonly certificate: string;
+}
+
+export function createNodePapers(deps: PapersDeps): NodePapers {
+  const { self, clusterId, wallMs, root, isMember } = deps;
+  const secrets = new Set<string>();
+  let keys: KnownKeys = { root, logged: [], trusted: [root], offered: new Map() };
+  let chain: string[] = [];
+  const order = keyOrder(
+    () => keys,
+    (x) => x,
+  );
+
+  function shown(text: string): Shown {
+    const { by, said } = read<Claims>(text);
+    if (order.place(by) >= 0) return { text, by, claims: said, member: memberOf(said) };
+    throw new AgentError('certificate-invalid', `${by} is an authority that nobody knows here`);
+  }
+  const judgeWith = (own: Shown): Judge =>
+    createJudge({ self, clusterId, wallMs, isMember, keys: order, own });
+  let judge = judgeWith(shown(deps.certificate));
+
+  /** Keys that follow from those that count here, by their own signature. */
+  function offer(texts: readonly string[]): void {
+    for (const text of texts) {
+      const { by: from, said } = read<{ readonly to?: string }>(text);
+      if (said.to === undefined || !keyCounts(keys, from) || order.place(said.to) >= 0) continue;
+      keys = { ...keys, offered: new Map(keys.offered).set(said.to, { from, text }) };
+    }
+  }
+
+  function followStatements(statements: PapersAt['statements']): void {
+    let log = firstAuthority(root);
+    chain = [];
+    for (const { kind, statement, atIndex } of statements) {
+      const { by, said } = read<Statement>(statement);
+      log = afterStatement(log, said, { by, clusterId, atIndex });
+      if (kind !== 'revocation') chain.push(statement);
+    }
+    keys = withLogged(keys, log.keys);
+    judge.setFloors(log.floors);
+  }
+
+  const signer = (): string | null => {
+    const x = order.signer();
+    return secrets.has(x) && judge.own().member.role === 'master' ? x : null;
+  };
+
+  return {
+    ...{ secrets, signer },
+    own: () => judge.own(),
+    judge: (peer) => judge.judge(peer),
+    isSignerNewest: () => order.signer() === order.newest(),
+    accepted: () => acceptedKeys(keys),
+    hello: () => ({ certificate: judge.own().text, chain }),
+    restart: () => {
+      judge = judgeWith(judge.own());
+    },
+    follow: ({ statements, certificates }) => {
+      followStatements(statements);
+      judge.setIssued(
+        certificates.map(({ peer, certificate, atIndex }) => {
+          return { peer, atIndex, found: shown(certificate) };
+        }),
+      );
+      const made = judge.issued(self);
+      if (made === null || !judge.isNewer(made, judge.own())) return false;
+      judge.setOwn(made);
+      return true;
+    },
+    meet: (peer, hello) => {
+      offer(hello.chain);
+      judge.learn(peer, shown(hello.certificate));
+    },
+    isDue: () => endsSoon(judge.own().claims, wallMs()) || isOutdated(judge, order),
+    certify: (peer, certificate, record) => {
+      const examined = judge.examine(peer, shown(certificate));
+      const claims = nextClaims(examined, record, judge.issued(peer)?.claims.gen ?? 1);
+      return sign(present(signer(), 'the secret'), datedFrom(claims, wallMs()));
+    },
+    take: (hello) => {
+      offer(hello.chain);
+      const next = shown(hello.certificate);
+      if (order.place(next.by) >= order.place(judge.own().by)) judge.setOwn(next);
+    },
+  };
+}

@@ -1,0 +1,53 @@
+/** A directed scenario of a cluster that is made of a backup. */
+import { present } from '../../base/assert.ts';
+import { type Backup, takeBackup } from '../backup.ts';
+import { type Client, createClient } from '../client.ts';
+import { certificate } from '../roster.ts';
+import type { SimNode } from '../sim-node.ts';
+import type { World } from '../world.ts';
+import type { Scenario } from './scenarios.ts';
+import { broken, masters, run, until, withLeader } from './setup.ts';
+
+function writeFor(world: World, ms: number, nodes: () => readonly SimNode[]): void {
+  const client: Client = createClient({
+    ...{ queue: world.queue, prng: world.prng.fork(), checks: world.clients, thinkMs: 5 },
+    ...{ nodes, acknowledged: world.log.acknowledged },
+  });
+  client.start();
+  run(world, ms);
+  client.finish();
+  until(world, 2000, client.idle);
+}
+
+/** The old cluster writes on after the backup, and goes on beside the new one. */
+function restoredBesideTheOld(seed: number): boolean {
+  return withLeader(seed, masters(3), (world) => {
+    const source = present(
+      world.nodes.find((node) => !node.leads()),
+      'a follower',
+    );
+    const old = [...world.nodes];
+    writeFor(world, 300, () => old);
+    const taken: Backup[] = [];
+    takeBackup(world, source, (backup) => {
+      if (backup !== null) taken.push(backup);
+    });
+    writeFor(world, 300, () => old);
+    const [backup] = taken;
+    if (backup === undefined) return broken(world, 'no-backup', `${source.id} gave no backup`);
+    world.end(0, 'power');
+    const first = world.restore(0, certificate('r0', 'master', 0), backup);
+    first.admitted = true;
+    world.start(0);
+    if (!until(world, 5000, () => first.core()?.mayAct(first.now()) != null))
+      broken(world, 'not-restored', 'the new cluster has no leader');
+    writeFor(world, 300, () => [first]);
+    run(world, 1000);
+    world.settle();
+    return true;
+  });
+}
+
+export const backupScenarios: readonly Scenario[] = [
+  { name: 'a backup holds what there was and nothing later', tell: restoredBesideTheOld },
+];

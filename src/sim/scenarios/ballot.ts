@@ -1,0 +1,88 @@
+/** Directed scenarios of ballots that stay open while the voters change. */
+import type { Timing } from '../../consensus/api.ts';
+import { goodFacts } from '../../consensus/state.ts';
+import type { SimNode } from '../sim-node.ts';
+import { stageTiming } from '../staged-world.ts';
+import type { World } from '../world.ts';
+import type { Scenario } from './scenarios.ts';
+import { cutBothWays, masters, nodeAt, until, withStage } from './setup.ts';
+
+const statusOf = (node: SimNode) => node.core()?.status(node.now()) ?? null;
+
+/** Runs again with an election timeout of its own, so that who asks when is no matter of chance. */
+function startWith(world: World, number: number, electionMsMin: number): void {
+  const timing: Timing = { ...stageTiming, electionMsMin, electionMsMax: electionMsMin + 5 };
+  nodeAt(world, number).timing = timing;
+  world.end(number, 'kill');
+  world.start(number);
+}
+
+function makeVoters(world: World, leader: SimNode, voters: readonly string[]): void {
+  const ref = world.clients.open({
+    ...{ kind: 'reconfigure', node: leader, sentMs: world.queue.nowMs(), floor: 0, row: null },
+    done: () => undefined,
+  });
+  const change = { type: 'voters' as const, voters };
+  leader.post({ type: 'reconfigure', ref, change, deadlineMs: leader.now().monoMs + 1000 });
+}
+
+/**
+ * n0 has asked seven voters; n1 grants, and its answer takes long. The others elect n2 in the same
+ * term, which makes n0, n1 and n2 the voters. Of that n0 hears from n3, which knows no leader any
+ * more. Then the old grant arrives: of three it would be a majority.
+ */
+function grantAfterNewVoters(seed: number): boolean {
+  return withStage(seed, masters(7), (world) => {
+    const { network, queue, nodes, observer } = world;
+    const [asking, granting, elected, telling] = nodes as [SimNode, SimNode, SimNode, SimNode];
+    nodes.forEach((_, number) => {
+      startWith(world, number, [3000, 6000, 3050][number] ?? 6000);
+    });
+    for (const node of nodes) {
+      node.post({ type: 'local', facts: { ...goodFacts, paused: true } });
+      if (node.number > 1) cutBothWays(world, 1, node.number, true);
+    }
+    let asked = false;
+    let granted = false;
+    observer.tap((node, to, message) => {
+      // Its votes reach n1 alone; later it can ask nobody but n3 for what it missed.
+      if (node === asking && message.type === 'vote' && !asked) {
+        asked = true;
+        for (const { number } of nodes) if (number > 1) cutBothWays(world, 0, number, true);
+        for (const { number } of nodes)
+          if (number > 1 && number !== 3) queue.in(0, () => network.reset(0, number));
+      }
+      if (node !== granting || to !== asking.id || message.type !== 'vote-reply') return;
+      granted = true;
+      network.setSlow(1, 2500);
+      queue.in(0, () => {
+        network.setSlow(1, 0);
+        network.setCut(1, 0, true);
+      });
+    });
+    if (!until(world, 3500, () => granted && elected.leads())) return false;
+    for (const { number } of nodes) if (number > 1) cutBothWays(world, 1, number, false);
+    const few = [asking.id, granting.id, elected.id];
+    const knowsFew = (node: SimNode): boolean => {
+      const status = statusOf(node);
+      const { voters = [], outgoing = null } = status?.configuration ?? {};
+      return voters.length === few.length && outgoing === null;
+    };
+    until(world, 200, () => statusOf(elected)?.acting === true);
+    makeVoters(world, elected, few);
+    const isTold = (): boolean =>
+      knowsFew(elected) && statusOf(telling)?.appliedIndex === statusOf(elected)?.lastIndex;
+    if (!until(world, 600, isTold)) return false;
+    world.end(telling.number, 'kill');
+    for (const { number } of nodes) if (number !== 3) cutBothWays(world, 3, number, number !== 0);
+    world.start(telling.number);
+    const learned = until(world, 2200, () => knowsFew(asking));
+    const open = learned && statusOf(asking)?.state === 'candidate';
+    queue.runUntil(queue.nowMs() + 2500);
+    return open;
+  });
+}
+
+export const ballotScenarios: readonly Scenario[] = [
+  { name: 'a ballot is counted by the voters that were asked', tell: grantAfterNewVoters },
+];

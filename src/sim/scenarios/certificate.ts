@@ -1,0 +1,143 @@
+/** Directed scenarios of certificates: in time, of another authority, revoked, and stolen. */
+import { present } from '../../base/assert.ts';
+import { inRole } from '../../node/trust/rules/role-rules.ts';
+import { claimsOf, datedFrom } from '../../wire/certificate.ts';
+import { type AuthorityActs, createAuthorityActs } from '../authority-acts.ts';
+import { type CertifiedNodes, createCertifiedNodes, firstKey, lifeMs } from '../certified-nodes.ts';
+import { sign } from '../node-credentials.ts';
+import { createOperator } from '../operator.ts';
+import { certificate } from '../roster.ts';
+import type { SimNode } from '../sim-node.ts';
+import type { World } from '../world.ts';
+import type { Scenario } from './scenarios.ts';
+import { broken, masters, run, statusOf, until, withLeader } from './setup.ts';
+
+interface Certified {
+  readonly world: World;
+  readonly nodes: CertifiedNodes;
+  readonly acts: AuthorityActs;
+  /** Somebody of this role who does not lead. */
+  readonly other: (role: 'master' | 'worker') => SimNode;
+}
+
+const patienceMs = 6000;
+
+/** Three masters and two workers who have met. */
+function withCertificates(seed: number, tell: (stage: Certified) => boolean): boolean {
+  const workers = ['n3', 'n4'].map((id) => certificate(id, 'worker', 0));
+  const cast = workers.map((one) => ({ certificate: one, terms: [1] }));
+  return withLeader(seed, [...masters(3), ...cast], (world, leader) => {
+    const { members } = statusOf(leader).configuration;
+    const nodes = createCertifiedNodes(world, world.prng.fork(), members);
+    const operator = createOperator(world, world.prng.fork());
+    const acts = createAuthorityActs(world, world.prng.fork(), { nodes, operator });
+    const other = (role: string): SimNode =>
+      present(
+        world.nodes.find((node) => !node.leads() && node.certificate.role === role),
+        `another ${role}`,
+      );
+    mustAgree(world, nodes);
+    return tell({ world, nodes, acts, other });
+  });
+}
+
+/** Everybody is heard by everybody. */
+function mustAgree(world: World, nodes: CertifiedNodes): void {
+  if (!until(world, patienceMs, () => nodes.unrest() === null))
+    broken(world, 'refused', present(nodes.unrest(), 'a complaint'));
+}
+
+function finish(world: World, { underWay }: AuthorityActs): void {
+  if (!until(world, patienceMs, () => underWay() === null))
+    broken(world, 'unfinished', present(underWay(), 'an act'));
+}
+
+/** Nobody is refused for a moment, however many certificates run out. */
+function renewedInTime(seed: number): boolean {
+  return withCertificates(seed, ({ world, nodes }) => {
+    const untilMs = world.queue.nowMs() + 2 * lifeMs;
+    while (world.queue.nowMs() < untilMs) {
+      run(world, 50);
+      const complaint = nodes.unrest();
+      if (complaint !== null) broken(world, 'refused', complaint);
+    }
+    return true;
+  });
+}
+
+/** Without a master nobody gets the next certificate, and who has none that counts is not heard. */
+function ranOut(seed: number): boolean {
+  return withCertificates(seed, ({ world, nodes }) => {
+    const masterSlots = world.nodes.flatMap(({ certificate: { role }, number }) =>
+      role === 'master' ? number : [],
+    );
+    for (const slot of masterSlots) world.end(slot, 'kill');
+    run(world, lifeMs + 1000);
+    const [a, b] = world.nodes.filter((node) => node.state() === 'running') as [SimNode, SimNode];
+    if (nodes.papersOf(a).judge(b.id).certificate !== null)
+      broken(world, 'expired-counts', `${a.id} hears ${b.id}, whose certificate ran out`);
+    for (const slot of masterSlots) world.start(slot);
+    mustAgree(world, nodes);
+    return true;
+  });
+}
+
+/** One is away while another authority follows and the one that it knows ends. */
+function awayDuringRotation(seed: number): boolean {
+  return withCertificates(seed, ({ world, nodes, acts, other }) => {
+    const away = other(seed % 2 === 0 ? 'master' : 'worker');
+    world.end(away.number, 'kill');
+    run(world, 500);
+    acts.rotate();
+    finish(world, acts);
+    acts.retire(true);
+    finish(world, acts);
+    run(world, 1000);
+    world.start(away.number);
+    mustAgree(world, nodes);
+    return nodes.papersOf(away).own().by !== firstKey;
+  });
+}
+
+/** It runs on and asks for votes, and nobody hears it. */
+function revokedKey(seed: number): boolean {
+  return withCertificates(seed, ({ world, nodes, acts, other }) => {
+    const revoked = other('worker');
+    acts.revoke(revoked);
+    finish(world, acts);
+    run(world, 3000);
+    mustAgree(world, nodes);
+    return !revoked.admitted;
+  });
+}
+
+/** Whoever took an old secret away signs itself any rights, and asks for them under the new key. */
+function stolenSecret(seed: number): boolean {
+  return withCertificates(seed, ({ world, nodes, acts, other }) => {
+    const thief = other('worker');
+    const member = thief.certificate;
+    world.end(thief.number, 'kill');
+    acts.rotate();
+    finish(world, acts);
+    acts.retire(true);
+    finish(world, acts);
+    // By now everybody has looked into its log.
+    run(world, 1000);
+    world.start(thief.number);
+    const papers = nodes.papersOf(thief);
+    const rights = claimsOf(thief.clusterId, inRole(member, 'master', true), 9);
+    const forged = sign(firstKey, datedFrom(rights, nodes.wallMs(thief)));
+    papers.take({ certificate: forged, chain: [] });
+    if (papers.own().text !== forged) return false;
+    mustAgree(world, nodes);
+    return papers.own().member.role === member.role;
+  });
+}
+
+export const certificateScenarios: readonly Scenario[] = [
+  { name: 'certificates are renewed before they end', tell: renewedInTime },
+  { name: 'a certificate that ran out counts for nothing', tell: ranOut },
+  { name: 'who was away while the authority changed is heard again', tell: awayDuringRotation },
+  { name: 'a revoked key is heard by nobody', tell: revokedKey },
+  { name: 'a stolen secret that was retired makes no master', tell: stolenSecret },
+];

@@ -1,0 +1,125 @@
+/**
+ * Directed scenarios of what hurt the users of other systems (test/lessons.md): machines that are
+ * restarted one after the other, and one whose process stands still again and again.
+ */
+import { present } from '../../base/assert.ts';
+import { votesWithout } from '../../consensus/voter-liveness.ts';
+import { whyUnsafe } from '../../replication/plan/safety.ts';
+import { createDetectors } from '../detectors.ts';
+import { certificate } from '../roster.ts';
+import type { SimNode } from '../sim-node.ts';
+import { type Cast, stageTiming } from '../staged-world.ts';
+import type { World } from '../world.ts';
+import type { Scenario } from './scenarios.ts';
+import { acting, broken, masters, run, statusOf, until, withLeader, withStage } from './setup.ts';
+
+const quick = { timing: { ...stageTiming, holdMs: 1000, voterGraceMs: 1000 } };
+const bootMs = 1500;
+
+/** What `/safe-to-stop` answers, from what the acting leader hears. */
+function maySafelyStop(world: World, { id: peer }: SimNode): boolean {
+  const leader = acting(world);
+  if (leader === null) return false;
+  const { leaseMs } = leader.timing;
+  const now = { self: leader.id, leaseMs, nowMs: leader.now().monoMs };
+  return whyUnsafe({ ...votesWithout(peer, statusOf(leader), now), held: [] }).length === 0;
+}
+
+function restart(world: World, node: SimNode): void {
+  world.end(node.number, 'kill');
+  world.queue.in(bootMs, () => world.start(node.number));
+}
+
+/**
+ * The script goes on as soon as it may. Only within a lease an answer may rest on the one that has
+ * just stopped; there the agent keeps two apart by a turn in the log.
+ */
+function gatedRestarts(seed: number): boolean {
+  return withStage(
+    seed,
+    masters(3),
+    (world) => {
+      for (const node of [...world.nodes, ...world.nodes]) {
+        if (!until(world, 20_000, () => maySafelyStop(world, node)))
+          broken(world, 'never-safe', `${node.id} may not stop, and nothing is wrong`);
+        restart(world, node);
+        const running = world.nodes.filter((one) => one.state() === 'running');
+        if (running.length < 2)
+          broken(world, 'quorum-lost', `${node.id} was told to stop, and ${running.length} run`);
+        run(world, node.timing.leaseMs);
+      }
+      return true;
+    },
+    quick,
+  );
+}
+
+/** Nobody asks: the quorum is gone for a while, and no voter with it. */
+function hastyRestarts(seed: number): boolean {
+  return withLeader(
+    seed,
+    masters(3),
+    (world) => {
+      run(world, 2000);
+      const { voters } = statusOf(present(acting(world), 'a leader')).configuration;
+      for (const node of world.nodes) {
+        restart(world, node);
+        run(world, 200);
+      }
+      if (acting(world) !== null) return false;
+      if (!until(world, bootMs + 5000, () => acting(world) !== null))
+        broken(world, 'not-back', 'all are back, and nobody leads');
+      const after = statusOf(present(acting(world), 'a leader')).configuration.voters;
+      if (after.length < voters.length) broken(world, 'voters-lost', `${after} of ${voters}`);
+      return true;
+    },
+    quick,
+  );
+}
+
+/** Its own timers are late, so it is the one that might take the others for dead. */
+function standstills(seed: number): boolean {
+  const others: Cast[] = Array.from({ length: 17 }, (_, i) => ({
+    ...{ certificate: certificate(`n${i + 3}`, 'leecher', 0), terms: [1] },
+  }));
+  return withLeader(seed, [...masters(3), ...others], (world, leader) => {
+    const { term } = statusOf(leader);
+    const slow = present(
+      world.nodes.find((node) => node !== leader),
+      'another node',
+    );
+    const blames = createDetectors(world);
+    run(world, 1500);
+    // Awake only for a moment, it stands still again while its questions are under way.
+    const rounds = [
+      [700, 2],
+      [700, 2],
+      [700, 2],
+      [2000, 700],
+      [2000, 2],
+      [2000, 700],
+    ] as const;
+    for (const [stillMs, awakeMs] of rounds) {
+      slow.stop();
+      run(world, stillMs);
+      slow.resume();
+      run(world, awakeMs);
+    }
+    const wrong = blames.find(({ peer }) => peer !== slow.id);
+    if (wrong !== undefined)
+      broken(
+        world,
+        'blames-others',
+        `${slow.id} stood still, and ${wrong.by} blames ${wrong.peer}`,
+      );
+    if (acting(world) !== leader || statusOf(leader).term !== term)
+      broken(world, 'toppled', `${slow.id} stood still, and ${leader.id} leads no more`);
+    return true;
+  });
+}
+
+export const lessonScenarios: readonly Scenario[] = [
+  { name: 'a rolling restart that asks before each stop keeps the quorum', tell: gatedRestarts },
+  { name: 'a rolling restart that asks nobody loses no voter for good', tell: hastyRestarts },
+  { name: 'one of 20 that stands still again and again blames nobody else', tell: standstills },
+];

@@ -1,0 +1,77 @@
+/** What the directed scenarios share: a stage with its cast, and how to wait on it. */
+import { present } from '../../base/assert.ts';
+import type { Ms } from '../../base/brand.ts';
+import type { Status } from '../../consensus/api.ts';
+import { SimFailure } from '../failure.ts';
+import { certificate } from '../roster.ts';
+import type { SimNode } from '../sim-node.ts';
+import { type Cast, createStage, type StageOptions, stageTiming } from '../staged-world.ts';
+import type { World } from '../world.ts';
+
+export const nodeAt = (world: World, number: number): SimNode =>
+  present(world.nodes[number], 'a node');
+
+export function acting(world: World): SimNode | null {
+  return world.nodes.find((node) => node.core()?.mayAct(node.now()) != null) ?? null;
+}
+
+/** Runs until `ready` or `limitMs` have passed. */
+export function until(world: World, limitMs: Ms, ready: () => boolean): boolean {
+  const endMs = world.queue.nowMs() + limitMs;
+  while (!ready()) {
+    if (world.queue.nowMs() >= endMs) return false;
+    world.queue.runUntil(world.queue.nowMs() + 1);
+  }
+  return true;
+}
+
+export const run = (world: World, ms: Ms): void => world.queue.runUntil(world.queue.nowMs() + ms);
+
+export const statusOf = (node: SimNode): Status =>
+  present(node.core(), `${node.id} runs`).status(node.now());
+
+export function broken(world: World, check: string, detail: string): never {
+  throw new SimFailure('correctness', check, detail, world.queue.nowMs());
+}
+
+export function cutBothWays(world: World, a: number, b: number, cut: boolean): void {
+  world.network.setCut(a, b, cut);
+  world.network.setCut(b, a, cut);
+}
+
+export function withStage(
+  seed: number,
+  cast: readonly Cast[],
+  tell: (world: World) => boolean,
+  more: Partial<StageOptions> = {},
+): boolean {
+  const world = createStage({ seed, timing: stageTiming, cast, ...more });
+  try {
+    return tell(world);
+  } finally {
+    world.close();
+  }
+}
+
+/** As `withStage`, told from the moment when somebody leads; false: nobody came to. */
+export const withLeader = (
+  seed: number,
+  cast: readonly Cast[],
+  tell: (world: World, leader: SimNode) => boolean,
+  more: Partial<StageOptions> = {},
+): boolean =>
+  withStage(
+    seed,
+    cast,
+    (world) =>
+      until(world, 5000, () => acting(world) !== null) &&
+      tell(world, present(acting(world), 'a leader')),
+    more,
+  );
+
+export const masters = (count: number, cast: Partial<Cast> = {}): Cast[] =>
+  Array.from({ length: count }, (_, number) => ({
+    certificate: certificate(`n${number}`, 'master', 0),
+    terms: [1],
+    ...cast,
+  }));

@@ -1,8 +1,0 @@
-import { expect, test } from 'vitest';
-import { briefQueries, briefWhereSmall } from '../../../src/catalog/brief-queries.ts';
-import { queries } from '../../../src/catalog/queries.ts';
-
-test('every brief query exists', () => {
-  const names = [...briefQueries, ...briefWhereSmall];
-  expect(names.filter((name) => !Object.hasOwn(queries, name))).toEqual([]);
-});

@@ -1,0 +1,33 @@
+import { expect, test } from 'vitest';
+import type { PinReport } from '../../../../src/agent/api.ts';
+import { pinsText, pinText } from '../../../../src/cli/commands/pin.ts';
+
+const plain: PinReport = {
+  ...{ cid: 'bafyone', name: 'one', bytes: 1000, blocks: 1, min: 2, max: 3, version: 7 },
+  ...{ labels: {}, expiresAt: null, createdAt: '2026-01-01T00:00:00.000Z' },
+  ...{ allocations: [], verified: 2, checking: 0, copies: [] },
+};
+const special: PinReport = {
+  ...plain,
+  ...{ cid: 'bafytwo', labels: { team: 'a', note: 'b\n' }, expiresAt: '2027-01-01T00:00:00.000Z' },
+};
+
+test('labels and ends are shown where there are any', () => {
+  expect(pinText(special)).toContain('\nlabels team=a, note=b?\nends 2027-01-01T00:00:00.000Z\n\n');
+  expect(pinText(plain)).not.toMatch(/labels|ends/);
+  expect(pinsText([plain])).toMatch(/^CID +NAME +SIZE +COPIES +NODES\n/);
+  const [head, first, second] = pinsText([plain, special]).split('\n');
+  expect(head).toMatch(/ENDS +LABELS$/);
+  expect(first).toMatch(/ -$/);
+  expect(second).toMatch(/ 2027-01-01T00:00:00.000Z +team=a, note=b\?$/);
+});
+
+test('copies that a new leader has still to check are neither counted nor missing', () => {
+  const copy = { peerId: 'p', node: 'worker-1', status: null, verified: null, ageMs: null };
+  const checking = { ...plain, verified: null, checking: 1, copies: [copy] };
+  expect(pinsText([checking])).toContain(' ? of 2-3, checking ');
+  expect(pinText(checking)).toContain('copies verified ? of 2-3, checking, version 7');
+  expect(pinText(checking)).toMatch(/not reported +checking /);
+  const leaderless = { ...checking, checking: null };
+  expect(pinsText([leaderless]) + pinText(leaderless)).not.toContain('checking');
+});

@@ -1,0 +1,41 @@
+/** Which lists of pins are waited for: one that goes on, however long it takes, and no silent one. */
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { createPinLook } from '../../../../src/daemons/cluster/pin-probe.ts';
+import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
+
+beforeEach(() => vi.useFakeTimers());
+afterEach(() => vi.useRealTimers());
+
+const client = createDaemonClient({ url: 'http://127.0.0.1:1', authorization: null, tls: null });
+const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+test('a long list is taken whole as long as it goes on', async () => {
+  const pins = createPinLook(async (_client, _own, _signal, onPart) => {
+    for (let part = 0; part < 10; part++) {
+      await pause(30_000);
+      onPart();
+    }
+    return 'all of them';
+  });
+  const first = pins.look(client, 'own');
+  await vi.advanceTimersByTimeAsync(300_000);
+  await first;
+  expect(await pins.look(client, 'own')).toEqual({ pins: 'all of them', problems: [] });
+});
+
+test('one that says nothing is given up within a minute, and asked for again', async () => {
+  const signals: AbortSignal[] = [];
+  const pins = createPinLook((_client, _own, signal) => {
+    signals.push(signal);
+    return new Promise<string>(() => undefined);
+  });
+  const first = pins.look(client, 'own');
+  await vi.advanceTimersByTimeAsync(60_000);
+  await first;
+  expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
+  await vi.advanceTimersByTimeAsync(60_000);
+  const second = pins.look(client, 'own');
+  await vi.advanceTimersByTimeAsync(2000);
+  expect((await second).problems).toMatchObject([{ code: 'pins-not-listed' }]);
+  expect(signals).toHaveLength(2);
+});

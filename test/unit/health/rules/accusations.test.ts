@@ -1,0 +1,30 @@
+/** The newest record of an accuser is all that it says, and a newer word of the accused voids it. */
+import { expect, test } from 'vitest';
+import { accusationsMax, createAccusations } from '../../../../src/health/rules/accusations.ts';
+
+const of = (peer: string, beat: number, incarnation = 1) => ({ peer, incarnation, beat });
+
+test('accusers are those whose newest record names the peer at its newest word', () => {
+  const accusations = createAccusations();
+  const accusers = (peer: string, beat: number) => accusations.of(peer, of(peer, beat)).sort();
+  accusations.say('a', [of('x', 5), of('y', 2)]);
+  accusations.say('b', [of('x', 4), of('x', 7), of('x', 6)]);
+  expect(accusers('x', 5)).toEqual(['a', 'b']);
+  expect(accusers('x', 6)).toEqual(['b']);
+  expect(accusers('x', 8)).toEqual([]);
+  expect(accusers('y', 2)).toEqual(['a']);
+  accusations.say('a', [of('x', 9)]);
+  expect([accusers('x', 8), accusers('y', 2)]).toEqual([['a'], []]);
+  accusations.say('a', []);
+  accusations.forget('b');
+  accusations.forget('stranger');
+  expect(accusers('x', 0)).toEqual([]);
+});
+
+test('what one accuser says is bounded', () => {
+  const accusations = createAccusations();
+  const many = Array.from({ length: accusationsMax + 1 }, (_, i) => of(`x${i}`, 1));
+  accusations.say('a', many);
+  const heard = many.filter((one) => accusations.of(one.peer, one).length > 0);
+  expect(heard).toHaveLength(accusationsMax);
+});

@@ -1,0 +1,336 @@
+/** The failure detector among many nodes on a virtual clock: who is blamed, when, and who is not. */
+import { describe, expect, test } from 'vitest';
+import { createPrng } from '../../../../src/base/prng.ts';
+import { detectorRules } from '../../../../src/health/rules/detector-rules.ts';
+import {
+  createFailureDetector,
+  type DetectorAction,
+} from '../../../../src/health/rules/failure-detector.ts';
+import { createVirtualFlock } from '../../../virtual-cluster/virtual-cluster.ts';
+
+const seeds = Array.from({ length: 12 }, (_, i) => i + 1);
+const namesOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`);
+
+describe('a calm flock', () => {
+  test.each(seeds)('nobody is blamed (seed %i)', (seed) => {
+    const flock = createVirtualFlock({ seed, count: 12 });
+    flock.runUntil(60_000);
+    expect(flock.changes.filter(({ to }) => to === 'failed' || to === 'suspect')).toEqual([]);
+    for (const by of namesOf(12))
+      for (const peer of namesOf(12))
+        if (by !== peer) expect(flock.stateOf(by, peer)).toBe('alive');
+  });
+});
+
+describe('a node whose loop stands still for 2 s, again and again', () => {
+  // Awake for a second, or only for a moment: then even the answers of helpers come late.
+  describe.each([1000, 60])('awake for %i ms between', (awakeMs) => {
+    test.each(seeds)('blames nobody else among 20 (seed %i)', (seed) => {
+      const flock = createVirtualFlock({ seed, count: 20, loss: 0.1 });
+      flock.runUntil(5000);
+      for (let round = 0; round < 20; round++) {
+        flock.stall('n7', 2000);
+        flock.runUntil(flock.nowMs() + 2000 + awakeMs);
+      }
+      flock.runUntil(flock.nowMs() + 20_000);
+      const blamed = flock.changes.filter(({ to }) => to === 'suspect' || to === 'failed');
+      expect(blamed.filter(({ peer }) => peer !== 'n7')).toEqual([]);
+      // Whoever stands still for 97 % of the time may well be called failed by others.
+      if (awakeMs === 1000) expect(blamed.filter(({ to }) => to === 'failed')).toEqual([]);
+      for (const by of namesOf(20)) if (by !== 'n7') expect(flock.stateOf(by, 'n7')).toBe('alive');
+    });
+  });
+
+  test.each(seeds)('two at the same time blame nobody else either (seed %i)', (seed) => {
+    const flock = createVirtualFlock({ seed, count: 6, loss: 0.1 });
+    flock.runUntil(5000);
+    for (let round = 0; round < 20; round++) {
+      flock.stall('n1', 2000);
+      flock.stall('n4', 1500 + 50 * round);
+      flock.runUntil(flock.nowMs() + 3000);
+    }
+    const failed = flock.changes.filter(({ to }) => to === 'failed');
+    expect(failed.filter(({ peer }) => peer !== 'n1' && peer !== 'n4')).toEqual([]);
+  });
+
+  test('it doubts itself, and no longer once its loop turns', () => {
+    const flock = createVirtualFlock({ seed: 5, count: 5 });
+    flock.runUntil(5000);
+    flock.stall('n1', 2000);
+    flock.runUntil(7001);
+    expect(flock.doubtOf('n1')).toBeGreaterThanOrEqual(2);
+    expect(flock.doubtOf('n2')).toBe(0);
+    flock.runUntil(30_000);
+    expect(flock.doubtOf('n1')).toBe(0);
+  });
+});
+
+describe('a killed node', () => {
+  const shapes = {
+    'all linked to all': () => true,
+    // A ring with chords: 4 links each, most nodes have none to the one that dies.
+    'few links': (a: number, b: number) => [1, 5, 19, 15].includes(b - a),
+  };
+  describe.each(Object.entries(shapes))('%s', (_, linked) => {
+    test.each(seeds)('is failed everywhere within 5 s (seed %i)', (seed) => {
+      const flock = createVirtualFlock({ seed, count: 20, linked });
+      flock.runUntil(10_000);
+      flock.kill('n3');
+      flock.runUntil(15_000);
+      const others = namesOf(20).filter((name) => name !== 'n3');
+      expect(others.map((by) => flock.stateOf(by, 'n3'))).toEqual(others.map(() => 'failed'));
+      expect(
+        flock.changes.filter(({ peer, to, atMs }) => peer !== 'n3' && to !== 'alive' && atMs > 0),
+      ).toEqual([]);
+    });
+  });
+
+  describe.each([3, 5, 20])('seen by one of %i that stood still just before', (count) => {
+    test.each(seeds)('is failed there, too, within 5 s: others settle it (seed %i)', (seed) => {
+      const flock = createVirtualFlock({ seed, count });
+      flock.runUntil(10_000);
+      flock.stall('n1', 4000);
+      flock.runUntil(14_100);
+      expect(flock.doubtOf('n1')).toBeGreaterThanOrEqual(6);
+      flock.kill('n2');
+      flock.runUntil(19_100);
+      const others = namesOf(count).filter((name) => name !== 'n2');
+      expect(others.map((by) => flock.stateOf(by, 'n2'))).toEqual(others.map(() => 'failed'));
+      // Whoever stands still for four seconds may well be called failed by others meanwhile.
+      const failed = flock.changes.filter(({ to }) => to === 'failed').map(({ peer }) => peer);
+      expect(failed.filter((peer) => peer !== 'n1' && peer !== 'n2')).toEqual([]);
+    });
+
+    test.each(seeds)('or while it stood still, within 5 s of its waking (seed %i)', (seed) => {
+      const flock = createVirtualFlock({ seed, count });
+      flock.runUntil(10_000);
+      flock.stall('n1', 4000);
+      flock.runUntil(11_000);
+      flock.kill('n2');
+      flock.runUntil(19_000);
+      expect(flock.stateOf('n1', 'n2')).toBe('failed');
+      const said = flock.changes.filter(({ by, to }) => by === 'n1' && to !== 'alive');
+      expect(new Set(said.map(({ peer }) => peer))).toEqual(new Set(['n2']));
+    });
+  });
+
+  test.each(seeds)('of two nodes, the other one says so within 5 s (seed %i)', (seed) => {
+    const flock = createVirtualFlock({ seed, count: 2 });
+    flock.runUntil(10_000);
+    flock.kill('n1');
+    flock.runUntil(15_000);
+    expect(flock.stateOf('n0', 'n1')).toBe('failed');
+  });
+
+  test('a machine that falls silent with its links open is failed, too', () => {
+    const flock = createVirtualFlock({ seed: 3, count: 6 });
+    flock.runUntil(10_000);
+    flock.cut('n2');
+    flock.runUntil(22_000);
+    for (const by of namesOf(6)) if (by !== 'n2') expect(flock.stateOf(by, 'n2')).toBe('failed');
+  });
+});
+
+test.each([1, 2, 3])('of 100 that lose a link with it few ask and say so (seed %i)', (seed) => {
+  const flock = createVirtualFlock({ seed, count: 100, repeatMs: 200_000 });
+  flock.runUntil(5000);
+  const calm = flock.questions();
+  flock.runUntil(10_000);
+  const before = flock.words();
+  const asked = flock.questions();
+  flock.kill('n3');
+  flock.runUntil(15_000);
+  const others = namesOf(100).filter((name) => name !== 'n3');
+  expect(others.filter((by) => flock.stateOf(by, 'n3') !== 'failed')).toEqual([]);
+  expect(flock.words() - before).toBeLessThan(12);
+  const usual = asked - calm;
+  expect(flock.questions() - asked).toBeLessThan(usual + 60);
+});
+
+test.each([6, 20])('among %i a witness that was not needed looks again now and then', (count) => {
+  const flock = createVirtualFlock({ seed: 2, count });
+  flock.runUntil(10_000);
+  flock.kill('n3');
+  flock.runUntil(20_000);
+  const before = flock.steps();
+  flock.runUntil(30_000);
+  expect((flock.steps() - before) / count).toBeLessThan(10 * 20);
+});
+
+test('a node that says that it leaves is left, and nobody calls it failed', () => {
+  const flock = createVirtualFlock({ seed: 9, count: 5 });
+  flock.runUntil(5000);
+  flock.leave('n4');
+  flock.runUntil(30_000);
+  for (const by of namesOf(4)) expect(flock.stateOf(by, 'n4')).toBe('left');
+  expect(flock.changes.filter(({ to }) => to === 'failed')).toEqual([]);
+});
+
+describe('a node that comes and goes', () => {
+  type Flock = ReturnType<typeof createVirtualFlock>;
+
+  /** Runs for half a minute in which the node is away for so long. */
+  const restart = (flock: Flock, name: string, awayMs: number): void => {
+    flock.kill(name);
+    flock.runUntil(flock.nowMs() + awayMs);
+    flock.start(name);
+    flock.runUntil(flock.nowMs() + 30_000 - awayMs);
+  };
+  const seenBy = (flock: Flock, names: readonly string[]): string[][] =>
+    names.map((name) => flock.flappersOf(name));
+
+  describe.each([2, 3, 12])('among %i', (count) => {
+    const others = namesOf(count).filter((name) => name !== 'n1');
+
+    test.each([2000, 12_000])('restarts every 30 s: all others see it (%i ms away)', (awayMs) => {
+      const flock = createVirtualFlock({ seed: 6, count });
+      flock.runUntil(10_000);
+      for (let i = 0; i < 4; i++) restart(flock, 'n1', awayMs);
+      expect(seenBy(flock, others)).toEqual(others.map(() => []));
+      for (let i = 0; i < 2; i++) restart(flock, 'n1', awayMs);
+      expect(seenBy(flock, others)).toEqual(others.map(() => ['n1']));
+      flock.runUntil(flock.nowMs() + 600_000);
+      expect(seenBy(flock, others)).toEqual(others.map(() => []));
+    });
+  });
+
+  test.each(seeds)('loses its link every minute: it flaps, nobody else (seed %i)', (seed) => {
+    const flock = createVirtualFlock({ seed, count: 3 + (seed % 4) });
+    flock.runUntil(10_000);
+    for (let i = 0; i < 6; i++) {
+      flock.cut('n1');
+      flock.runUntil(flock.nowMs() + 30_000);
+      flock.heal('n1');
+      flock.runUntil(flock.nowMs() + 30_000);
+    }
+    expect(flock.flappersOf('n0')).toEqual(['n1']);
+    expect(flock.flappersOf('n2')).toEqual(['n1']);
+    // To it all others came and went, and nobody else said so.
+    expect(flock.flappersOf('n1')).toEqual([]);
+  });
+
+  test('all restart one after the other, three times: nobody flaps', () => {
+    const flock = createVirtualFlock({ seed: 8, count: 5 });
+    flock.runUntil(10_000);
+    for (let i = 0; i < 3; i++) for (const name of namesOf(5)) restart(flock, name, 10_000);
+    expect(seenBy(flock, namesOf(5))).toEqual(namesOf(5).map(() => []));
+  });
+});
+
+describe('deadlines of one detector', () => {
+  /** Linked with a and b, of which a never answers: steps at these instants, and what came of it. */
+  function blamedAt(instants: readonly number[]): boolean {
+    const detector = createFailureDetector({
+      self: 'me',
+      own: () => ({ incarnation: 1, beat: 1 }),
+      prng: createPrng(4),
+      nowMs: 0,
+    });
+    detector.setMembers(['me', 'a', 'b'], 0);
+    for (const peer of ['a', 'b']) detector.link(peer, true, 0);
+    const seen: DetectorAction[] = [];
+    for (const nowMs of instants) {
+      detector.heard('b', nowMs);
+      seen.push(...detector.step(nowMs));
+    }
+    return seen.some((action) => action.type === 'changed' && action.to === 'suspect');
+  }
+  const upTo = (ms: number): number[] => Array.from({ length: ms / 50 }, (_, i) => (i + 1) * 50);
+
+  test('who answers neither directly nor through others is suspect', () => {
+    expect(blamedAt(upTo(2200))).toBe(true);
+  });
+
+  test('time in which the own loop stood still counts against nobody', () => {
+    // The probe goes out at 1000, help is asked for at 1500; then the loop stands still.
+    expect(blamedAt([...upTo(1600), 3600])).toBe(false);
+  });
+});
+
+test('a peer whose link closed is asked about a little later: an election goes first', () => {
+  const detector = createFailureDetector({
+    ...{ self: 'me', own: () => ({ incarnation: 1, beat: 1 }), prng: createPrng(4), nowMs: 0 },
+  });
+  detector.setMembers(['me', 'a', 'b'], 0);
+  for (const peer of ['a', 'b']) detector.link(peer, true, 0);
+  detector.step(50);
+  detector.link('a', false, 100);
+  expect(detector.step(100)).toEqual([]);
+  const dueMs = 100 + detectorRules.linkLostMs;
+  expect(detector.nextWakeMs()).toBe(dueMs);
+  expect(detector.step(dueMs - 1)).toEqual([]);
+  expect(detector.step(dueMs)).toMatchObject([{ type: 'probe', peer: 'a' }]);
+});
+
+test('a record that was on its way when a node died brings nobody back to life', () => {
+  const detector = createFailureDetector({
+    ...{ self: 'me', own: () => ({ incarnation: 1, beat: 1 }), prng: createPrng(4), nowMs: 0 },
+  });
+  const hear = (beat: number, nowMs: number) => {
+    detector.record('a', { incarnation: 1, beat, leaving: false, accused: [] }, nowMs);
+    detector.step(nowMs);
+    return detector.view('a')?.state;
+  };
+  detector.setMembers(['me', 'a'], 0);
+  detector.link('a', true, 0);
+  expect(hear(10, 50)).toBe('alive');
+  detector.link('a', false, 100);
+  for (let nowMs = 150; nowMs <= 10_000; nowMs += 50) detector.step(nowMs);
+  expect(detector.view('a')?.state).toBe('failed');
+  expect(hear(11, 10_050)).toBe('failed');
+  expect(detector.accusations()).toEqual([{ peer: 'a', incarnation: 1, beat: 11 }]);
+  expect(hear(12, 10_100)).toBe('alive');
+});
+
+describe('a member that accuses another of what it never did', () => {
+  /** Both are heard by gossip alone: `x` says one word, the liar accuses it for five seconds. */
+  function stateAfter(lie: { incarnation: number; beat: number }): string | undefined {
+    const detector = createFailureDetector({
+      ...{ self: 'me', own: () => ({ incarnation: 1, beat: 1 }), prng: createPrng(4), nowMs: 0 },
+    });
+    detector.setMembers(['me', 'x', 'liar'], 0);
+    const honest = { incarnation: 7, leaving: false, accused: [] };
+    for (let nowMs = 100; nowMs <= 5000; nowMs += 100) {
+      const beat = nowMs / 100;
+      if (nowMs === 100) detector.record('x', { ...honest, beat }, nowMs);
+      const word = { ...honest, beat, accused: [{ peer: 'x', ...lie }] };
+      detector.record('liar', word, nowMs);
+      detector.step(nowMs);
+    }
+    return detector.view('x')?.state;
+  }
+
+  test('with a word that the accused never said, nobody believes it', () => {
+    expect(stateAfter({ incarnation: 7, beat: 1e9 })).toBe('alive');
+    expect(stateAfter({ incarnation: 8, beat: 0 })).toBe('alive');
+    // Up to its newest word it may be true, as long as it says nothing more.
+    expect(stateAfter({ incarnation: 7, beat: 1 })).toBe('failed');
+  });
+
+  test('with a word that may be on its way, the accused answers above it', () => {
+    const detector = createFailureDetector({
+      ...{ self: 'x', own: () => ({ incarnation: 7, beat: 3 }), prng: createPrng(4), nowMs: 0 },
+    });
+    detector.setMembers(['x', 'liar'], 0);
+    const said = (beat: number, accusedBeat: number) => {
+      const accused = [{ peer: 'x', incarnation: 7, beat: accusedBeat }];
+      detector.record('liar', { incarnation: 1, beat, leaving: false, accused }, beat);
+      return detector.step(beat).filter(({ type }) => type === 'say');
+    };
+    expect(said(1, 60)).toEqual([{ type: 'say', above: 60 }]);
+    expect(said(2, 1e9)).toEqual([]);
+  });
+});
+
+test('a node was heard when it spoke, not when others passed that on', () => {
+  const detector = createFailureDetector({
+    ...{ self: 'me', own: () => ({ incarnation: 1, beat: 1 }), prng: createPrng(4), nowMs: 0 },
+  });
+  detector.setMembers(['me', 'a'], 0);
+  const word = { incarnation: 1, leaving: false, accused: [] };
+  detector.record('a', { ...word, beat: 10 }, 5000, -60_000);
+  expect(detector.view('a')?.heardMs).toBe(-60_000);
+  detector.heard('a', 6000);
+  detector.record('a', { ...word, beat: 11 }, 7000, 4000);
+  expect(detector.view('a')?.heardMs).toBe(6000);
+});

@@ -1,0 +1,98 @@
+/** News of a grade at once, points of a score now and then, the rest rarely; less often in a crowd. */
+import { expect, test } from 'vitest';
+import {
+  createSaying,
+  type Judged,
+  type Saying,
+  wordLastsMs,
+} from '../../../../src/health/rules/publish-schedule.ts';
+
+const healthy: Judged = { score: 90, grade: 'healthy' };
+const degraded: Judged = { score: 80, grade: 'degraded' };
+const less: Judged = { score: 85, grade: 'healthy' };
+
+/** One that has said `healthy` at 0. */
+function spoken(members: number): Saying {
+  const saying = createSaying(0);
+  saying.said(healthy, members, 0);
+  return saying;
+}
+
+test('the first word is due whatever it is', () => {
+  expect(createSaying(0).due({ score: null, grade: null }, 5, 0)).toBe('news');
+});
+
+test.each([
+  [healthy, 5, 9999, null],
+  [healthy, 5, 10_000, 'again'],
+  [healthy, 100, 199_999, null],
+  [healthy, 100, 200_000, 'again'],
+  [less, 5, 999, null],
+  [less, 5, 1000, 'news'],
+  [less, 100, 19_999, null],
+  [less, 100, 20_000, 'again'],
+  [{ ...healthy, score: 87 }, 5, 9999, null],
+  [degraded, 5, 0, 'news'],
+  [degraded, 16, 0, 'news'],
+  [degraded, 50, 4999, null],
+  [degraded, 50, 5000, 'again'],
+] as const)('%j among %d members after %d ms: %s', (now, members, atMs, due) => {
+  const saying = spoken(members);
+  const first = saying.due(now, members, 0);
+  expect(atMs === 0 ? first : saying.due(now, members, atMs)).toBe(due);
+});
+
+test('another grade of a moment, as when the leader is lost, is not told in a crowd', () => {
+  const saying = spoken(100);
+  for (const atMs of [1000, 5000, 10_000]) expect(saying.due(degraded, 100, atMs)).toBe(null);
+  expect(saying.due(healthy, 100, 11_000)).toBe(null);
+  expect(saying.due(degraded, 100, 12_000)).toBe(null);
+});
+
+test('a score that is back before it was told is not told', () => {
+  const saying = spoken(100);
+  for (const [now, atMs] of [
+    [less, 5000],
+    [healthy, 15_000],
+    [less, 24_000],
+    [less, 43_000],
+  ] as const)
+    expect(saying.due(now, 100, atMs)).toBe(null);
+  expect(saying.due(less, 100, 44_000)).toBe('again');
+});
+
+/** Words of an hour by a node whose grade, or only whose score, is another one again and again. */
+function wordsOf(members: number, other: Judged): number {
+  const saying = spoken(members);
+  let words = 0;
+  for (let atMs = 1000; atMs <= 3_600_000; atMs += 1000) {
+    const now = Math.floor(atMs / 30_000) % 2 === 0 ? healthy : other;
+    if (saying.due(now, members, atMs) === null) continue;
+    saying.said(now, members, atMs);
+    words += 1;
+  }
+  return words;
+}
+
+test.each([
+  ['grade', degraded],
+  ['score', less],
+])('a restless %s is said at most twice as often as one that never changes', (_, other) => {
+  for (const members of [5, 25, 100]) {
+    const quiet = wordsOf(members, healthy);
+    expect(wordsOf(members, other)).toBeLessThanOrEqual(quiet * 2);
+    // All together say as much in a large cluster as in a small one.
+    expect(quiet * members).toBeCloseTo(360 * 5, -1);
+  }
+});
+
+test('another grade that came too early is said with the next word that the node wins', () => {
+  const saying = spoken(5);
+  for (let i = 0; i < 4; i += 1) saying.said(i % 2 === 0 ? degraded : healthy, 5, i);
+  expect(saying.due(degraded, 5, 5)).toBe(null);
+  expect(saying.due(degraded, 5, 10_003)).toBe('news');
+});
+
+test('a word lasts for three of its turns, however large the cluster', () => {
+  expect([1, 5, 100].map(wordLastsMs)).toEqual([30_000, 30_000, 600_000]);
+});

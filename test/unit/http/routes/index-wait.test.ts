@@ -1,0 +1,104 @@
+/** Who waits for a change of an index entry hears of it soon, and costs little until then. */
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { text as readText } from 'node:stream/consumers';
+import { afterEach, expect, test, vi } from 'vitest';
+import type { Command } from '../../../../src/wire/command.ts';
+import type { FakeAgent } from '../fake-agent.ts';
+import { openPorts } from '../open-ports.ts';
+
+const portOf = openPorts();
+afterEach(() => void vi.useRealTimers());
+
+const path = '/v1/index/embeddings/k';
+const how = { idempotency: null, timeoutMs: 1000 };
+const at = { index: 'embeddings', expectedVersion: null } as const;
+const putOf = (key: string): Command => ({ type: 'index.put', ...at, key, value: {} });
+const turn = (): Promise<void> => new Promise(setImmediate);
+
+function setUp() {
+  const { agent, port } = portOf();
+  const looks = vi.spyOn(agent, 'query');
+  const get = async (query: string) => {
+    const answer = await port.server.inject(`${path}?${query}`);
+    return [answer.statusCode, answer.json()];
+  };
+  return { agent, port, looks, get };
+}
+
+/** Commands that are applied right after somebody has seen what was there before. */
+function applyAfterNextLook(agent: FakeAgent, ...commands: Command[]): void {
+  vi.mocked(agent.query).mockImplementationOnce(async () => {
+    const { appliedIndex } = agent.freshness();
+    const [value, staleMs] = [appliedIndex === 0 ? null : { key: 'k', value: {}, version: 1 }, 0];
+    for (const command of commands) await agent.propose(command, how);
+    return { value, appliedIndex, staleMs };
+  });
+}
+
+test('it is answered as soon as the entry exists, has another version, or is gone', async () => {
+  const { agent, get } = setUp();
+  applyAfterNextLook(agent, putOf('k'));
+  expect(await get('waitMs=60000')).toMatchObject([200, { version: 1 }]);
+  applyAfterNextLook(agent, putOf('k'));
+  expect(await get('waitMs=60000&unlessVersion=1')).toMatchObject([200, { version: 2 }]);
+  expect(await get('waitMs=60000&unlessVersion=1')).toMatchObject([200, { version: 2 }]);
+  await agent.propose({ type: 'index.rm', ...at, key: 'k' }, how);
+  expect(await get('waitMs=60000&unlessVersion=2')).toMatchObject([404, { appliedIndex: 3 }]);
+});
+
+test('a copy that is behind the version that the caller knows has no news', async () => {
+  const { agent, get } = setUp();
+  await agent.propose(putOf('k'), how);
+  applyAfterNextLook(agent, putOf('a'), putOf('b'), putOf('c'));
+  expect(await get('waitMs=60000&unlessVersion=4')).toMatchObject([200, { appliedIndex: 4 }]);
+});
+
+test('it looks again only when something was applied, and at the end of the time', async () => {
+  const { agent, looks, get } = setUp();
+  await agent.propose(putOf('k'), how);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  const answer = get('waitMs=30000&unlessVersion=1');
+  while (vi.getTimerCount() === 0) await turn();
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(looks).toHaveBeenCalledTimes(1);
+  await agent.propose(putOf('other'), how);
+  await vi.advanceTimersByTimeAsync(9000);
+  expect(looks).toHaveBeenCalledTimes(2);
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(await answer).toMatchObject([200, { version: 1, appliedIndex: 2 }]);
+  expect(looks).toHaveBeenCalledTimes(3);
+});
+
+test('who has closed its side is waited for no longer, and answered', async () => {
+  const { port } = setUp();
+  const { port: number } = await port.listen();
+  const socket = connect({ host: '127.0.0.1', port: number, allowHalfOpen: true });
+  await once(socket, 'connect');
+  const startedMs = performance.now();
+  socket.end(`GET ${path}?waitMs=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n`);
+  expect(await readText(socket)).toMatch(/^HTTP\/1\.1 404 /);
+  expect(performance.now() - startedMs).toBeLessThan(50_000);
+});
+
+test('only so many may wait, and their places are free again', async () => {
+  const { agent, looks, get } = setUp();
+  const waiting = Array.from({ length: 256 }, () => get('waitMs=60000'));
+  while (looks.mock.settledResults.filter(({ type }) => type === 'fulfilled').length < 256)
+    await turn();
+  expect(await get('waitMs=60000')).toMatchObject([503, { code: 'overloaded' }]);
+  await agent.propose(putOf('k'), how);
+  for (const answer of await Promise.all(waiting)) expect(answer).toMatchObject([200, {}]);
+  applyAfterNextLook(agent, putOf('k'));
+  expect(await get('waitMs=60000&unlessVersion=1')).toMatchObject([200, { version: 2 }]);
+});
+
+test.each([
+  ['unlessVersion=7', /^query\.unlessVersion: got 7\. It goes with waitMs/],
+  ['waitMs=60001', /^query\.waitMs: got /],
+  ['waitMs=1&unlessVersion=', /^query\.unlessVersion: got ""\. It takes a whole number/],
+])('%s is refused', async (query, told) => {
+  const { looks, get } = setUp();
+  expect(await get(query)).toMatchObject([400, { detail: expect.stringMatching(told) }]);
+  expect(looks).not.toHaveBeenCalled();
+});

@@ -1,0 +1,96 @@
+/** Whoever has the network key and is no member can't keep members out. */
+import { generateKeyPair } from '@libp2p/crypto/keys';
+import type { Connection, PeerId } from '@libp2p/interface';
+import { peerIdFromPrivateKey } from '@libp2p/peer-id';
+import { multiaddr } from '@multiformats/multiaddr';
+import { expect, test } from 'vitest';
+import type { Host } from '../../../src/mesh/host.ts';
+import { createLinks } from '../../../src/mesh/links.ts';
+import {
+  overstaying,
+  strangersMax,
+  type Visitor,
+} from '../../../src/mesh/unauthenticated-peers.ts';
+
+const visitor = (host: string, open: number, port = 4001): Visitor => ({
+  remoteAddr: multiaddr(`/ip4/${host}/tcp/${port}`),
+  timeline: { open },
+});
+
+test('whoever shows no certificate for 40 seconds is sent away, a machine that joins is not', () => {
+  const [old, young] = [visitor('10.0.0.1', 0), visitor('10.0.0.2', 10_000)];
+  expect(overstaying([old, young], 40_000)).toEqual([]);
+  expect(overstaying([old, young], 40_001)).toEqual([old]);
+});
+
+test('a crowd from one address gives way to itself, the oldest first, and to nobody else', () => {
+  const single = visitor('10.0.0.2', 0);
+  const crowd = Array.from({ length: strangersMax + 2 }, (_, i) =>
+    visitor('10.0.0.1', 1 + i, 2000 + i),
+  );
+  expect(overstaying([single, ...crowd], 1000)).toEqual(crowd.slice(0, 3));
+});
+
+test('where every stranger has an address of its own the oldest goes', () => {
+  const all = Array.from({ length: strangersMax + 1 }, (_, i) => visitor(`10.0.0.${i}`, 100 - i));
+  expect(overstaying(all, 1000)).toEqual([all.at(-1)]);
+});
+
+/** Links over a host of which only the connections are there. */
+function doorOf(members: readonly string[]) {
+  const forgotten: string[] = [];
+  const peerStore = { delete: async (peer: PeerId) => forgotten.push(peer.toString()) };
+  const host = Object.assign(new EventTarget(), { peerStore });
+  const turnedAway: string[] = [];
+  const links = createLinks({
+    host: host as unknown as Host,
+    monoMs: () => 0,
+    handlers: {
+      knows: (peer) => members.includes(peer),
+      onTurnedAway: (peer) => turnedAway.push(peer),
+    },
+    onChange: () => undefined,
+    onSurplus: () => undefined,
+  });
+  links.start();
+  let count = 0;
+  function come(peer: string, direction: Connection['direction'] = 'inbound'): () => void {
+    count += 1;
+    const connection = {
+      ...visitor('10.0.0.1', Date.now(), count),
+      ...{ id: `${count}`, remotePeer: peer, direction, status: 'open' },
+      abort: () => host.dispatchEvent(new CustomEvent('connection:close', { detail: connection })),
+    };
+    host.dispatchEvent(new CustomEvent('connection:open', { detail: connection }));
+    return connection.abort;
+  }
+  return { links, turnedAway, forgotten, come };
+}
+
+test('without a certificate nobody fills the node; members find room, each for a few', () => {
+  const { links, turnedAway, come } = doorOf(['m1', 'm2']);
+  for (let i = 0; i < 600; i++) come(`stranger${i}`);
+  expect(links.all()).toHaveLength(strangersMax);
+  expect(turnedAway).toHaveLength(600 - strangersMax);
+  come('m1');
+  for (let i = 0; i < 600; i++) come('m2');
+  expect(links.connected('m1')).toBe(true);
+  expect(links.state('m2')?.connections.length).toBeLessThanOrEqual(strangersMax + 8);
+  expect(links.all().length).toBeLessThanOrEqual(strangersMax + 8 + 1);
+});
+
+test('however many come and go, few are remembered, here and by libp2p', async () => {
+  const { links, forgotten, come } = doorOf([]);
+  const peers: string[] = [];
+  for (let i = 0; i < 1030; i++)
+    peers.push(peerIdFromPrivateKey(await generateKeyPair('Ed25519')).toString());
+  for (const peer of peers) come(peer)();
+  expect(forgotten).toEqual(peers.slice(0, 6));
+  expect(peers.filter((peer) => links.state(peer) !== null)).toHaveLength(1024);
+});
+
+test('whom this node dialled itself is never sent away', () => {
+  const { links, come } = doorOf([]);
+  for (let i = 0; i < 2 * strangersMax; i++) come(`seed${i}`, 'outbound');
+  expect(links.all()).toHaveLength(2 * strangersMax);
+});

@@ -1,0 +1,16 @@
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { expect, test } from 'vitest';
+import { openStores } from '../../../../src/node/datadir/stores.ts';
+import { clusterId, epoch, identity, openAt, withFolder } from '../../store/log-fixture.ts';
+
+test('a catalog that can not be closed well keeps the log from nobody', () =>
+  withFolder(async (dir) => {
+    const log = { dir: join(dir, 'log'), clusterId, epoch, identity };
+    const stores = await openStores({ catalogDir: join(dir, 'catalog'), log });
+    const other = new DatabaseSync(join(dir, 'catalog', 'catalog-1.sqlite'));
+    other.exec('DROP TABLE meta');
+    other.close();
+    await expect(stores.close()).rejects.toThrow('meta');
+    await (await openAt(dir)).close();
+  }));

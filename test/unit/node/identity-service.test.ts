@@ -1,0 +1,102 @@
+/** A node that was away: whom it asks for a certificate, and that it starts again with what it got. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { AgentError } from '../../../src/base/error.ts';
+import { createStanding, type StandingDeps } from '../../../src/node/identity-service.ts';
+import type { Runtime } from '../../../src/node/replica/replica.ts';
+import { readPapers, writeAuthority } from '../../../src/node/trust/credentials.ts';
+import { generateAuthority } from '../../../src/node/trust/signatures.ts';
+import { signSuccession } from '../../../src/node/trust/succession.ts';
+import { openTrust } from '../../../src/node/trust/verifier.ts';
+import { certificateLifeMs } from '../../../src/wire/certificate.ts';
+import { type AuthorityPair, encodeEnrolment } from '../../../src/wire/enrolment.ts';
+import { certify, clusterId, issuedMs, pair, trustOf } from './credentials.ts';
+
+const next = await generateAuthority();
+const chain = [await signSuccession(clusterId, { from: pair, to: next }, issuedMs)];
+
+const wallMs = issuedMs + 2 * certificateLifeMs;
+const clock = { now: () => ({ monoMs: 5, skippedMs: 0 }), wallMs: () => wallMs };
+const [iat, exp] = [wallMs / 1000, (wallMs + certificateLifeMs) / 1000];
+const fresh = { iat, nbf: iat, exp };
+
+let dir = '';
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), 'bellwether-standing-'));
+});
+afterEach(() => {
+  rmSync(dir, { recursive: true });
+});
+
+/**
+ * w3 returns with a certificate whose time is over. Its log names m1 as the only master; m4, which
+ * came later and certifies by `authority`, is linked. Answers what w3 did.
+ */
+async function comeBack(authority: AuthorityPair): Promise<string[]> {
+  const done: string[] = [];
+  const trust = await trustOf('w3', { wallMs: () => wallMs });
+  const papers = {
+    ...{ authority: trust.authorities.papers(), certificate: trust.own().text },
+    ...{ secret: null, next: [] },
+  };
+  await writeAuthority(dir, papers.authority);
+  if (authority !== pair) await trust.authorities.offer(chain);
+  const shown = { role: 'master', by: authority, change: fresh } as const;
+  await trust.learn('m4', await certify('m4', shown));
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const nothing = (): void => undefined;
+  const standing = createStanding({
+    ...{ config: { workersMayLead: true }, dir, clock, trust, papers },
+    ...{ peers: { serve: nothing }, networkKeys: { onTold: nothing } },
+    mesh: {
+      peerId: 'w3',
+      links: () => [{ peerId: 'm4', connected: true }],
+      request: async (to: string) => {
+        done.push(`asked ${to}`);
+        if (to !== 'm4') throw new AgentError('unavailable', 'gone');
+        const certificate = await certify('w3', { by: authority, change: fresh });
+        return encodeEnrolment({ certificate });
+      },
+    },
+    directory: { configuration: () => ({ members: [{ peerId: 'm1', role: 'master' }] }) },
+    membership: { greet: async () => undefined },
+    stores: { catalog: { appliedIndex: () => 0 } },
+    event: (type: string) => {
+      done.push(type);
+      if (type === 'own-certificate-renewed') resolve();
+    },
+    onFailure: (text: string) => {
+      done.push(text);
+      resolve();
+    },
+  } as unknown as StandingDeps);
+  standing.start({} as Runtime);
+  await promise;
+  await standing.stop();
+  return done;
+}
+
+test('a master that its log does not name yet certifies a node that was away', async () => {
+  expect(await comeBack(pair)).toEqual(['asked m4', 'own-certificate-renewed']);
+});
+
+test('stopped before its log has brought the new authority, it starts again', async () => {
+  await comeBack(next);
+  const papers = await readPapers(dir);
+  if (papers === null) throw new Error('the folder holds no papers');
+  const trust = await openTrust({
+    ...{ self: 'w3', clock, papers, onRefused: () => undefined },
+    isMember: () => true,
+  });
+  expect(trust.judge('w3').refusal).toBeNull();
+  expect(trust.own().by).toBe(next.x);
+});
+
+test('what proves the authority of a certificate is written before it', async () => {
+  // A folder of that name: the certificate can't be written.
+  mkdirSync(join(dir, 'certificate.jwt'));
+  expect(await comeBack(next)).toContain('the certificate or its key was not renewed');
+  expect(JSON.parse(readFileSync(join(dir, 'authority.json'), 'utf8'))).toMatchObject({ chain });
+});

@@ -1,0 +1,76 @@
+import { expect, test, vi } from 'vitest';
+import type { MeshPeer } from '../../../../src/mesh/api.ts';
+import { keepLinks, linkTargets } from '../../../../src/node/membership/link-policy.ts';
+import { createLeadership } from '../../../../src/node/replica/leadership.ts';
+import { createDirectory } from '../../../../src/node/replica/peer-directory.ts';
+import { type Certificate, type Role, rankOf, rightsOf } from '../../../../src/wire/member.ts';
+
+function directoryOf(counts: { workers: number; leechers: number }, voters: readonly string[]) {
+  const make = (role: Role, name: string): Certificate => {
+    const rights = rightsOf(role, true);
+    return { peerId: name, name, role, rank: rankOf(role), zone: 'z', ...rights };
+  };
+  const members = [
+    ...Array.from({ length: counts.workers }, (_, i) => make('worker', `w${i}`)),
+    ...Array.from({ length: counts.leechers }, (_, i) => make('leecher', `l${i}`)),
+  ];
+  const directory = createDirectory('w0', () => make('worker', 'w0'));
+  directory.setConfiguration({ members, voters, outgoing: null });
+  return directory;
+}
+
+const votersIn = (peers: readonly MeshPeer[]): string[] =>
+  peers.filter((peer) => peer.votes).map((peer) => peer.peerId);
+
+const linked = (of: ReturnType<typeof directoryOf>, leader: string | null, pauses = 0): string[] =>
+  votersIn(linkTargets(of, leader, pauses));
+
+test('while they are few, all that could vote are linked, leechers never', () => {
+  const few = directoryOf({ workers: 4, leechers: 2 }, ['w1', 'w2', 'w3']);
+  expect(linked(few, 'w1')).toEqual(['w0', 'w1', 'w2', 'w3']);
+  expect(linked(few, null)).toEqual(['w0', 'w1', 'w2', 'w3']);
+});
+
+test('in a large cluster only the voters and the leader', () => {
+  const many = directoryOf({ workers: 20, leechers: 0 }, ['w1', 'w2', 'w3']);
+  expect(linked(many, 'w9')).toEqual(['w1', 'w2', 'w3', 'w9']);
+});
+
+test('the death of a leader makes nobody dial everybody; who finds none looks ever further', () => {
+  const many = directoryOf({ workers: 40, leechers: 3 }, ['w1', 'w2', 'w3']);
+  expect(linked(many, null, 0)).toEqual(['w1', 'w2', 'w3']);
+  expect(linked(many, null, 1)).toEqual(['w0', 'w1', 'w2', 'w3', 'w10', 'w11', 'w12']);
+  expect(linked(many, null, 2).length).toBeLessThan(14);
+  expect(linked(many, null, 5)).toHaveLength(40);
+});
+
+test('it looks further while no leader is known, and no more once there is one', () => {
+  vi.useFakeTimers();
+  try {
+    const directory = directoryOf({ workers: 40, leechers: 3 }, ['w1', 'w2', 'w3']);
+    const clock = { now: () => ({ monoMs: 0, skippedMs: 0 }), wallMs: () => 0 };
+    const leadership = createLeadership('w0', clock);
+    let told: readonly MeshPeer[] = [];
+    const end = keepLinks({
+      ...{ directory, leadership },
+      mesh: {
+        setPeers: (peers) => {
+          told = peers;
+        },
+      },
+    });
+    vi.advanceTimersByTime(60_000);
+    expect(votersIn(told)).toHaveLength(40);
+    const fact = { type: 'state-changed', state: 'learner', term: 1, reason: 'heard' } as const;
+    leadership.fact({ ...fact, leader: 'w7' });
+    vi.advanceTimersByTime(60_000);
+    expect(votersIn(told)).toEqual(['w1', 'w2', 'w3', 'w7']);
+    leadership.fact({ ...fact, leader: null });
+    vi.advanceTimersByTime(1000);
+    expect(votersIn(told)).toEqual(['w1', 'w2', 'w3']);
+    end();
+    expect(vi.getTimerCount()).toBe(0);
+  } finally {
+    vi.useRealTimers();
+  }
+});

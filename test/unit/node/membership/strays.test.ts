@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import { asAgentError } from '../../../../src/base/error.ts';
+import type { MemberFile } from '../../../../src/node/datadir/data-folder.ts';
+import { createStrays } from '../../../../src/node/membership/strays.ts';
+import type { Certificate } from '../../../../src/wire/member.ts';
+import type { Hello } from '../../../../src/wire/node-message.ts';
+
+const [here, there, past] = ['1', '2', '3'].map((digit) => digit.repeat(32)) as [
+  string,
+  string,
+  string,
+];
+
+function strayed(epochNumber: number, epoch: string) {
+  const told: string[] = [];
+  const own = { state: 'member', name: 'worker-1', epoch: here, epochNumber, pastEpochs: [past] };
+  const strays = createStrays(
+    { path: '/data', node: () => own as unknown as MemberFile },
+    (_, error) => told.push(asAgentError(error).message),
+  );
+  const hello = { epoch, epochNumber: 4, parentEpoch: null } as unknown as Hello;
+  strays.note(hello, { peerId: 'a', name: 'master-1' } as Certificate, 0);
+  expect(strays.list(1)).toMatchObject([{ name: 'master-1', epochId: epoch, epoch: 4 }]);
+  expect(strays.list(200_000)).toEqual([]);
+  return told;
+}
+
+test('who rejoined an epoch where nobody is hears where the others are, and what to run', () => {
+  expect(strayed(0, there)).toEqual([
+    expect.stringMatching(
+      `master-1 is in epoch ${there}.*rejoin --accept-epoch ${there} --data /data`,
+    ),
+  ]);
+});
+
+test('nobody is sent back to an epoch that was left, nor away from one that is known', () => {
+  expect(strayed(0, past)).toEqual([]);
+  expect(strayed(2, there)).toEqual([]);
+});
+
+test('one that is back in the epoch of this node is listed no longer, the others are', () => {
+  const own = { state: 'member', epoch: here, epochNumber: 2, pastEpochs: [] };
+  const folder = { path: '/data', node: () => own as unknown as MemberFile };
+  const strays = createStrays(folder, () => undefined);
+  const hello = { epoch: there, epochNumber: 1, parentEpoch: null } as unknown as Hello;
+  for (const name of ['a', 'b']) strays.note(hello, { peerId: name, name } as Certificate, 0);
+  strays.returned('a');
+  expect(strays.list(1)).toMatchObject([{ name: 'b' }]);
+});

@@ -1,0 +1,54 @@
+import { afterEach, expect, test } from 'vitest';
+import { createFactSink } from '../../../../src/node/replica/consensus-events.ts';
+import type { Directory } from '../../../../src/node/replica/peer-directory.ts';
+import type { EventLog } from '../../../../src/node/telemetry/event-log.ts';
+import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';
+import { type Cluster, formed } from '../../../scenario/cluster.ts';
+
+const metrics = createMetrics();
+afterEach(() => metrics.stop());
+
+/** What a node's history gets of the facts of its step machine. */
+function historyOf(cluster: Cluster, id: string) {
+  const node = cluster.node(id);
+  const told: { readonly type: string; readonly data: Record<string, unknown> }[] = [];
+  const append: EventLog['append'] = (type, data) => void told.push({ type, data });
+  const sink = createFactSink({
+    clock: { now: () => cluster.now(node), wallMs: () => 0 },
+    metrics,
+    events: { append } as EventLog,
+    propose: () => undefined,
+  });
+  const directory = { self: id, nameOf: (peer: string) => peer } as Directory;
+  node.facts.length = 0;
+  return {
+    told,
+    run: (ms: number) => {
+      cluster.run(ms);
+      for (const fact of node.facts.splice(0)) sink(fact, directory);
+    },
+  };
+}
+
+test('an hour without a majority leaves room in the history for what led there', () => {
+  const cluster = formed({ a: 'master', b: 'worker', c: 'worker' });
+  const { told, run } = historyOf(cluster, 'a');
+  cluster.kill('b');
+  cluster.kill('c');
+  run(3_600_000);
+  expect(told.map(({ type }) => type)).toContain('ballot');
+  expect(told.length).toBeLessThan(50);
+  cluster.start('b');
+  run(5000);
+  const ballots = told.filter(({ type }) => type === 'ballot');
+  expect(ballots.at(-1)?.data).toMatchObject({ kind: 'vote', won: true });
+});
+
+test('so do minutes in which a voter reaches the others and not the leader', () => {
+  const cluster = formed({ a: 'master', b: 'worker', c: 'worker' });
+  const { told, run } = historyOf(cluster, 'b');
+  cluster.cut('a', 'b');
+  run(180_000);
+  expect(told.map(({ type }) => type)).toContain('state-changed');
+  expect(told.length).toBeLessThan(30);
+});

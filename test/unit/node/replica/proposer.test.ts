@@ -1,0 +1,207 @@
+import { Counter } from 'prom-client';
+import { describe, expect, test } from 'vitest';
+import type { Clock } from '../../../../src/base/clock.ts';
+import { AgentError } from '../../../../src/base/error.ts';
+import { pinPut } from '../../../../src/catalog/pin-request.ts';
+import type { Event } from '../../../../src/consensus/api.ts';
+import { createProposer } from '../../../../src/node/replica/proposer.ts';
+import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';
+import {
+  type Command,
+  type CommandResult,
+  decodeEnvelope,
+  type Envelope,
+  encodeResult,
+  type SimpleCommand,
+} from '../../../../src/wire/command.ts';
+
+const clock: Clock = { now: () => ({ monoMs: performance.now(), skippedMs: 0 }), wallMs: () => 1 };
+const command: SimpleCommand = {
+  type: 'index.put',
+  index: 'knowledge_graph',
+  key: 'k',
+  value: {},
+  expectedVersion: null,
+};
+const applied = (index: number): CommandResult => ({
+  ok: true,
+  index,
+  version: index,
+  value: null,
+});
+
+/** A proposer over a queue that the test answers by hand. */
+function setUp(windowMax = 4) {
+  const sent: { ref: number; envelope: Envelope }[] = [];
+  const metrics = createMetrics();
+  const appliedIndex = { now: 0 };
+  const proposer = createProposer({
+    self: 'peer',
+    firstSession: 'a'.repeat(32),
+    windowMax,
+    idleEntriesMax: 1000,
+    appliedIndex: () => appliedIndex.now,
+    clock,
+    pinWallMs: () => 77,
+    metrics,
+    post: (event: Event) => {
+      if (event.type === 'propose')
+        sent.push({ ref: event.ref, envelope: decodeEnvelope(event.data) });
+    },
+  });
+  const answer = (at: number, result: CommandResult): void => {
+    const { ref } = sent[at] ?? { ref: 0 };
+    proposer.outcome(ref, { type: 'applied', index: 1, term: 1, result: encodeResult(result) });
+  };
+  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+  const propose = (timeoutMs = 5000, asked: Command = command) =>
+    proposer.propose(asked, { idempotency: null, timeoutMs }).catch((error: AgentError) => error);
+  return { proposer, sent, answer, turn, propose, metrics, appliedIndex };
+}
+
+describe('proposer', () => {
+  test('opens one session for many commands and numbers them from 1', async () => {
+    const { sent, answer, turn, propose } = setUp();
+    const both = [propose(), propose()];
+    await turn();
+    expect(sent.map(({ envelope }) => envelope.command.type)).toEqual(['session.open']);
+    answer(0, applied(1));
+    await turn();
+    expect(sent.slice(1).map(({ envelope }) => envelope.seq)).toEqual([1, 2]);
+    expect(new Set(sent.map(({ envelope }) => envelope.session)).size).toBe(1);
+    answer(1, applied(2));
+    answer(2, applied(3));
+    expect(await Promise.all(both)).toEqual([applied(2), applied(3)]);
+  });
+
+  test('never has a number further from the oldest unfinished than the window', async () => {
+    const { sent, answer, turn, propose } = setUp(4);
+    const all = Array.from({ length: 6 }, () => propose());
+    await turn();
+    answer(0, applied(1));
+    await turn();
+    expect(sent).toHaveLength(5);
+    // The second to fourth are done, but the first is not: 5 would push it out of the window.
+    for (const at of [2, 3, 4]) answer(at, applied(at));
+    await turn();
+    expect(sent).toHaveLength(5);
+    answer(1, applied(1));
+    await turn();
+    expect(sent.slice(5).map(({ envelope }) => envelope.seq)).toEqual([5, 6]);
+    answer(5, applied(5));
+    answer(6, applied(6));
+    await Promise.all(all);
+  });
+
+  test('what is wanted of a pin carries the time by which pins end', async () => {
+    const { sent, answer, turn, propose } = setUp();
+    const pin = pinPut('bafkreitest', {});
+    const all = [command, pin, { type: 'batch' as const, commands: [pin, command] }];
+    const proposed = all.map((one) => propose(5000, one));
+    await turn();
+    answer(0, applied(1));
+    await turn();
+    expect(sent.map(({ envelope }) => envelope.atMs)).toEqual([1, 1, 77, 77]);
+    for (const at of [1, 2, 3]) answer(at, applied(at + 1));
+    await Promise.all(proposed);
+  });
+
+  test('a refusal by a code that only a newer leader knows can still be told', async () => {
+    const { answer, turn, propose } = setUp();
+    const first = propose();
+    await turn();
+    answer(0, applied(1));
+    await turn();
+    const newer = {
+      ok: false,
+      index: 2,
+      code: 'too-late' as 'conflict',
+      detail: 'it was 5',
+    } as const;
+    answer(1, newer);
+    expect(await first).toEqual({ ...newer, code: 'internal' });
+  });
+
+  test('an expired session fails its command and serves no later one', async () => {
+    const { sent, answer, turn, propose } = setUp();
+    const first = propose();
+    await turn();
+    answer(0, applied(1));
+    await turn();
+    answer(1, { ok: false, index: 2, code: 'session-expired', detail: 'evicted' });
+    expect(await first).toMatchObject({ code: 'session-expired' });
+    const second = propose();
+    await turn();
+    expect(sent[2]?.envelope.command.type).toBe('session.open');
+    expect(sent[2]?.envelope.session).not.toBe(sent[0]?.envelope.session);
+    answer(2, applied(3));
+    await turn();
+    answer(3, applied(4));
+    expect(await second).toEqual(applied(4));
+  });
+
+  test('a session that was idle for very long is not relied on', async () => {
+    const { sent, answer, turn, propose, appliedIndex } = setUp();
+    const first = propose();
+    await turn();
+    answer(0, applied(1));
+    await turn();
+    answer(1, applied(2));
+    await first;
+    appliedIndex.now = 600;
+    const second = propose();
+    await turn();
+    expect(sent[2]?.envelope.command.type).toBe('session.open');
+    answer(2, applied(601));
+    await turn();
+    answer(3, applied(602));
+    expect(await second).toEqual(applied(602));
+  });
+
+  test('refusals and unknown ends are told as what they are', async () => {
+    const { proposer, sent, answer, turn, propose } = setUp();
+    const first = propose();
+    await turn();
+    answer(0, applied(1));
+    await turn();
+    const ref = sent[1]?.ref ?? 0;
+    proposer.outcome(ref, { type: 'refused', code: 'no-quorum', detail: 'alone' });
+    expect(await first).toMatchObject({ code: 'no-quorum' });
+    const second = propose();
+    await turn();
+    proposer.outcome(sent[2]?.ref ?? 0, { type: 'unknown' });
+    expect(await second).toMatchObject({ code: 'outcome-unknown' });
+  });
+
+  test('without anybody to open a session, the deadline ends the wait and nothing was sent', async () => {
+    const { sent, propose } = setUp();
+    expect(await propose(20)).toMatchObject({ code: 'no-quorum' });
+    expect(sent.map(({ envelope }) => envelope.command.type)).toEqual(['session.open']);
+  });
+
+  test('stopping ends everybody: what was sent may have happened, nothing else has', async () => {
+    const { proposer, answer, turn, propose, metrics } = setUp(4);
+    const first = propose();
+    await turn();
+    answer(0, applied(1));
+    await turn();
+    const more = Array.from({ length: 6 }, () => propose());
+    await turn();
+    proposer.stop(new AgentError('stopped', 'stopping'));
+    const ends = await Promise.all([first, ...more, propose()]);
+    const [sent, waited] = [{ code: 'outcome-unknown' }, { code: 'stopped' }];
+    expect(ends).toMatchObject([sent, sent, sent, sent, waited, waited, waited, waited]);
+    const failed = metrics.registry.getSingleMetric('bellwether_proposals_failed_total');
+    expect(failed).toBeInstanceOf(Counter);
+    metrics.stop();
+  });
+
+  test('who waits for a session when it stops has sent nothing, and no other is opened', async () => {
+    const { proposer, sent, turn, propose } = setUp();
+    const waiting = [propose(), propose()];
+    await turn();
+    proposer.stop(new AgentError('stopped', 'stopping'));
+    expect(await Promise.all(waiting)).toMatchObject([{ code: 'stopped' }, { code: 'stopped' }]);
+    expect(sent).toHaveLength(1);
+  });
+});

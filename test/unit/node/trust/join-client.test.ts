@@ -1,0 +1,67 @@
+/** Folders that a `join` finds: one that remembers the last try, and those that hold a node. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import {
+  lastWish,
+  type MemberFile,
+  openDataFolder,
+} from '../../../../src/node/datadir/data-folder.ts';
+import { foundCluster } from '../../../../src/node/trust/bootstrap.ts';
+import { joinCluster } from '../../../../src/node/trust/join-client.ts';
+import { createSystemClock } from '../../../../src/system/system-clock.ts';
+import { encodeJoinToken } from '../../../../src/wire/join-token.ts';
+import { clusterId, pair } from '../credentials.ts';
+
+const token = encodeJoinToken({
+  ...{ clusterId, networkKey: 'ab'.repeat(32), authority: pair.x },
+  ...{ id: '0'.repeat(16), secret: '1'.repeat(32), role: 'worker' },
+  // Nobody listens there: the discard port of loopback.
+  addresses: ['/ip4/127.0.0.1/tcp/9'],
+});
+
+test('a failed join keeps name and zone for the next try', async () => {
+  const path = mkdtempSync(join(tmpdir(), 'bellwether-joining-'));
+  try {
+    expect(lastWish(path)).toEqual({});
+    const folder = openDataFolder(path);
+    const wish = { name: 'w1', zone: 'attic', rank: 0 };
+    await expect(joinCluster(folder, token, wish, createSystemClock())).rejects.toThrow();
+    folder.release();
+    expect(lastWish(path)).toEqual({ nodeId: 'w1', zone: 'attic' });
+  } finally {
+    rmSync(path, { recursive: true, force: true });
+  }
+});
+
+test('a folder that holds a node is not joined with, nor started where that is not meant', async () => {
+  const path = mkdtempSync(join(tmpdir(), 'bellwether-joining-'));
+  const folder = openDataFolder(path);
+  try {
+    const wish = { name: 'm2', zone: 'attic', rank: 0 };
+    const refusal = () =>
+      joinCluster(folder, token, wish, createSystemClock()).then(
+        () => 'joined',
+        ({ message }: Error) => message,
+      );
+    const founded = await foundCluster(folder, { ...wish, workersMayLead: true }, Date.now());
+    expect(await refusal()).toMatch(/holds the node m2 already; it made a cluster of its own/);
+    expect(await refusal()).not.toContain('bellwether agent');
+    const member: MemberFile = {
+      ...{ version: 1, state: 'member', name: 'm2', clusterId: founded.clusterId },
+      ...{ epoch: 'e'.repeat(32), epochNumber: 1, parentEpoch: null, pastEpochs: [] },
+      ...{ certificate: null, bootstrap: true },
+    };
+    await folder.writeNode(member);
+    expect(await refusal()).toContain('it made a cluster of its own');
+    expect(await refusal()).toContain(`repair --as-new-node --force --data ${path}`);
+    await folder.writeNode({ ...member, left: true });
+    expect(await refusal()).toContain(`repair --as-new-node --data ${path}`);
+    await folder.writeNode({ ...member, bootstrap: false });
+    expect(await refusal()).toContain('start it with: bellwether agent');
+  } finally {
+    folder.release();
+    rmSync(path, { recursive: true, force: true });
+  }
+});

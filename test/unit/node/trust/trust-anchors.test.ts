@@ -1,0 +1,130 @@
+/** Which keys count: by the folder, by the log once it has come as far, by what a peer proves. */
+import { expect, test } from 'vitest';
+import type { LoggedStatement } from '../../../../src/catalog/query-identity.ts';
+import type { PublicAuthority } from '../../../../src/node/trust/credentials.ts';
+import { generateAuthority } from '../../../../src/node/trust/signatures.ts';
+import { signRetirement, signSuccession } from '../../../../src/node/trust/succession.ts';
+import { openAuthorities } from '../../../../src/node/trust/trust-anchors.ts';
+import { pair as a, certify, clusterId, issuedMs, stranger } from '../credentials.ts';
+
+const [b, c] = [await generateAuthority(), await generateAuthority()];
+const link = (from: typeof a, to: typeof a) => signSuccession(clusterId, { from, to }, issuedMs);
+const log: LoggedStatement[] = [
+  { kind: 'succession', statement: await link(a, b), atIndex: 10 },
+  {
+    kind: 'retirement',
+    statement: await signRetirement(clusterId, b, [a.x], issuedMs),
+    atIndex: 20,
+  },
+  { kind: 'succession', statement: await link(b, c), atIndex: 30 },
+];
+const chain = log.map(({ statement }) => statement);
+const folder = (...trusted: string[]): PublicAuthority => ({
+  ...{ version: 1, clusterId, trusted, root: a.x },
+});
+
+test('the log decides, and the folder is to hold what counts', async () => {
+  const keys = await openAuthorities(folder(a.x));
+  let changes = 0;
+  keys.onChanged(() => {
+    changes += 1;
+  });
+  await keys.follow([]);
+  expect([keys.signer(), changes]).toEqual([a.x, 0]);
+  for (const [n, accepted] of [
+    [1, [a.x, b.x]],
+    [2, [b.x]],
+    [3, [b.x, c.x]],
+  ] as const) {
+    await keys.follow(log.slice(0, n));
+    expect(keys.accepted()).toEqual(accepted);
+    expect(keys.papers().trusted).toEqual(accepted);
+    expect(keys.signer()).toBe(accepted.at(-1));
+    expect(changes).toBe(n);
+  }
+  expect(keys.refusal(a.x)).toMatchObject({ code: 'authority-retired' });
+  expect([a, b, c, stranger].map(({ x }) => keys.place(x))).toEqual([0, 1, 2, -1]);
+  expect(keys.chain()).toEqual(chain);
+});
+
+test('a log that is read from its beginning takes nothing from a folder that knows more', async () => {
+  const keys = await openAuthorities(folder(b.x, c.x));
+  for (const n of [0, 1, 2]) {
+    await keys.follow(log.slice(0, n));
+    expect([keys.accepted(), keys.signer()]).toEqual([[b.x, c.x], c.x]);
+    expect(keys.refusal(a.x)).toMatchObject({ code: 'authority-retired' });
+  }
+  await keys.follow(log);
+  expect(keys.accepted()).toEqual([b.x, c.x]);
+});
+
+test('what a peer proves counts until the log brings it, and signs nothing here', async () => {
+  const keys = await openAuthorities(folder(a.x));
+  let changes = 0;
+  keys.onChanged(() => {
+    changes += 1;
+  });
+  await keys.offer([await link(stranger, c), 'x']);
+  expect(changes).toBe(0);
+  expect(keys.accepted()).toEqual([a.x]);
+  await keys.offer(chain);
+  expect([keys.accepted(), keys.newest()]).toEqual([[a.x, b.x, c.x], c.x]);
+  expect([keys.signer(), keys.papers().trusted]).toEqual([a.x, [a.x]]);
+  await keys.follow(log);
+  expect([keys.accepted(), keys.signer(), changes]).toEqual([[b.x, c.x], c.x, 2]);
+});
+
+test('the log that brings what was proved before changes who signs, and that is told', async () => {
+  const keys = await openAuthorities(folder(a.x));
+  await keys.offer(chain.slice(0, 1));
+  let changes = 0;
+  keys.onChanged(() => {
+    changes += 1;
+  });
+  await keys.follow(log.slice(0, 1));
+  expect([keys.accepted(), keys.signer(), changes]).toEqual([[a.x, b.x], b.x, 1]);
+});
+
+test('the next start knows what a peer proved, and whose keys ended: certificates may be of them', async () => {
+  const keys = await openAuthorities(folder(a.x));
+  await keys.offer(chain.slice(0, 1));
+  const proved = await openAuthorities(keys.papers());
+  expect([proved.accepted(), proved.signer()]).toEqual([[a.x, b.x], a.x]);
+  await proved.follow(log);
+  expect(proved.papers().trusted).toEqual([b.x, c.x]);
+
+  const ended = await signRetirement(clusterId, c, [b.x], issuedMs);
+  await proved.follow([...log, { kind: 'retirement', statement: ended, atIndex: 40 }]);
+  const last = await openAuthorities(proved.papers());
+  expect(last.accepted()).toEqual([c.x]);
+  expect(last.refusal(b.x)).toMatchObject({ code: 'authority-retired' });
+  const { by } = await last.verifier().verify('certificate', await certify('n', { by: b }));
+  expect(by).toBe(b.x);
+});
+
+test('a false successor counts no longer than until the log names the true one', async () => {
+  const keys = await openAuthorities(folder(a.x));
+  const forged = await link(a, stranger);
+  await keys.offer([forged]);
+  await keys.follow(log.slice(0, 1));
+  expect([keys.accepted(), keys.newest()]).toEqual([[a.x, b.x], b.x]);
+  await keys.offer([forged, chain[2] ?? '']);
+  expect(keys.accepted()).toEqual([a.x, b.x, c.x]);
+  const letsIn = [a, b, c, stranger].map(({ x }) => keys.entryRefusal(x) === null);
+  expect(letsIn).toEqual([false, true, true, false]);
+});
+
+test('a false successor by a stolen key falls with it, and comes too late afterwards', async () => {
+  const keys = await openAuthorities(folder(a.x));
+  const forged = await link(a, stranger);
+  await keys.offer([forged]);
+  expect(keys.accepted()).toEqual([a.x, stranger.x]);
+  await keys.follow(log);
+  expect(keys.accepted()).toEqual([b.x, c.x]);
+  expect(keys.refusal(stranger.x)).toMatchObject({ code: 'authority-retired' });
+  expect(keys.papers().chain).toEqual(chain);
+  const fresh = await openAuthorities(folder(b.x));
+  await fresh.follow(log);
+  await fresh.offer([forged]);
+  expect(fresh.place(stranger.x)).toBe(-1);
+});

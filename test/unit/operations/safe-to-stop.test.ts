@@ -1,0 +1,103 @@
+/** Who gets the turn to stop, and for how long: by the clock of whoever judges it. */
+import { expect, test } from 'vitest';
+import type { Status } from '../../../src/consensus/api.ts';
+import type { Node } from '../../../src/node/node.ts';
+import {
+  createSafety,
+  createTurnClock,
+  type SafetyDeps,
+} from '../../../src/operations/safe-to-stop.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '../../../src/wire/node-message.ts';
+import { safetyAnswerSchema } from '../../../src/wire/operation-message.ts';
+import { paceOf } from '../node/membership/proposal-limiter.ts';
+
+test('a turn counts from when it was first seen, for its time and a grace', () => {
+  let nowMs = 5000;
+  const turns = createTurnClock(() => nowMs, 100);
+  const turn = { peer: 'p1', version: 7, forMs: 1000 };
+  expect(turns.inForce(null)).toBeNull();
+  expect(turns.inForce(turn)).toBe(turn);
+  nowMs += 1099;
+  expect(turns.inForce(turn)).toBe(turn);
+  nowMs += 1;
+  expect(turns.inForce(turn)).toBeNull();
+  // A turn that replaces it begins anew, and so does every turn for another leader.
+  const next = { ...turn, version: 9 };
+  expect(turns.inForce(next)).toBe(next);
+  expect(createTurnClock(() => nowMs, 100).inForce(turn)).toBe(turn);
+});
+
+interface Cluster {
+  readonly voters: readonly string[];
+  /** What the leader has heard of the others. */
+  readonly progress: readonly Partial<Status['progress'][number]>[];
+}
+
+/** A leader, alone in voting unless told otherwise, asked by the others. */
+function leader({ voters, progress }: Cluster = { voters: ['m1'], progress: [] }) {
+  const { pace, pass } = paceOf();
+  const proposed: string[] = [];
+  let answer = async (_from: string, body: Uint8Array) => body;
+  const members = ['m1', 'x1', 'x2', 'l1'].map((peerId) => ({ peerId, votes: peerId !== 'l1' }));
+  const node = {
+    self: 'm1',
+    directory: { certificateOf: (peer: string) => members.find(({ peerId }) => peerId === peer) },
+    runtime: {
+      mayAct: () => ({}),
+      status: () => ({
+        ...{ term: 1, progress, commitIndex: 0 },
+        configuration: { members, voters, outgoing: null },
+      }),
+    },
+    peers: {
+      pace,
+      serve: (_name: string, _need: string, served: typeof answer) => {
+        answer = served;
+      },
+    },
+  };
+  createSafety({
+    ...{ node: node as unknown as Node, leaseMs: 1000, nowMs: () => 0 },
+    turn: async () => null,
+    holding: async () => ({ held: [], allocated: 0 }),
+    propose: async (command) => {
+      proposed.push('peer' in command ? String(command.peer) : '');
+      return { ok: true, index: 1, version: 1, value: null };
+    },
+  } as Partial<SafetyDeps> as SafetyDeps);
+  const ask = async (peer: string, reserveMs?: number) => {
+    const body = await answer(peer, encodeNodeMessage({ peer, reserveMs }));
+    return decodeNodeMessage('safety answer', safetyAnswerSchema, body);
+  };
+  return { proposed, ask, reserve: (peer: string) => ask(peer, 1000), pass };
+}
+
+test('a voter that answers and writes nothing is no part of the quorum that stays', async () => {
+  const voters = ['m1', 'x1', 'x2'];
+  const heard = { match: 0, lastAckMs: 0, steadySinceMs: -10_000 };
+  const codesWhen = async (cannotLead: string | null) => {
+    const x2 = { ...heard, peer: 'x2', cannotLead };
+    const progress = [{ ...heard, peer: 'x1', cannotLead: null }, x2];
+    const { reasons } = await leader({ voters, progress }).ask('x1');
+    return reasons.map(({ code }) => code);
+  };
+  expect(await codesWhen(null)).toEqual([]);
+  expect(await codesWhen('draining')).toEqual([]);
+  for (const word of ['store-failed', 'corrupt', 'store-not-writable'])
+    expect(await codesWhen(word)).toEqual(['quorum']);
+});
+
+test('a leecher may stop without a turn, so it can’t take it from the others', async () => {
+  const { proposed, reserve } = leader();
+  expect(await reserve('l1')).toMatchObject({ acting: true, reserved: true, reasons: [] });
+  expect(proposed).toEqual([]);
+});
+
+test('a member that asks for the turn all the time fills no log, and gets it later', async () => {
+  const { proposed, reserve, pass } = leader();
+  for (let i = 0; i < 10; i++) expect(await reserve('x1')).toMatchObject({ reserved: true });
+  await expect(reserve('x1')).rejects.toMatchObject({ code: 'overloaded' });
+  expect(proposed).toHaveLength(10);
+  pass(10_000);
+  expect(await reserve('x1')).toMatchObject({ reserved: true });
+});

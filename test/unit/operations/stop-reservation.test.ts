@@ -1,0 +1,88 @@
+/** Who was told that it may stop keeps the turn; what is given back is one turn, never the next. */
+import { expect, test } from 'vitest';
+import { AgentError } from '../../../src/base/error.ts';
+import type { StopTurn } from '../../../src/catalog/query-operations.ts';
+import { createOwnTurn } from '../../../src/operations/stop-reservation.ts';
+
+const no = [{ code: 'quorum', detail: 'no' }];
+
+function bench() {
+  const state = {
+    nowMs: 1000,
+    turn: null as StopTurn | null,
+    released: [] as number[],
+    failures: 0,
+    answers: true,
+  };
+  const own = createOwnTurn({
+    self: 'me',
+    nowMs: () => state.nowMs,
+    turn: async () => state.turn,
+    release: async (version) => {
+      state.released.push(version);
+      if (!state.answers) throw new AgentError('outcome-unknown', 'no answer');
+      if (state.turn?.version === version) state.turn = null;
+    },
+    onFailure: () => {
+      state.failures += 1;
+    },
+  });
+  const granted = (version: number) => async () => {
+    state.turn = { peer: 'me', version, forMs: 5000 };
+    return [];
+  };
+  const settled = () => new Promise((resolve) => setImmediate(resolve));
+  return { state, own, granted, settled };
+}
+
+test('a turn of an earlier run is over once this node runs again', async () => {
+  const { state, own, settled } = bench();
+  state.turn = { peer: 'me', version: 7, forMs: 5000 };
+  own.seen();
+  own.seen();
+  await settled();
+  expect(state.released).toEqual([7]);
+});
+
+test('whoever was told yes keeps the turn for its time, whatever is asked later', async () => {
+  const { state, own, granted, settled } = bench();
+  expect(await own.take(5000, granted(7))).toEqual([]);
+  expect(await own.take(5000, async () => no)).toEqual(no);
+  state.nowMs += 4999;
+  own.seen();
+  await settled();
+  expect(state.released).toEqual([]);
+  state.nowMs += 1;
+  own.seen();
+  await settled();
+  expect(state.released).toEqual([7]);
+});
+
+test('a turn that was granted although the answer was lost is given back', async () => {
+  const { state, own, granted, settled } = bench();
+  await own.take(5000, async () => {
+    own.seen();
+    await granted(7)();
+    return no;
+  });
+  expect(state.released).toEqual([]);
+  own.seen();
+  await settled();
+  expect(state.released).toEqual([7]);
+});
+
+test('no new turn is asked for before the end of a release is known', async () => {
+  const { state, own, granted } = bench();
+  state.turn = { peer: 'me', version: 7, forMs: 5000 };
+  state.answers = false;
+  await expect(own.giveBack()).rejects.toMatchObject({ code: 'outcome-unknown' });
+  expect(await own.take(5000, granted(9))).toMatchObject([{ code: 'leader-unreachable' }]);
+  expect(state.turn).toMatchObject({ version: 7 });
+  state.answers = true;
+  expect(await own.take(5000, granted(9))).toEqual([]);
+  expect(state.released).toEqual([7, 7, 7]);
+  expect(state.turn).toMatchObject({ version: 9 });
+  await own.giveBack();
+  await expect(own.giveBack()).rejects.toMatchObject({ code: 'not-found' });
+  expect(state).toMatchObject({ turn: null, failures: 0 });
+});

@@ -1,0 +1,135 @@
+import { expect, test } from 'vitest';
+import { AgentError } from '../../../src/base/error.ts';
+import { type AddingDeps, createAdding } from '../../../src/replication/add.ts';
+import { createTasks } from '../../../src/replication/tasks.ts';
+import type { Command, Envelope } from '../../../src/wire/command.ts';
+import { createFakeEngine } from './fake-engine.ts';
+
+async function* noEntries() {}
+
+async function* emptyFiles(...paths: string[]) {
+  for (const path of paths) yield { path, content: (async function* () {})() };
+}
+
+/** Where nothing else is said the pin is made, and nothing was known of the content. */
+const addingWith = (change: Partial<AddingDeps>) =>
+  createAdding({
+    ...{ engine: createFakeEngine(), tasks: createTasks(() => 0), node: 'me', wallMs: () => 0 },
+    appliedIndex: () => 1,
+    isPinned: async () => true,
+    metadataOf: async () => null,
+    propose: async () => ({ ok: true, index: 6, version: null, value: null }),
+    ...change,
+  });
+
+test('a repeat at another time is the same request, for another pin it is not', async () => {
+  let nowMs = 0;
+  const asked: Envelope['idempotency'][] = [];
+  const adding = addingWith({
+    wallMs: () => nowMs++,
+    propose: async (_command, { idempotency }) => {
+      asked.push(idempotency);
+      return { ok: true, index: 2, version: null, value: null };
+    },
+  });
+  const options = { name: 'a', bytesTotal: null, min: 1, max: 2 };
+  for (const more of [{}, {}, { max: 3 }, { idempotencyKey: null }])
+    await adding.add(noEntries(), { ...options, idempotencyKey: 'k', ...more });
+  const [first, repeat, other, none] = asked;
+  expect(first?.key).toBe('k');
+  expect(repeat).toEqual(first);
+  expect(other?.requestHash).not.toBe(first?.requestHash);
+  expect(none).toBeNull();
+});
+
+test('a refused pin leaves nothing behind that only it wanted', async () => {
+  const adding = addingWith({
+    propose: async () => ({ ok: false, index: 7, code: 'conflict', detail: 'the key came before' }),
+  });
+  const options = { name: 'a', bytesTotal: null, min: 1, max: 2, labels: {}, idempotencyKey: 'k' };
+  const { item } = await adding.add(noEntries(), options);
+  expect(item).not.toHaveProperty('isNew');
+  expect([6, 7].map((index) => adding.added.isRefused(item.cid, index))).toEqual([false, true]);
+  await adding.add(noEntries(), options);
+  expect(adding.added.isRefused(item.cid, 7)).toBe(true);
+  adding.added.forget(item.cid);
+  await adding.add(noEntries(), options); // it is here already, for another reason
+  expect(adding.added.isRefused(item.cid, 7)).toBe(false);
+});
+
+test.each([
+  ['no-quorum', true],
+  ['overloaded', true],
+  ['outcome-unknown', false],
+  ['session-expired', false],
+  ['stopped', false],
+] as const)('after %s the copy is needless: %s', async (code, needless) => {
+  const adding = addingWith({
+    appliedIndex: () => 5,
+    propose: async () => {
+      throw new AgentError(code, 'no pin was made');
+    },
+  });
+  const options = { name: 'a', bytesTotal: null, idempotencyKey: null };
+  await expect(adding.add(noEntries(), options)).rejects.toMatchObject({ code });
+  expect(adding.added.isRefused('bafyadded', 5)).toBe(needless);
+  adding.added.forget('bafyadded');
+  await expect(adding.add(noEntries(), options)).rejects.toMatchObject({ code });
+  expect(adding.added.isRefused('bafyadded', 5)).toBe(false); // it was here before
+});
+
+test('where the catalog can not be asked nobody wants the copy', async () => {
+  const adding = addingWith({
+    appliedIndex: () => 5,
+    metadataOf: async () => {
+      throw new AgentError('overloaded', 'too many readers');
+    },
+  });
+  const options = { name: 'a', bytesTotal: null, idempotencyKey: null };
+  await expect(adding.add(noEntries(), options)).rejects.toMatchObject({ code: 'overloaded' });
+  expect(adding.added.isRefused('bafyadded', 5)).toBe(true);
+});
+
+test('an old Idempotency-Key makes no pin anew, and does not say so', async () => {
+  const adding = addingWith({
+    appliedIndex: () => 200,
+    isPinned: async () => false,
+    propose: async () => ({ ok: true, index: 100, version: 1, value: null }),
+  });
+  const options = { name: 'a', bytesTotal: null, min: 1, max: 2, idempotencyKey: 'k' };
+  await expect(adding.add(noEntries(), options)).rejects.toMatchObject({ code: 'conflict' });
+});
+
+test.each([
+  ['of the folder that is the root', ['folder/a.txt', 'folder/b/c.txt'], 'a.txt\nb/c.txt'],
+  ['of several entries', ['a.txt', 'b/c.txt'], 'a.txt\nb/c.txt'],
+])('metadata has the paths below the CID: %s', async (_, paths, text) => {
+  const proposed: Command[] = [];
+  const adding = addingWith({
+    propose: async (command) => {
+      proposed.push(command);
+      return { ok: true, index: 2, version: null, value: null };
+    },
+  });
+  const options = { name: 'a', bytesTotal: null, min: 1, max: 2, idempotencyKey: null };
+  await adding.add(emptyFiles(...paths), options);
+  expect(proposed).toMatchObject([{ commands: [{ type: 'pin.put' }, { value: { text } }] }]);
+});
+
+test('metadata that somebody else wrote of the same content stays', async () => {
+  const types = async (there: Record<string, unknown> | null) => {
+    let made: Command | null = null;
+    const adding = addingWith({
+      metadataOf: async () => there,
+      propose: async (command) => {
+        made = command;
+        return { ok: true, index: 2, version: null, value: null };
+      },
+    });
+    await adding.add(noEntries(), { name: 'a', bytesTotal: null, idempotencyKey: null });
+    return (made as unknown as { commands: Command[] }).commands.map(({ type }) => type);
+  };
+  expect(await types({ title: 'x' })).toEqual(['pin.put']);
+  for (const ours of [null, { addedAtMs: 5 }])
+    expect(await types(ours)).toEqual(['pin.put', 'index.put']);
+});

@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import { nodeViews } from '../../../../src/replication/leader/node-views.ts';
+import { createObserved } from '../../../../src/replication/leader/observed.ts';
+import { certificateOf } from '../../../scenario/cluster.ts';
+
+const hourMs = 3_600_000;
+
+test.each([
+  [30_000, 'failed', 30_000],
+  [120_000, 'failed', hourMs],
+  [120_000, 'alive', 120_000],
+] as const)(
+  'a leader of %i ms takes a member that all call %s as gone for %i ms',
+  (leadMs, state, goneForMs) => {
+    const [view] = nodeViews({
+      members: [certificateOf('w1', 'worker')],
+      observed: createObserved(),
+      nowMs: 10 * hourMs,
+      leadsSinceMs: 10 * hourMs - leadMs,
+      healthOf: () => ({ health: 'unknown', flapsForMs: 0, state, lastSeenMs: hourMs }),
+      isDraining: () => false,
+    });
+    expect(view?.goneForMs).toBe(goneForMs);
+  },
+);

@@ -1,0 +1,95 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import { type AgentMetrics, createMetrics } from '../../../src/node/telemetry/metrics.ts';
+import { createOrders } from '../../../src/replication/orders.ts';
+import {
+  decodeNodeMessage,
+  encodeNodeMessage,
+  type Order,
+  orderAnswerSchema,
+} from '../../../src/wire/node-message.ts';
+import { createFakeEngine } from './fake-engine.ts';
+
+const epoch = 'e'.repeat(32);
+const cid = 'bafkreiabcdefgh';
+const challenge = { type: 'challenge', cid, blockIndex: 0, nonce: 'n'.repeat(16) } as const;
+let metrics: AgentMetrics | null = null;
+afterEach(() => metrics?.stop());
+
+/** A node whose fence stands at `fence`; `broken` says yes to everything. */
+function setUp(fence: number, broken = false, acts: number | null = null) {
+  const engine = createFakeEngine();
+  engine.set('bafkreiabcdefgh', 'pinned');
+  const refused: number[] = [];
+  const executed: number[] = [];
+  const own = createMetrics();
+  metrics = own;
+  const orders = createOrders({
+    self: 'me',
+    engine,
+    metrics: own,
+    order: ({ term }) => Promise.resolve({ execute: broken || term >= fence, fence }),
+    mayAct: () => (acts === null ? null : { epoch, term: acts }),
+    request: () => Promise.reject(new Error('nobody is asked')),
+    onHurry: () => undefined,
+    onRefused: (_from, order) => refused.push(order.term),
+    onExecuted: (_from, order) => executed.push(order.term),
+  });
+  const take = (term: number, order: Order['order'] = challenge) =>
+    orders.take('leader', encodeNodeMessage({ epoch, term, order }));
+  return { engine, orders, refused, executed, take };
+}
+
+test('an order below the fence is refused, told, and does nothing', async () => {
+  const { engine, refused, executed, take } = setUp(5);
+  const answer = decodeNodeMessage('answer', orderAnswerSchema, await take(4));
+  expect(answer).toMatchObject({ executed: false, fence: 5, proof: null });
+  expect(engine.asked).toEqual([]);
+  expect(refused).toEqual([4]);
+  expect(executed).toEqual([]);
+});
+
+test('an order at the fence is executed', async () => {
+  const { engine, executed, take } = setUp(5);
+  const answer = decodeNodeMessage('answer', orderAnswerSchema, await take(5));
+  expect(answer.executed).toBe(true);
+  expect(executed).toEqual([5]);
+  expect(answer.proof).toMatch(/^[0-9a-f]{64}$/);
+  expect(engine.asked).toEqual(['prove bafkreiabcdefgh']);
+});
+
+test('the place that executes doesn’t trust a fence that says yes to everything', async () => {
+  const { engine, take } = setUp(5, true);
+  await expect(take(4)).rejects.toThrow('below the fence');
+  expect(engine.asked).toEqual([]);
+});
+
+test('whoever may not act gives no orders', async () => {
+  const { orders } = setUp(5);
+  await expect(orders.give('other', { type: 'hurry', cids: [] }, 100)).rejects.toMatchObject({
+    code: 'not-leader',
+  });
+});
+
+test('a proof that the leader’s own disk never gives is waited for no longer than another’s', async () => {
+  const { engine, orders } = setUp(5, false, 5);
+  engine.prove = () => new Promise(() => undefined);
+  const order = { type: 'challenge', cid: 'a', blockIndex: 0, nonce: 'n' } as const;
+  await expect(orders.give('me', order, 20)).rejects.toMatchObject({ code: 'timeout' });
+});
+
+test.each([challenge, { type: 'verify', cid } as const])(
+  'an order that the disk holds up ($type) is answered when its giver has given up',
+  async (order) => {
+    const { engine, take } = setUp(5);
+    engine.prove = () => new Promise(() => undefined);
+    engine.verify = () => new Promise(() => undefined);
+    vi.useFakeTimers();
+    try {
+      const answered = expect(take(5, order)).rejects.toMatchObject({ code: 'timeout' });
+      await vi.advanceTimersByTimeAsync(600_000);
+      await answered;
+    } finally {
+      vi.useRealTimers();
+    }
+  },
+);

@@ -1,0 +1,37 @@
+/** Who answers a brief question, with a writer that says how much it has to do. */
+import { expect, test } from 'vitest';
+import { createBriefQuestions } from '../../../src/store/inline-queries.ts';
+
+const stats = { type: 'query', name: 'stats', args: {} } as const;
+
+function writerThat(isBusy: () => boolean) {
+  let asked = 0;
+  const ask = async () => {
+    asked += 1;
+    await new Promise(setImmediate);
+    asked -= 1;
+    return 'answer';
+  };
+  return { ask, pending: () => asked + Number(isBusy()) };
+}
+
+test('an idle writer answers a few at once, and no more', async () => {
+  const idle = writerThat(() => false);
+  const brief = createBriefQuestions(idle, () => true);
+  const answers = await Promise.all(Array.from({ length: 300 }, () => brief.ask(stats)));
+  expect(answers.filter((answer) => answer === 'answer')).toHaveLength(4);
+  expect(answers.filter((answer) => answer === null)).toHaveLength(296);
+});
+
+test('a busy one is waited for where no reader runs', async () => {
+  let looks = 0;
+  const soonFree = writerThat(() => ++looks < 4);
+  expect(await createBriefQuestions(soonFree, () => false).ask(stats)).toBe('answer');
+  const busy = writerThat(() => true);
+  expect(await createBriefQuestions(busy, () => true).ask(stats)).toBe(null);
+});
+
+test('one that stays busy, because its disk hangs, is not', async () => {
+  const busy = writerThat(() => true);
+  expect(await createBriefQuestions(busy, () => false).ask(stats)).toBe(null);
+});

@@ -1,0 +1,57 @@
+/** A file that is there and can't be read is neither damaged nor absent. */
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { z } from 'zod';
+import { loadConfig } from '../../../src/node/config/config.ts';
+import { finishChange } from '../../../src/node/datadir/atomic-swap.ts';
+import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
+import { certificateFile } from '../../../src/node/trust/credentials.ts';
+import { clashFile, readClashMark } from '../../../src/node/trust/identity-clash.ts';
+import { openKeyRing } from '../../../src/node/trust/network-key-ring.ts';
+import { readStoredJson } from '../../../src/system/stored-file.ts';
+
+let dir = '';
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), 'bellwether-stored-'));
+});
+afterEach(() => rmSync(dir, { recursive: true, force: true }));
+
+test.each<[string, () => unknown]>([
+  ['node.json', () => openDataFolder(dir)],
+  ['change.json', () => finishChange(dir)],
+  [certificateFile, () => loadConfig({ file: null, env: {}, flags: { data: dir } })],
+  [clashFile, () => readClashMark(dir)],
+  ['network-keys.json', () => openKeyRing({ dir, file: null })],
+])('%s is told as the operating system tells it', async (name, read) => {
+  // What nobody can read as a file, not even root.
+  mkdirSync(join(dir, name));
+  await expect((async () => read())()).rejects.toMatchObject({ code: 'EISDIR' });
+});
+
+test("another user's folder is not one without a certificate", () => {
+  const isRoot = process.geteuid?.() === 0;
+  chmodSync(dir, 0);
+  if (isRoot) process.seteuid?.(65534);
+  try {
+    expect(() => loadConfig({ file: null, env: {}, flags: { data: dir } })).toThrow(
+      /^EACCES.*open/,
+    );
+  } finally {
+    if (isRoot) process.seteuid?.(0);
+    chmodSync(dir, 0o700);
+  }
+});
+
+test('JSON that does not fit is damage, and the text names the file and the field', () => {
+  const path = join(dir, 'some.json');
+  const read = () => readStoredJson(path, z.object({ count: z.number() }));
+  expect(read()).toBeNull();
+  writeFileSync(path, '{"count":3}');
+  expect(read()).toEqual({ count: 3 });
+  writeFileSync(path, '{"count":');
+  expect(read).toThrow(`${path} is not JSON`);
+  writeFileSync(path, '{"count":"3"}');
+  expect(read).toThrow(/some\.json: count: .*number/);
+});
