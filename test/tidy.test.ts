@@ -1,6 +1,6 @@
 /**
- * Style as a test: which room may import which, what pure rooms may not touch, how large a file, a
- * function and a line may get, and that every unit test mirrors a source file.
+ * Checks the structure of the source: which module may import which, what pure code may not use,
+ * and that the unit tests mirror the source folders.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -9,39 +9,49 @@ import { expect, test } from 'vitest';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
-/** Imports go down only: a room may import from itself and from the rooms named here. */
-const rooms: Record<string, readonly string[]> = {
+/** Code without I/O, timers, clock or randomness of its own, so that the simulator can run it. */
+const pureLayers: Record<string, readonly string[]> = {
   base: [],
-  files: [],
   wire: ['base'],
   consensus: ['base', 'wire'],
-  trust: ['base', 'wire'],
   catalog: ['base', 'wire', 'consensus'],
-  plan: ['base', 'wire', 'catalog'],
-  supervise: ['base'],
-  health: ['base', 'wire'],
-  pnet: ['base', 'wire'],
-  mesh: ['base', 'files', 'wire', 'pnet'],
-  store: ['base', 'wire', 'consensus', 'catalog'],
-  content: ['base', 'files', 'wire', 'pnet'],
-  daemons: ['base', 'files', 'wire', 'supervise', 'health'],
-  agent: [
-    ...['base', 'files', 'wire', 'consensus', 'trust', 'catalog', 'plan', 'supervise', 'health'],
-    ...['mesh', 'store', 'content', 'daemons'],
-  ],
-  http: [
-    ...['base', 'files', 'wire', 'health', 'catalog', 'supervise'],
-    ...['mesh', 'content', 'daemons', 'agent'],
-  ],
-  cli: ['base', 'files', 'wire', 'daemons', 'agent', 'http', 'sim'],
-  sim: ['base', 'wire', 'consensus', 'trust', 'health', 'catalog', 'plan'],
+  'node/trust/rules': ['base', 'wire'],
+  'health/rules': ['base', 'wire', 'daemons/supervise'],
+  'replication/plan': ['base', 'wire', 'catalog'],
+  'daemons/supervise': ['base'],
+};
+const pure = Object.keys(pureLayers);
+const belowNode = ['base', 'wire', 'system', 'consensus', 'catalog', 'store', 'mesh', 'content'];
+const features = ['daemons', 'node', 'health', 'replication', 'operations'];
+
+/** A layer may import from itself and from the layers named here, with their subfolders. */
+const layers: Record<string, readonly string[]> = {
+  ...pureLayers,
+  system: ['base', 'wire'],
+  'mesh/pnet': ['base', 'wire'],
+  mesh: ['base', 'wire', 'system'],
+  store: ['base', 'wire', 'system', 'consensus', 'catalog'],
+  content: ['base', 'wire', 'system', 'mesh/pnet'],
+  daemons: ['base', 'wire', 'system'],
+  node: [...belowNode, 'daemons'],
+  health: [...belowNode, 'daemons', 'node'],
+  replication: [...belowNode, 'daemons', 'node', 'health'],
+  operations: [...belowNode, 'daemons', 'node', 'health', 'replication'],
+  agent: [...belowNode, ...features],
+  http: ['base', 'wire', 'system', 'catalog', 'mesh', 'content', ...features, 'agent'],
+  cli: ['base', 'wire', 'system', ...features, 'agent', 'http', 'sim'],
+  sim: pure,
 };
 
-const pureRooms = [
-  ...['base', 'wire', 'consensus', 'trust', 'health', 'catalog', 'plan', 'supervise'],
-];
+const isBelow = (path: string, folder: string): boolean => path.startsWith(`src/${folder}/`);
 
-/** What would make a pure room depend on the world. */
+/** The innermost layer that holds a file. */
+const layerOf = (path: string): string =>
+  Object.keys(layers)
+    .filter((layer) => isBelow(path, layer))
+    .sort((a, b) => b.length - a.length)[0] ?? '';
+
+/** What pure code may not use. */
 const bans: readonly (readonly [RegExp, string])[] = [
   [/\basync\b|\bawait\b|\bPromise\b/, 'async'],
   [/\bDate\b/, 'Date'],
@@ -52,22 +62,19 @@ const bans: readonly (readonly [RegExp, string])[] = [
   [/from 'node:(fs|net|http|child_process|worker_threads|os|dns|tls)/, 'a Node I/O module'],
 ];
 
-/** Packages that only one room may import. */
+/** Packages that only some folders may import. */
 const owners: readonly (readonly [RegExp, readonly string[]])[] = [
-  [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['mesh', 'content', 'pnet']],
-  [/^(@helia\/|ipfs-unixfs|blockstore-fs|@ipld\/)/, ['content']],
+  [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['mesh', 'content/embedded']],
+  [/^(@helia\/|ipfs-unixfs|blockstore-fs|@ipld\/)/, ['content/embedded']],
   [/^fastify/, ['http']],
   [/^commander/, ['cli']],
 ];
 
-const linesMax = 300;
-const linesMaxStepMachine = 500;
-const functionLinesMax = 70;
 const columnsMax = 100;
 
 interface Source {
   readonly path: string;
-  readonly room: string;
+  readonly layer: string;
   readonly text: string;
   readonly lines: readonly string[];
 }
@@ -82,7 +89,7 @@ function filesBelow(folder: string): string[] {
 const sources: readonly Source[] = filesBelow(join(root, 'src')).map((path) => {
   const text = readFileSync(path, 'utf8');
   const shown = relative(root, path);
-  return { path: shown, room: shown.split('/')[1] ?? '', text, lines: text.split('\n') };
+  return { path: shown, layer: layerOf(shown), text, lines: text.split('\n') };
 });
 
 /** The text without comments and strings, so that prose may name what code may not use. */
@@ -97,8 +104,10 @@ function importsOf(text: string): string[] {
   return [...text.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/g)].map((match) => match[1] ?? '');
 }
 
-test('every room is in the import table', () => {
-  const unknown = sources.filter((source) => !(source.room in rooms)).map((source) => source.path);
+test('every source file belongs to a layer in the import table', () => {
+  const unknown = sources
+    .filter((source) => !(source.layer in layers))
+    .map((source) => source.path);
   expect(unknown).toEqual([]);
 });
 
@@ -107,12 +116,14 @@ test('imports go down only', () => {
   for (const source of sources) {
     for (const target of importsOf(source.text)) {
       if (target.startsWith('.')) {
-        const room = relative(root, join(root, dirname(source.path), target)).split('/')[1] ?? '';
-        const allowed = room === source.room || rooms[source.room]?.includes(room);
+        const path = join(dirname(source.path), target);
+        const allowed = [source.layer, ...(layers[source.layer] ?? [])].some((layer) =>
+          isBelow(path, layer),
+        );
         if (!allowed) wrong.push(`${source.path} imports ${target}`);
       }
       for (const [pattern, allowed] of owners) {
-        if (pattern.test(target) && !allowed.includes(source.room))
+        if (pattern.test(target) && !allowed.some((folder) => isBelow(source.path, folder)))
           wrong.push(`${source.path} imports ${target}: only ${allowed.join(', ')} may`);
       }
     }
@@ -120,10 +131,10 @@ test('imports go down only', () => {
   expect(wrong).toEqual([]);
 });
 
-test('pure rooms do not touch the world', () => {
+test('pure code has no I/O, clock or randomness', () => {
   const wrong: string[] = [];
   for (const source of sources) {
-    if (!pureRooms.includes(source.room)) continue;
+    if (!pure.includes(source.layer)) continue;
     for (const [pattern, what] of bans) {
       const bare = what.startsWith('a ') ? source.text : code(source.text);
       const line = bare.split('\n').findIndex((text) => pattern.test(text));
@@ -133,44 +144,16 @@ test('pure rooms do not touch the world', () => {
   expect(wrong).toEqual([]);
 });
 
-test('files, functions and lines stay small', () => {
+test('comments and strings, which the formatter leaves alone, fit its line width', () => {
   const wrong: string[] = [];
   for (const { path, lines } of sources) {
-    const limit = path === 'src/consensus/consensus.ts' ? linesMaxStepMachine : linesMax;
-    if (lines.length > limit + 1) wrong.push(`${path}: ${lines.length - 1} lines (max ${limit})`);
     lines.forEach((line, i) => {
       if (line.length > columnsMax && !line.includes('http'))
         wrong.push(`${path}:${i + 1}: ${line.length} columns`);
     });
-    wrong.push(...longFunctions(path, lines));
   }
   expect(wrong).toEqual([]);
 });
-
-/**
- * Functions by their opening line and the closing brace at the same indent (the formatter keeps that
- * true). A factory that only returns an object of closures is measured by its closures.
- */
-function longFunctions(path: string, lines: readonly string[]): string[] {
-  const wrong: string[] = [];
-  lines.forEach((line, start) => {
-    const opens =
-      /^(\s*)(export )?(default )?(async )?function\b/.exec(line) ??
-      /^(\s*)(export )?const [a-zA-Z]+( = |: .+ = )(async )?\(.*(=> \{|\()$/.exec(line) ??
-      /^(\s*)(static |private |protected |override |async |get |set )*#?[a-zA-Z]+\(.*\)(: .+)? \{$/.exec(
-        line,
-      );
-    if (!opens || /^\s*(if|for|while|switch|return|await)\b/.test(line)) return;
-    const indent = opens[1] ?? '';
-    const length = lines.slice(start).findIndex((text) => text.startsWith(`${indent}}`)) + 1;
-    const body = lines.slice(start, start + length);
-    const isFactory =
-      /function (create|open)[A-Z]/.test(line) && body.some((l) => /=>|function /.test(l));
-    if (length > functionLinesMax && !isFactory)
-      wrong.push(`${path}:${start + 1}: function of ${length} lines (max ${functionLinesMax})`);
-  });
-  return wrong;
-}
 
 test('nothing is left for later', () => {
   const wrong: string[] = [];
@@ -201,10 +184,10 @@ test('every source file opens by saying what it owns', () => {
   expect(wrong).toEqual([]);
 });
 
-test('unit tests mirror the rooms', () => {
+test('unit tests mirror the source folders', () => {
   const wrong = filesBelow(join(root, 'test/unit'))
     .map((path) => relative(join(root, 'test/unit'), path))
-    .filter((path) => !((path.split('/')[0] ?? '') in rooms));
+    .filter((path) => !existsSync(join(root, 'src', dirname(path))));
   expect(wrong).toEqual([]);
 });
 

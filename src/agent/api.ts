@@ -3,11 +3,16 @@
  * into the step machine.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
-import type { AddEntry, AddedItem, PinStatus, Span } from '../content/api.ts';
+import type { AddEntry, AddedItem, Span } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
+import type { LeaderAnswer } from '../node/replica/leadership.ts';
+import type { AgentEvent } from '../node/telemetry/event-log.ts';
+import type { IdentityFace } from '../node/trust/api.ts';
 import type { Operations } from '../operations/api.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
+import type { PinReport } from '../replication/pin-reports.ts';
+import type { Task } from '../replication/tasks.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import type { Resources } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
@@ -20,167 +25,16 @@ export type Readiness = Mode & {
   readonly unmet: readonly string[];
 };
 
-export interface LeaderAnswer {
-  /** This node leads and acts right now. */
-  readonly acting: boolean;
-  readonly leader: { name: string; peerId: PeerId; role: Role; statusUrl: string | null } | null;
-  readonly term: number;
-  /** RFC 3339: since when this leader is known here, or null. */
-  readonly since: string | null;
-  readonly reason: string | null;
-}
-
 /** `GET /status`, exactly as in the HTTP contract (docs/status-api.md). */
 export type StatusPage = Record<string, unknown> & {
   readonly node: { readonly name: string; readonly peerId: PeerId; readonly role: Role };
 };
-
-export interface AgentEvent {
-  readonly seq: number;
-  /** RFC 3339. */
-  readonly at: string;
-  readonly type: string;
-  readonly data: Record<string, unknown>;
-}
-
-/** Long work that a caller may watch. */
-export interface Task {
-  readonly id: string;
-  readonly kind: 'add' | 'get';
-  readonly state: 'running' | 'done' | 'failed';
-  readonly bytesDone: number;
-  readonly bytesTotal: number | null;
-  readonly startedAt: string;
-  readonly endedAt: string | null;
-  readonly error: string | null;
-  readonly result: unknown;
-}
-
-/** Where the copies of one pin are, as the answering node knows. */
-export interface PinReport {
-  readonly cid: CidText;
-  readonly name: string;
-  readonly bytes: number | null;
-  readonly blocks: number | null;
-  readonly min: number;
-  readonly max: number;
-  readonly labels: Readonly<Record<string, string>>;
-  /** RFC 3339; null: it stays for good. */
-  readonly expiresAt: string | null;
-  readonly createdAt: string;
-  readonly version: number;
-  readonly allocations: readonly PeerId[];
-  /** null: no leader told, or fewer than `min` while it has still to check others. */
-  readonly verified: number | null;
-  /** Copies that a new leader has still to hear of or to ask for their proof; null: none told. */
-  readonly checking: number | null;
-  readonly copies: readonly {
-    peerId: PeerId;
-    node: string;
-    status: PinStatus | null;
-    verified: boolean | null;
-    ageMs: Ms | null;
-  }[];
-}
 
 export interface Fresh<T> {
   readonly value: T;
   readonly appliedIndex: LogIndex;
   /** How long ago this copy had all that was committed, ms; null: never, as far as is known. */
   readonly staleMs: Ms | null;
-}
-
-export interface TokenMade {
-  /** The text for `bellwether join`; it is shown once and kept nowhere. */
-  readonly token: string;
-  readonly id: string;
-  readonly role: Role;
-  readonly name: string | null;
-  readonly expiresAtMs: Ms;
-}
-
-export interface TokenReport extends Omit<TokenMade, 'token'> {
-  readonly zone: string | null;
-  readonly state: 'open' | 'used' | 'expired';
-  readonly usedBy: PeerId | null;
-}
-
-export interface RoleSet {
-  readonly name: string;
-  readonly peerId: PeerId;
-  readonly role: Role;
-  readonly was: Role;
-  readonly zone: string;
-  /** false: record and certificate said so already. */
-  readonly changed: boolean;
-  /** It led, and gave the lead away first. */
-  readonly handedOver: boolean;
-}
-
-export interface AuthorityReport {
-  /** Oldest first; the last one that is not retired signs. */
-  readonly authorities: readonly {
-    readonly fingerprint: string;
-    readonly state: 'signing' | 'accepted' | 'retired';
-  }[];
-  readonly members: readonly {
-    readonly name: string;
-    readonly peerId: PeerId;
-    readonly role: Role;
-    /** Who signed the newest certificate that this node saw of it; null: it saw none. */
-    readonly authority: string | null;
-    /** Certified by the one that signs. */
-    readonly followed: boolean;
-  }[];
-  /** Statements and revocations in the log that count for nothing. */
-  readonly statementsIgnored: number;
-}
-
-export interface AuthorityRotated {
-  readonly fingerprint: string;
-  readonly was: string;
-  /** Masters that have the new secret. */
-  readonly heldBy: readonly string[];
-  /** Masters that this node could not give it to; they ask for it when they are back. */
-  readonly waiting: readonly string[];
-  /** Join tokens that count no more. */
-  readonly tokensEnded: number;
-}
-
-export interface AuthorityRetired {
-  readonly fingerprint: string;
-  readonly retired: readonly string[];
-  /** Members that come back with a certificate of a retired one and ask for another. */
-  readonly behind: readonly string[];
-}
-
-export interface Revoked {
-  readonly name: string;
-  readonly peerId: PeerId;
-}
-
-/** Who may be what in the cluster; only masters hold the key that decides it. */
-export interface IdentityFace {
-  createToken(asked: {
-    role: Role;
-    name: string | null;
-    zone: string | null;
-    ttlMs: Ms;
-  }): Promise<TokenMade>;
-  tokens(): Promise<TokenReport[]>;
-  /**
-   * Forgets the member and refuses its key from here on. `member` is its name or its peer id; a
-   * name that several keys have had is refused, and they are named.
-   */
-  revoke(member: string, reason: string): Promise<Revoked>;
-  /** Certifies a member in another role, in place. */
-  setRole(name: string, role: Role, zone: string | null): Promise<RoleSet>;
-  /** Which authorities count, and by which one each member is certified. */
-  authorities(): AuthorityReport;
-  /** Makes a new authority key; it signs from here on, and the former ones go on counting. */
-  rotateAuthority(): Promise<AuthorityRotated>;
-  /** Former keys count no more; refused while a member is certified by one, unless forced. */
-  retireAuthority(force: boolean): Promise<AuthorityRetired>;
 }
 
 export interface Agent {

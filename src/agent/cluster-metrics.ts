@@ -5,10 +5,11 @@
 
 import type { HealthWatch } from '../health/api.ts';
 import { spareVoters } from '../health/failure-tolerance.ts';
+import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
-import type { LeaderAnswer } from './api.ts';
+import type { ReplicationSummary } from '../replication/api.ts';
 import type { Mode } from './mode.ts';
-import { type ReplicationSummary, type VotingInput, votes } from './status-page.ts';
+import { type VotingInput, votes } from './status-page.ts';
 
 export interface FigureSources {
   readonly leader: () => LeaderAnswer;

@@ -11,16 +11,17 @@ import type { Config } from '../node/config/config.ts';
 import { warningsOf } from '../node/config/warnings.ts';
 import type { Node } from '../node/node.ts';
 import { clusterWallMs } from '../node/replica/cluster-clock.ts';
+import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { StandingView } from '../operations/maintenance-state.ts';
-import type { LeaderAnswer, Readiness, StatusPage } from './api.ts';
+import type { ReplicationSummary } from '../replication/api.ts';
+import type { Readiness, StatusPage } from './api.ts';
 import { tellClusterFigures } from './cluster-metrics.ts';
 import type { FederationPage } from './daemon-services.ts';
 import { type Mode, modeOf, standsStill } from './mode.ts';
 import {
   leaderRow,
   memberRow,
-  type ReplicationSummary,
   type StatusInput,
   statusPage,
   type VotingInput,

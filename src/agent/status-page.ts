@@ -20,23 +20,12 @@ import type { Directory } from '../node/replica/peer-directory.ts';
 import type { ClashWatch } from '../node/trust/identity-clash.ts';
 import type { DoorLog } from '../node/trust/refusal-log.ts';
 import type { Trust } from '../node/trust/verifier.ts';
+import type { ReplicationSummary } from '../replication/api.ts';
 import { version } from '../system/version.ts';
 import { type Certificate, roles } from '../wire/member.ts';
 import type { StatusPage } from './api.ts';
 import type { FederationPage } from './daemon-services.ts';
 import type { Mode } from './mode.ts';
-
-export interface ReplicationSummary {
-  readonly pins: number;
-  readonly underReplicated: number;
-  /** Pins whose copies a new leader has still to ask for proofs; null: only it knows. */
-  readonly checking: number | null;
-  readonly overReplicated: number;
-  readonly fetching: number;
-  readonly failed: number;
-  readonly bytesStored: number;
-  readonly bytesFree: number;
-}
 
 export interface StatusInput {
   readonly member: MemberFile;

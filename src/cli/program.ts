@@ -5,6 +5,7 @@
 import { Command, CommanderError } from 'commander';
 import { version } from '../system/version.ts';
 import type { Client } from './client/client.ts';
+import type { Act, Run } from './command.ts';
 import { addAgentCommand } from './commands/agent.ts';
 import { addAuthorityCommands } from './commands/authority.ts';
 import { addBackupCommands } from './commands/backup.ts';
@@ -26,25 +27,6 @@ import { addDemoCommand } from './demo/command.ts';
 import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
-
-export interface Context {
-  readonly client: Client;
-  readonly io: Io;
-  /** Positional arguments, in order; those not given are undefined. */
-  readonly args: readonly (string | undefined)[];
-  readonly options: Readonly<Record<string, unknown>>;
-  readonly json: boolean;
-  /** The command's result: as one line of JSON, or as text for a person. */
-  tell(value: unknown, text: () => string): void;
-}
-
-/** Makes a commander action out of a command that talks to an agent. */
-export type Act = (
-  run: (context: Context) => Promise<void>,
-) => (...given: unknown[]) => Promise<void>;
-
-/** What a command that needs no agent answers: its exit code. */
-export type Run = (exit: number) => void;
 
 function actFor(io: Io, exit: Run): Act {
   return (run) =>

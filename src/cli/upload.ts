@@ -3,8 +3,8 @@
  * and the demo.
  */
 import { basename, resolve } from 'node:path';
-import type { PinReport } from '../agent/api.ts';
 import { AgentError } from '../base/error.ts';
+import type { PinReport } from '../replication/pin-reports.ts';
 import type { Client } from './client/client.ts';
 import { askUntil } from './client/poll.ts';
 import { ExitError } from './exit-code.ts';

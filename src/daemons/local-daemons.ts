@@ -8,18 +8,18 @@ import { join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import { createPrng } from '../base/prng.ts';
-import type { Config } from '../node/config/config.ts';
 import { type AdapterDeps, adapterFor } from './adapters.ts';
 import { type Daemon, type DaemonType, type DaemonView, daemonTypes } from './api.ts';
 import { createExternalDaemon } from './external-daemon.ts';
 import { createManagedDaemon } from './managed-daemon.ts';
 import { createOffDaemon } from './off-daemon.ts';
+import type { DaemonsConfig } from './options.ts';
 import { modeOfRole } from './role-mode.ts';
 import type { SupervisePolicy } from './supervise/api.ts';
 import { type Patience, patienceOf } from './timeouts.ts';
 
 export interface DaemonsDeps {
-  readonly config: Config;
+  readonly config: { readonly daemons: DaemonsConfig; readonly workersMayLead: boolean };
   readonly adapters: AdapterDeps;
   readonly clock: Clock;
   readonly dataFolder: string;
@@ -40,7 +40,7 @@ export interface Daemons {
 }
 
 export function policyOf(
-  { coolDownMs, unresponsiveMs, checkMs }: Config['daemons'],
+  { coolDownMs, unresponsiveMs, checkMs }: DaemonsConfig,
   { silentMs, readyMs }: Patience,
 ): SupervisePolicy {
   return {

@@ -125,3 +125,6 @@ export function daemonMistakes(type: string, options: DaemonOptions): string[] {
         mistakes.push(`${at}.${name}: we only watch an external daemon and change nothing of it`);
   return mistakes;
 }
+
+export type DaemonsConfig = DaemonsOptions &
+  Required<Pick<DaemonsOptions, 'coolDownMs' | 'unresponsiveMs' | 'checkMs'>>;

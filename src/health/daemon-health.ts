@@ -5,9 +5,10 @@
  */
 import type { Ms } from '../base/brand.ts';
 import { type DaemonType, type DaemonView, waitingOf } from '../daemons/api.ts';
+import type { DaemonPhase } from '../daemons/supervise/api.ts';
 import type { Role } from '../wire/member.ts';
 import type { DaemonHealth } from './monitor.ts';
-import { advanceProgress, type DaemonPhase, type Progress } from './rules/daemon-score.ts';
+import { advanceProgress, type Progress } from './rules/daemon-score.ts';
 import { deductions, type Finding, type ReasonCode } from './rules/score.ts';
 
 /** Whether a node of this role should have this daemon; lotus only where it is configured. */

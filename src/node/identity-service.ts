@@ -3,7 +3,6 @@
  * from its catalog, keeps its own certificate alive, and, on a master, lets others in.
  */
 
-import type { IdentityFace } from '../agent/api.ts';
 import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type {
@@ -24,6 +23,7 @@ import type { Leadership } from './replica/leadership.ts';
 import type { Directory } from './replica/peer-directory.ts';
 import type { Runtime } from './replica/replica.ts';
 import type { AgentMetrics } from './telemetry/metrics.ts';
+import type { IdentityFace } from './trust/api.ts';
 import { createEnrolment } from './trust/ca/enrolment.ts';
 import { createVault, type KeyCustody } from './trust/ca/key-store.ts';
 import { createRenewal, type Renewal } from './trust/ca/renewal.ts';

@@ -5,7 +5,6 @@
  * start fails half-way.
  */
 
-import type { IdentityFace } from '../agent/api.ts';
 import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
@@ -32,6 +31,7 @@ import type { Directory } from './replica/peer-directory.ts';
 import { createRuntime, type Runtime } from './replica/replica.ts';
 import { foundsCluster, identify, planStart, type StartPlan } from './start-plan.ts';
 import type { AgentMetrics } from './telemetry/metrics.ts';
+import type { IdentityFace } from './trust/api.ts';
 import { foundCluster } from './trust/bootstrap.ts';
 import { type ClashWatch, createClashWatch } from './trust/identity-clash.ts';
 import type { KeyRing } from './trust/network-key-ring.ts';

@@ -1,9 +1,9 @@
 /** What people do to a running cluster, and what they may ask before they do it. */
 
-import type { LeaderAnswer } from '../agent/api.ts';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { ElectionAccount, LeaderAccount, WhyNot } from '../consensus/explain-election.ts';
 import type { MemberState } from '../health/rules/watched-member.ts';
+import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { Role } from '../wire/member.ts';
 
 export type { ElectionAccount, LeaderAccount, WhyNot } from '../consensus/explain-election.ts';

@@ -4,12 +4,12 @@
  * long as its newest events reach back so far, and asked from there.
  */
 
-import type { AgentEvent } from '../agent/api.ts';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { Ballot } from '../consensus/api.ts';
 import { accountOf, whyNotIn } from '../consensus/explain-election.ts';
 import type { Node } from '../node/node.ts';
+import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import { ballotSchema, type StoredBallot } from '../wire/ballot-record.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import {

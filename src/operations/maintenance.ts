@@ -3,7 +3,6 @@
  * from it for this node, and the operations that people call.
  */
 
-import type { AgentEvent, LeaderAnswer } from '../agent/api.ts';
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
@@ -12,6 +11,8 @@ import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
 import { createSteadyQuery } from '../node/replica/cached-query.ts';
+import type { LeaderAnswer } from '../node/replica/leadership.ts';
+import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { Replication } from '../replication/api.ts';
 import type { Operations } from './api.ts';
 import { createTrouble } from './leader-impairment.ts';

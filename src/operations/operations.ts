@@ -4,7 +4,6 @@
  * what the others in this folder know.
  */
 import { hash } from 'node:crypto';
-import type { AgentEvent, LeaderAnswer } from '../agent/api.ts';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
@@ -12,6 +11,8 @@ import type { Pause } from '../catalog/query-operations.ts';
 import { whyGone } from '../consensus/departures.ts';
 import type { Config } from '../node/config/config.ts';
 import type { Node } from '../node/node.ts';
+import type { LeaderAnswer } from '../node/replica/leadership.ts';
+import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { Replication } from '../replication/api.ts';
 import type { Command } from '../wire/command.ts';
 import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.ts';

@@ -1,7 +1,5 @@
 /** What the agent gives to its content side, and what it gets from it. */
 
-import type { PinReport, Task } from '../agent/api.ts';
-import type { ReplicationSummary } from '../agent/status-page.ts';
 import type { CidText, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { ContentEngine, Provider, Span } from '../content/api.ts';
@@ -12,7 +10,9 @@ import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { Adding } from './add.ts';
+import type { PinReport } from './pin-reports.ts';
 import type { HeldPin } from './plan/safety.ts';
+import type { Task } from './tasks.ts';
 
 export interface ReplicationDeps {
   readonly node: Node;
@@ -65,4 +65,16 @@ export interface Holding {
   readonly held: readonly HeldPin[] | null;
   /** Pins whose allocation names it. */
   readonly allocated: number;
+}
+
+export interface ReplicationSummary {
+  readonly pins: number;
+  readonly underReplicated: number;
+  /** Pins whose copies a new leader has still to ask for proofs; null: only it knows. */
+  readonly checking: number | null;
+  readonly overReplicated: number;
+  readonly fetching: number;
+  readonly failed: number;
+  readonly bytesStored: number;
+  readonly bytesFree: number;
 }

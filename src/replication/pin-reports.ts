@@ -4,12 +4,11 @@
  * node's own copy is known, and nobody else's is made up.
  */
 
-import type { PinReport } from '../agent/api.ts';
 import { present } from '../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
-import type { ContentEngine } from '../content/api.ts';
+import type { ContentEngine, PinStatus } from '../content/api.ts';
 import {
   type Copies,
   type CopiesAnswer,
@@ -161,4 +160,31 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
     onCopies: (body) =>
       encodeNodeMessage(known(decodeNodeMessage('copies', copiesSchema, body).cids)),
   };
+}
+
+/** Where the copies of one pin are, as the answering node knows. */
+export interface PinReport {
+  readonly cid: CidText;
+  readonly name: string;
+  readonly bytes: number | null;
+  readonly blocks: number | null;
+  readonly min: number;
+  readonly max: number;
+  readonly labels: Readonly<Record<string, string>>;
+  /** RFC 3339; null: it stays for good. */
+  readonly expiresAt: string | null;
+  readonly createdAt: string;
+  readonly version: number;
+  readonly allocations: readonly PeerId[];
+  /** null: no leader told, or fewer than `min` while it has still to check others. */
+  readonly verified: number | null;
+  /** Copies that a new leader has still to hear of or to ask for their proof; null: none told. */
+  readonly checking: number | null;
+  readonly copies: readonly {
+    peerId: PeerId;
+    node: string;
+    status: PinStatus | null;
+    verified: boolean | null;
+    ageMs: Ms | null;
+  }[];
 }

@@ -1,6 +1,6 @@
 /** Long work that a caller may watch: a bounded list, the oldest ended ones leave first. */
 import { randomUUID } from 'node:crypto';
-import type { Task } from '../agent/api.ts';
+
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 
@@ -56,4 +56,17 @@ export function createTasks(wallMs: () => Ms): Tasks {
       }
     },
   };
+}
+
+/** Long work that a caller may watch. */
+export interface Task {
+  readonly id: string;
+  readonly kind: 'add' | 'get';
+  readonly state: 'running' | 'done' | 'failed';
+  readonly bytesDone: number;
+  readonly bytesTotal: number | null;
+  readonly startedAt: string;
+  readonly endedAt: string | null;
+  readonly error: string | null;
+  readonly result: unknown;
 }

@@ -12,10 +12,10 @@ import { type Config, loadConfig } from '../../node/config/config.ts';
 import type { StoreReturn } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { version } from '../../system/version.ts';
+import type { Run } from '../command.ts';
 import { tellError } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import type { Run } from '../program.ts';
 import { agentArguments, checkService, installService, isStartedAgain } from '../service-unit.ts';
 import { statusUrlOf } from '../status-url.ts';
 

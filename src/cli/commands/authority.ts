@@ -1,7 +1,7 @@
 /** Commands about the authority's key: which ones count, another one, the end of former ones. */
 import type { Command } from 'commander';
-import type { AuthorityReport, AuthorityRetired, AuthorityRotated } from '../../agent/api.ts';
-import type { Act } from '../program.ts';
+import type { AuthorityReport, AuthorityRetired, AuthorityRotated } from '../../node/trust/api.ts';
+import type { Act } from '../command.ts';
 import { tableOf } from '../table.ts';
 
 function page({ authorities, members, statementsIgnored }: AuthorityReport): string {

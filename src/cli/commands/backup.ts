@@ -9,10 +9,10 @@ import type { Command } from 'commander';
 import type { BackupFacts, ReadBackup, Restored } from '../../operations/recovery/restore.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import { drafting, intoFile } from '../atomic-output.ts';
+import type { Run } from '../command.ts';
 import { clientOf, told, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import type { Run } from '../program.ts';
 import { programText } from '../program-name.ts';
 
 const loadRestore = () => import('../../operations/recovery/restore.ts');

@@ -6,9 +6,9 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { type DaemonView, waitingOf } from '../../daemons/api.ts';
 import type { Client } from '../client/client.ts';
+import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { wholeNumber } from '../option-values.ts';
-import type { Act, Context } from '../program.ts';
 import { tableOf } from '../table.ts';
 
 const followEveryMs = 500;

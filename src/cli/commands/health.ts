@@ -1,7 +1,7 @@
 /** `health [NODE]`: how every member is, or one of them with its reasons, machine and daemons. */
 import type { Command } from 'commander';
+import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import type { Act } from '../program.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
 
 interface Row {

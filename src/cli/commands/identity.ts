@@ -2,9 +2,9 @@
  * Commands about who may be what: join tokens, roles and revocations. They ask a running master.
  */
 import { type Command, InvalidArgumentError } from 'commander';
-import type { RoleSet } from '../../agent/api.ts';
+import type { RoleSet } from '../../node/trust/api.ts';
 import { roles } from '../../wire/member.ts';
-import type { Act } from '../program.ts';
+import type { Act } from '../command.ts';
 import { programText } from '../program-name.ts';
 import { tableOf } from '../table.ts';
 

@@ -1,7 +1,7 @@
 /** Commands that rotate the private network's key and show who has followed. */
 import type { Command } from 'commander';
 import type { NetworkKeysState } from '../../operations/api.ts';
-import type { Act, Context } from '../program.ts';
+import type { Act, Context } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { ownerOf } from './operation.ts';
 

@@ -15,9 +15,9 @@ import type {
 import type { Role } from '../../wire/member.ts';
 import type { Client } from '../client/client.ts';
 import { askUntil } from '../client/poll.ts';
+import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
-import type { Act, Context } from '../program.ts';
 import { programText } from '../program-name.ts';
 import { tableOf } from '../table.ts';
 

@@ -2,11 +2,11 @@
  * `pin add|rm|ls|status`: what is to be kept in how many copies, and where the copies are.
  */
 import type { Command } from 'commander';
-import type { PinReport } from '../../agent/api.ts';
+import type { PinReport } from '../../replication/pin-reports.ts';
 import type { Client } from '../client/client.ts';
 import { askUntil } from '../client/poll.ts';
+import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, keyValue, wholeNumber } from '../option-values.ts';
-import type { Act, Context } from '../program.ts';
 import { ageOf, asOf, clean, sizeOf, tableOf } from '../table.ts';
 import { pinSince } from '../upload.ts';
 

@@ -9,10 +9,10 @@ import type { Command } from 'commander';
 import { errorText } from '../../base/error.ts';
 import type { ForcedEpoch, RecoveryPlan } from '../../operations/recovery/api.ts';
 import type { Client } from '../client/client.ts';
+import type { Run } from '../command.ts';
 import { clientOf, told, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import type { Run } from '../program.ts';
 import { programText } from '../program-name.ts';
 
 /** How long the agent may take to stop and to lead in the new epoch. */

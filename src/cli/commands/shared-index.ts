@@ -8,9 +8,9 @@ import type { Command } from 'commander';
 import { AgentError, errorText } from '../../base/error.ts';
 import { indexTypes } from '../../wire/command.ts';
 import { askUntil } from '../client/poll.ts';
+import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs, wholeNumber } from '../option-values.ts';
-import type { Act, Context } from '../program.ts';
 import { asOf, tableOf } from '../table.ts';
 
 interface Written {

@@ -6,9 +6,9 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
+import type { Run } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import type { Run } from '../program.ts';
 
 /** The simulator's script beside this program, if this is a checkout. */
 function scriptNear(file: string): string | null {

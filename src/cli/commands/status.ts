@@ -2,10 +2,10 @@
  * Commands that look: status, members, leader.
  */
 import type { Command } from 'commander';
-import type { LeaderAnswer } from '../../agent/api.ts';
+import type { LeaderAnswer } from '../../node/replica/leadership.ts';
 import type { Client, Verb } from '../client/client.ts';
+import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import type { Act } from '../program.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
 
 interface MemberRow {

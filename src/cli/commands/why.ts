@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import type { ElectionAccount, LeaderAccount, TermAccount, WhyNot } from '../../operations/api.ts';
 import type { Client } from '../client/client.ts';
-import type { Act } from '../program.ts';
+import type { Act } from '../command.ts';
 import { tableOf } from '../table.ts';
 
 type NameOf = (peer: string) => string;

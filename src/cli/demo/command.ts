@@ -3,10 +3,10 @@
  * Ctrl-C or through a script that ends by itself.
  */
 import type { Command } from 'commander';
+import type { Run } from '../command.ts';
 import { tellError } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import type { Run } from '../program.ts';
 
 export interface DemoOptions {
   readonly files: string;

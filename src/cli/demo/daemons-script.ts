@@ -3,8 +3,9 @@
  * killed, one is frozen, an agent is killed and started again, and a foreign ipfs-cluster-service
  * stands on the follower's usual port all the while. One JSON object tells what was measured.
  */
-import type { AgentEvent } from '../../agent/api.ts';
+
 import type { DaemonType, DaemonView } from '../../daemons/api.ts';
+import type { AgentEvent } from '../../node/telemetry/event-log.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import type { DemoOptions } from './command.ts';

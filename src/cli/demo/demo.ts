@@ -2,8 +2,9 @@
  * The demo that stays up: five agents, the given files replicated, and a page that tells who leads,
  * what is where and what to try. It ends with Ctrl-C and leaves no process and no port behind.
  */
-import type { PinReport } from '../../agent/api.ts';
+
 import type { DaemonView } from '../../daemons/api.ts';
+import type { PinReport } from '../../replication/pin-reports.ts';
 import { copiesText, holdersText } from '../commands/pin.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';

@@ -4,7 +4,7 @@
  * and enough verified copies among them.
  */
 import { randomBytes } from 'node:crypto';
-import type { PinReport } from '../../agent/api.ts';
+import type { PinReport } from '../../replication/pin-reports.ts';
 import { ExitError } from '../exit-code.ts';
 import { hasCopies } from '../upload.ts';
 import { type PinnedPart, waitForPins } from './content.ts';

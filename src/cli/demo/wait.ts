@@ -3,8 +3,9 @@
  * for; the agents are asked over HTTP only, as anybody could.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { LeaderAnswer, PinReport } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
+import type { LeaderAnswer } from '../../node/replica/leadership.ts';
+import type { PinReport } from '../../replication/pin-reports.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Flock, FlockNode } from './local-cluster.ts';
 

@@ -8,7 +8,7 @@ import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { listeningPorts } from '../../daemons/port-table.ts';
-import type { Act } from '../program.ts';
+import type { Act } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { findInstalls, type Install, proposalOf } from './adopt.ts';
 import { lookAtCluster } from './cluster.ts';

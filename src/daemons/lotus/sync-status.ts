@@ -3,7 +3,7 @@
  * of its own, both the head's age. Synced means: no active sync that is behind, and a head within a
  * few epochs of now.
  */
-import type { DaemonPhase } from '../../health/rules/daemon-score.ts';
+import type { DaemonPhase } from '../supervise/api.ts';
 
 export type SyncStatus = 'synced' | 'syncing' | 'checking' | 'error';
 

@@ -173,3 +173,5 @@ export interface Supervision {
   /** Since when the alert stands, or null. */
   readonly alertSinceMs: Ms | null;
 }
+
+export type DaemonPhase = 'idle' | 'downloading' | 'following';

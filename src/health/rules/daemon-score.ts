@@ -4,9 +4,8 @@
  * while it should follow the chain. What a person stopped, or what is switched off, is not judged.
  */
 import type { Ms } from '../../base/brand.ts';
+import type { DaemonPhase } from '../../daemons/supervise/api.ts';
 import { type Component, componentOf, type Finding } from './score.ts';
-
-export type DaemonPhase = 'idle' | 'downloading' | 'following';
 
 /** A figure that should move, as it was seen last. */
 export interface Progress {

@@ -4,8 +4,9 @@
  */
 import { PassThrough } from 'node:stream';
 import { z } from 'zod';
-import type { Agent, AgentEvent } from '../../agent/api.ts';
+import type { Agent } from '../../agent/api.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
+import type { AgentEvent } from '../../node/telemetry/event-log.ts';
 import { limit, wholeNumber } from '../fields.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 

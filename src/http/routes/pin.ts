@@ -3,12 +3,13 @@
  * by proposals; where copies are is what the answering node knows, with the age of each report.
  */
 import { z } from 'zod';
-import type { Agent, PinReport } from '../../agent/api.ts';
+import type { Agent } from '../../agent/api.ts';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { CatalogStats } from '../../catalog/query-records.ts';
+import type { PinReport } from '../../replication/pin-reports.ts';
 import type { Command } from '../../wire/command.ts';
 import {
   after,

@@ -10,7 +10,7 @@ import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import { daemonTypes } from '../../daemons/api.ts';
 import { readStored } from '../../system/stored-file.ts';
-import { certificateFile } from '../trust/credentials.ts';
+import { certificateFile } from '../datadir/file-names.ts';
 import { type Config, completeConfig, configSchema, crossFieldMistakes } from './schema.ts';
 import { parseConfigYaml } from './yaml.ts';
 

@@ -7,7 +7,8 @@ import { z } from 'zod';
 import type { Timing } from '../../consensus/api.ts';
 import { defaultTiming, validateTiming } from '../../consensus/timing.ts';
 import { daemonTypes } from '../../daemons/api.ts';
-import { type DaemonsOptions, daemonMistakes, daemonsSchema } from '../../daemons/options.ts';
+import type { DaemonsConfig } from '../../daemons/options.ts';
+import { daemonMistakes, daemonsSchema } from '../../daemons/options.ts';
 import { roles } from '../../wire/member.ts';
 
 function range(what: string, min: number, max: number) {
@@ -148,9 +149,6 @@ export interface Config
   };
   readonly daemons: DaemonsConfig;
 }
-
-export type DaemonsConfig = DaemonsOptions &
-  Required<Pick<DaemonsOptions, 'coolDownMs' | 'unresponsiveMs' | 'checkMs'>>;
 
 const defaultDaemons = { coolDownMs: 300_000, unresponsiveMs: 10_000, checkMs: 1000 } as const;
 

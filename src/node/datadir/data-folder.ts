@@ -19,8 +19,8 @@ import { makeFolder } from '../../system/make-folder.ts';
 import { createTurns } from '../../system/mutex.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
 import { certificateSchema } from '../../wire/member.ts';
-import { certificateFile } from '../trust/credentials.ts';
 import { finishChange } from './atomic-swap.ts';
+import { certificateFile } from './file-names.ts';
 
 const hex32 = z.string().regex(/^[0-9a-f]{32}$/);
 

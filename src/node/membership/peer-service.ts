@@ -19,16 +19,12 @@ import type { Directory } from '../replica/peer-directory.ts';
 import { snapshotStream } from '../replica/snapshot-sender.ts';
 import type { Snapshots } from '../replica/snapshot-transfer.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
+import type { Need, RequestHandler, RequestServer } from '../trust/api.ts';
 import type { ClashWatch } from '../trust/identity-clash.ts';
 import type { DoorLog } from '../trust/refusal-log.ts';
 import type { Trust } from '../trust/verifier.ts';
 import type { Membership } from './membership.ts';
 import { createEntryPace, type EntryPace } from './proposal-limiter.ts';
-
-/** What a certificate must allow for a request to be answered. */
-export type Need = 'nothing' | 'member' | 'leads' | 'master';
-
-type Answer = (from: PeerId, body: Uint8Array) => Promise<Uint8Array> | Uint8Array;
 
 export interface PeerServiceDeps {
   readonly clock: Clock;
@@ -53,14 +49,12 @@ export interface PeerWatcher {
   onGossip(peer: PeerId, record: Gossip, saidMs: Ms): void;
 }
 
-export interface PeerService {
+export interface PeerService extends RequestServer {
   readonly handlers: MeshHandlers;
   /** What the others may cause in the log by what they say of themselves. */
   readonly pace: EntryPace;
   /** One watcher, for as long as the agent runs. */
   watch(watcher: PeerWatcher): void;
-  /** Answers a request name to whom the certificate allows it; each name once. */
-  serve(name: string, need: Need, answer: Answer): void;
 }
 
 /** Refusals of who somebody is, as against what it sent. */
@@ -77,7 +71,7 @@ const introductionMs = 5000;
 
 export function createPeerService(deps: PeerServiceDeps): PeerService {
   const { clock, metrics } = deps;
-  const answers = new Map<string, { need: Need; answer: Answer }>();
+  const answers = new Map<string, { need: Need; answer: RequestHandler }>();
   const greeted = new Map<PeerId, number>();
   let watcher: PeerWatcher | null = null;
   const strangers = new Map<PeerId, number>();

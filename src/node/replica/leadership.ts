@@ -5,6 +5,7 @@
 import type { Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Fact, NodeState } from '../../consensus/api.ts';
+import type { Role } from '../../wire/member.ts';
 
 /** So long what can wait leaves a starting machine to the election. */
 const electionFirstMs: Ms = 2000;
@@ -74,4 +75,14 @@ export function leaderKnown(leadership: Leadership): Promise<void> {
       resolve();
     });
   });
+}
+
+export interface LeaderAnswer {
+  /** This node leads and acts right now. */
+  readonly acting: boolean;
+  readonly leader: { name: string; peerId: PeerId; role: Role; statusUrl: string | null } | null;
+  readonly term: number;
+  /** RFC 3339: since when this leader is known here, or null. */
+  readonly since: string | null;
+  readonly reason: string | null;
 }

@@ -5,7 +5,6 @@
  * hear each event in order.
  */
 
-import type { AgentEvent } from '../../agent/api.ts';
 import type { EventStore } from '../../store/event-store.ts';
 import { within } from '../../system/deadline.ts';
 import { createForeignEvents } from './event-throttle.ts';
@@ -89,4 +88,12 @@ export function createEventLog(
       for (const note of opened.notes) append('event-store-note', { note });
     },
   };
+}
+
+export interface AgentEvent {
+  readonly seq: number;
+  /** RFC 3339. */
+  readonly at: string;
+  readonly type: string;
+  readonly data: Record<string, unknown>;
 }

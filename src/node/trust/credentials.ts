@@ -14,6 +14,7 @@ import { chainMax, chainSchema, publicKeySchema } from '../../wire/authority-sta
 import { type Claims, claimsOf, datedFrom } from '../../wire/certificate.ts';
 import { type AuthorityPair, authorityPairSchema, trustedMax } from '../../wire/enrolment.ts';
 import { type Role, rankOf, rightsOf } from '../../wire/member.ts';
+import { certificateFile } from '../datadir/file-names.ts';
 import { signStatement } from './signatures.ts';
 
 /** On masters. */
@@ -21,8 +22,6 @@ export const secretFile = 'authority.key';
 /** On masters, while the authority gets a successor. */
 export const nextSecretFile = 'authority.next.key';
 const publicFile = 'authority.json';
-/** The node's own certificate. */
-export const certificateFile = 'certificate.jwt';
 
 /** Keys of the authority by word of a peer; beyond this none is taken. */
 export const offeredMax = 64;

@@ -5,7 +5,6 @@
  * keeps it from voting, counts.
  */
 import { randomBytes } from 'node:crypto';
-import type { NodeView } from '../../agent/node-view.ts';
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
@@ -24,7 +23,7 @@ export interface EpochOrder extends ForcedEpoch {
 }
 
 export interface RecoveryDeps extends BackupDeps {
-  readonly view: () => Pick<NodeView, 'whyMute'>;
+  readonly view: () => { whyMute(peer: PeerId): string | null };
   /** Null where nobody could start the agent again. */
   readonly onNewEpoch: ((order: EpochOrder) => void) | null;
 }

@@ -1,6 +1,7 @@
 /** Operations in memory for the fake agent: what was asked is kept, and tests set the answers. */
-import type { LeaderAnswer } from '../../../src/agent/api.ts';
+
 import { AgentError } from '../../../src/base/error.ts';
+import type { LeaderAnswer } from '../../../src/node/replica/leadership.ts';
 import type {
   DrainState,
   NetworkKeysState,

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { loadConfig } from '../../../src/node/config/config.ts';
 import { finishChange } from '../../../src/node/datadir/atomic-swap.ts';
 import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
-import { certificateFile } from '../../../src/node/trust/credentials.ts';
+import { certificateFile } from '../../../src/node/datadir/file-names.ts';
 import { clashFile, readClashMark } from '../../../src/node/trust/identity-clash.ts';
 import { openKeyRing } from '../../../src/node/trust/network-key-ring.ts';
 import { readStoredJson } from '../../../src/system/stored-file.ts';

@@ -4,7 +4,6 @@
  * any leader could write, proves only that it is unused. A secret is shown to masters alone.
  */
 import { hash, randomBytes } from 'node:crypto';
-import type { IdentityFace, TokenMade, TokenReport } from '../../../agent/api.ts';
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
@@ -27,9 +26,9 @@ import {
 import { encodeJoinToken } from '../../../wire/join-token.ts';
 import type { Role } from '../../../wire/member.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
-import type { PeerService } from '../../membership/peer-service.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
 import type { AgentMetrics } from '../../telemetry/metrics.ts';
+import type { IdentityFace, RequestServer, TokenMade, TokenReport } from '../api.ts';
 import { claimsFor, keysOf, renewed, signCertificate } from '../credentials.ts';
 import type { KeyRing } from '../network-key-ring.ts';
 import { nextClaims } from '../rules/renewal.ts';
@@ -58,7 +57,9 @@ export interface EnrolmentDeps {
   readonly leader: () => PeerId | null;
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
-  readonly peers: PeerService;
+  readonly peers: RequestServer & {
+    readonly pace: { write<T>(peer: PeerId, what: string, propose: () => Promise<T>): Promise<T> };
+  };
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
   readonly reconfigure: (change: ConfigurationChange, timeoutMs: Ms) => Promise<void>;
   readonly handOver: () => Promise<void>;

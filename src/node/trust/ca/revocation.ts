@@ -4,7 +4,6 @@
  * step may be repeated; asking again finishes what was interrupted.
  */
 
-import type { Revoked } from '../../../agent/api.ts';
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
@@ -13,6 +12,7 @@ import { generationMax } from '../../../wire/certificate.ts';
 import type { Command } from '../../../wire/command.ts';
 import type { AuthorityPair } from '../../../wire/enrolment.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
+import type { Revoked } from '../api.ts';
 import { signRevocation } from '../succession.ts';
 import type { Trust } from '../verifier.ts';
 

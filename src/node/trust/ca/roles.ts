@@ -5,7 +5,6 @@
  * be repeated; asking again finishes what was interrupted.
  */
 
-import type { RoleSet } from '../../../agent/api.ts';
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
@@ -14,6 +13,7 @@ import type { ConfigurationChange } from '../../../consensus/api.ts';
 import type { Claims } from '../../../wire/certificate.ts';
 import type { Command, CommandResult } from '../../../wire/command.ts';
 import type { Certificate, Role } from '../../../wire/member.ts';
+import type { RoleSet } from '../api.ts';
 import { claimsFor } from '../credentials.ts';
 import { inRole, whyNotRole } from '../rules/role-rules.ts';
 import type { Trust } from '../verifier.ts';

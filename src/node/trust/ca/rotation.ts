@@ -5,7 +5,6 @@
  * because whoever was away meanwhile has to ask for a certificate first.
  */
 
-import type { AuthorityReport, AuthorityRetired, AuthorityRotated } from '../../../agent/api.ts';
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
@@ -17,8 +16,8 @@ import {
   trustedMax,
 } from '../../../wire/enrolment.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
-import type { PeerService } from '../../membership/peer-service.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
+import type { AuthorityReport, AuthorityRetired, AuthorityRotated, RequestServer } from '../api.ts';
 import { generateAuthority, kidOf } from '../signatures.ts';
 import { signRetirement, signSuccession } from '../succession.ts';
 import type { Trust } from '../verifier.ts';
@@ -33,7 +32,7 @@ export interface RotationDeps {
   readonly clock: Clock;
   readonly vault: Pick<Vault, 'hold' | 'settle'>;
   readonly directory: Pick<Directory, 'self' | 'nameOf' | 'configuration'>;
-  readonly peers: Pick<PeerService, 'serve'>;
+  readonly peers: RequestServer;
   /** The secret that signs; throws where this node has none. */
   readonly authority: () => AuthorityPair;
   readonly applied: (command: Command) => Promise<unknown>;

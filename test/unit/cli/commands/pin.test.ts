@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { PinReport } from '../../../../src/agent/api.ts';
 import { pinsText, pinText } from '../../../../src/cli/commands/pin.ts';
+import type { PinReport } from '../../../../src/replication/pin-reports.ts';
 
 const plain: PinReport = {
   ...{ cid: 'bafyone', name: 'one', bytes: 1000, blocks: 1, min: 2, max: 3, version: 7 },

@@ -1,8 +1,8 @@
 /** Progress by phase: stillness while downloading is no stall, while following it is one. */
 import { describe, expect, test } from 'vitest';
+import type { DaemonPhase } from '../../../../src/daemons/supervise/api.ts';
 import {
   advanceProgress,
-  type DaemonPhase,
   daemonComponent,
   type Progress,
 } from '../../../../src/health/rules/daemon-score.ts';

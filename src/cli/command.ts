@@ -1,0 +1,22 @@
+/** The types that every command is written against. */
+import type { Client } from './client/client.ts';
+import type { Io } from './io.ts';
+
+export interface Context {
+  readonly client: Client;
+  readonly io: Io;
+  /** Positional arguments, in order; those not given are undefined. */
+  readonly args: readonly (string | undefined)[];
+  readonly options: Readonly<Record<string, unknown>>;
+  readonly json: boolean;
+  /** The command's result: as one line of JSON, or as text for a person. */
+  tell(value: unknown, text: () => string): void;
+}
+
+/** Makes a commander action out of a command that talks to an agent. */
+export type Act = (
+  run: (context: Context) => Promise<void>,
+) => (...given: unknown[]) => Promise<void>;
+
+/** What a command that needs no agent answers: its exit code. */
+export type Run = (exit: number) => void;

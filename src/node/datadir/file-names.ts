@@ -1,0 +1,4 @@
+/** Names of files in the data folder that several modules use. */
+
+/** The node's own certificate. */
+export const certificateFile = 'certificate.jwt';
