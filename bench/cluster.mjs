@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { createFlock } from '../src/cli/demo/local-cluster.ts';
+import { createLocalCluster } from '../src/cli/demo/local-cluster.ts';
 import {
   actingLeader,
   allThere,
@@ -12,7 +12,7 @@ import {
   until,
   votersOf,
 } from '../src/cli/demo/wait.ts';
-import { preparePlace } from '../src/cli/demo/workspace.ts';
+import { prepareWorkspace } from '../src/cli/demo/workspace.ts';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const voterCount = 3;
@@ -23,33 +23,33 @@ function programOf() {
   return program;
 }
 
-async function startFlock(say, { count, config }) {
-  const place = await preparePlace({ keep: null, bytes: 0, usualPorts: false });
+async function startAgents(say, { count, config }) {
+  const place = await prepareWorkspace({ keep: null, bytes: 0, usualPorts: false });
   const plans = place.plans.slice(0, count);
   if (config !== null) for (const { configFile } of plans) writeFileSync(configFile, config);
   const ending = new Set();
   const lost = (name, how) => ending.has(name) || say(`${name} ended: ${how}`);
-  const flock = createFlock({ ...place, plans, program: programOf(), onLost: lost });
+  const cluster = createLocalCluster({ ...place, plans, program: programOf(), onLost: lost });
   const startedMs = performance.now();
-  for (const { name } of plans) flock.start(name);
+  for (const { name } of plans) cluster.start(name);
   const end = async () => {
-    await flock.stop();
+    await cluster.stop();
     place.leave();
   };
-  return { flock, place, startedMs, ending, end };
+  return { cluster, place, startedMs, ending, end };
 }
 
 /** Three voters; `ending` takes the names of those that are ended on purpose. */
 export async function startCluster(say) {
-  const started = await startFlock(say, {
+  const started = await startAgents(say, {
     count: voterCount,
     config: '# Default timing.\nlogLevel: warn\n',
   });
-  const { flock, startedMs } = started;
-  const leader = await until('a leader', 60_000, () => actingLeader(flock), 5);
+  const { cluster, startedMs } = started;
+  const leader = await until('a leader', 60_000, () => actingLeader(cluster), 5);
   const electionMs = performance.now() - startedMs;
-  const node = flock.node(leader.name);
-  await until('all members', 60_000, () => allThere(flock, node));
+  const node = cluster.node(leader.name);
+  await until('all members', 60_000, () => allThere(cluster, node));
   await until(`${voterCount} voters`, 60_000, async () => {
     const voters = await votersOf(node);
     return voters?.length === voterCount ? true : null;
@@ -59,22 +59,22 @@ export async function startCluster(say) {
 
 /** The five agents of the demo, with the demo's timing, once they are settled. */
 export async function startFive(say) {
-  const started = await startFlock(say, { count: 5, config: null });
-  const { flock } = started;
-  const first = await until('a leader', 60_000, () => actingLeader(flock));
-  await until('all five members', 60_000, () => allThere(flock, flock.node(first.name)));
-  await settleVoters(flock, flock.node(first.name));
-  const { name } = await until('a leader', 60_000, () => actingLeader(flock));
-  return { ...started, leader: flock.node(name) };
+  const started = await startAgents(say, { count: 5, config: null });
+  const { cluster } = started;
+  const first = await until('a leader', 60_000, () => actingLeader(cluster));
+  await until('all five members', 60_000, () => allThere(cluster, cluster.node(first.name)));
+  await settleVoters(cluster, cluster.node(first.name));
+  const { name } = await until('a leader', 60_000, () => actingLeader(cluster));
+  return { ...started, leader: cluster.node(name) };
 }
 
 /** The acting leader, once all nodes run, vote and have applied what it has committed. */
-export async function settledLeader({ flock }) {
-  const leading = await until('a leader', 60_000, () => actingLeader(flock));
-  const leader = flock.node(leading.name);
-  await settleVoters(flock, leader);
+export async function settledLeader({ cluster }) {
+  const leading = await until('a leader', 60_000, () => actingLeader(cluster));
+  const leader = cluster.node(leading.name);
+  await settleVoters(cluster, leader);
   const page = await until('the status of the leader', 10_000, () => pageOf(leader));
-  for (const node of flock.living())
+  for (const node of cluster.living())
     await until(`${node.name} has caught up`, 30_000, async () => {
       const at = await pageOf(node);
       return at !== null && at.log.appliedIndex >= page.log.commitIndex ? true : null;

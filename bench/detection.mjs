@@ -13,12 +13,12 @@ const askEveryMs = 5;
 const settledMs = 2000;
 
 async function ours(five) {
-  const { flock, ending } = five;
+  const { cluster, ending } = five;
   await settledLeader(five);
   await wait(settledMs);
-  const [watching, dying] = [flock.node('master-1'), flock.node('worker-2')];
+  const [watching, dying] = [cluster.node('master-1'), cluster.node('worker-2')];
   ending.add(dying.name);
-  const killedMs = await flock.kill(dying.name);
+  const killedMs = await cluster.kill(dying.name);
   const stateOf = async () =>
     (await pageOf(watching))?.members.find(({ name }) => name === dying.name)?.state ?? 'unknown';
   const seen = (what, states) =>
@@ -30,7 +30,7 @@ async function ours(five) {
     );
   const suspectMs = (await seen('suspected', ['suspect', 'failed'])) - killedMs;
   const failedMs = (await seen('called failed', ['failed'])) - killedMs;
-  flock.start(dying.name);
+  cluster.start(dying.name);
   await seen('back', ['alive']);
   return { suspectMs, failedMs };
 }

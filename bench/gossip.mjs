@@ -2,7 +2,7 @@
 // (test/virtual-cluster/gossip-cluster.ts): nobody comes, goes or falls ill, and all have run for long. Bytes are
 // counted as `scale` counts them among real agents; processor time is that of health records, their
 // exchange and the failure detector, without libp2p and signatures. BENCH_GOSSIP=5,25 picks sizes.
-import { createGossipFlock } from '../test/virtual-cluster/gossip-cluster.ts';
+import { createGossipCluster } from '../test/virtual-cluster/gossip-cluster.ts';
 import { rounded, row } from './figures.mjs';
 
 export const secondsUsual = 60;
@@ -10,16 +10,16 @@ export const secondsUsual = 60;
 const settleMs = 30_000;
 
 async function size(count, seconds) {
-  const flock = await createGossipFlock({ seed: count, count });
-  await flock.passUntil(settleMs);
-  const [bytes, { user, system }] = [flock.bytes(), process.cpuUsage()];
-  await flock.passUntil(settleMs + seconds * 1000);
+  const cluster = await createGossipCluster({ seed: count, count });
+  await cluster.passUntil(settleMs);
+  const [bytes, { user, system }] = [cluster.bytes(), process.cpuUsage()];
+  await cluster.passUntil(settleMs + seconds * 1000);
   const used = process.cpuUsage({ user, system });
-  const failed = flock.exchangesFailed();
+  const failed = cluster.exchangesFailed();
   if (failed > 0) throw new Error(`${failed} exchanges failed among ${count} simulated members`);
   return {
     count,
-    bytes: (flock.bytes() - bytes) / count / seconds,
+    bytes: (cluster.bytes() - bytes) / count / seconds,
     percent: (used.user + used.system) / 10_000 / count / seconds,
   };
 }

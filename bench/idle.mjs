@@ -61,22 +61,22 @@ function costBetween(pid, from, to) {
   };
 }
 
-async function settled(flock, settleMs) {
+async function settled(cluster, settleMs) {
   await wait(settleMs);
-  const leader = await until('a leader', 10_000, () => actingLeader(flock));
-  const voters = await votersOf(flock.node(leader.name));
+  const leader = await until('a leader', 10_000, () => actingLeader(cluster));
+  const voters = await votersOf(cluster.node(leader.name));
   return { leader: leader.name, voters: voters ?? [] };
 }
 
 export async function run({ seconds, say }) {
   const settleMs = Number(process.env.IDLE_SETTLE_MS ?? settleMsUsual);
-  const { flock, end } = await startFive(say);
+  const { cluster, end } = await startFive(say);
   try {
-    const { leader, voters } = await settled(flock, settleMs);
+    const { leader, voters } = await settled(cluster, settleMs);
     say(`${leader} leads; ${seconds} s of idling are measured`);
-    const before = flock.nodes.map((node) => sampleOf(node.pid()));
+    const before = cluster.nodes.map((node) => sampleOf(node.pid()));
     await wait(seconds * 1000);
-    const agents = flock.nodes.map((node, i) => {
+    const agents = cluster.nodes.map((node, i) => {
       const duty =
         node.name === leader ? 'leader' : voters.includes(node.name) ? 'voter' : 'learner';
       return { name: node.name, duty, ...costBetween(node.pid(), before[i], sampleOf(node.pid())) };

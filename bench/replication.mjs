@@ -34,14 +34,14 @@ function delayP99(before, after) {
   return { p99Ms: bound, samples: total };
 }
 
-async function oneRound({ flock, leader, place }, round) {
+async function oneRound({ cluster, leader, place }, round) {
   const path = makeFiles(join(place.folder, `files-${round}`));
   const tree = await treeOf(path);
   const others = new Set(
-    flock.nodes.map(({ name }) => name).filter((name) => name !== leader.name),
+    cluster.nodes.map(({ name }) => name).filter((name) => name !== leader.name),
   );
   const termBefore = (await pageOf(leader)).election.term;
-  const before = await Promise.all(flock.nodes.map(metricsOf));
+  const before = await Promise.all(cluster.nodes.map(metricsOf));
   const beganMs = performance.now();
   const parts = [{ path, name: `files-${round}`, tree }];
   const { pins, acceptedMs } = await addParts(leader.client(), parts, { min: copies, max: copies });
@@ -56,10 +56,10 @@ async function oneRound({ flock, leader, place }, round) {
     5,
   );
   const endMs = performance.now();
-  const after = await Promise.all(flock.nodes.map(metricsOf));
+  const after = await Promise.all(cluster.nodes.map(metricsOf));
   const termAfter = (await pageOf(leader)).election.term;
   const holders = new Set((await pinOf(leader, cid)).copies.map(({ node }) => node));
-  const loops = flock.nodes
+  const loops = cluster.nodes
     .map(({ name }, i) => {
       const cpu = (at) => at[i].value('bellwether_process_cpu_seconds_total');
       const cpuSeconds = rounded(cpu(after) - cpu(before), 2);
@@ -83,7 +83,7 @@ export async function run({ rounds, say }) {
   const five = await startFive(say);
   const all = [];
   try {
-    await mastersVote(five.flock, five.leader);
+    await mastersVote(five.cluster, five.leader);
     for (let round = 1; round <= rounds; round++) {
       const done = await oneRound(five, round);
       all.push(done);

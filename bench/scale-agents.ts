@@ -23,7 +23,7 @@ export type Asked =
   /** `about`: null asks only who leads, which costs next to nothing. */
   | { readonly type: 'look'; readonly about: string | null };
 
-export interface Look {
+export interface Sample {
   readonly name: string;
   readonly leader: string | null;
   readonly acting: boolean;
@@ -32,11 +32,11 @@ export interface Look {
   readonly state: string | null;
 }
 
-export type Said =
+export type AgentMessage =
   | { readonly type: 'started'; readonly name: string }
   | {
       readonly type: 'look';
-      readonly looks: readonly Look[];
+      readonly looks: readonly Sample[];
       readonly gossipBytes: number;
       readonly cpuMs: number;
       readonly rssBytes: number;
@@ -47,7 +47,7 @@ const counters = globalThis as unknown as { gossipBytes?: number };
 const agents = new Map<string, Agent>();
 let lagMs = 0;
 
-const say = (said: Said): void => void process.send?.(said);
+const say = (said: AgentMessage): void => void process.send?.(said);
 
 async function start({ name, role, data, port, seed }: Planned): Promise<void> {
   const flags = {
@@ -72,7 +72,7 @@ async function start({ name, role, data, port, seed }: Planned): Promise<void> {
   say({ type: 'started', name });
 }
 
-async function look(name: string, agent: Agent, about: string | null): Promise<Look> {
+async function look(name: string, agent: Agent, about: string | null): Promise<Sample> {
   const { leader, acting } = agent.leader();
   const led = { name, leader: leader?.name ?? null, acting };
   if (about === null) return { ...led, members: 0, state: null };

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { until } from '../src/cli/demo/wait.ts';
-import { foundFlock } from '../src/node/trust/bootstrap.ts';
+import { bootstrapMembers } from '../src/node/trust/bootstrap.ts';
 import { rounded, row } from './figures.mjs';
 import { freePorts } from './peers/etcd.mjs';
 
@@ -82,7 +82,7 @@ async function plan(folder, count) {
     mesh: `/ip4/127.0.0.1/tcp/${i === 0 ? port : 0}`,
     seed: i === 0 ? null : `127.0.0.1:${port}`,
   }));
-  await foundFlock(agents, Date.now());
+  await bootstrapMembers(agents, Date.now());
   return agents;
 }
 

@@ -23,22 +23,22 @@ async function firstWriteMs(startedMs, writer) {
 }
 
 async function startOurs(say) {
-  const cluster = await startCluster(say);
-  const { flock, ending, electionMs, end } = cluster;
-  const other = (old) => flock.living().find(({ name }) => name !== old.name);
+  const started = await startCluster(say);
+  const { cluster, ending, electionMs, end } = started;
+  const other = (old) => cluster.living().find(({ name }) => name !== old.name);
   const signal = (old, name) => {
     ending.add(old.name);
     process.kill(old.pid(), name);
   };
   return {
     ...{ coldMs: electionMs, end, signal },
-    leader: () => settledLeader(cluster),
+    leader: () => settledLeader(started),
     writer: (old, run) => createHttpWriter(other(old).statusUrl, agentWrite(other(old), run)),
     handOver: (old) =>
       old.client().call('POST', '/v1/leader/transfer', { json: { to: other(old).name } }),
     async restart(old) {
       await until('the old leader has ended', 20_000, async () => (old.alive() ? null : true), 5);
-      flock.start(old.name);
+      cluster.start(old.name);
     },
     /** When another one than `old` acts as the leader. */
     othersActMs: (old) =>
@@ -46,7 +46,7 @@ async function startOurs(say) {
         'another leader',
         60_000,
         async () => {
-          const others = flock.living().filter(({ name }) => name !== old.name);
+          const others = cluster.living().filter(({ name }) => name !== old.name);
           const leader = await actingLeader({ living: () => others });
           return leader === null ? null : performance.now();
         },

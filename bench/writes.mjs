@@ -71,13 +71,13 @@ async function loadOn(task, seconds) {
   return { ...JSON.parse(stdout), elapsedS: (performance.now() - startedMs) / 1000 };
 }
 
-async function measure({ flock, node }, { clients, batch }, seconds) {
+async function measure({ cluster, node }, { clients, batch }, seconds) {
   const prefix = `b${clients}-${batch}-${Date.now()}`;
   const task = { kind: 'agent', port: node.httpPort, token: tokenOf(node), clients, batch, prefix };
-  const before = await Promise.all(flock.nodes.map(figuresOf));
+  const before = await Promise.all(cluster.nodes.map(figuresOf));
   const load = await loadOn(task, seconds);
-  const after = await Promise.all(flock.nodes.map(figuresOf));
-  const profiles = flock.nodes.map((each, i) => ({
+  const after = await Promise.all(cluster.nodes.map(figuresOf));
+  const profiles = cluster.nodes.map((each, i) => ({
     node: each.name,
     leads: each.name === node.name,
     ...profileBetween(before[i], after[i], load.elapsedS),

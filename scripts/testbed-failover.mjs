@@ -63,7 +63,7 @@ async function nodeOf(name, i) {
 const handles = await Promise.all(names.map(nodeOf));
 const at = (name) => handles.find(({ node }) => node.name === name);
 const nodes = handles.map(({ node }) => node);
-const flock = {
+const cluster = {
   nodes,
   node: (name) => at(name).node,
   living: () => nodes.filter((node) => node.alive()),
@@ -72,14 +72,14 @@ const flock = {
   stop: async () => undefined,
 };
 const leader = await until('a master to lead', 60_000, async () => {
-  const now = await actingLeader(flock);
+  const now = await actingLeader(cluster);
   return now?.role === 'master' ? now : null;
 });
-await settleVoters(flock, flock.node(leader.name));
+await settleVoters(cluster, cluster.node(leader.name));
 const parts = await partsOf(join(root, 'docs'));
 const say = (text) => void process.stderr.write(`${text}\n`);
 const stage = {
-  flock,
+  cluster,
   folder: root,
   electionMs: 0,
   leader,

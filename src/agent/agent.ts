@@ -8,19 +8,19 @@ import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
-import { sayWhere, sayWhereAgainMs } from '../node/announce.ts';
+import { announce, announceAgainMs } from '../node/announce.ts';
 import type { Config } from '../node/config/config.ts';
 import { openDataFolder } from '../node/datadir/data-folder.ts';
 import { createNodeStarter, type Node } from '../node/node.ts';
-import { createFactSink } from '../node/replica/consensus-events.ts';
-import type { StoreReturn } from '../node/replica/disk-recovery.ts';
+import { createConsensusEventSink } from '../node/replica/consensus-events.ts';
+import type { DiskRecovery } from '../node/replica/disk-recovery.ts';
 import { createEventLog } from '../node/telemetry/event-log.ts';
 import { createFailureLog } from '../node/telemetry/failure-log.ts';
 import { createAgentLog } from '../node/telemetry/logger.ts';
 import { createMetrics } from '../node/telemetry/metrics.ts';
 import { engineEvents } from '../node/trust/refusal-log.ts';
 import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
-import type { StandingView } from '../operations/maintenance-state.ts';
+import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import { createRecovery, type EpochOrder } from '../operations/recovery/recovery.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
@@ -29,7 +29,7 @@ import { createSystemClock } from '../system/system-clock.ts';
 import { version } from '../system/version.ts';
 import type { Command } from '../wire/command.ts';
 import type { Agent, Fresh, Readiness } from './api.ts';
-import { createFleet } from './daemon-services.ts';
+import { createDaemonServices } from './daemon-services.ts';
 import { createNodeView, type NodeView } from './node-view.ts';
 
 const handOverTimeoutMs: Ms = 1500;
@@ -44,7 +44,7 @@ const notJoined: Readiness = {
 
 export interface AgentOptions {
   /** How the agent is started anew once a disk that failed takes writes again. */
-  readonly storeReturn?: StoreReturn | null;
+  readonly storeReturn?: DiskRecovery | null;
   /** Told once when the agent can't go on; the process should end. */
   readonly onFatal?: (error: Error) => void;
   /** A new epoch was forced: stop the agent, carry it out, and start the agent again. */
@@ -99,7 +99,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     logger.fatal({ err: error }, 'the agent stops: its own state is broken');
     (options.onFatal ?? endProcess)(error);
   };
-  const daemons = createFleet({
+  const daemons = createDaemonServices({
     ...{ config, clock, event, onFailure, folder, health: () => health },
     ...{ node: () => node, statusUrl: () => statusUrl, car: (cid) => content().car(cid) },
   });
@@ -108,7 +108,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     if (node === null || stopping !== null)
       throw new AgentError(
         'unavailable',
-        `the agent ${stopping ? 'is stopping' : `has not joined: ${starter.obstacle()}`}`,
+        `the agent ${stopping ? 'is stopping' : `has not joined: ${starter.joinBlocker()}`}`,
       );
     return node;
   };
@@ -119,7 +119,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   };
   /** Nobody waits for it; before this node has joined there is nothing to propose. */
   const proposeAside = (command: Command): void => {
-    node?.runtime.proposer
+    node?.replica.proposer
       .propose(command, { idempotency: null, timeoutMs: ownProposalTimeoutMs })
       .catch((error: unknown) => onFailure(`${command.type} was not committed`, error));
   };
@@ -129,19 +129,19 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     onRefused: ({ peer, name, what, code, detail }) =>
       event('peer-refused', { peer, name, what, code, detail: detail.slice(0, 300) }),
     onCertified: () => say(),
-    onFact: createFactSink({ clock, metrics, events, propose: proposeAside }),
+    onFact: createConsensusEventSink({ clock, metrics, events, propose: proposeAside }),
     onChanged: () => {
       replication?.onApplied();
-      maintenance?.standing.poke();
+      maintenance?.standing.trigger();
     },
     ...{ onFailure, onFatal },
   });
 
   const say = (): void => {
     if (node === null || stopping !== null) return;
-    sayWhere(node, { provider: replication?.provider() ?? null, statusUrl }, onFailure);
+    announce(node, { provider: replication?.provider() ?? null, statusUrl }, onFailure);
     if (sayTimer !== null) clearTimeout(sayTimer);
-    sayTimer = setTimeout(say, sayWhereAgainMs(node.directory.configuration().members.length));
+    sayTimer = setTimeout(say, announceAgainMs(node.directory.configuration().members.length));
   };
 
   async function openEvents(): Promise<void> {
@@ -192,7 +192,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     await Promise.allSettled([starting]);
     if (sayTimer !== null) clearTimeout(sayTimer);
     if (node !== null && !fatal && node.leadership.view().state === 'leader')
-      await node.runtime
+      await node.replica
         .transfer(null, handOverTimeoutMs)
         .catch((error: unknown) => onFailure('the lead was not handed over', error));
     await health
@@ -211,14 +211,18 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   }
 
   /** Content starts beside everything else, so that neither joining nor electing waits for it. */
-  function startContent(started: Node, standing: StandingView, watch: HealthWatch): Replication {
+  function startContent(
+    started: Node,
+    standing: MaintenanceState,
+    watch: HealthWatch,
+  ): Replication {
     const made = createReplication({
       ...{ node: started, config, folder, clock, metrics, event },
       incarnation: started.mesh.incarnation,
       health: watch,
       paused: () => standing.pause() !== null,
       isDraining: standing.isDraining,
-      onEngine: engineEvents(started.doors, event),
+      onEngine: engineEvents(started.refusalLog, event),
       trace: (text, data) => logger.debug(data, text),
       ...{ onProvider: () => say(), onFailure },
     });
@@ -268,13 +272,13 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
         : view.leader(),
     freshness: () => ({
       appliedIndex: node?.stores.catalog.appliedIndex() ?? 0,
-      staleMs: node?.runtime.staleMs() ?? null,
+      staleMs: node?.replica.staleMs() ?? null,
     }),
-    propose: async (command, how) => running().runtime.proposer.propose(command, how),
+    propose: async (command, how) => running().replica.proposer.propose(command, how),
     query: async (name, args, { consistency, timeoutMs }): Promise<Fresh<unknown>> => {
-      const { runtime, stores } = running();
-      if (consistency === 'linearizable') await runtime.read(timeoutMs);
-      const staleMs = consistency === 'linearizable' ? 0 : runtime.staleMs();
+      const { replica, stores } = running();
+      if (consistency === 'linearizable') await replica.read(timeoutMs);
+      const staleMs = consistency === 'linearizable' ? 0 : replica.staleMs();
       const { value, appliedIndex } = await stores.catalog.query(name, args);
       return { value, appliedIndex, staleMs };
     },

@@ -8,7 +8,7 @@ import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
-import type { IdentityFace } from '../node/trust/api.ts';
+import type { IdentityApi } from '../node/trust/api.ts';
 import type { Operations } from '../operations/api.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
@@ -16,7 +16,7 @@ import type { Task } from '../replication/tasks.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import type { Resources } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
-import type { Fleet } from './daemon-services.ts';
+import type { DaemonServices } from './daemon-services.ts';
 import type { Mode } from './mode.ts';
 
 export type Readiness = Mode & {
@@ -88,7 +88,7 @@ export interface Agent {
   /** Maintenance: hand-over, drains, pauses, leaving, and why somebody leads. */
   readonly operations: Operations;
   /** Throws `unavailable` before the agent has joined. */
-  identity(): IdentityFace;
+  identity(): IdentityApi;
   /** None while the history of earlier runs is not open yet. */
   events(after: number, limit: number): AgentEvent[];
   /** Also those that only the disk has; at once where none of them is wanted. */
@@ -99,7 +99,7 @@ export interface Agent {
   onEvent(listener: (event: AgentEvent) => void): () => void;
   tasks(): Task[];
   /** The daemons on this machine; its views come from memory. */
-  readonly daemons: Pick<Fleet, 'views' | 'one' | 'follows' | 'followTemplate'>;
+  readonly daemons: Pick<DaemonServices, 'views' | 'one' | 'follows' | 'followTemplate'>;
   /** How this machine is used, as last read; null before the first look. */
   resources(): Resources | null;
   /** null before the node has joined. */

@@ -21,7 +21,7 @@ export interface FigureSources {
 
 const flag = (holds: boolean): number => (holds ? 1 : 0);
 
-function tellVoters(metrics: AgentMetrics, voting: () => VotingInput): void {
+function reportVoters(metrics: AgentMetrics, voting: () => VotingInput): void {
   const spare = (): number => {
     const input = voting();
     return spareVoters(input.consensus.configuration, (peer) => votes(input, peer));
@@ -41,7 +41,7 @@ function tellVoters(metrics: AgentMetrics, voting: () => VotingInput): void {
   );
 }
 
-export function tellClusterFigures(metrics: AgentMetrics, sources: FigureSources): void {
+export function reportClusterMetrics(metrics: AgentMetrics, sources: FigureSources): void {
   const { leader, mode, voting, health, replication } = sources;
   metrics.gauge('has_leader', 'A leader is known here and heard: 1, else 0', () =>
     flag(leader().leader !== null && mode().degradedReason !== 'leader-unheard'),
@@ -53,7 +53,7 @@ export function tellClusterFigures(metrics: AgentMetrics, sources: FigureSources
   metrics.gauge('term', 'Term of the election', () => log().term);
   metrics.gauge('log_commit_index', 'Newest log entry known as committed', () => log().commitIndex);
   metrics.gauge('log_applied_index', 'Newest log entry applied here', () => log().appliedIndex);
-  tellVoters(metrics, voting);
+  reportVoters(metrics, voting);
   metrics.gauges('members', 'Members by state, as seen here', 'state', () => {
     const counts = { alive: 0, suspect: 0, failed: 0, left: 0 };
     for (const { peerId } of voting().consensus.configuration.members)

@@ -24,7 +24,7 @@ import { sendingKeyText } from '../node/trust/network-key-ring.ts';
 import { createFederation } from '../replication/federation/federation.ts';
 import { createMirror, type MirrorState } from '../replication/federation/mirror.ts';
 
-export interface FleetDeps {
+export interface DaemonServicesDeps {
   readonly config: Config;
   readonly clock: Clock;
   readonly folder: Pick<DataFolder, 'path' | 'token'>;
@@ -48,7 +48,7 @@ export interface FederationPage {
   readonly mirror: MirrorState;
 }
 
-export interface Fleet extends Daemons {
+export interface DaemonServices extends Daemons {
   /** The node has joined: the daemons of the cluster learn of each other. */
   joined(): void;
   page(): FederationPage | null;
@@ -67,7 +67,7 @@ function templateUrlOf(statusUrl: string | null, token: string): string {
   return url.href;
 }
 
-export function createFleet(deps: FleetDeps): Fleet {
+export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const { config, clock, node } = deps;
   const common = { node, event: deps.event, onFailure: deps.onFailure };
   const nowMs = (): number => clock.now().monoMs;

@@ -13,10 +13,10 @@ import type { Node } from '../node/node.ts';
 import { clusterWallMs } from '../node/replica/cluster-clock.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
-import type { StandingView } from '../operations/maintenance-state.ts';
+import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import type { Readiness, StatusPage } from './api.ts';
-import { tellClusterFigures } from './cluster-metrics.ts';
+import { reportClusterMetrics } from './cluster-metrics.ts';
 import type { FederationPage } from './daemon-services.ts';
 import { type Mode, modeOf, standsStill } from './mode.ts';
 import {
@@ -47,7 +47,7 @@ export interface NodeViewDeps {
   readonly replication: () => ReplicationSummary | null;
   readonly holdsContent: () => boolean;
   readonly daemons: () => readonly DaemonView[];
-  readonly standing: () => StandingView | null;
+  readonly standing: () => MaintenanceState | null;
   readonly federation: () => FederationPage | null;
 }
 
@@ -63,7 +63,7 @@ export interface NodeView {
 }
 
 export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
-  const { runtime, directory, leadership, stores } = node;
+  const { replica, directory, leadership, stores } = node;
   const { zone: zoneAtStart } = node.certificate();
   let counts: Readonly<Record<string, number>> = {};
   let countsAtMs = Number.NEGATIVE_INFINITY;
@@ -98,7 +98,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
   }
 
   const voting = (): VotingInput => ({
-    consensus: runtime.status(),
+    consensus: replica.status(),
     strays: node.strays(),
     trust: node.trust,
     clashes: node.clashes,
@@ -108,7 +108,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
 
   function leader(): LeaderAnswer {
     const { leader, since, reason } = leadership.view();
-    const acting = runtime.mayAct() !== null;
+    const acting = replica.mayAct() !== null;
     const row = leaderRow(directory, leader, deps.statusUrl());
     const leads = leader === node.self;
     const why = leads ? 'this node leads but may not act yet' : 'another node leads';
@@ -116,7 +116,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       acting,
       leader: row,
       // The same leader may lead a later term, which is no change of who leads.
-      term: runtime.status().term,
+      term: replica.status().term,
       since,
       reason: acting ? null : leader === null ? (reason ?? 'no leader is known') : why,
     };
@@ -139,7 +139,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       incarnation: node.mesh.incarnation,
       ...voting(),
       mode: mode(),
-      doors: node.doors,
+      refusalLog: node.refusalLog,
       warnings: warningsOf(deps.config, members, zoneAtStart, undialable),
       view: leadership.view(),
       addresses: node.mesh.addresses(),
@@ -153,7 +153,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
   }
 
   const { metrics, health, replication } = deps;
-  tellClusterFigures(metrics, { leader, mode, voting, health, replication });
+  reportClusterMetrics(metrics, { leader, mode, voting, health, replication });
   return {
     leader,
     readiness: () => {
@@ -161,9 +161,9 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       if (!directory.isMember(node.self)) unmet.push('joined');
       if (leadership.denied()) unmet.push('member');
       const now = mode();
-      const copyMs = runtime.staleMs() ?? Number.POSITIVE_INFINITY;
+      const copyMs = replica.staleMs() ?? Number.POSITIVE_INFINITY;
       if (copyMs > copyMsMax || standsStill(now)) unmet.push('catalog-replayed');
-      if (runtime.status().leader === null) unmet.push('leader-known');
+      if (replica.status().leader === null) unmet.push('leader-known');
       if (now.degradedReason === 'no-quorum') unmet.push('quorum');
       return { ready: unmet.length === 0, unmet, ...now };
     },

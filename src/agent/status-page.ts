@@ -11,15 +11,15 @@ import type { DaemonView } from '../daemons/api.ts';
 import type { MemberHealth } from '../health/api.ts';
 import { canVote, failureTolerance } from '../health/failure-tolerance.ts';
 import { gradeOf } from '../health/rules/grade.ts';
-import { wordLastsMs } from '../health/rules/publish-schedule.ts';
+import { recordLastsMs } from '../health/rules/publish-schedule.ts';
 import type { Warning } from '../node/config/warnings.ts';
 import type { MemberFile } from '../node/datadir/data-folder.ts';
 import type { Stray } from '../node/membership/strays.ts';
 import type { LeaderView } from '../node/replica/leadership.ts';
 import type { Directory } from '../node/replica/peer-directory.ts';
-import type { ClashWatch } from '../node/trust/identity-clash.ts';
-import type { DoorLog } from '../node/trust/refusal-log.ts';
-import type { Trust } from '../node/trust/verifier.ts';
+import type { IdentityClashMonitor } from '../node/trust/identity-clash.ts';
+import type { RefusalLog } from '../node/trust/refusal-log.ts';
+import type { Verifier } from '../node/trust/verifier.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import { version } from '../system/version.ts';
 import { type Certificate, roles } from '../wire/member.ts';
@@ -35,9 +35,9 @@ export interface StatusInput {
   readonly consensus: Status;
   readonly mode: Mode;
   readonly strays: readonly Stray[];
-  readonly trust: Trust;
-  readonly clashes: ClashWatch;
-  readonly doors: DoorLog;
+  readonly trust: Verifier;
+  readonly clashes: IdentityClashMonitor;
+  readonly refusalLog: RefusalLog;
   readonly warnings: readonly Warning[];
   readonly view: LeaderView;
   readonly directory: Directory;
@@ -63,7 +63,7 @@ export type VotingInput = Pick<
 /** By code, why it is not well; a word that was not repeated in time tells nothing of now. */
 function saidBy(input: VotingInput, peer: PeerId): string[] {
   const { record, recordAgeMs } = input.healthOf(peer);
-  const fresh = (recordAgeMs ?? 0) < wordLastsMs(input.directory.configuration().members.length);
+  const fresh = (recordAgeMs ?? 0) < recordLastsMs(input.directory.configuration().members.length);
   return fresh ? (record?.reasons ?? []).map(({ code }) => code) : [];
 }
 
@@ -189,7 +189,7 @@ const daemonRow = (view: DaemonView, score: number | null): Record<string, unkno
 
 /** This node's certificate, and whom it refused for theirs. */
 function trustPart(input: StatusInput): Record<string, unknown> {
-  const { trust, clashes, doors, consensus } = input;
+  const { trust, clashes, refusalLog, consensus } = input;
   const { jti, gen, exp } = trust.own().claims;
   const { total, last } = trust.refusals();
   const clash = clashes.own();
@@ -197,7 +197,7 @@ function trustPart(input: StatusInput): Record<string, unknown> {
   return {
     certificate: { serial: jti, generation: gen, expiresAt: new Date(exp * 1000).toISOString() },
     refused: { total, last: shown },
-    connectionsRefused: doors.report(),
+    connectionsRefused: refusalLog.report(),
     // It has stopped once the election knows of it, a turn of the loop after the proof.
     identityClash: clash && {
       ...clash,

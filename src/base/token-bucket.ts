@@ -4,14 +4,14 @@
  */
 import type { Ms } from './brand.ts';
 
-export interface Allowance {
+export interface TokenBucket {
   left: number;
   /** Until when `left` holds what came back. */
   countedMs: Ms;
 }
 
 /** Adds what came back until `nowMs`: one for each `pauseMs` since the last refill. */
-export function refill(allowance: Allowance, most: number, pauseMs: Ms, nowMs: Ms): void {
+export function refill(allowance: TokenBucket, most: number, pauseMs: Ms, nowMs: Ms): void {
   const won = (nowMs - allowance.countedMs) / pauseMs;
   allowance.left = Math.min(most, allowance.left + won);
   allowance.countedMs = nowMs;

@@ -7,7 +7,7 @@
  */
 import type { LogIndex } from '../base/brand.ts';
 import type { Entry } from '../wire/entry.ts';
-import type { Revival } from './restore-fixup.ts';
+import type { RestoreFixup } from './restore-fixup.ts';
 
 export interface AppliedResult {
   readonly index: LogIndex;
@@ -43,5 +43,5 @@ export interface Catalog {
    * Makes an older state one to go on from (revival.ts), not by an entry: only for a state that no
    * other replica applies entries to. Answers how many pins end later by it.
    */
-  revive(how: Revival): number;
+  revive(how: RestoreFixup): number;
 }

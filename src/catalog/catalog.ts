@@ -29,7 +29,7 @@ import { emptyDigest } from './digest.ts';
 import { dumpState, restoreState } from './dump.ts';
 import { createIdempotency } from './idempotency.ts';
 import { type CatalogLimits, catalogLimits } from './limits.ts';
-import { revive } from './restore-fixup.ts';
+import { fixUpAfterRestore } from './restore-fixup.ts';
 import { ensureSchema } from './schema.ts';
 import { createSessions } from './sessions.ts';
 import { createTables, recomputeDigest, type Tables } from './tables.ts';
@@ -107,7 +107,7 @@ export function openCatalog(
     revive: (how) =>
       inTransaction(() => {
         const applied = load();
-        const prolonged = revive(tables, how);
+        const prolonged = fixUpAfterRestore(tables, how);
         save(applied);
         return prolonged;
       }),

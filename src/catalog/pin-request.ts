@@ -18,7 +18,7 @@ export interface PinPolicy {
   readonly expiresAtMs: Ms | null;
 }
 
-export type PinWish = { readonly [K in keyof PinPolicy]?: PinPolicy[K] | undefined };
+export type PinRequest = { readonly [K in keyof PinPolicy]?: PinPolicy[K] | undefined };
 
 /** Copies of a new pin that says nothing of them. */
 const copiesDefault = { min: 2, max: 3 };
@@ -28,7 +28,7 @@ const fields = ['name', 'min', 'max', 'labels', 'expiresAtMs'] as const;
 /** The command for this wish; whoever applies it asks `withKept` what the pin there keeps. */
 export function pinPut(
   cid: CidText,
-  wish: PinWish,
+  wish: PinRequest,
   more: Partial<Pick<PinPut, 'bytes' | 'blocks' | 'expectedVersion' | 'ofPins'>> = {},
 ): PinPut {
   const min = wish.min ?? Math.min(copiesDefault.min, wish.max ?? copiesDefault.min);

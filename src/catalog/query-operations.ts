@@ -22,7 +22,7 @@ export interface Pause {
 }
 
 /** A member that was told that it may stop. */
-export interface StopTurn {
+export interface StopReservationRow {
   readonly peer: PeerId;
   /** The entry that gave the turn. */
   readonly version: number;
@@ -35,10 +35,10 @@ export interface OperationRecords {
   /** Also when it has expired: whoever asks compares with its clock. */
   readonly pause: Pause | null;
   /** Also when its time is over. */
-  readonly stopping: StopTurn | null;
+  readonly stopping: StopReservationRow | null;
 }
 
-function stopTurn(db: DatabaseSync): StopTurn | null {
+function stopReservation(db: DatabaseSync): StopReservationRow | null {
   const row = statement(db, 'SELECT * FROM pauses WHERE scope = ?').get(stopScope);
   if (row === undefined) return null;
   const forMs = Number(row.expires_at_ms) - Number(row.at_ms);
@@ -55,7 +55,7 @@ export const operations = defineQuery(z.object({}), (db): OperationRecords => {
       sinceMs: Number(row.at_ms),
     }));
   const row = statement(db, 'SELECT * FROM pauses WHERE scope = ?').get(clusterScope);
-  const stopping = stopTurn(db);
+  const stopping = stopReservation(db);
   if (row === undefined) return { drains, pause: null, stopping };
   const pause = {
     owner: String(row.owner),

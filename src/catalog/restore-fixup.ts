@@ -11,7 +11,7 @@ import { clusterScope } from './apply-operations.ts';
 import type { PinRow, TombstoneRow } from './schema.ts';
 import type { Tables } from './tables.ts';
 
-export interface Revival {
+export interface RestoreFixup {
   /** Wall time before which no pin ends. */
   readonly endsAtMsMin: Ms;
   /** Whether a pause is over by it, too. */
@@ -30,7 +30,10 @@ function* leaving<R>(statement: StatementSync, ...args: number[]): Generator<R> 
 }
 
 /** Answers how many pins end later by it. */
-export function revive(tables: Tables, { endsAtMsMin, endsPause }: Revival): number {
+export function fixUpAfterRestore(
+  tables: Tables,
+  { endsAtMsMin, endsPause }: RestoreFixup,
+): number {
   const { tombstones, pins, pauses, counters } = tables;
   const page = `cid LIMIT ${pageRows}`;
   const removed = tombstones.select(`ORDER BY ${page}`);

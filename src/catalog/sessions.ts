@@ -17,14 +17,14 @@ import { createResultWindows, type Numbered } from './result-windows.ts';
 import type { SessionRow } from './schema.ts';
 import type { Tables } from './tables.ts';
 
-export type Turn =
+export type SequenceCheck =
   | { readonly type: 'run' }
   | { readonly type: 'repeated'; readonly result: Uint8Array }
   | { readonly type: 'expired'; readonly detail: string };
 
 export interface Sessions {
   open(id: SessionId, node: string, index: LogIndex): { ok: true } | { ok: false; detail: string };
-  turn(command: Numbered, index: LogIndex): Turn;
+  turn(command: Numbered, index: LogIndex): SequenceCheck;
   /** Keeps the result of a command whose turn was `run`. */
   keep(command: Numbered, index: LogIndex, result: Uint8Array): void;
   sweep(index: LogIndex): void;

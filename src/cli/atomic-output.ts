@@ -9,7 +9,7 @@ import { createWriteStream, statSync } from 'node:fs';
 import { readdir, rm, utimes } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { passing } from '../system/temp-files.ts';
+import { withTempFiles } from '../system/temp-files.ts';
 
 /** Whoever makes a draft touches it all the time: an older one is left over. */
 const [touchMs, draftMsMax] = [60_000, 3_600_000];
@@ -42,7 +42,10 @@ export async function intoFile(
 }
 
 /** `work` makes the draft and gives it its name, `path` or another one. */
-export async function drafting<T>(path: string, work: (draft: string) => Promise<T>): Promise<T> {
+export async function writeAtomically<T>(
+  path: string,
+  work: (draft: string) => Promise<T>,
+): Promise<T> {
   await removeLeft(path);
   const name = `${stemOf(path)}.${randomBytes(8).toString('hex')}.part`;
   const draft = join(dirname(path), name);
@@ -51,7 +54,7 @@ export async function drafting<T>(path: string, work: (draft: string) => Promise
     utimes(draft, new Date(), new Date()).catch(() => undefined);
   }, touchMs);
   try {
-    return await passing(draft, () => work(draft));
+    return await withTempFiles(draft, () => work(draft));
   } finally {
     clearInterval(touch);
   }

@@ -122,7 +122,7 @@ function ownerText(thrown: unknown): string {
 }
 
 /** Tells an error in one line and answers with the exit code for it. */
-export function tellError(thrown: unknown, io: Io, json: boolean): number {
+export function reportError(thrown: unknown, io: Io, json: boolean): number {
   const isExit = thrown instanceof ExitError;
   const error = isExit ? thrown : asAgentError(thrown);
   const exit = isExit ? exitCodes[thrown.exit] : exitCodeOf(asAgentError(thrown).code);
@@ -156,6 +156,6 @@ export async function told(
     if (lacks !== null) io.err(`bellwether: ${lacks}\n`);
     exit(ending);
   } catch (thrown) {
-    exit(tellError(thrown, io, json));
+    exit(reportError(thrown, io, json));
   }
 }

@@ -9,7 +9,7 @@ import type { Readable } from 'node:stream';
 import { errorText } from '../base/error.ts';
 import { readTar, type TarItem, writeTar } from '../http/tar-folder.ts';
 import { syncPath } from '../system/durable-file.ts';
-import { drafting, intoFile } from './atomic-output.ts';
+import { intoFile, writeAtomically } from './atomic-output.ts';
 import { ExitError } from './exit-code.ts';
 
 export interface Tree {
@@ -103,7 +103,7 @@ export const writeFileWhole = (
   source: AsyncIterable<Uint8Array>,
   onBytes: (count: number) => void,
 ): Promise<void> =>
-  drafting(path, async (draft) => {
+  writeAtomically(path, async (draft) => {
     await intoFile(draft, counted(source, onBytes));
     await syncPath(draft);
     await rename(draft, path);
@@ -115,7 +115,7 @@ export const writeFolderWhole = (
   source: Readable,
   onBytes: (count: number) => void,
 ): Promise<void> =>
-  drafting(path, async (draft) => {
+  writeAtomically(path, async (draft) => {
     await mkdir(draft);
     for await (const { path: below, content } of readTar(source)) {
       const target = join(draft, below);

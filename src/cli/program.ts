@@ -22,7 +22,7 @@ import { addIndexCommands } from './commands/shared-index.ts';
 import { addSimCommand } from './commands/sim.ts';
 import { addStatusCommands } from './commands/status.ts';
 import { addWhyCommands } from './commands/why.ts';
-import { type ConnectionOptions, clientOf, tellError, withConnection } from './connection.ts';
+import { type ConnectionOptions, clientOf, reportError, withConnection } from './connection.ts';
 import { addDemoCommand } from './demo/command.ts';
 import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
@@ -46,7 +46,7 @@ function actFor(io: Io, exit: Run): Act {
           tell: (value, text) => io.out(json ? `${JSON.stringify(value)}\n` : text()),
         });
       } catch (thrown) {
-        exit(tellError(thrown, io, json));
+        exit(reportError(thrown, io, json));
       } finally {
         await client?.close();
       }
@@ -105,7 +105,7 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<numbe
   try {
     await program.parseAsync(argv, { from: 'user' });
   } catch (thrown) {
-    if (!(thrown instanceof CommanderError)) return tellError(thrown, io, false);
+    if (!(thrown instanceof CommanderError)) return reportError(thrown, io, false);
     // Help and version end like this too, with 0; every other one is a usage mistake, told already.
     if (thrown.exitCode === 0) return exitCodes.ok;
     const detail = thrown.message.replace(/^error: /, '');

@@ -12,9 +12,9 @@ import type { Release } from '../wire/consensus-message.ts';
 import type { HardState } from './api.ts';
 import type { Campaign } from './ballot.ts';
 import { verdict } from './quorum.ts';
-import type { Core } from './state.ts';
+import type { RaftState } from './state.ts';
 
-export interface Pledge {
+export interface AdvanceVote {
   readonly term: Term;
   readonly to: PeerId;
   /** Durable once this persist job is. */
@@ -27,14 +27,14 @@ const ofPastLife = 0;
 export const releaseOf = (leader: PeerId, term: Term): Release => ({ leader, term });
 
 /** Changes what this node must not forget. */
-export function saveHardState(core: Core, change: Partial<HardState>): number {
+export function saveHardState(core: RaftState, change: Partial<HardState>): number {
   core.hard = { ...core.hard, ...change };
   const { hard, pledge } = core;
   return core.out.saveHardState(pledge ? pledged(hard, pledge) : hard);
 }
 
 /** As if the vote had been given; `before` is where this node still is. */
-function pledged(hard: HardState, { term, to }: Pick<Pledge, 'term' | 'to'>): HardState {
+function pledged(hard: HardState, { term, to }: Pick<AdvanceVote, 'term' | 'to'>): HardState {
   return { ...hard, term, vote: to, before: { term: hard.term, vote: hard.vote } };
 }
 
@@ -42,7 +42,7 @@ function pledged(hard: HardState, { term, to }: Pick<Pledge, 'term' | 'to'>): Ha
  * What a restarted node goes on with. Entering the pledged term wrote nothing, so only an entry of
  * it shows that this node was there; without one it follows the leader that it has, as before.
  */
-export function recall(stored: HardState, lastTerm: Term): Pick<Core, 'hard' | 'pledge'> {
+export function recall(stored: HardState, lastTerm: Term): Pick<RaftState, 'hard' | 'pledge'> {
   const { before, ...hard } = stored;
   if (!before || hard.vote === null || lastTerm >= hard.term) return { hard, pledge: null };
   const pledge = { term: hard.term, to: hard.vote, job: ofPastLife };
@@ -50,7 +50,7 @@ export function recall(stored: HardState, lastTerm: Term): Pick<Core, 'hard' | '
 }
 
 /** Pledges the vote of `term`; answers the job that writes it, or null if it can't be given. */
-export function pledgeVote(core: Core, to: PeerId, term: Term): number | null {
+export function castAdvanceVote(core: RaftState, to: PeerId, term: Term): number | null {
   if (term !== core.hard.term + 1) return null;
   if (core.pledge) return core.pledge.to === to ? core.pledge.job : null;
   const job = core.out.saveHardState(pledged(core.hard, { term, to }));
@@ -62,7 +62,7 @@ export function pledgeVote(core: Core, to: PeerId, term: Term): number | null {
  * The term that this node would stand for: not one whose vote it has pledged to another, nor one
  * that it may have led before a restart.
  */
-export function nextTerm(core: Core): Term {
+export function nextTerm(core: RaftState): Term {
   const { hard, pledge, id } = core;
   const free = pledge === null || (pledge.to === id && pledge.job !== ofPastLife);
   return hard.term + (free ? 1 : 2);
@@ -75,7 +75,7 @@ export function nextTerm(core: Core): Term {
  * away and adds nothing to its log, so the pledge is enough.
  */
 export function enterTerm(
-  core: Core,
+  core: RaftState,
   term: Term,
   { vote, settled }: { vote: PeerId | null; settled: boolean },
 ): number {
@@ -88,7 +88,7 @@ export function enterTerm(
 }
 
 /** The pre-vote that was won for this very hand-over. */
-function preparedFor({ election }: Core, { leader, term }: Release): Campaign | null {
+function preparedFor({ election }: RaftState, { leader, term }: Release): Campaign | null {
   const { prepared } = election;
   return prepared?.release?.leader === leader && prepared.release.term === term ? prepared : null;
 }
@@ -97,7 +97,7 @@ function preparedFor({ election }: Core, { leader, term }: Release): Campaign | 
  * The term in which this node stands when it is handed the lead. Those who granted and didn't
  * pledge may have pledged the next term to the target of a hand-over that came to nothing.
  */
-export function termOfHandOver(core: Core, transfer: Release): Term {
+export function termOfTransfer(core: RaftState, transfer: Release): Term {
   const prepared = preparedFor(core, transfer);
   const isPledged = (peer: PeerId): boolean => peer === core.id || !!prepared?.pledges.has(peer);
   const enough = prepared === null || verdict(core.log.configuration, isPledged) === 'won';
@@ -105,7 +105,7 @@ export function termOfHandOver(core: Core, transfer: Release): Term {
 }
 
 /** Counts what was pledged for this very hand-over as votes. */
-export function countPledges(core: Core, campaign: Campaign, transfer: Release): void {
+export function countAdvanceVotes(core: RaftState, campaign: Campaign, transfer: Release): void {
   const prepared = preparedFor(core, transfer);
   // The leader vouches for the log against its own term alone.
   if (prepared?.term !== campaign.term || campaign.term !== transfer.term + 1) return;

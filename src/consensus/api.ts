@@ -16,11 +16,11 @@ import type { Configuration, ConfigurationChange } from '../wire/configuration.t
 import type { Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { Certificate } from '../wire/member.ts';
-import type { Fact, NodeState } from './event.ts';
+import type { ConsensusEvent, NodeState } from './event.ts';
 import type { Objection, Refusal } from './refusal.ts';
 
 export type { Configuration, ConfigurationChange } from '../wire/configuration.ts';
-export type { Ballot, Fact, NodeState } from './event.ts';
+export type { Ballot, ConsensusEvent, NodeState } from './event.ts';
 export type { Objection, Refusal } from './refusal.ts';
 
 /** Durable with every vote and every lengthening of the lease. */
@@ -145,12 +145,12 @@ export type Event =
     }
   /** Catalog state up to `index` is known to be fsynced; the log may be cut up to there. */
   | { readonly type: 'compact'; readonly index: LogIndex }
-  | { readonly type: 'local'; readonly facts: LocalFacts }
+  | { readonly type: 'local'; readonly facts: LocalConditions }
   /** This node was certified anew: its role may be another one from here on. */
   | { readonly type: 'certified'; readonly certificate: Certificate };
 
 /** What the node knows of itself that bears on whether it can lead. */
-export interface LocalFacts {
+export interface LocalConditions {
   readonly storeWritable: boolean;
   readonly draining: boolean;
   /** Nobody who tried could dial it, or that is not known yet: it is not made a voter. */
@@ -186,7 +186,7 @@ export interface Ready {
   }[];
   /** The log may be cut up to and including this index (null: nothing to cut). */
   readonly compactTo: LogIndex | null;
-  readonly facts: readonly Fact[];
+  readonly facts: readonly ConsensusEvent[];
 }
 
 export interface Status {

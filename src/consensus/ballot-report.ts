@@ -2,11 +2,11 @@
  * A campaign's end as a fact: the ballot with everything that was weighed, so that the counting can
  * be repeated later.
  */
-import { ballotOf, type Campaign, type Patience } from './ballot.ts';
+import { ballotOf, type Campaign, type RankTimeout } from './ballot.ts';
 import { votersOf } from './quorum.ts';
-import { type Core, certificateOf, pauseMs, rankOfPeer } from './state.ts';
+import { certificateOf, pauseMs, type RaftState, rankOfPeer } from './state.ts';
 
-export function patienceOf(core: Core): Patience {
+export function rankTimeoutOf(core: RaftState): RankTimeout {
   return {
     nowMs: core.now.monoMs,
     firstVetoMs: core.election.firstVetoMs,
@@ -16,7 +16,7 @@ export function patienceOf(core: Core): Patience {
   };
 }
 
-export function reportBallot(core: Core, campaign: Campaign, won: boolean): void {
+export function reportBallot(core: RaftState, campaign: Campaign, won: boolean): void {
   if (campaign.ended) return;
   campaign.ended = true;
   const voters = votersOf(campaign.configuration);
@@ -32,7 +32,7 @@ export function reportBallot(core: Core, campaign: Campaign, won: boolean): void
       rank: rankOfPeer(core, peer),
       leads: certificateOf(core, peer)?.leads ?? true,
     })),
-    patience: patienceOf(core),
+    patience: rankTimeoutOf(core),
   });
   core.out.facts.push({ type: 'ballot', ballot });
 }

@@ -42,7 +42,7 @@ export interface Campaign {
   ended: boolean;
 }
 
-export interface Patience {
+export interface RankTimeout {
   readonly nowMs: Ms;
   readonly firstVetoMs: Ms | null;
   readonly patienceMs: Ms;
@@ -52,7 +52,7 @@ export interface Patience {
   readonly silent: (peer: PeerId) => boolean;
 }
 
-function vetoCounts(veto: Veto, patience: Patience): boolean {
+function vetoCounts(veto: Veto, patience: RankTimeout): boolean {
   const { nowMs, firstVetoMs, patienceMs, voidAfterMs } = patience;
   if (firstVetoMs !== null && nowMs >= firstVetoMs + patienceMs) return true;
   return !veto.followed && nowMs >= veto.atMs + voidAfterMs;
@@ -62,7 +62,7 @@ type Counted = Pick<Campaign, 'answers'> & { readonly vetoes: ReadonlyMap<PeerId
 type Halves = Pick<Configuration, 'voters' | 'outgoing'>;
 
 /** yes, no or open (null) of one voter. */
-function answerOf(campaign: Counted, peer: PeerId, patience: Patience): boolean | null {
+function answerOf(campaign: Counted, peer: PeerId, patience: RankTimeout): boolean | null {
   const answer = campaign.answers.get(peer);
   if (!answer) return null;
   if (answer.granted) return true;
@@ -71,12 +71,12 @@ function answerOf(campaign: Counted, peer: PeerId, patience: Patience): boolean 
   return vetoCounts(veto, patience) ? true : null;
 }
 
-export function count(campaign: Counted, configuration: Halves, patience: Patience): Verdict {
+export function count(campaign: Counted, configuration: Halves, patience: RankTimeout): Verdict {
   return verdict(configuration, (peer) => answerOf(campaign, peer, patience));
 }
 
 /** Lost already, unless somebody answers whose link is closed. */
-export function isHopeless(campaign: Campaign, patience: Patience): boolean {
+export function isHopeless(campaign: Campaign, patience: RankTimeout): boolean {
   const answer = (peer: PeerId): boolean | null =>
     answerOf(campaign, peer, patience) ??
     (patience.silent(peer) && !campaign.answers.has(peer) ? false : null);
@@ -84,7 +84,7 @@ export function isHopeless(campaign: Campaign, patience: Patience): boolean {
 }
 
 /** When the next veto stops counting by time alone. */
-export function vetoWakeMs(campaign: Campaign, patience: Patience): Ms {
+export function vetoWakeMs(campaign: Campaign, patience: RankTimeout): Ms {
   let wake = Number.POSITIVE_INFINITY;
   for (const veto of campaign.vetoes.values()) {
     if (vetoCounts(veto, patience)) continue;
@@ -112,7 +112,7 @@ export interface BallotContext {
   readonly linksClosed: readonly PeerId[];
   readonly won: boolean;
   readonly standings: Ballot['standings'];
-  readonly patience: Patience;
+  readonly patience: RankTimeout;
 }
 
 export function ballotOf(campaign: Campaign, context: BallotContext): Ballot {

@@ -19,10 +19,10 @@ import { departedAfter, returned, whyGone } from './departures.ts';
 import { refreshState } from './follower.ts';
 import { settleOrigin } from './forward.ts';
 import { advanceAsLeader, appendAsLeader, heartbeatTo } from './leader.ts';
-import type { Lead, Origin } from './leader-state.ts';
+import type { LeaderState, Origin } from './leader-state.ts';
 import { isMember, reached } from './quorum.ts';
 import { chooseDirect, progressOf } from './replicate.ts';
-import type { Core } from './state.ts';
+import type { RaftState } from './state.ts';
 import { isVoteless } from './voter-liveness.ts';
 import { nextVoters, type VoterQuestion, votersWithout } from './voters.ts';
 
@@ -34,8 +34,8 @@ const changeMsMax = 10_000;
 type Refused = { code: Refusal; detail: string };
 
 export function queueChange(
-  core: Core,
-  lead: Lead,
+  core: RaftState,
+  lead: LeaderState,
   origin: Origin,
   data: Uint8Array,
 ): Refused | null {
@@ -47,20 +47,20 @@ export function queueChange(
 }
 
 /** The configuration changed in the log, committed or not. */
-export function onConfigurationChanged(core: Core): void {
+export function onConfigurationChanged(core: RaftState): void {
   const { index, configuration } = core.log.configured;
   core.out.facts.push({ type: 'configuration-changed', configuration, index });
   refreshState(core);
   if (core.lead) chooseDirect(core, core.lead);
 }
 
-function busy(core: Core, lead: Lead): boolean {
+function busy(core: RaftState, lead: LeaderState): boolean {
   const { index, configuration } = core.log.configured;
   return !lead.committedOwn || index > core.commit || configuration.outgoing !== null;
 }
 
 /** The leader's commit moved: leave a joint configuration, take the next change. */
-export function onOwnCommit(core: Core, lead: Lead): void {
+export function onOwnCommit(core: RaftState, lead: LeaderState): void {
   const { index, configuration } = core.log.configured;
   if (lead.committedOwn && configuration.outgoing !== null && index <= core.commit) {
     const leaving = configuration.leaving ?? [];
@@ -75,7 +75,12 @@ export function onOwnCommit(core: Core, lead: Lead): void {
   if (lead.changes.length > 0) driveChanges(core, lead);
 }
 
-function write(core: Core, lead: Lead, origin: Origin | null, next: Configuration): void {
+function write(
+  core: RaftState,
+  lead: LeaderState,
+  origin: Origin | null,
+  next: Configuration,
+): void {
   const known = new Set(core.log.configuration.members.map(({ peerId }) => peerId));
   const index = appendAsLeader(core, lead, 'config', encodeConfiguration(next));
   if (origin && next.outgoing === null) lead.waiting.set(index, origin);
@@ -90,7 +95,7 @@ function write(core: Core, lead: Lead, origin: Origin | null, next: Configuratio
 }
 
 /** Takes waiting changes, then asks the automatic rule. */
-export function driveChanges(core: Core, lead: Lead): void {
+export function driveChanges(core: RaftState, lead: LeaderState): void {
   while (lead.changes.length > 0 && !busy(core, lead) && !lead.handover && !lead.leaseDropped) {
     const next = lead.changes[0];
     if (!next) break;
@@ -111,12 +116,16 @@ export function driveChanges(core: Core, lead: Lead): void {
   if (change && answered(core, lead, change.voters)) enterJoint(core, lead, null, change.voters);
 }
 
-function questionOf(core: Core, lead: Lead, members: readonly Certificate[]): VoterQuestion {
+function questionOf(
+  core: RaftState,
+  lead: LeaderState,
+  members: readonly Certificate[],
+): VoterQuestion {
   const { voters } = core.log.configuration;
   return { members, voters, leader: core.id, stateOf: (peer) => candidateOf(core, lead, peer) };
 }
 
-function candidateOf(core: Core, lead: Lead, peer: PeerId) {
+function candidateOf(core: RaftState, lead: LeaderState, peer: PeerId) {
   const nowMs = core.now.monoMs;
   const { voterGraceMs, electionMsMax, holdMs } = core.options.timing;
   if (peer === core.id) return { alive: true, ready: true, steady: true };
@@ -137,7 +146,7 @@ function candidateOf(core: Core, lead: Lead, peer: PeerId) {
 }
 
 /** Whether majorities of the old and the new set answered within the last lease. */
-function answered(core: Core, lead: Lead, voters: readonly PeerId[]): boolean {
+function answered(core: RaftState, lead: LeaderState, voters: readonly PeerId[]): boolean {
   const nowMs = core.now.monoMs;
   const halves = { voters, outgoing: core.log.configuration.voters };
   const heardMs = reached(halves, (peer) => {
@@ -151,8 +160,8 @@ function answered(core: Core, lead: Lead, voters: readonly PeerId[]): boolean {
 }
 
 function enterJoint(
-  core: Core,
-  lead: Lead,
+  core: RaftState,
+  lead: LeaderState,
   origin: Origin | null,
   voters: readonly PeerId[],
   along: { readonly departure?: Departure; readonly members?: readonly Certificate[] } = {},
@@ -170,7 +179,12 @@ function enterJoint(
   });
 }
 
-function start(core: Core, lead: Lead, origin: Origin, data: Uint8Array): Refused | 'wait' | null {
+function start(
+  core: RaftState,
+  lead: LeaderState,
+  origin: Origin,
+  data: Uint8Array,
+): Refused | 'wait' | null {
   let change: ConfigurationChange;
   try {
     change = decodeChange(data);
@@ -191,7 +205,12 @@ function start(core: Core, lead: Lead, origin: Origin, data: Uint8Array): Refuse
 
 type Of<T extends ConfigurationChange['type']> = Extract<ConfigurationChange, { type: T }>;
 
-function admit(core: Core, lead: Lead, origin: Origin, change: Of<'admit'>): Refused | null {
+function admit(
+  core: RaftState,
+  lead: LeaderState,
+  origin: Origin,
+  change: Of<'admit'>,
+): Refused | null {
   const { configuration } = core.log;
   const { members, voters } = configuration;
   const { member } = change;
@@ -211,8 +230,8 @@ function admit(core: Core, lead: Lead, origin: Origin, change: Of<'admit'>): Ref
 }
 
 function forget(
-  core: Core,
-  lead: Lead,
+  core: RaftState,
+  lead: LeaderState,
   origin: Origin,
   change: Of<'forget'>,
 ): Refused | 'wait' | null {
@@ -241,8 +260,8 @@ function forget(
  * from there on it asks for no vote and is not counted among those who could take its place.
  */
 function setRole(
-  core: Core,
-  lead: Lead,
+  core: RaftState,
+  lead: LeaderState,
   origin: Origin,
   { member }: Of<'role'>,
 ): Refused | 'wait' | null {
@@ -269,8 +288,8 @@ function setRole(
 }
 
 function setVoters(
-  core: Core,
-  lead: Lead,
+  core: RaftState,
+  lead: LeaderState,
   origin: Origin,
   voters: readonly PeerId[],
 ): Refused | 'wait' | null {

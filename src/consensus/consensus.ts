@@ -21,7 +21,13 @@ import { electionWakeMs, tickElection } from './election-timer.ts';
 import { onOrder } from './fence.ts';
 import { answerAsked, onFetch, releaseParked } from './fetches.ts';
 import { onAppend, onHeartbeat, refreshState } from './follower.ts';
-import { createDesk, flushProposals, onProposeReply, propose, tickDesk } from './forward.ts';
+import {
+  createPendingProposals,
+  flushProposals,
+  onProposeReply,
+  propose,
+  tickProposals,
+} from './forward.ts';
 import { staleMs } from './freshness.ts';
 import {
   advanceAsLeader,
@@ -30,25 +36,25 @@ import {
   onAppendReply,
   onHeartbeatReply,
   stepDown,
-  tickLead,
+  tickLeader,
 } from './leader.ts';
-import { reluctance } from './leader-fitness.ts';
+import { unfitReason } from './leader-fitness.ts';
 import { regularDueMs } from './leader-state.ts';
 import {
-  createLearning,
-  learningWakeMs,
+  createLearnerState,
+  learnerWakeMs,
   onFetchReply,
   onNoAnswer,
-  tickLearning,
+  tickLearner,
 } from './learner.ts';
 import { leaseUntilMs, whyNotActing } from './lease.ts';
 import { noteApart, onLinkChange } from './links.ts';
 import { noteHas } from './log-retention.ts';
-import { isImpossible, presumes, termOf } from './message-validation.ts';
+import { exceedsRights, isImpossible, termOf } from './message-validation.ts';
 import type { Progress } from './progress.ts';
 import { onApplied, onPropose } from './proposals.ts';
 import {
-  createReadDesk,
+  createPendingReads,
   flushReads,
   onRead,
   onReadReply,
@@ -65,11 +71,11 @@ import {
   snapshotMeta,
 } from './snapshot.ts';
 import {
-  type Core,
   cannotLead,
   certificateOf,
-  createCore,
+  createRaftState,
   header,
+  type RaftState,
   refuse,
   resetElectionTimer,
   send,
@@ -83,7 +89,7 @@ import {
   onTakeoverReply,
 } from './takeover.ts';
 import { validateTiming } from './timing.ts';
-import { encodeTransfer, handoverWakeMs, onTimeoutNow } from './transfer.ts';
+import { encodeTransfer, onTimeoutNow, transferWakeMs } from './transfer.ts';
 import { answerEarly, onPreVote, onVote } from './voting.ts';
 
 /** Entries handed to the catalog and not yet answered. */
@@ -95,10 +101,10 @@ const nothingToApply: readonly Entry[] = [];
 export function createConsensus(options: ConsensusOptions): Consensus {
   const wrong = validateTiming(options.timing);
   if (wrong.length > 0) throw new AgentError('bad-request', `timing: ${wrong.join('; ')}`);
-  const core = createCore(options, {
-    learning: createLearning(),
-    desk: createDesk(options.prng),
-    readDesk: createReadDesk(options.prng),
+  const core = createRaftState(options, {
+    learning: createLearnerState(),
+    pendingProposals: createPendingProposals(options.prng),
+    pendingReads: createPendingReads(options.prng),
     challenge: createChallenge(options),
   });
   resetElectionTimer(core);
@@ -121,7 +127,7 @@ export function createConsensus(options: ConsensusOptions): Consensus {
 }
 
 /** The first node of a cluster writes the first configuration, with itself as the only voter. */
-function bootstrap(core: Core): void {
+function bootstrap(core: RaftState): void {
   const { certificate, id } = core.options;
   const data = encodeConfiguration({ members: [certificate], voters: [id], outgoing: null });
   saveHardState(core, { term: 1, vote: id });
@@ -131,7 +137,7 @@ function bootstrap(core: Core): void {
   startVote(core, null);
 }
 
-function dispatch(core: Core, event: Event): void {
+function dispatch(core: RaftState, event: Event): void {
   switch (event.type) {
     case 'tick':
       tick(core);
@@ -147,7 +153,7 @@ function dispatch(core: Core, event: Event): void {
       if (event.change === 'closed') onNoAnswer(core, event.peer);
       answerEarly(core, event.change);
       tickElection(core);
-      tickLearning(core);
+      tickLearner(core);
       return;
     case 'persisted':
       onPersisted(core, event.id);
@@ -162,7 +168,7 @@ function dispatch(core: Core, event: Event): void {
       return;
     case 'applied':
       onApplied(core, event);
-      core.readDesk.dirty = core.readDesk.pending.size > 0;
+      core.pendingReads.dirty = core.pendingReads.pending.size > 0;
       return;
     case 'propose':
       propose(core, { kind: 'command', ...event });
@@ -200,16 +206,16 @@ function dispatch(core: Core, event: Event): void {
   }
 }
 
-function tick(core: Core): void {
-  tickLead(core);
+function tick(core: RaftState): void {
+  tickLeader(core);
   tickElection(core);
-  tickLearning(core);
+  tickLearner(core);
   driveChallenge(core);
-  tickDesk(core);
+  tickProposals(core);
   tickReads(core);
 }
 
-function onPersisted(core: Core, id: number): void {
+function onPersisted(core: RaftState, id: number): void {
   const end = core.out.persisted(id, core.hard.term, core.now.monoMs);
   core.persistedMs = core.now.monoMs;
   if (end > core.log.durable) core.log.durable = Math.min(end, core.log.lastIndex);
@@ -220,7 +226,7 @@ function onPersisted(core: Core, id: number): void {
 
 /** What of a message's frame does not belong here, or null. */
 function mismatch(
-  core: Core,
+  core: RaftState,
   message: Message,
 ): 'epoch-mismatch' | 'cluster-mismatch' | 'version-mismatch' | null {
   if (message.v < protocolVersions.min || message.v > protocolVersions.max)
@@ -229,7 +235,12 @@ function mismatch(
   return message.epoch === core.options.epoch ? null : 'epoch-mismatch';
 }
 
-function onMessage(core: Core, from: PeerId, message: Message, shown: Certificate | null): void {
+function onMessage(
+  core: RaftState,
+  from: PeerId,
+  message: Message,
+  shown: Certificate | null,
+): void {
   if (from === core.id) return;
   if (message.type === 'reject') {
     refuse(core, from, message.code, 'refused by the peer');
@@ -251,7 +262,7 @@ function onMessage(core: Core, from: PeerId, message: Message, shown: Certificat
     return;
   }
   const impossible = isImpossible(core, termOf(message));
-  if (impossible || (!votes && presumes(core, message))) {
+  if (impossible || (!votes && exceedsRights(core, message))) {
     if (impossible) refuse(core, from, 'impossible-term', message.type);
     else refuse(core, from, 'forbidden', `${message.type} of a member that may not vote`);
     // Whoever knows no voters yet may have asked it; the next one is asked soon.
@@ -263,7 +274,7 @@ function onMessage(core: Core, from: PeerId, message: Message, shown: Certificat
 
 type Routed = Exclude<Message, { type: 'reject' }>;
 
-function route(core: Core, from: PeerId, message: Routed, shown: Certificate | null): void {
+function route(core: RaftState, from: PeerId, message: Routed, shown: Certificate | null): void {
   switch (message.type) {
     case 'pre-vote':
       onPreVote(core, from, message, shown);
@@ -327,11 +338,11 @@ function route(core: Core, from: PeerId, message: Routed, shown: Certificate | n
 }
 
 /** An answer from a later term ends this lead. */
-function noteHigherTerm(core: Core, message: Message): void {
+function noteHigherTerm(core: RaftState, message: Message): void {
   if (message.term > core.hard.term) becomeFollower(core, message.term, null, 'higher-term');
 }
 
-function takeReady(core: Core): Ready {
+function takeReady(core: RaftState): Ready {
   const { lead } = core;
   flushReads(core);
   flushProposals(core);
@@ -342,14 +353,14 @@ function takeReady(core: Core): Ready {
 }
 
 /** Who leads, or is about to, answers with what was applied; so does a read that waits here. */
-function applySoon(core: Core): boolean {
+function applySoon(core: RaftState): boolean {
   return core.state !== 'follower' && core.state !== 'learner'
     ? true
-    : core.readDesk.pending.size > 0;
+    : core.pendingReads.pending.size > 0;
 }
 
 /** Committed entries for the catalog, in order, a bounded number ahead of its answers. */
-function takeApply(core: Core): readonly Entry[] {
+function takeApply(core: RaftState): readonly Entry[] {
   // The catalog never runs ahead of what this node's own log holds durably.
   const to = Math.min(core.commit, core.log.durable, core.log.understood);
   if (core.installing || core.applying >= to) return nothingToApply;
@@ -362,26 +373,31 @@ function takeApply(core: Core): readonly Entry[] {
   return entries;
 }
 
-function nextWakeMs(core: Core): Ms {
-  const { lead, desk, readDesk } = core;
-  let wake = Math.min(electionWakeMs(core), learningWakeMs(core), challengeWakeMs(core));
-  wake = Math.min(wake, desk.nextDeadlineMs, desk.resendAtMs, readDesk.nextDeadlineMs);
-  if (readDesk.pending.size > 0)
+function nextWakeMs(core: RaftState): Ms {
+  const { lead, pendingProposals, pendingReads } = core;
+  let wake = Math.min(electionWakeMs(core), learnerWakeMs(core), challengeWakeMs(core));
+  wake = Math.min(
+    wake,
+    pendingProposals.nextDeadlineMs,
+    pendingProposals.resendAtMs,
+    pendingReads.nextDeadlineMs,
+  );
+  if (pendingReads.pending.size > 0)
     wake = Math.min(wake, core.now.monoMs + core.options.timing.heartbeatMs);
   if (!lead) return wake;
   const regularMs = regularDueMs(lead, core.options.timing.heartbeatMs);
-  wake = Math.min(wake, regularMs, lead.flushAtMs, handoverWakeMs(core, lead));
+  wake = Math.min(wake, regularMs, lead.flushAtMs, transferWakeMs(core, lead));
   // So that acting begins and ends as facts at the right instant.
   if (core.acting) return Math.min(wake, core.actingUntilMs);
   return lead.actAfterMs > core.now.monoMs ? Math.min(wake, lead.actAfterMs) : wake;
 }
 
-function mayAct(core: Core, now: Now): ActingRight | null {
+function mayAct(core: RaftState, now: Now): ActingRight | null {
   if (whyNotActing(core, now)) return null;
   return { epoch: core.options.epoch, term: core.hard.term };
 }
 
-function noteActing(core: Core): void {
+function noteActing(core: RaftState): void {
   const untilMs = leaseUntilMs(core, core.now);
   const why = whyNotActing(core, core.now, untilMs);
   const acting = why === null;
@@ -400,7 +416,7 @@ const progressOf = (progress: Progress): Status['progress'][number] => {
   return { peer, match, lastAckMs, rttMs, cannotLead: reason, steadySinceMs };
 };
 
-function statusOf(core: Core, now: Now): Status {
+function statusOf(core: RaftState, now: Now): Status {
   const { lead, log, hard } = core;
   const leaseMsRemaining = Math.max(0, leaseUntilMs(core, now) - now.monoMs);
   return {
@@ -411,7 +427,7 @@ function statusOf(core: Core, now: Now): Status {
     inProgress: core.election.campaign !== null || (lead?.handover ?? null) !== null,
     acting: mayAct(core, now) !== null,
     leaseMsRemaining: Number.isFinite(leaseMsRemaining) ? leaseMsRemaining : 0,
-    cannotLeadReason: cannotLead(core) ?? reluctance(core),
+    cannotLeadReason: cannotLead(core) ?? unfitReason(core),
     degraded: degradation(core),
     configuration: log.configuration,
     firstIndex: log.firstIndex,

@@ -4,36 +4,36 @@
  */
 import type { Ms } from '../base/brand.ts';
 import { vetoWakeMs } from './ballot.ts';
-import { patienceOf } from './ballot-report.ts';
+import { rankTimeoutOf } from './ballot-report.ts';
 import { judge, setState, startPreVote } from './election.ts';
 import { onLeaderLost } from './forward.ts';
-import { hesitation } from './leader-fitness.ts';
+import { campaignDelayReason } from './leader-fitness.ts';
 import { goneAtMs } from './links.ts';
 import { isVoter } from './quorum.ts';
 import { waitsForBetter } from './resignation.ts';
-import { type Core, cannotLead, pauseMs, placeOf, resetElectionTimer } from './state.ts';
+import { cannotLead, pauseMs, placeOf, type RaftState, resetElectionTimer } from './state.ts';
 
 const never = Number.POSITIVE_INFINITY;
 
 /** The instant at which the closed link to the leader makes this node try, by its place. */
-export function fastPathAtMs(core: Core): Ms {
+export function fastPathAtMs(core: RaftState): Ms {
   if (!core.leader || core.leader !== core.election.heard) return never;
   // It was tried, and this node's own promise to somebody else was in the way.
   if (core.election.retryAtMs < never) return never;
   // This is asked after every event, and mostly the link is there: the rest costs more.
   const gone = goneAtMs(core.links, core.leader, core.rttMs);
-  if (gone === null || cannotLead(core) || hesitation(core)) return never;
+  if (gone === null || cannotLead(core) || campaignDelayReason(core)) return never;
   return gone + placeOf(core, core.leader) * pauseMs(core);
 }
 
-export function electionWakeMs(core: Core): Ms {
+export function electionWakeMs(core: RaftState): Ms {
   if (core.lead) return never;
   const { deadlineMs, retryAtMs, campaign } = core.election;
-  const veto = campaign ? vetoWakeMs(campaign, patienceOf(core)) : never;
+  const veto = campaign ? vetoWakeMs(campaign, rankTimeoutOf(core)) : never;
   return Math.min(deadlineMs, retryAtMs, veto, fastPathAtMs(core));
 }
 
-export function tickElection(core: Core): void {
+export function tickElection(core: RaftState): void {
   if (core.lead) return;
   const nowMs = core.now.monoMs;
   const { deadlineMs, retryAtMs, campaign } = core.election;
@@ -56,7 +56,7 @@ export function tickElection(core: Core): void {
   if (campaign && campaign.vetoes.size > 0) judge(core);
 }
 
-function loseLeader(core: Core, reason: string): void {
+function loseLeader(core: RaftState, reason: string): void {
   onLeaderLost(core);
   const state = isVoter(core.log.configuration, core.id) ? 'follower' : 'learner';
   setState(core, state, null, reason);

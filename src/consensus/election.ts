@@ -7,26 +7,32 @@
  */
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '../wire/consensus-message.ts';
-import { countPledges, enterTerm, nextTerm, pledgeVote, termOfHandOver } from './advance-vote.ts';
+import {
+  castAdvanceVote,
+  countAdvanceVotes,
+  enterTerm,
+  nextTerm,
+  termOfTransfer,
+} from './advance-vote.ts';
 import type { NodeState } from './api.ts';
 import { type Campaign, count, isHopeless, noteReply } from './ballot.ts';
-import { patienceOf, reportBallot } from './ballot-report.ts';
+import { rankTimeoutOf, reportBallot } from './ballot-report.ts';
 import { onLeaderLost } from './forward.ts';
 import { becomeLeader } from './leader.ts';
 import { isGone } from './links.ts';
 import { isVoter, votersOf } from './quorum.ts';
 import {
-  type Core,
   cannotLead,
   header,
   pauseMs,
   placeOf,
+  type RaftState,
   rankOfPeer,
   resetElectionTimer,
   send,
   votePauseMs,
 } from './state.ts';
-import { endLead } from './step-down.ts';
+import { releaseLeaderState } from './step-down.ts';
 import { askSuffix } from './suffix.ts';
 import { onConsentedPreVoteWon } from './takeover.ts';
 import { promiseLengthMs } from './timing.ts';
@@ -34,7 +40,7 @@ import { promiseLengthMs } from './timing.ts';
 const never = Number.POSITIVE_INFINITY;
 
 export function setState(
-  core: Core,
+  core: RaftState,
   state: NodeState,
   leader: PeerId | null,
   reason: string,
@@ -55,13 +61,13 @@ export function setState(
 
 /** Follows `leader` (or nobody yet) in `term`; a higher term is made durable. */
 export function becomeFollower(
-  core: Core,
+  core: RaftState,
   term: Term,
   leader: PeerId | null,
   reason: string,
 ): void {
   const newTerm = term > core.hard.term;
-  if (core.lead) endLead(core);
+  if (core.lead) releaseLeaderState(core);
   if (newTerm) enterTerm(core, term, { vote: null, settled: leader !== null });
   if (newTerm || leader !== core.leader) {
     endCampaign(core, false);
@@ -75,7 +81,7 @@ export function becomeFollower(
   resetElectionTimer(core);
 }
 
-export function endCampaign(core: Core, won: boolean): void {
+export function endCampaign(core: RaftState, won: boolean): void {
   const { campaign } = core.election;
   if (!campaign) return;
   core.election.campaign = null;
@@ -83,14 +89,14 @@ export function endCampaign(core: Core, won: boolean): void {
 }
 
 /** This node's own answer counts like everybody's: its promises bind it, too. */
-function isBoundItself(core: Core, release: Release | null): boolean {
+function isBoundItself(core: RaftState, release: Release | null): boolean {
   return core.promises
     .running(core.id, release, core.now.monoMs)
     .some((item) => !item.leader || !isGone(core.links, item.leader, core.rttMs, core.now.monoMs));
 }
 
 function newCampaign(
-  core: Core,
+  core: RaftState,
   kind: Campaign['kind'],
   release: Release | null,
   selfJob: number,
@@ -117,7 +123,7 @@ function newCampaign(
   return campaign;
 }
 
-function grantSelf(core: Core, campaign: Campaign): void {
+function grantSelf(core: RaftState, campaign: Campaign): void {
   const { lastTerm, lastIndex } = campaign;
   const rank = rankOfPeer(core, core.id);
   campaign.answers.set(core.id, {
@@ -132,7 +138,11 @@ function grantSelf(core: Core, campaign: Campaign): void {
 }
 
 /** Asks whether it could win; `consent` keeps this node a follower of the leader that gave it. */
-export function startPreVote(core: Core, reason: string, consent: Release | null = null): void {
+export function startPreVote(
+  core: RaftState,
+  reason: string,
+  consent: Release | null = null,
+): void {
   core.election.retryAtMs = never;
   if (cannotLead(core) || core.lead) return;
   if (isBoundItself(core, consent)) {
@@ -144,13 +154,13 @@ export function startPreVote(core: Core, reason: string, consent: Release | null
     setState(core, 'candidate', null, reason);
   }
   endCampaign(core, false);
-  const pledge = consent && pledgeVote(core, core.id, nextTerm(core));
+  const pledge = consent && castAdvanceVote(core, core.id, nextTerm(core));
   askPreVotes(core, newCampaign(core, 'pre-vote', consent, pledge ?? core.out.durableJob));
   onOwnVoteDurable(core);
 }
 
 /** Asks every voter that has not granted yet. */
-export function askPreVotes(core: Core, campaign: Campaign): void {
+export function askPreVotes(core: RaftState, campaign: Campaign): void {
   core.election.preVoteSentMs = core.now.monoMs;
   for (const to of votersOf(core.log.configuration)) {
     if (to === core.id || campaign.answers.get(to)?.granted) continue;
@@ -173,7 +183,7 @@ export function askPreVotes(core: Core, campaign: Campaign): void {
  * Whoever's own fsync takes longer than a timeout could not keep the lead anyhow; therefore a disk
  * that stood still once delays nothing for long.
  */
-function ballotEndMs(core: Core): Ms {
+function ballotEndMs(core: RaftState): Ms {
   const { attempts, deadlineMs } = core.election;
   const { electionMsMin } = core.options.timing;
   const graceMs = electionMsMin * (2 ** Math.min(2, attempts - 1) - 1);
@@ -182,7 +192,7 @@ function ballotEndMs(core: Core): Ms {
 }
 
 /** The real vote, in a new term; `transfer` when the leader asked for it. */
-export function startVote(core: Core, transfer: Release | null): void {
+export function startVote(core: RaftState, transfer: Release | null): void {
   if (cannotLead(core) || core.lead) return;
   if (isBoundItself(core, transfer)) {
     core.election.retryAtMs = core.now.monoMs + 2 * pauseMs(core);
@@ -192,7 +202,7 @@ export function startVote(core: Core, transfer: Release | null): void {
   core.election.attempts += 1;
   endCampaign(core, core.election.campaign?.kind === 'pre-vote' && !transfer);
   const settled = transfer !== null;
-  const term = transfer ? termOfHandOver(core, transfer) : nextTerm(core);
+  const term = transfer ? termOfTransfer(core, transfer) : nextTerm(core);
   const job = enterTerm(core, term, { vote: core.id, settled });
   core.matched = core.commit;
   core.election.suffix = null;
@@ -200,7 +210,7 @@ export function startVote(core: Core, transfer: Release | null): void {
   resetElectionTimer(core);
   core.election.deadlineMs = ballotEndMs(core);
   const campaign = newCampaign(core, 'vote', transfer, job);
-  if (transfer) countPledges(core, campaign, transfer);
+  if (transfer) countAdvanceVotes(core, campaign, transfer);
   onOwnVoteDurable(core);
   if (core.lead) return;
   for (const to of votersOf(core.log.configuration)) {
@@ -217,7 +227,7 @@ export function startVote(core: Core, transfer: Release | null): void {
 }
 
 /** Called after every completed persist job: the own vote counts once it is durable. */
-export function onOwnVoteDurable(core: Core): void {
+export function onOwnVoteDurable(core: RaftState): void {
   const { campaign } = core.election;
   if (!campaign || campaign.answers.has(core.id)) return;
   if (core.out.durableJob < campaign.selfJob) return;
@@ -225,7 +235,7 @@ export function onOwnVoteDurable(core: Core): void {
   judge(core);
 }
 
-export function onVoteReply(core: Core, from: PeerId, reply: PreVoteReply | VoteReply): void {
+export function onVoteReply(core: RaftState, from: PeerId, reply: PreVoteReply | VoteReply): void {
   const { campaign } = core.election;
   if (!reply.granted && reply.term > core.hard.term) {
     // Only our own term was too low: follow it and ask again soon.
@@ -244,10 +254,10 @@ export function onVoteReply(core: Core, from: PeerId, reply: PreVoteReply | Vote
 }
 
 /** Counts, and acts on a decision. */
-export function judge(core: Core): void {
+export function judge(core: RaftState): void {
   const { campaign } = core.election;
   if (!campaign) return;
-  const patience = patienceOf(core);
+  const patience = rankTimeoutOf(core);
   const verdict = count(campaign, campaign.configuration, patience);
   if (verdict === 'lost') reportBallot(core, campaign, false);
   if (verdict !== 'won') {
@@ -265,14 +275,14 @@ export function judge(core: Core): void {
 }
 
 /** Two quick attempts are free; after that each doubles the pause, so that duels end. */
-function scheduleRetry(core: Core, inMs: Ms): void {
+function scheduleRetry(core: RaftState, inMs: Ms): void {
   const factor = 2 ** Math.min(6, Math.max(0, core.election.attempts - 2));
   const atMs = core.now.monoMs + inMs * factor;
   core.election.retryAtMs = Math.min(core.election.retryAtMs, atMs);
 }
 
 /** The campaign stays open for late answers until the next attempt. */
-function onLost(core: Core, campaign: Campaign): void {
+function onLost(core: RaftState, campaign: Campaign): void {
   const codes = new Set<string>();
   for (const answer of campaign.answers.values()) if (!answer.granted) codes.add(answer.code);
   if (campaign.release && campaign.kind === 'pre-vote') {
@@ -285,7 +295,7 @@ function onLost(core: Core, campaign: Campaign): void {
 }
 
 /** A refusal by promise is asked again as long as the old leader's link stays gone. */
-function repeatWhileGone(core: Core): void {
+function repeatWhileGone(core: RaftState): void {
   const { monoMs } = core.now;
   const { lostLeader, lostAtMs } = core.election;
   // A dead leader's promises end; whoever is refused for longer is cut off from a living one.
@@ -294,7 +304,7 @@ function repeatWhileGone(core: Core): void {
 }
 
 /** A vetoer's own pre-vote arrived: its veto holds for as long as the budget lasts. */
-export function noteFollowed(core: Core, from: PeerId): void {
+export function noteFollowed(core: RaftState, from: PeerId): void {
   const veto = core.election.campaign?.vetoes.get(from);
   if (veto) veto.followed = true;
 }

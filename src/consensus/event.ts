@@ -8,7 +8,7 @@ import type { Configuration } from '../wire/configuration.ts';
 export type NodeState = 'leader' | 'candidate' | 'follower' | 'learner';
 
 /** What happened, as data; rendered, counted and stored by the caller. */
-export type Fact =
+export type ConsensusEvent =
   | {
       readonly type: 'state-changed';
       readonly state: NodeState;

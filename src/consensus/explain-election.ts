@@ -64,7 +64,7 @@ export function whyNotIn(ballot: Ballot, peer: PeerId, mayLead: boolean): WhyNot
   return answer.code === 'veto' ? 'veto-void' : 'asked-later';
 }
 
-export interface ElectionAccount {
+export interface ElectionReport {
   readonly ballot: Ballot;
   /** What counting again says; `agrees`: it is what happened. */
   readonly recount: Verdict;
@@ -74,7 +74,7 @@ export interface ElectionAccount {
   readonly others: readonly WhyNot[];
 }
 
-export function accountOf(ballot: Ballot): ElectionAccount {
+export function reportOf(ballot: Ballot): ElectionReport {
   const again = recount(ballot);
   const { term, candidate } = ballot;
   const others = votersOf(ballot)
@@ -90,9 +90,9 @@ export function accountOf(ballot: Ballot): ElectionAccount {
   };
 }
 
-export interface LeaderAccount {
+export interface LeaderReport {
   readonly leader: PeerId;
   readonly term: Term;
   /** null: the ballot of this term is not here (yet), or the first node made the cluster. */
-  readonly election: ElectionAccount | null;
+  readonly election: ElectionReport | null;
 }

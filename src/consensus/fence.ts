@@ -8,9 +8,9 @@
 
 import { saveHardState } from './advance-vote.ts';
 import type { Event } from './api.ts';
-import type { Core } from './state.ts';
+import type { RaftState } from './state.ts';
 
-export function onOrder(core: Core, event: Extract<Event, { type: 'order' }>): void {
+export function onOrder(core: RaftState, event: Extract<Event, { type: 'order' }>): void {
   const { ref, epoch, term } = event;
   const { fence } = core.hard;
   const unheard = term > core.hard.term;

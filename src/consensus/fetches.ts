@@ -6,7 +6,7 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import type { Fetch } from '../wire/consensus-message.ts';
 import { appendBytesMax, appendEntriesMax } from './progress.ts';
 import { isMember } from './quorum.ts';
-import type { Core } from './state.ts';
+import type { RaftState } from './state.ts';
 import { answerSuffix, nothing, replyTo } from './suffix.ts';
 
 /** Pullers that may wait at one replica. */
@@ -24,7 +24,7 @@ export interface Parked {
   readonly untilMs: Ms;
 }
 
-export function onFetch(core: Core, from: PeerId, message: Fetch): void {
+export function onFetch(core: RaftState, from: PeerId, message: Fetch): void {
   if (core.broken) return;
   if (isMember(core.log.configuration, from))
     core.learning.asked.set(`${message.purpose} ${from}`, { from, message });
@@ -32,7 +32,7 @@ export function onFetch(core: Core, from: PeerId, message: Fetch): void {
 }
 
 /** Only the newest request of a member counts: no honest one has several under way. */
-export function answerAsked(core: Core): void {
+export function answerAsked(core: RaftState): void {
   const { asked } = core.learning;
   for (const { from, message } of asked.values())
     if (message.purpose === 'suffix') answerSuffix(core, from, message);
@@ -40,7 +40,7 @@ export function answerAsked(core: Core): void {
   asked.clear();
 }
 
-function answerPuller(core: Core, from: PeerId, message: Fetch): void {
+function answerPuller(core: RaftState, from: PeerId, message: Fetch): void {
   if (core.commit > message.commit || core.learning.parked.size >= parkedMax) {
     answerLearner(core, from, message);
     return;
@@ -49,7 +49,7 @@ function answerPuller(core: Core, from: PeerId, message: Fetch): void {
   core.learning.parked.set(from, { message, untilMs });
 }
 
-function answerLearner(core: Core, from: PeerId, message: Fetch): void {
+function answerLearner(core: RaftState, from: PeerId, message: Fetch): void {
   const { log } = core;
   const prevIndex = message.commit;
   const prevTerm = log.termAt(prevIndex);
@@ -67,7 +67,7 @@ function answerLearner(core: Core, from: PeerId, message: Fetch): void {
 }
 
 /** Answers waiting pullers when there is news, or when they have waited long enough. */
-export function releaseParked(core: Core): void {
+export function releaseParked(core: RaftState): void {
   const { learning } = core;
   if (learning.parked.size === 0) return;
   const news = core.commit > learning.parkedCommit;

@@ -14,10 +14,10 @@ import { onConfigurationChanged } from './conf-change.ts';
 import { becomeFollower, endCampaign, setState } from './election.ts';
 import { onLeaderKnown } from './forward.ts';
 import { noteCommit } from './freshness.ts';
-import { reluctance } from './leader-fitness.ts';
+import { unfitReason } from './leader-fitness.ts';
 import { isVoter } from './quorum.ts';
 import { stalledMs } from './resignation.ts';
-import { type Core, cannotLead, declareCorrupt, header, resetElectionTimer } from './state.ts';
+import { cannotLead, declareCorrupt, header, type RaftState, resetElectionTimer } from './state.ts';
 import { noteLeader, onInvited } from './takeover.ts';
 import { promiseLengthMs } from './timing.ts';
 
@@ -25,7 +25,7 @@ import { promiseLengthMs } from './timing.ts';
 const noRound = 0;
 
 /** True when `from` leads the current term as far as this node may know. */
-function follow(core: Core, from: PeerId, term: number): boolean {
+function follow(core: RaftState, from: PeerId, term: number): boolean {
   if (term < core.hard.term) return false;
   if (core.lead && term === core.hard.term) {
     declareCorrupt(core, `${from} also leads term ${term}`);
@@ -42,7 +42,7 @@ function follow(core: Core, from: PeerId, term: number): boolean {
   return true;
 }
 
-export function onHeartbeat(core: Core, from: PeerId, message: Heartbeat): void {
+export function onHeartbeat(core: RaftState, from: PeerId, message: Heartbeat): void {
   if (!follow(core, from, message.term)) {
     // Its sender may lead this node's term by now, and has a round of that number there, too.
     replyToHeartbeat(core, from, noRound);
@@ -70,7 +70,7 @@ export function onHeartbeat(core: Core, from: PeerId, message: Heartbeat): void 
   if (message.prepare) onInvited(core, from);
 }
 
-function replyToHeartbeat(core: Core, to: PeerId, round: number): void {
+function replyToHeartbeat(core: RaftState, to: PeerId, round: number): void {
   // A promise of one of two machines with one key binds the other one to nothing.
   if (core.broken === 'identity-clash') return;
   // Held only while this term or a longer lease is not durable yet; otherwise it leaves at once.
@@ -81,12 +81,12 @@ function replyToHeartbeat(core: Core, to: PeerId, round: number): void {
     match: core.broken ? 0 : Math.min(core.matched, core.log.durable),
     received: core.broken ? 0 : core.matched,
     applied: core.applied,
-    cannotLead: cannotLead(core) ?? reluctance(core),
+    cannotLead: cannotLead(core) ?? unfitReason(core),
     stalled: stalledMs(core) > core.options.timing.electionMsMin,
   });
 }
 
-export function advanceCommit(core: Core, index: LogIndex): void {
+export function advanceCommit(core: RaftState, index: LogIndex): void {
   if (index <= core.commit) return;
   core.commit = index;
   // What is committed is in the log of every later leader.
@@ -98,12 +98,12 @@ export function advanceCommit(core: Core, index: LogIndex): void {
  * replaced as soon as an idle one. An append stands in for a heartbeat that is overdue, for it may
  * wait behind entries on a thin line.
  */
-function noteAppend(core: Core): void {
+function noteAppend(core: RaftState): void {
   const { beatMs } = core.election;
   if (core.now.monoMs > beatMs + core.options.timing.heartbeatMs) resetElectionTimer(core);
 }
 
-export function onAppend(core: Core, from: PeerId, message: Append): void {
+export function onAppend(core: RaftState, from: PeerId, message: Append): void {
   if (!follow(core, from, message.term)) {
     replyToAppend(core, from, { ok: false, refused: message.prevIndex });
     return;
@@ -126,7 +126,7 @@ export function onAppend(core: Core, from: PeerId, message: Append): void {
 }
 
 function replyToAppend(
-  core: Core,
+  core: RaftState,
   to: PeerId,
   { ok, refused }: { ok: boolean; refused: LogIndex },
 ): void {
@@ -144,7 +144,7 @@ function replyToAppend(
 }
 
 /** Where a leader should try next: before the whole term that did not fit. */
-function hintFor(core: Core, refused: LogIndex): LogIndex {
+function hintFor(core: RaftState, refused: LogIndex): LogIndex {
   if (refused > core.log.lastIndex) return core.log.lastIndex;
   const term = core.log.termAt(refused);
   let index = refused;
@@ -163,7 +163,7 @@ export interface Arriving {
  * Adds what is new, cuts back what contradicts it. Everything is checked before anything changes;
  * what is committed here is never cut.
  */
-export function acceptEntries(core: Core, arriving: Arriving): 'ok' | 'gap' | 'corrupt' {
+export function acceptEntries(core: RaftState, arriving: Arriving): 'ok' | 'gap' | 'corrupt' {
   const { log } = core;
   let { prevIndex, prevHash } = arriving;
   let entries = arriving.entries;
@@ -186,7 +186,7 @@ export function acceptEntries(core: Core, arriving: Arriving): 'ok' | 'gap' | 'c
   return addEntries(core, prevIndex, prevHash, entries);
 }
 
-function corrupt(core: Core, detail: string): 'corrupt' {
+function corrupt(core: RaftState, detail: string): 'corrupt' {
   declareCorrupt(core, detail);
   return 'corrupt';
 }
@@ -205,7 +205,7 @@ function isReadable({ kind, data }: Entry): boolean {
 }
 
 function addEntries(
-  core: Core,
+  core: RaftState,
   prevIndex: LogIndex,
   prevHash: string,
   entries: readonly Entry[],
@@ -254,7 +254,7 @@ function addEntries(
 }
 
 /** Voter or learner: which one this node is follows from the configuration in force. */
-export function refreshState(core: Core): void {
+export function refreshState(core: RaftState): void {
   if (core.state !== 'follower' && core.state !== 'learner' && core.state !== 'candidate') return;
   const voter = isVoter(core.log.configuration, core.id);
   if (!voter && core.state === 'candidate') endCampaign(core, false);

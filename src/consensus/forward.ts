@@ -10,7 +10,7 @@ import type { Propose, ProposeReply } from '../wire/consensus-message.ts';
 import type { Outcome, Refusal } from './api.ts';
 import type { Origin } from './leader-state.ts';
 import { takeProposal } from './proposals.ts';
-import { type Core, header, send } from './state.ts';
+import { header, type RaftState, send } from './state.ts';
 
 export type ProposalKind = 'command' | 'reconfigure' | 'transfer';
 
@@ -28,7 +28,7 @@ interface Pending {
   givenTerm: Term;
 }
 
-export interface Desk {
+export interface PendingProposals {
   readonly pending: Map<number, Pending>;
   /** Answers to forwarded proposals that wait for the next flush. */
   readonly answers: Map<PeerId, ProposeReply['answers'][number][]>;
@@ -51,7 +51,7 @@ const lineBytesPerMs = 64;
 const onItsWayMsMax: Ms = 5000;
 
 /** Ids start at random, so that a restarted node's are not taken for those of its past. */
-export function createDesk(prng: Prng): Desk {
+export function createPendingProposals(prng: Prng): PendingProposals {
   const never = Number.POSITIVE_INFINITY;
   return {
     pending: new Map(),
@@ -71,27 +71,27 @@ export interface Proposal {
   readonly deadlineMs: Ms;
 }
 
-export function propose(core: Core, proposal: Proposal): void {
-  const { desk } = core;
-  if (desk.pending.size >= proposalsMax || desk.bytes >= proposalBytesMax) {
-    const detail = `${desk.pending.size} proposals wait on this node`;
+export function propose(core: RaftState, proposal: Proposal): void {
+  const { pendingProposals } = core;
+  if (pendingProposals.pending.size >= proposalsMax || pendingProposals.bytes >= proposalBytesMax) {
+    const detail = `${pendingProposals.pending.size} proposals wait on this node`;
     answer(core, proposal.ref, { type: 'refused', code: 'overloaded', detail });
     return;
   }
-  const id = desk.nextId;
-  desk.nextId += 1;
-  desk.bytes += proposal.data.length;
-  desk.nextDeadlineMs = Math.min(desk.nextDeadlineMs, proposal.deadlineMs);
+  const id = pendingProposals.nextId;
+  pendingProposals.nextId += 1;
+  pendingProposals.bytes += proposal.data.length;
+  pendingProposals.nextDeadlineMs = Math.min(pendingProposals.nextDeadlineMs, proposal.deadlineMs);
   const pending = { ...proposal, id, attempts: 0, sentMs: 0, givenTo: null, givenTerm: 0 };
-  desk.pending.set(id, pending);
+  pendingProposals.pending.set(id, pending);
   dispatch(core, pending);
 }
 
-function answer(core: Core, ref: number, outcome: Outcome): void {
+function answer(core: RaftState, ref: number, outcome: Outcome): void {
   core.out.outcomes.push({ ref, outcome });
 }
 
-function dispatch(core: Core, pending: Pending): void {
+function dispatch(core: RaftState, pending: Pending): void {
   const { leader } = core;
   if (!leader) return;
   // A hand-over asked for twice would move the lead twice.
@@ -99,7 +99,7 @@ function dispatch(core: Core, pending: Pending): void {
   if (leader === core.id && pending.givenTo === leader && pending.givenTerm === core.hard.term)
     return;
   if (leader !== core.id) {
-    core.desk.unsent.push(pending.id);
+    core.pendingProposals.unsent.push(pending.id);
     return;
   }
   const before = pending.attempts;
@@ -112,27 +112,27 @@ function dispatch(core: Core, pending: Pending): void {
 }
 
 /** A refusal means "nothing was done" only if nothing could have been done before it either. */
-function settleRefused(core: Core, pending: Pending, code: Refusal, detail: string): void {
+function settleRefused(core: RaftState, pending: Pending, code: Refusal, detail: string): void {
   if (pending.attempts > 0) settle(core, pending, { type: 'unknown' });
   else settle(core, pending, { type: 'refused', code, detail });
 }
 
-function settle(core: Core, pending: Pending, outcome: Outcome): void {
-  core.desk.pending.delete(pending.id);
-  core.desk.bytes -= pending.data.length;
+function settle(core: RaftState, pending: Pending, outcome: Outcome): void {
+  core.pendingProposals.pending.delete(pending.id);
+  core.pendingProposals.bytes -= pending.data.length;
   answer(core, pending.ref, outcome);
 }
 
 /** The outcome of a proposal, to wherever it came from. */
 export function settleOrigin(
-  core: Core,
+  core: RaftState,
   origin: Origin,
   outcome:
     | { type: 'applied'; index: LogIndex; term: Term; result: Uint8Array }
     | { type: 'refused'; code: Refusal; detail: string },
 ): void {
   if (origin.from === null) {
-    const pending = core.desk.pending.get(origin.id);
+    const pending = core.pendingProposals.pending.get(origin.id);
     if (!pending) return;
     if (outcome.type === 'refused') {
       // What is refused here after it was taken left nothing behind.
@@ -155,13 +155,13 @@ export function settleOrigin(
           result: outcome.result,
         }
       : { ...nothing, id, status: outcome.type, code: outcome.code, detail: outcome.detail };
-  const list = core.desk.answers.get(origin.from);
+  const list = core.pendingProposals.answers.get(origin.from);
   if (list) list.push(item);
-  else core.desk.answers.set(origin.from, [item]);
+  else core.pendingProposals.answers.set(origin.from, [item]);
 }
 
-function flushAnswers(core: Core): void {
-  const { answers } = core.desk;
+function flushAnswers(core: RaftState): void {
+  const { answers } = core.pendingProposals;
   if (answers.size === 0) return;
   for (const [to, list] of answers)
     for (let i = 0; i < list.length; i += itemsPerMessage)
@@ -174,29 +174,30 @@ function flushAnswers(core: Core): void {
 }
 
 /** Called whenever a leader becomes known, this node included. */
-export function onLeaderKnown(core: Core): void {
-  core.desk.unsent = [];
-  for (const pending of [...core.desk.pending.values()]) dispatch(core, pending);
-  for (const read of core.readDesk.pending.values())
+export function onLeaderKnown(core: RaftState): void {
+  core.pendingProposals.unsent = [];
+  for (const pending of [...core.pendingProposals.pending.values()]) dispatch(core, pending);
+  for (const read of core.pendingReads.pending.values())
     if (read.index === null && read.sentTo !== core.leader) read.sentTo = null;
-  core.readDesk.dirty = true;
+  core.pendingReads.dirty = true;
 }
 
-export function onLeaderLost(core: Core): void {
-  core.desk.unsent = [];
-  for (const read of core.readDesk.pending.values()) if (read.index === null) read.sentTo = null;
+export function onLeaderLost(core: RaftState): void {
+  core.pendingProposals.unsent = [];
+  for (const read of core.pendingReads.pending.values())
+    if (read.index === null) read.sentTo = null;
 }
 
 /** This node no longer leads: what it took itself waits for the next leader. */
-export function abandonOwn(core: Core): void {
-  for (const pending of core.desk.pending.values()) pending.givenTo = null;
+export function abandonOwn(core: RaftState): void {
+  for (const pending of core.pendingProposals.pending.values()) pending.givenTo = null;
 }
 
 /** Sends what waits, many to a message. */
-export function flushProposals(core: Core): void {
+export function flushProposals(core: RaftState): void {
   flushAnswers(core);
-  const { desk, leader } = core;
-  if (desk.unsent.length === 0 || !leader || leader === core.id) return;
+  const { pendingProposals, leader } = core;
+  if (pendingProposals.unsent.length === 0 || !leader || leader === core.id) return;
   let items: Propose['items'][number][] = [];
   let bytes = 0;
   const flush = (): void => {
@@ -204,8 +205,8 @@ export function flushProposals(core: Core): void {
     items = [];
     bytes = 0;
   };
-  for (const id of desk.unsent) {
-    const pending = desk.pending.get(id);
+  for (const id of pendingProposals.unsent) {
+    const pending = pendingProposals.pending.get(id);
     if (!pending) continue;
     pending.attempts += 1;
     pending.sentMs = core.now.monoMs;
@@ -216,9 +217,9 @@ export function flushProposals(core: Core): void {
     if (items.length >= itemsPerMessage || bytes >= bytesPerMessage) flush();
   }
   flush();
-  desk.unsent = [];
+  pendingProposals.unsent = [];
   const resendAtMs = core.now.monoMs + core.options.timing.electionMsMax;
-  desk.resendAtMs = Math.min(desk.resendAtMs, resendAtMs);
+  pendingProposals.resendAtMs = Math.min(pendingProposals.resendAtMs, resendAtMs);
 }
 
 const codes: readonly string[] = [
@@ -234,9 +235,9 @@ const codes: readonly string[] = [
 ];
 const isRefusal = (code: string): code is Refusal => codes.includes(code);
 
-export function onProposeReply(core: Core, from: PeerId, message: ProposeReply): void {
+export function onProposeReply(core: RaftState, from: PeerId, message: ProposeReply): void {
   for (const item of message.answers) {
-    const pending = core.desk.pending.get(item.id);
+    const pending = core.pendingProposals.pending.get(item.id);
     if (!pending) continue;
     const { index, term, result, code, detail } = item;
     if (item.status === 'applied') settle(core, pending, { type: 'applied', index, term, result });
@@ -254,31 +255,34 @@ export function onProposeReply(core: Core, from: PeerId, message: ProposeReply):
 }
 
 /** Deadlines, and repeats to a leader that did not answer. */
-export function tickDesk(core: Core): void {
-  const { desk } = core;
+export function tickProposals(core: RaftState): void {
+  const { pendingProposals } = core;
   const nowMs = core.now.monoMs;
-  if (nowMs >= desk.nextDeadlineMs) expire(core);
-  if (nowMs < desk.resendAtMs) return;
-  desk.resendAtMs = Number.POSITIVE_INFINITY;
+  if (nowMs >= pendingProposals.nextDeadlineMs) expire(core);
+  if (nowMs < pendingProposals.resendAtMs) return;
+  pendingProposals.resendAtMs = Number.POSITIVE_INFINITY;
   if (!core.leader || core.leader === core.id) return;
   // On a thin line what was sent is still on its way: its repeats would keep all others waiting.
-  const onItsWayMs = Math.min(onItsWayMsMax, desk.bytes / lineBytesPerMs);
+  const onItsWayMs = Math.min(onItsWayMsMax, pendingProposals.bytes / lineBytesPerMs);
   const after = core.options.timing.electionMsMax + onItsWayMs;
-  const queued = new Set(desk.unsent);
-  for (const pending of desk.pending.values()) {
+  const queued = new Set(pendingProposals.unsent);
+  for (const pending of pendingProposals.pending.values()) {
     if (queued.has(pending.id) || pending.kind === 'transfer') continue;
     const dueMs = pending.sentMs + after;
-    if (dueMs <= nowMs) desk.unsent.push(pending.id);
-    else desk.resendAtMs = Math.min(desk.resendAtMs, dueMs);
+    if (dueMs <= nowMs) pendingProposals.unsent.push(pending.id);
+    else pendingProposals.resendAtMs = Math.min(pendingProposals.resendAtMs, dueMs);
   }
 }
 
-function expire(core: Core): void {
-  const { desk } = core;
-  desk.nextDeadlineMs = Number.POSITIVE_INFINITY;
-  for (const pending of [...desk.pending.values()]) {
+function expire(core: RaftState): void {
+  const { pendingProposals } = core;
+  pendingProposals.nextDeadlineMs = Number.POSITIVE_INFINITY;
+  for (const pending of [...pendingProposals.pending.values()]) {
     if (pending.deadlineMs > core.now.monoMs) {
-      desk.nextDeadlineMs = Math.min(desk.nextDeadlineMs, pending.deadlineMs);
+      pendingProposals.nextDeadlineMs = Math.min(
+        pendingProposals.nextDeadlineMs,
+        pending.deadlineMs,
+      );
       continue;
     }
     if (pending.attempts > 0) settle(core, pending, { type: 'unknown' });

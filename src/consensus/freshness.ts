@@ -6,10 +6,10 @@
 import type { LogIndex, Ms } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
 import { isAlone, quorumRound } from './lease.ts';
-import type { Core } from './state.ts';
+import type { RaftState } from './state.ts';
 
 /** `saidAt`: when this was all that was committed; null: there may have been more. */
-export function noteCommit(core: Core, index: LogIndex, saidAt: Now | null): void {
+export function noteCommit(core: RaftState, index: LogIndex, saidAt: Now | null): void {
   const { learning } = core;
   learning.commitHeard = Math.max(learning.commitHeard, index);
   settle(core);
@@ -19,7 +19,7 @@ export function noteCommit(core: Core, index: LogIndex, saidAt: Now | null): voi
 }
 
 /** What was waited for may be applied by now. */
-function settle({ learning, applied }: Core): void {
+function settle({ learning, applied }: RaftState): void {
   const { awaited, wholeAt: before } = learning;
   if (awaited === null || applied < awaited.index) return;
   learning.awaited = null;
@@ -27,7 +27,7 @@ function settle({ learning, applied }: Core): void {
 }
 
 /** A leader knows of everything up to the last round that a majority answered. */
-export function wholeAt(core: Core, now: Now): Now | null {
+export function wholeAt(core: RaftState, now: Now): Now | null {
   settle(core);
   const { lead, learning } = core;
   if (!lead?.committedOwn || core.applied < lead.termStart) return learning.wholeAt;
@@ -35,7 +35,7 @@ export function wholeAt(core: Core, now: Now): Now | null {
 }
 
 /** The age of this node's copy, the time that the machine slept included; null: never whole. */
-export function staleMs(core: Core, now: Now): Ms | null {
+export function staleMs(core: RaftState, now: Now): Ms | null {
   const at = wholeAt(core, now);
   if (at === null) return null;
   return Math.max(0, now.monoMs - at.monoMs) + Math.max(0, now.skippedMs - at.skippedMs);

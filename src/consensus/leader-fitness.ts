@@ -1,12 +1,12 @@
 /** What makes a node lead only where nobody better can (docs/decisions/0013). */
-import type { Core } from './state.ts';
+import type { RaftState } from './state.ts';
 
 const healthyFrom = 60;
 /** A leader takes no more writes while so many entries wait for its catalog. */
 export const unappliedMax = 32_768;
 
 /** Why this node would lead only as the last resort; null: it may like others. */
-export function reluctance(core: Core): string | null {
+export function unfitReason(core: RaftState): string | null {
   const { draining, trouble, health } = core.local;
   if (draining) return 'draining';
   if (trouble !== null && trouble !== 'flapping') return trouble;
@@ -22,7 +22,7 @@ export function reluctance(core: Core): string | null {
  * Why this node lets others go first once the leader is lost. One that keeps coming and going does
  * not: where all do, each fail-over would wait for nobody. It hands over to a steady one later.
  */
-export function hesitation(core: Core): string | null {
-  const why = reluctance(core);
+export function campaignDelayReason(core: RaftState): string | null {
+  const why = unfitReason(core);
   return why === 'flapping' ? null : why;
 }

@@ -24,7 +24,7 @@ export class Rounds {
   }
 }
 
-export interface Handover {
+export interface Transfer {
   readonly to: PeerId;
   readonly startedMs: Ms;
   readonly reason: 'asked' | 'takeover' | 'drain' | 'resign';
@@ -65,7 +65,7 @@ export interface WaitingRead {
   index: LogIndex;
 }
 
-export interface Lead {
+export interface LeaderState {
   readonly sinceMs: Ms;
   /** The empty entry of this term. */
   readonly termStart: LogIndex;
@@ -89,7 +89,7 @@ export interface Lead {
   readonly remote: Map<PeerId, Set<number>>;
   uncommittedBytes: number;
   reads: WaitingRead[];
-  handover: Handover | null;
+  handover: Transfer | null;
   /** Who did not take the lead when it was offered, and until when others come first. */
   readonly failedHeirs: Map<PeerId, Ms>;
   readonly changes: QueuedChange[];
@@ -110,6 +110,6 @@ export interface Lead {
  * When the next regular round is due, with all that is looked at along with it. Rounds for reads
  * stand in for a heartbeat, but never for two: they may come without a pause.
  */
-export function regularDueMs(lead: Lead, heartbeatMs: Ms): Ms {
+export function regularDueMs(lead: LeaderState, heartbeatMs: Ms): Ms {
   return Math.min(lead.heartbeatDueMs, lead.regularMs + 2 * heartbeatMs);
 }

@@ -12,7 +12,7 @@ import { driveChanges, onOwnCommit } from './conf-change.ts';
 import { becomeFollower, setState } from './election.ts';
 import { advanceCommit } from './follower.ts';
 import { onLeaderKnown } from './forward.ts';
-import { type Lead, Rounds, regularDueMs } from './leader-state.ts';
+import { type LeaderState, Rounds, regularDueMs } from './leader-state.ts';
 import {
   firstProgress,
   noteAnswer,
@@ -25,11 +25,11 @@ import {
 import { isVoter, reached } from './quorum.ts';
 import { resolveReads } from './read-index.ts';
 import { chooseDirect, onLost, progressOf } from './replicate.ts';
-import { driveDuty, stalledMs } from './resignation.ts';
-import { type Core, cannotLead, header, rankOfPeer, send } from './state.ts';
+import { maybeResign, stalledMs } from './resignation.ts';
+import { cannotLead, header, type RaftState, rankOfPeer, send } from './state.ts';
 import { cooldownAtStart } from './takeover.ts';
 import { electionMsMin, pauseMsMin } from './timing.ts';
-import { driveHandover, resignStalled } from './transfer.ts';
+import { driveTransfer, resignStalled } from './transfer.ts';
 
 /** Whoever only pulls is greeted at most this seldom. */
 const greetingHeartbeats = 10;
@@ -37,7 +37,7 @@ const greetingHeartbeats = 10;
 const standbyHeartbeats = 3;
 
 /** The winner of a real vote takes the lead; it acts when the promises among its voters end. */
-export function becomeLeader(core: Core, campaign: Campaign): void {
+export function becomeLeader(core: RaftState, campaign: Campaign): void {
   const nowMs = core.now.monoMs;
   const byTransfer = campaign.release !== null;
   const byTakeover = byTransfer && core.challenge.won;
@@ -48,7 +48,7 @@ export function becomeLeader(core: Core, campaign: Campaign): void {
     takeoverEver: byTakeover || core.challenge.lastTakeoverMs !== null,
     cooldownMs,
   });
-  const lead: Lead = {
+  const lead: LeaderState = {
     sinceMs: nowMs,
     termStart: core.log.lastIndex + 1,
     progress: new Map(),
@@ -93,8 +93,8 @@ export function becomeLeader(core: Core, campaign: Campaign): void {
 }
 
 export function appendAsLeader(
-  core: Core,
-  lead: Lead,
+  core: RaftState,
+  lead: LeaderState,
   kind: 'empty' | 'config' | 'command',
   data: Uint8Array,
 ): LogIndex {
@@ -110,7 +110,7 @@ export function appendAsLeader(
  * One heartbeat round to voters and direct standbys, and a greeting to one of the others in turn:
  * they pull, and hear of the leader with what they pull, so now and then is enough.
  */
-export function beat(core: Core, lead: Lead): void {
+export function beat(core: RaftState, lead: LeaderState): void {
   lead.round += 1;
   lead.rounds.note(lead.round, core.now);
   lead.heartbeatDueMs = core.now.monoMs + core.options.timing.heartbeatMs;
@@ -125,14 +125,14 @@ export function beat(core: Core, lead: Lead): void {
 }
 
 /** The peer may have restarted: it was not steady, and says anew whether it is prepared to lead. */
-export function noteRestart(lead: Lead, peer: PeerId): void {
+export function noteRestart(lead: LeaderState, peer: PeerId): void {
   const progress = lead.progress.get(peer);
   if (progress) progress.steadySinceMs = null;
   if (lead.handover?.to === peer) lead.handover.prepared = false;
 }
 
 /** Who has just been linked hears the leader soon, and what was lost with the old link again. */
-export function greetSoon(core: Core, lead: Lead, peer: PeerId): void {
+export function greetSoon(core: RaftState, lead: LeaderState, peer: PeerId): void {
   const progress = lead.progress.get(peer);
   if (!progress || !lead.direct.includes(peer)) return;
   if (progress.mode === 'replicate') toProbe(progress, progress.match + 1);
@@ -142,7 +142,7 @@ export function greetSoon(core: Core, lead: Lead, peer: PeerId): void {
   lead.heartbeatDueMs = Math.min(lead.heartbeatDueMs, soonMs);
 }
 
-export function heartbeatTo(core: Core, lead: Lead, to: PeerId, direct: boolean): void {
+export function heartbeatTo(core: RaftState, lead: LeaderState, to: PeerId, direct: boolean): void {
   const { handover } = lead;
   send(core, to, {
     type: 'heartbeat',
@@ -158,7 +158,7 @@ export function heartbeatTo(core: Core, lead: Lead, to: PeerId, direct: boolean)
   });
 }
 
-export function onHeartbeatReply(core: Core, from: PeerId, message: HeartbeatReply): void {
+export function onHeartbeatReply(core: RaftState, from: PeerId, message: HeartbeatReply): void {
   const { lead } = core;
   if (!lead || message.term !== core.hard.term) return;
   const progress = progressOf(core, lead, from);
@@ -183,17 +183,17 @@ export function onHeartbeatReply(core: Core, from: PeerId, message: HeartbeatRep
   onLost(core, lead, progress, message.received);
   core.rttMs = slowestVoterMs(core, lead);
   resolveReads(core, lead);
-  driveHandover(core, lead);
+  driveTransfer(core, lead);
 }
 
 /** The round trip that an election would take: to the slowest voter of the fastest majority. */
-function slowestVoterMs(core: Core, lead: Lead): Ms {
+function slowestVoterMs(core: RaftState, lead: LeaderState): Ms {
   return -reached(core.log.configuration, (peer) =>
     peer === core.id ? 0 : -(lead.progress.get(peer)?.rttMs ?? 0),
   );
 }
 
-export function onAppendReply(core: Core, from: PeerId, message: AppendReply): void {
+export function onAppendReply(core: RaftState, from: PeerId, message: AppendReply): void {
   const { lead } = core;
   if (!lead || message.term !== core.hard.term) return;
   // Nobody holds what was never written; the next append would begin there.
@@ -215,10 +215,15 @@ export function onAppendReply(core: Core, from: PeerId, message: AppendReply): v
     progress.next = Math.max(message.match + 1, progress.match + 1);
   }
   acknowledge(core, lead, progress, message.match);
-  driveHandover(core, lead);
+  driveTransfer(core, lead);
 }
 
-function acknowledge(core: Core, lead: Lead, progress: Progress, match: LogIndex): void {
+function acknowledge(
+  core: RaftState,
+  lead: LeaderState,
+  progress: Progress,
+  match: LogIndex,
+): void {
   if (match > core.log.lastIndex) return;
   if (progress.mode === 'snapshot' && match >= core.log.base.index) toProbe(progress, match + 1);
   if (noteMatch(progress, match)) {
@@ -228,7 +233,7 @@ function acknowledge(core: Core, lead: Lead, progress: Progress, match: LogIndex
 }
 
 /** Commits what a majority (of each half) holds durably, if it is of this term. */
-export function advanceAsLeader(core: Core, lead: Lead): void {
+export function advanceAsLeader(core: RaftState, lead: LeaderState): void {
   const index = reached(core.log.configuration, (peer) =>
     peer === core.id ? core.log.durable : (lead.progress.get(peer)?.match ?? 0),
   );
@@ -248,7 +253,7 @@ export function advanceAsLeader(core: Core, lead: Lead): void {
 }
 
 /** One sample a heartbeat; older than an election timeout only the newest matters. */
-function noteCommitAt(core: Core, lead: Lead): void {
+function noteCommitAt(core: RaftState, lead: LeaderState): void {
   const nowMs = core.now.monoMs;
   lead.commits.push({ atMs: nowMs, index: core.commit });
   const oldMs = nowMs - core.options.timing.electionMsMax;
@@ -256,7 +261,7 @@ function noteCommitAt(core: Core, lead: Lead): void {
 }
 
 /** Everything that is due by time while leading. */
-export function tickLead(core: Core): void {
+export function tickLeader(core: RaftState): void {
   const { lead } = core;
   if (!lead) return;
   const nowMs = core.now.monoMs;
@@ -286,12 +291,12 @@ export function tickLead(core: Core): void {
   }
   if (stalledMs(core) >= timeout || cannotLead(core) === 'store-not-writable')
     resignStalled(core, lead);
-  driveDuty(core, lead);
-  driveHandover(core, lead);
+  maybeResign(core, lead);
+  driveTransfer(core, lead);
 }
 
 /** Gives the lead up without a successor; the lease is gone before anything else happens. */
-export function stepDown(core: Core, reason: string): void {
+export function stepDown(core: RaftState, reason: string): void {
   if (core.lead) core.lead.leaseDropped = true;
   becomeFollower(core, core.hard.term, null, reason);
 }

@@ -12,13 +12,13 @@ import { type Asked, type Parked, parkHeartbeats, releaseParked } from './fetche
 import { acceptEntries, advanceCommit } from './follower.ts';
 import { onLeaderKnown, onLeaderLost } from './forward.ts';
 import { noteCommit } from './freshness.ts';
-import { type Belief, createBelief } from './message-validation.ts';
+import { createTermJumpLimit, type TermJumpLimit } from './message-validation.ts';
 import { isMember } from './quorum.ts';
-import { type Core, header, resetElectionTimer, send } from './state.ts';
+import { header, type RaftState, resetElectionTimer, send } from './state.ts';
 import { onSuffix } from './suffix.ts';
 import { noteLeader } from './takeover.ts';
 
-export interface Learning {
+export interface LearnerState {
   /** The leader pushes entries to this node, or says that it does not; null: nothing heard. */
   direct: boolean | null;
   /** When it last did or said so. */
@@ -41,7 +41,7 @@ export interface Learning {
   /** Pullers that wait here for something new. */
   readonly parked: Map<PeerId, Parked>;
   parkedCommit: LogIndex;
-  readonly belief: Belief;
+  readonly belief: TermJumpLimit;
   /** When this node, leading, last gave way to the later term of a member without a vote. */
   concededMs: Ms;
 }
@@ -53,7 +53,7 @@ const vainMax = 5;
 /** So many sources in a row may have lost vote or membership since; then the leader is one, too. */
 const fruitlessMax = 1;
 
-export function createLearning(): Learning {
+export function createLearnerState(): LearnerState {
   return {
     direct: null,
     directMs: Number.NEGATIVE_INFINITY,
@@ -68,7 +68,7 @@ export function createLearning(): Learning {
     asked: new Map(),
     parked: new Map(),
     parkedCommit: 0,
-    belief: createBelief(),
+    belief: createTermJumpLimit(),
     concededMs: Number.NEGATIVE_INFINITY,
   };
 }
@@ -78,22 +78,23 @@ export function createLearning(): Learning {
  * voter may have missed the end of its vote: when it hears that nothing will be pushed, or nothing
  * at all for an election timeout, it pulls, too, and so learns of configuration and leader.
  */
-function mayPull(core: Core): boolean {
+function mayPull(core: RaftState): boolean {
   if (core.lead || core.broken) return false;
   if (core.state === 'learner') return true;
   return core.leader === null ? core.now.monoMs >= orphanedAtMs(core) : !core.learning.direct;
 }
 
-const orphanedAtMs = (core: Core): Ms => core.election.lostAtMs + core.options.timing.electionMsMax;
+const orphanedAtMs = (core: RaftState): Ms =>
+  core.election.lostAtMs + core.options.timing.electionMsMax;
 
-function pulls(core: Core): boolean {
+function pulls(core: RaftState): boolean {
   if (!mayPull(core)) return false;
   const { direct, directMs } = core.learning;
   const { electionMsMin } = core.options.timing;
   return !direct || core.now.monoMs - directMs > electionMsMin;
 }
 
-export function learningWakeMs(core: Core): Ms {
+export function learnerWakeMs(core: RaftState): Ms {
   const { learning } = core;
   let wake = Number.POSITIVE_INFINITY;
   for (const { untilMs } of learning.parked.values()) wake = Math.min(wake, untilMs);
@@ -106,9 +107,9 @@ export function learningWakeMs(core: Core): Ms {
   return Math.min(wake, pullMs > core.now.monoMs ? pullMs : learning.nextMs);
 }
 
-const isLinked = ({ links }: Core, peer: PeerId): boolean => links.get(peer)?.open === true;
+const isLinked = ({ links }: RaftState, peer: PeerId): boolean => links.get(peer)?.open === true;
 
-function chooseSource(core: Core): PeerId | null {
+function chooseSource(core: RaftState): PeerId | null {
   const { configuration } = core.log;
   const { links, learning, options } = core;
   const voting = configuration.members
@@ -135,7 +136,7 @@ function chooseSource(core: Core): PeerId | null {
   return pool.length > 0 ? options.prng.pick(pool) : null;
 }
 
-export function tickLearning(core: Core): void {
+export function tickLearner(core: RaftState): void {
   const { learning } = core;
   releaseParked(core);
   if (!pulls(core) || core.now.monoMs < learning.nextMs) return;
@@ -149,10 +150,10 @@ export function tickLearning(core: Core): void {
  * How long an answer is waited for. It may be a whole page on a slow line, and whoever asks again
  * meanwhile gets the same page again, before anything else that the line carries.
  */
-const answerMsMax = ({ options }: Core, vain: number): Ms =>
+const answerMsMax = ({ options }: RaftState, vain: number): Ms =>
   options.timing.heartbeatMs * (parkHeartbeats + 3) * 2 ** vain;
 
-function pull(core: Core): void {
+function pull(core: RaftState): void {
   const { learning, log, now } = core;
   const { source, vain } = learning;
   learning.nextMs = now.monoMs + answerMsMax(core, source && isLinked(core, source) ? vain : 0);
@@ -171,7 +172,7 @@ function pull(core: Core): void {
   });
 }
 
-export function onFetchReply(core: Core, from: PeerId, message: FetchReply): void {
+export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply): void {
   if (message.purpose === 'suffix') {
     onSuffix(core, from, message);
     return;
@@ -217,7 +218,7 @@ export function onFetchReply(core: Core, from: PeerId, message: FetchReply): voi
 }
 
 /** Takes what is new of a page of committed entries; false: it does not fit. */
-function learn(core: Core, message: FetchReply): boolean {
+function learn(core: RaftState, message: FetchReply): boolean {
   noteWord(core, message);
   if (acceptEntries(core, message) !== 'ok') return false;
   const end = message.prevIndex + message.entries.length;
@@ -231,7 +232,7 @@ function learn(core: Core, message: FetchReply): boolean {
  * The source's link closed, or it is of another epoch: the next one is asked soon, at the pace of
  * heartbeats.
  */
-export function onNoAnswer(core: Core, from: PeerId): void {
+export function onNoAnswer(core: RaftState, from: PeerId): void {
   const { learning, now, options } = core;
   if (learning.request === null || learning.source !== from) return;
   learning.request = null;
@@ -242,7 +243,7 @@ export function onNoAnswer(core: Core, from: PeerId): void {
  * Term and leader as the replica knows them. Two that only pull could tell each other of a dead
  * leader for ever; therefore the word travels with its age, and an old one names nobody.
  */
-function noteWord(core: Core, message: FetchReply): void {
+function noteWord(core: RaftState, message: FetchReply): void {
   const { term, silentMs = 0 } = message;
   const old = silentMs > hearsayTimeouts * core.options.timing.electionMsMax;
   const leader = old ? null : message.leader;

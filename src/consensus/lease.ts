@@ -6,20 +6,20 @@
  */
 import type { Ms } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
-import type { Lead } from './leader-state.ts';
+import type { LeaderState } from './leader-state.ts';
 import { reached } from './quorum.ts';
-import type { Core } from './state.ts';
+import type { RaftState } from './state.ts';
 import { leaseLengthMs, skippedMsMax } from './timing.ts';
 
 /** The newest heartbeat round that a majority has acknowledged. */
-export function quorumRound(core: Core, lead: Lead): number {
+export function quorumRound(core: RaftState, lead: LeaderState): number {
   return reached(core.log.configuration, (peer) =>
     peer === core.id ? lead.round : (lead.progress.get(peer)?.ackedRound ?? 0),
   );
 }
 
 /** When the lease ends on this clock; -Infinity without one. */
-export function leaseUntilMs(core: Core, now: Now): Ms {
+export function leaseUntilMs(core: RaftState, now: Now): Ms {
   const { lead } = core;
   if (!lead || lead.leaseDropped) return Number.NEGATIVE_INFINITY;
   const round = quorumRound(core, lead);
@@ -31,18 +31,18 @@ export function leaseUntilMs(core: Core, now: Now): Ms {
   return sent.monoMs + leaseLengthMs(core.options.timing.leaseMs);
 }
 
-export function isAlone(core: Core): boolean {
+export function isAlone(core: RaftState): boolean {
   const { voters, outgoing } = core.log.configuration;
   return voters.length === 1 && voters[0] === core.id && !outgoing;
 }
 
-export function leaseValid(core: Core, now: Now): boolean {
+export function leaseValid(core: RaftState, now: Now): boolean {
   return now.monoMs < leaseUntilMs(core, now);
 }
 
 /** Why this node may not act, or null; `untilMs` is the end of its lease. */
 export function whyNotActing(
-  core: Core,
+  core: RaftState,
   now: Now,
   untilMs: Ms = leaseUntilMs(core, now),
 ): string | null {

@@ -4,12 +4,12 @@
  * for some minutes only, and while the log fits the memory: it may never come back.
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
-import type { Core } from './state.ts';
+import type { RaftState } from './state.ts';
 
 const heldMsMax: Ms = 10 * 60_000;
 const heldBytesMax = 128 * 1024 * 1024;
 
-export interface HeldLog {
+export interface LogRetention {
   /** The snapshot that it gets holds at least so much. */
   readonly from: LogIndex;
   readonly untilMs: Ms;
@@ -18,20 +18,20 @@ export interface HeldLog {
 }
 
 /** A snapshot is on its way to this peer. The first one counts: it may be the one that arrives. */
-export function holdLogFor(core: Core, peer: PeerId): void {
+export function holdLogFor(core: RaftState, peer: PeerId): void {
   const held = core.held.get(peer);
   if (held !== undefined && core.now.monoMs < held.untilMs) return;
   core.held.set(peer, { from: core.applied, untilMs: core.now.monoMs + heldMsMax, has: 0 });
 }
 
 /** A peer that pulls says how far it has got. */
-export function noteHas(core: Core, peer: PeerId, index: LogIndex): void {
+export function noteHas(core: RaftState, peer: PeerId, index: LogIndex): void {
   const held = core.held.get(peer);
   if (held !== undefined) held.has = index;
 }
 
 /** The newest entry that the log may be cut to; its last `trailing` entries are kept anyway. */
-export function cutMax(core: Core, trailing: number): LogIndex {
+export function cutMax(core: RaftState, trailing: number): LogIndex {
   let most = core.log.lastIndex;
   for (const [peer, held] of core.held) {
     const has = Math.max(held.has, core.lead?.progress.get(peer)?.match ?? 0);

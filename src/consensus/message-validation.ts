@@ -7,9 +7,9 @@
  */
 
 import type { Ms, Term } from '../base/brand.ts';
-import { type Allowance, refill } from '../base/token-bucket.ts';
+import { refill, type TokenBucket } from '../base/token-bucket.ts';
 import type { Message } from '../wire/consensus-message.ts';
-import type { Core } from './state.ts';
+import type { RaftState } from './state.ts';
 
 /** Answers that tell of the log or of an outcome. */
 const testimony: ReadonlySet<Message['type']> = new Set([
@@ -32,14 +32,14 @@ const acknowledgement: ReadonlySet<Message['type']> = new Set([
 const termsAheadMax = 1000;
 const concedeEveryMs: Ms = 3_600_000;
 
-function concedes({ lead, learning, hard, now }: Core, term: Term): boolean {
+function concedes({ lead, learning, hard, now }: RaftState, term: Term): boolean {
   if (lead === null || term > hard.term + termsAheadMax) return false;
   if (now.monoMs - learning.concededMs < concedeEveryMs) return false;
   learning.concededMs = now.monoMs;
   return true;
 }
 
-export const presumes = (core: Core, { type, term }: Message): boolean =>
+export const exceedsRights = (core: RaftState, { type, term }: Message): boolean =>
   testimony.has(type) ||
   (acknowledgement.has(type) && term > core.hard.term && !concedes(core, term));
 
@@ -49,11 +49,15 @@ const termsAheadOnce = 1e9;
 const msPerTerm: Ms = 60_000 / 1e6;
 
 /** What is left of the terms that this node believes. */
-export interface Belief extends Allowance {
+export interface TermJumpLimit extends TokenBucket {
   term: Term;
 }
 
-export const createBelief = (): Belief => ({ left: termsAheadOnce, term: 0, countedMs: 0 });
+export const createTermJumpLimit = (): TermJumpLimit => ({
+  left: termsAheadOnce,
+  term: 0,
+  countedMs: 0,
+});
 
 /**
  * Whether no elections lead from this node's term to that one. All believe as much, so whom
@@ -61,7 +65,7 @@ export const createBelief = (): Belief => ({ left: termsAheadOnce, term: 0, coun
  * Who comes new believes any: of a cluster that was pushed it could never become a member
  * otherwise.
  */
-export function isImpossible({ hard, learning: { belief }, now }: Core, term: Term): boolean {
+export function isImpossible({ hard, learning: { belief }, now }: RaftState, term: Term): boolean {
   belief.left -= belief.term === 0 ? 0 : hard.term - belief.term;
   belief.term = hard.term;
   refill(belief, termsAheadOnce, msPerTerm, now.monoMs);

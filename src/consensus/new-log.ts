@@ -14,12 +14,12 @@ import { chainStart, type Entry, makeEntry } from '../wire/entry.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { HardState, Restored, SnapshotMeta } from './api.ts';
 
-type Place = Pick<SnapshotMeta, 'index' | 'term' | 'hash'>;
+type LogOrigin = Pick<SnapshotMeta, 'index' | 'term' | 'hash'>;
 
 /** What another log leaves to the new one. */
 export interface Legacy {
   /** The place in the other log of the state that the new one begins with. */
-  readonly after: Place;
+  readonly after: LogOrigin;
   /** Who belongs, and whatever else is kept; only the first node votes. */
   readonly configuration: Configuration;
   /** The new log begins above this term. */
@@ -31,7 +31,7 @@ export interface Legacy {
 /** All members stay: they keep names and allocations, and can come over. */
 export function legacyOfLog(old: Pick<Restored, 'entries' | 'snapshot' | 'hardState'>): Legacy {
   const { entries, snapshot, hardState } = old;
-  const { index, term, hash }: Place = entries.at(-1) ??
+  const { index, term, hash }: LogOrigin = entries.at(-1) ??
     snapshot ?? { index: 0, term: 0, hash: chainStart };
   const changed = entries.findLast(({ kind }) => kind === 'config');
   const configuration =
@@ -43,7 +43,7 @@ export function legacyOfLog(old: Pick<Restored, 'entries' | 'snapshot' | 'hardSt
 }
 
 /** Nobody of the old cluster belongs to the new one. */
-export const legacyOfBackup = (after: Place, first: Certificate): Legacy => ({
+export const legacyOfBackup = (after: LogOrigin, first: Certificate): Legacy => ({
   ...{ after, termMin: 0, leaseMsLongest: 0 },
   configuration: { ...emptyConfiguration, members: [first] },
 });

@@ -6,7 +6,7 @@
 import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
-import type { Fact, HardState, PersistJob, Ready, SnapshotMeta } from './api.ts';
+import type { ConsensusEvent, HardState, PersistJob, Ready, SnapshotMeta } from './api.ts';
 
 type Item<K extends keyof Ready> = Ready[K] extends readonly (infer T)[] ? T : never;
 
@@ -41,7 +41,7 @@ export class Output {
   reads: Item<'reads'>[] = [];
   orders: Item<'orders'>[] = [];
   sendSnapshots: Item<'sendSnapshots'>[] = [];
-  facts: Fact[] = [];
+  facts: ConsensusEvent[] = [];
   compactTo: LogIndex | null = null;
   /** Newest job that carries the hard state; 0: it is as durable as at the start. */
   hardStateJob = 0;

@@ -108,7 +108,7 @@ export function noteSent(progress: Progress, end: LogIndex, bytes: number, nowMs
   progress.next = end + 1;
 }
 
-export function hasRoom(progress: Progress): boolean {
+export function hasWindowSpace(progress: Progress): boolean {
   return progress.inflight.length < inflightMax && progress.inflightBytes < inflightBytesMax;
 }
 

@@ -18,7 +18,7 @@ export interface Promised {
 /** Promises kept apart; beyond that the two oldest become one to nobody in particular. */
 const promisesMax = 8;
 
-export class PromiseBook {
+export class PromiseTable {
   #list: Promised[] = [];
 
   get list(): readonly Promised[] {

@@ -10,8 +10,8 @@ import { queueChange } from './conf-change.ts';
 import { type ProposalKind, settleOrigin } from './forward.ts';
 import { appendAsLeader } from './leader.ts';
 import { unappliedMax } from './leader-fitness.ts';
-import type { Lead, Origin } from './leader-state.ts';
-import { type Core, header, send } from './state.ts';
+import type { LeaderState, Origin } from './leader-state.ts';
+import { header, type RaftState, send } from './state.ts';
 import { askTransfer } from './transfer.ts';
 
 /** Entries and bytes that may wait for their commit. */
@@ -26,7 +26,7 @@ interface Proposed {
 /** 'later': the lead is being handed over and the next leader takes it. */
 type Taken = null | 'later' | { code: Refusal; detail: string };
 
-export function takeProposal(core: Core, origin: Origin, proposed: Proposed): Taken {
+export function takeProposal(core: RaftState, origin: Origin, proposed: Proposed): Taken {
   const { lead } = core;
   if (!lead) return { code: 'not-leader', detail: 'this node does not lead' };
   if (proposed.kind === 'transfer') return askTransfer(core, lead, origin, proposed.data);
@@ -38,7 +38,7 @@ export function takeProposal(core: Core, origin: Origin, proposed: Proposed): Ta
   return null;
 }
 
-function refuse(core: Core, lead: Lead, data: Uint8Array): Taken {
+function refuse(core: RaftState, lead: LeaderState, data: Uint8Array): Taken {
   if (data.length > entryBytesMax)
     return { code: 'bad-request', detail: `entry of ${data.length} bytes; max ${entryBytesMax}` };
   const uncommitted = core.log.lastIndex - core.commit;
@@ -49,7 +49,7 @@ function refuse(core: Core, lead: Lead, data: Uint8Array): Taken {
   return core.options.objection?.(data, core.now) ?? null;
 }
 
-export function onPropose(core: Core, from: PeerId, message: Propose): void {
+export function onPropose(core: RaftState, from: PeerId, message: Propose): void {
   const { lead } = core;
   if (!lead) {
     const answers = message.items.map(({ id }) => ({
@@ -81,7 +81,7 @@ export function onPropose(core: Core, from: PeerId, message: Propose): void {
 }
 
 /** The catalog has applied up to `index`: answer whoever waits for these entries. */
-export function onApplied(core: Core, event: Extract<Event, { type: 'applied' }>): void {
+export function onApplied(core: RaftState, event: Extract<Event, { type: 'applied' }>): void {
   if (event.index <= core.applied) return;
   core.applied = event.index;
   core.applySinceMs = core.applying > core.applied ? core.now.monoMs : null;

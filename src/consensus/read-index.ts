@@ -7,9 +7,9 @@ import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { Read, ReadReply } from '../wire/consensus-message.ts';
 import { beat } from './leader.ts';
-import type { Lead, Origin } from './leader-state.ts';
+import type { LeaderState, Origin } from './leader-state.ts';
 import { quorumRound } from './lease.ts';
-import { type Core, header, send } from './state.ts';
+import { header, type RaftState, send } from './state.ts';
 
 interface PendingRead {
   readonly id: number;
@@ -20,7 +20,7 @@ interface PendingRead {
   index: LogIndex | null;
 }
 
-export interface ReadDesk {
+export interface PendingReads {
   readonly pending: Map<number, PendingRead>;
   nextId: number;
   nextDeadlineMs: Ms;
@@ -36,7 +36,7 @@ const idsMax = 1024;
 /** Confirmation rounds in flight; more reads share the next one. */
 const roundsInFlightMax = 4;
 
-export function createReadDesk(prng: Prng): ReadDesk {
+export function createPendingReads(prng: Prng): PendingReads {
   return {
     pending: new Map(),
     nextId: 1 + prng.int(2 ** 31) * 2 ** 20,
@@ -45,27 +45,28 @@ export function createReadDesk(prng: Prng): ReadDesk {
   };
 }
 
-export function startRead(core: Core, ref: number, deadlineMs: Ms): void {
-  const { readDesk } = core;
-  if (readDesk.pending.size >= readsMax) {
-    const detail = `${readDesk.pending.size} reads wait on this node`;
+export function startRead(core: RaftState, ref: number, deadlineMs: Ms): void {
+  const { pendingReads } = core;
+  if (pendingReads.pending.size >= readsMax) {
+    const detail = `${pendingReads.pending.size} reads wait on this node`;
     core.out.reads.push({ ref, outcome: { type: 'refused', code: 'overloaded', detail } });
     return;
   }
-  const id = readDesk.nextId;
-  readDesk.nextId += 1;
-  readDesk.nextDeadlineMs = Math.min(readDesk.nextDeadlineMs, deadlineMs);
-  readDesk.pending.set(id, { id, ref, deadlineMs, sentTo: null, sentMs: 0, index: null });
-  readDesk.dirty = true;
+  const id = pendingReads.nextId;
+  pendingReads.nextId += 1;
+  pendingReads.nextDeadlineMs = Math.min(pendingReads.nextDeadlineMs, deadlineMs);
+  pendingReads.pending.set(id, { id, ref, deadlineMs, sentTo: null, sentMs: 0, index: null });
+  pendingReads.dirty = true;
 }
 
 /** This node no longer leads: its own reads are asked again of the next leader. */
-export function abandonOwnReads(core: Core): void {
-  for (const read of core.readDesk.pending.values()) if (read.index === null) read.sentTo = null;
-  core.readDesk.dirty = true;
+export function abandonOwnReads(core: RaftState): void {
+  for (const read of core.pendingReads.pending.values())
+    if (read.index === null) read.sentTo = null;
+  core.pendingReads.dirty = true;
 }
 
-export function onRead(core: Core, from: PeerId, message: Read): void {
+export function onRead(core: RaftState, from: PeerId, message: Read): void {
   const { lead } = core;
   if (!lead || lead.reads.length + message.ids.length > leaderReadsMax) {
     const ids = [...message.ids];
@@ -75,27 +76,27 @@ export function onRead(core: Core, from: PeerId, message: Read): void {
   for (const id of message.ids) enqueue(lead, { from, id });
 }
 
-function enqueue(lead: Lead, origin: Origin): void {
+function enqueue(lead: LeaderState, origin: Origin): void {
   lead.reads.push({ origin, round: null, index: 0 });
 }
 
-export function onReadReply(core: Core, from: PeerId, message: ReadReply): void {
+export function onReadReply(core: RaftState, from: PeerId, message: ReadReply): void {
   for (const id of message.ids) {
-    const read = core.readDesk.pending.get(id);
+    const read = core.pendingReads.pending.get(id);
     if (!read || read.index !== null || read.sentTo !== from) continue;
     if (message.index === null) continue;
     read.index = message.index;
   }
-  core.readDesk.dirty = true;
+  core.pendingReads.dirty = true;
 }
 
 /** Called once per `ready`: hands reads on, starts rounds, answers what is ready. */
-export function flushReads(core: Core): void {
-  const { readDesk, leader, lead } = core;
-  if (readDesk.dirty) {
-    readDesk.dirty = false;
+export function flushReads(core: RaftState): void {
+  const { pendingReads, leader, lead } = core;
+  if (pendingReads.dirty) {
+    pendingReads.dirty = false;
     const ids: number[] = [];
-    for (const read of [...readDesk.pending.values()]) {
+    for (const read of [...pendingReads.pending.values()]) {
       if (read.index !== null) answerIfApplied(core, read);
       else if (leader && read.sentTo === null) {
         read.sentTo = leader;
@@ -118,13 +119,13 @@ export function parts(ids: readonly number[]): number[][] {
   return found;
 }
 
-function answerIfApplied(core: Core, read: PendingRead): void {
+function answerIfApplied(core: RaftState, read: PendingRead): void {
   if (read.index === null || core.applied < read.index) return;
-  core.readDesk.pending.delete(read.id);
+  core.pendingReads.pending.delete(read.id);
   core.out.reads.push({ ref: read.ref, outcome: { type: 'ready', index: read.index } });
 }
 
-function startRound(core: Core, lead: Lead): void {
+function startRound(core: RaftState, lead: LeaderState): void {
   if (!lead.committedOwn) return;
   const open = lead.reads.some((read) => read.round === null);
   if (open && lead.round - quorumRound(core, lead) < roundsInFlightMax) {
@@ -139,7 +140,7 @@ function startRound(core: Core, lead: Lead): void {
 }
 
 /** Answers the reads whose round a majority has acknowledged. */
-export function resolveReads(core: Core, lead: Lead): void {
+export function resolveReads(core: RaftState, lead: LeaderState): void {
   if (lead.reads.length === 0) return;
   const round = quorumRound(core, lead);
   const first = lead.reads[0];
@@ -150,9 +151,9 @@ export function resolveReads(core: Core, lead: Lead): void {
     const { origin, index } = read;
     if (read.round === null || read.round > round) waiting.push(read);
     else if (origin.from === null) {
-      const own = core.readDesk.pending.get(origin.id);
+      const own = core.pendingReads.pending.get(origin.id);
       if (own) own.index = index;
-      core.readDesk.dirty = true;
+      core.pendingReads.dirty = true;
     } else {
       const key = `${index} ${origin.from}`;
       const answer = answers.get(key);
@@ -164,35 +165,35 @@ export function resolveReads(core: Core, lead: Lead): void {
   for (const { to, index, ids } of answers.values())
     for (const part of parts(ids))
       send(core, to, { type: 'read-reply', ...header(core), ids: part, index });
-  if (core.readDesk.dirty) flushReads(core);
+  if (core.pendingReads.dirty) flushReads(core);
 }
 
 /** Deadlines, and repeats of what a leader did not answer. */
-export function tickReads(core: Core): void {
-  const { readDesk } = core;
+export function tickReads(core: RaftState): void {
+  const { pendingReads } = core;
   const nowMs = core.now.monoMs;
-  if (readDesk.pending.size === 0) {
-    readDesk.nextDeadlineMs = Number.POSITIVE_INFINITY;
+  if (pendingReads.pending.size === 0) {
+    pendingReads.nextDeadlineMs = Number.POSITIVE_INFINITY;
     return;
   }
-  if (nowMs >= readDesk.nextDeadlineMs) {
-    readDesk.nextDeadlineMs = Number.POSITIVE_INFINITY;
-    for (const read of [...readDesk.pending.values()]) {
+  if (nowMs >= pendingReads.nextDeadlineMs) {
+    pendingReads.nextDeadlineMs = Number.POSITIVE_INFINITY;
+    for (const read of [...pendingReads.pending.values()]) {
       if (read.deadlineMs > nowMs) {
-        readDesk.nextDeadlineMs = Math.min(readDesk.nextDeadlineMs, read.deadlineMs);
+        pendingReads.nextDeadlineMs = Math.min(pendingReads.nextDeadlineMs, read.deadlineMs);
         continue;
       }
-      readDesk.pending.delete(read.id);
+      pendingReads.pending.delete(read.id);
       const detail = core.leader ? 'the leader did not answer in time' : 'no leader is known';
       const outcome = { type: 'refused', code: 'no-quorum', detail } as const;
       core.out.reads.push({ ref: read.ref, outcome });
     }
   }
   const repeatMs = core.options.timing.electionMsMin;
-  for (const read of readDesk.pending.values()) {
+  for (const read of pendingReads.pending.values()) {
     if (read.index !== null || read.sentTo === null || read.sentTo === core.id) continue;
     if (nowMs - read.sentMs < repeatMs) continue;
     read.sentTo = null;
-    readDesk.dirty = true;
+    pendingReads.dirty = true;
   }
 }

@@ -7,19 +7,19 @@ import { present } from '../base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Append } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
-import type { Lead } from './leader-state.ts';
+import type { LeaderState } from './leader-state.ts';
 import { holdLogFor } from './log-retention.ts';
 import {
   appendBytesMax,
   appendEntriesMax,
   createProgress,
-  hasRoom,
+  hasWindowSpace,
   noteSent,
   type Progress,
   toProbe,
 } from './progress.ts';
 import { votersOf } from './quorum.ts';
-import { type Core, header, send } from './state.ts';
+import { header, type RaftState, send } from './state.ts';
 
 /** Standbys that the leader itself keeps up to date, so that one is ready for a swap. */
 const directStandbysMax = 3;
@@ -32,7 +32,7 @@ const commitNoticeMs: Ms = 5;
 /** A snapshot that was asked for and never came is asked for again after this. */
 const snapshotMsMax = 60_000;
 
-export function progressOf(core: Core, lead: Lead, peer: PeerId): Progress {
+export function progressOf(core: RaftState, lead: LeaderState, peer: PeerId): Progress {
   const known = lead.progress.get(peer);
   if (known) return known;
   const progress = createProgress(peer, core.log.lastIndex, core.now.monoMs);
@@ -41,7 +41,7 @@ export function progressOf(core: Core, lead: Lead, peer: PeerId): Progress {
 }
 
 /** Voters of both halves, and the best standbys: those that answer first, then by rank. */
-export function chooseDirect(core: Core, lead: Lead): void {
+export function chooseDirect(core: RaftState, lead: LeaderState): void {
   const { configuration } = core.log;
   const voters = votersOf(configuration).filter((peer) => peer !== core.id);
   const nowMs = core.now.monoMs;
@@ -66,7 +66,7 @@ export function chooseDirect(core: Core, lead: Lead): void {
 }
 
 /** Sends what can be sent; called once per `ready`, so that a burst becomes one append. */
-export function flushAppends(core: Core, lead: Lead): void {
+export function flushAppends(core: RaftState, lead: LeaderState): void {
   if (!lead.dirty) return;
   lead.dirty = false;
   lead.flushAtMs = Number.POSITIVE_INFINITY;
@@ -78,7 +78,7 @@ export function flushAppends(core: Core, lead: Lead): void {
 }
 
 /** Whether the next entries wait for company; their time at the latest is noted. */
-function gathers(core: Core, lead: Lead, progress: Progress): boolean {
+function gathers(core: RaftState, lead: LeaderState, progress: Progress): boolean {
   const last = progress.inflight.at(-1);
   if (lead.handover?.closed) return false;
   if (!last || core.log.lastIndex - progress.next >= gatherEntriesMax) return false;
@@ -89,7 +89,7 @@ function gathers(core: Core, lead: Lead, progress: Progress): boolean {
 }
 
 /** Whether a commit index that nothing has carried is due by itself; or else its time is noted. */
-function commitIsDue(core: Core, lead: Lead, progress: Progress): boolean {
+function commitIsDue(core: RaftState, lead: LeaderState, progress: Progress): boolean {
   if (progress.sentCommit >= Math.min(core.commit, progress.match)) return false;
   progress.commitDueMs ??= core.now.monoMs + commitNoticeMs;
   if (core.now.monoMs >= progress.commitDueMs) return true;
@@ -98,7 +98,7 @@ function commitIsDue(core: Core, lead: Lead, progress: Progress): boolean {
 }
 
 /** `made`: the appends of this flush; peers that lack the same get the same one. */
-function flushTo(core: Core, lead: Lead, progress: Progress, made: Append[]): void {
+function flushTo(core: RaftState, lead: LeaderState, progress: Progress, made: Append[]): void {
   const nowMs = core.now.monoMs;
   const { heartbeatMs } = core.options.timing;
   if (progress.mode === 'snapshot') {
@@ -117,7 +117,7 @@ function flushTo(core: Core, lead: Lead, progress: Progress, made: Append[]): vo
     sendAppend(core, progress, take(core, progress), made);
     return;
   }
-  while (progress.next <= core.log.lastIndex && hasRoom(progress)) {
+  while (progress.next <= core.log.lastIndex && hasWindowSpace(progress)) {
     if (gathers(core, lead, progress)) break;
     const entries = take(core, progress);
     sendAppend(core, progress, entries, made);
@@ -129,11 +129,11 @@ function flushTo(core: Core, lead: Lead, progress: Progress, made: Append[]): vo
   if (commitIsDue(core, lead, progress)) sendAppend(core, progress, [], made);
 }
 
-const take = (core: Core, progress: Progress): Entry[] =>
+const take = (core: RaftState, progress: Progress): Entry[] =>
   core.log.slice(progress.next, core.log.lastIndex, appendEntriesMax, appendBytesMax);
 
 function sendAppend(
-  core: Core,
+  core: RaftState,
   progress: Progress,
   entries: readonly Entry[],
   made: Append[],
@@ -158,7 +158,7 @@ function sendAppend(
   send(core, progress.peer, append);
 }
 
-function askSnapshot(core: Core, progress: Progress): void {
+function askSnapshot(core: RaftState, progress: Progress): void {
   progress.mode = 'snapshot';
   progress.waitingSinceMs = core.now.monoMs;
   holdLogFor(core, progress.peer);
@@ -170,7 +170,7 @@ function askSnapshot(core: Core, progress: Progress): void {
   });
 }
 
-export function onSnapshotSent(core: Core, to: PeerId, ok: boolean): void {
+export function onSnapshotSent(core: RaftState, to: PeerId, ok: boolean): void {
   const progress = core.lead?.progress.get(to);
   if (progress?.mode !== 'snapshot') return;
   // Sent is not installed: the peer's own word ends the wait, or else a pause of a few heartbeats.
@@ -179,7 +179,12 @@ export function onSnapshotSent(core: Core, to: PeerId, ok: boolean): void {
 }
 
 /** A heartbeat answer that shows less than was sent: an append or the peer's memory was lost. */
-export function onLost(core: Core, lead: Lead, progress: Progress, received: LogIndex): void {
+export function onLost(
+  core: RaftState,
+  lead: LeaderState,
+  progress: Progress,
+  received: LogIndex,
+): void {
   const oldest = progress.inflight[0];
   lead.dirty = true;
   if (progress.mode !== 'replicate' || !oldest) return;

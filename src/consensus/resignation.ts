@@ -9,29 +9,29 @@
  * whoever resigned does not lead for a while.
  */
 import type { Ms } from '../base/brand.ts';
-import { hesitation, reluctance } from './leader-fitness.ts';
-import type { Lead } from './leader-state.ts';
-import type { Core } from './state.ts';
-import { bestTarget, startHandover } from './transfer.ts';
+import { campaignDelayReason, unfitReason } from './leader-fitness.ts';
+import type { LeaderState } from './leader-state.ts';
+import type { RaftState } from './state.ts';
+import { bestTarget, startTransfer } from './transfer.ts';
 
 /** Election timeouts without a leader after which a reluctant node asks for votes, too. */
 const lastResortTimeouts = 2;
 
 /** How long whoever resigned does not lead, unless its hand-over fails. */
-export function resignationPauseMs(core: Core): Ms {
+export function resignationPauseMs(core: RaftState): Ms {
   const { holdMs, electionMsMax } = core.options.timing;
   return Math.max(holdMs, 4 * electionMsMax);
 }
 
 /** A reluctant candidate lets others go first. */
-export function waitsForBetter(core: Core): boolean {
+export function waitsForBetter(core: RaftState): boolean {
   const { lostAtMs } = core.election;
   const patientMs = lastResortTimeouts * core.options.timing.electionMsMax;
-  return hesitation(core) !== null && core.now.monoMs - lostAtMs < patientMs;
+  return campaignDelayReason(core) !== null && core.now.monoMs - lostAtMs < patientMs;
 }
 
 /** How long this node's own fsync or apply has completed nothing while work waits. */
-export function stalledMs(core: Core): Ms {
+export function stalledMs(core: RaftState): Ms {
   const oldest = core.out.outstanding[0];
   const fsync = oldest ? Math.max(oldest.sinceMs, core.persistedMs) : core.now.monoMs;
   const apply = core.applySinceMs ?? core.now.monoMs;
@@ -39,17 +39,17 @@ export function stalledMs(core: Core): Ms {
 }
 
 /** Why this leader leads although it should not and had the time to hand over; or null. */
-export function degradation(core: Core): string | null {
+export function degradation(core: RaftState): string | null {
   const { lead } = core;
   if (!lead || lead.leaseDropped) return null;
   const lastsMs = 2 * core.options.timing.electionMsMax;
   if (stalledMs(core) >= lastsMs) return 'stalled';
   if (lead.reluctantSinceMs === null || core.now.monoMs - lead.reluctantSinceMs < lastsMs)
     return null;
-  return reluctance(core);
+  return unfitReason(core);
 }
 
-export function noteDegraded(core: Core): void {
+export function noteDegraded(core: RaftState): void {
   const why = degradation(core);
   if (why === core.degraded) return;
   core.degraded = why;
@@ -57,8 +57,8 @@ export function noteDegraded(core: Core): void {
 }
 
 /** Asked at every tick of a leader that is otherwise well. */
-export function driveDuty(core: Core, lead: Lead): void {
-  const why = reluctance(core);
+export function maybeResign(core: RaftState, lead: LeaderState): void {
+  const why = unfitReason(core);
   if (why === null) {
     lead.reluctantSinceMs = null;
     return;
@@ -74,5 +74,5 @@ export function driveDuty(core: Core, lead: Lead): void {
   const to = bestTarget(core, lead);
   if (to === null) return;
   core.out.facts.push({ type: 'resigned', term: core.hard.term, to, reason: why });
-  startHandover(core, lead, to, why === 'draining' ? 'drain' : 'resign', []);
+  startTransfer(core, lead, to, why === 'draining' ? 'drain' : 'resign', []);
 }

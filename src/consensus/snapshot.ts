@@ -13,20 +13,20 @@ import { advanceCommit } from './follower.ts';
 import { cutMax, holdLogFor } from './log-retention.ts';
 import { isImpossible } from './message-validation.ts';
 import { isMember } from './quorum.ts';
-import { type Core, declareCorrupt, refuse } from './state.ts';
+import { declareCorrupt, type RaftState, refuse } from './state.ts';
 
 const defaultLimits: Limits = {
   trailingEntriesMax: 10_000,
   trailingBytesMax: 16 * 1024 * 1024,
 };
 
-export function snapshotMeta(core: Core, index: LogIndex): SnapshotMeta | null {
+export function snapshotMeta(core: RaftState, index: LogIndex): SnapshotMeta | null {
   if (index < core.log.base.index || index > core.commit) return null;
   const { clusterId, epoch } = core.options;
   return { clusterId, epoch, ...core.log.baseAt(index) };
 }
 
-export function onSnapshotRequest(core: Core, from: PeerId, message: SnapshotRequest): void {
+export function onSnapshotRequest(core: RaftState, from: PeerId, message: SnapshotRequest): void {
   if (!isMember(core.log.configuration, from) || core.broken) return;
   holdLogFor(core, from);
   core.out.sendSnapshots.push({
@@ -37,7 +37,7 @@ export function onSnapshotRequest(core: Core, from: PeerId, message: SnapshotReq
 }
 
 export function onSnapshotReceived(
-  core: Core,
+  core: RaftState,
   event: Extract<Event, { type: 'snapshot-received' }>,
 ): void {
   const { meta, ref, from } = event;
@@ -81,7 +81,7 @@ export function onSnapshotReceived(
 }
 
 /** After every completed persist job: the catalog may be at a received snapshot now. */
-export function onSnapshotDurable(core: Core): void {
+export function onSnapshotDurable(core: RaftState): void {
   const { installing } = core;
   if (!installing || core.out.durableJob < installing.job) return;
   core.installing = null;
@@ -90,11 +90,11 @@ export function onSnapshotDurable(core: Core): void {
   core.applySinceMs = null;
   // The entries that would tell of a take-over were passed over: it may have been just now.
   core.challenge.lastTakeoverMs = core.now.monoMs;
-  core.readDesk.dirty = true;
+  core.pendingReads.dirty = true;
 }
 
 /** Catalog state up to `index` is fsynced: cut the log, but keep its tail. */
-export function onCompact(core: Core, index: LogIndex): void {
+export function onCompact(core: RaftState, index: LogIndex): void {
   const limits = core.options.limits ?? defaultLimits;
   const free = cutMax(core, limits.trailingEntriesMax);
   const upTo = Math.min(index, core.applied, core.log.durable, free);

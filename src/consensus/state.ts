@@ -8,19 +8,19 @@ import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
 import { type Message, type PreVote, protocolVersion } from '../wire/consensus-message.ts';
 import type { Certificate } from '../wire/member.ts';
-import { type Pledge, recall } from './advance-vote.ts';
-import type { ConsensusOptions, HardState, LocalFacts, NodeState } from './api.ts';
+import { type AdvanceVote, recall } from './advance-vote.ts';
+import type { ConsensusOptions, HardState, LocalConditions, NodeState } from './api.ts';
 import type { Campaign } from './ballot.ts';
-import type { Desk } from './forward.ts';
-import type { Lead } from './leader-state.ts';
-import type { Learning } from './learner.ts';
+import type { PendingProposals } from './forward.ts';
+import type { LeaderState } from './leader-state.ts';
+import type { LearnerState } from './learner.ts';
 import type { Links } from './links.ts';
 import { type Base, emptyBase, Log } from './log.ts';
-import type { HeldLog } from './log-retention.ts';
+import type { LogRetention } from './log-retention.ts';
 import { Output } from './output.ts';
-import { PromiseBook } from './promises.ts';
+import { PromiseTable } from './promises.ts';
 import { isVoter, votersOf } from './quorum.ts';
-import type { ReadDesk } from './read-index.ts';
+import type { PendingReads } from './read-index.ts';
 import type { Challenge } from './takeover.ts';
 import { electionMs, pauseMsMin, promiseLengthMs } from './timing.ts';
 
@@ -58,18 +58,18 @@ export interface Election {
   fetchId: number;
 }
 
-export interface Core {
+export interface RaftState {
   readonly options: ConsensusOptions;
   readonly id: PeerId;
   readonly log: Log;
   readonly out: Output;
   readonly links: Links;
-  readonly promises: PromiseBook;
+  readonly promises: PromiseTable;
   now: Now;
   /** This node's own, in force. */
   certificate: Certificate;
   hard: HardState;
-  pledge: Pledge | null;
+  pledge: AdvanceVote | null;
   state: NodeState;
   leader: PeerId | null;
   /** Highest index known to equal the log of this term's leader. */
@@ -86,7 +86,7 @@ export interface Core {
    * durable nothing is applied, and `applied` is what the old catalog holds.
    */
   installing: { readonly job: number; readonly index: LogIndex } | null;
-  local: LocalFacts;
+  local: LocalConditions;
   /** Why this node neither votes nor leads any more, or null. */
   broken: 'corrupt' | 'store-failed' | 'identity-clash' | null;
   leaseMsHeard: Ms;
@@ -99,16 +99,16 @@ export interface Core {
   readonly election: Election;
   /** Pre-votes refused by a promise while the link to its leader had closed, by candidate. */
   readonly early: Map<PeerId, { message: PreVote; shown: Certificate | null }>;
-  lead: Lead | null;
+  lead: LeaderState | null;
   /** Peers that get a snapshot, and the log that they will need after it. */
-  readonly held: Map<PeerId, HeldLog>;
-  readonly learning: Learning;
-  readonly desk: Desk;
-  readonly readDesk: ReadDesk;
+  readonly held: Map<PeerId, LogRetention>;
+  readonly learning: LearnerState;
+  readonly pendingProposals: PendingProposals;
+  readonly pendingReads: PendingReads;
   readonly challenge: Challenge;
 }
 
-export const goodFacts: LocalFacts = {
+export const goodConditions: LocalConditions = {
   storeWritable: true,
   draining: false,
   undialable: false,
@@ -122,15 +122,15 @@ function baseOf(options: ConsensusOptions): Base {
   return options.restored.snapshot ?? emptyBase();
 }
 
-export function createCore(
+export function createRaftState(
   options: ConsensusOptions,
-  desks: Pick<Core, 'learning' | 'desk' | 'readDesk' | 'challenge'>,
-): Core {
+  queues: Pick<RaftState, 'learning' | 'pendingProposals' | 'pendingReads' | 'challenge'>,
+): RaftState {
   const { restored, now } = options;
   const base = baseOf(options);
   const start = Math.max(base.index, restored.appliedIndex);
   const log = new Log(options.epoch, base, restored.entries, options.stateVersion);
-  const promises = new PromiseBook();
+  const promises = new PromiseTable();
   const lengthMs = promiseLengthMs(restored.hardState.leaseMsLongest);
   if (lengthMs > 0) promises.assumeUnknown(now.monoMs + lengthMs, lengthMs);
   return {
@@ -152,7 +152,7 @@ export function createCore(
     applySinceMs: null,
     persistedMs: now.monoMs,
     installing: null,
-    local: goodFacts,
+    local: goodConditions,
     broken: null,
     leaseMsHeard: 0,
     rttMs: 0,
@@ -181,22 +181,22 @@ export function createCore(
     },
     lead: null,
     held: new Map(),
-    ...desks,
+    ...queues,
   };
 }
 
-export function header(core: Core): { v: number; cluster: string; epoch: string; term: Term } {
+export function header(core: RaftState): { v: number; cluster: string; epoch: string; term: Term } {
   const { clusterId: cluster, epoch } = core.options;
   return { v: protocolVersion, cluster, epoch, term: core.hard.term };
 }
 
-export function send(core: Core, to: PeerId, message: Message): void {
+export function send(core: RaftState, to: PeerId, message: Message): void {
   core.out.send(to, message);
 }
 
 /** The certificate of a peer: what the mesh knows of it, or else its member record. */
 export function certificateOf(
-  core: Core,
+  core: RaftState,
   peer: PeerId,
   shown: Certificate | null = null,
 ): Certificate | null {
@@ -209,13 +209,17 @@ export function certificateOf(
  * about to be counts only for who has no record here. Two measures side by side would let two nodes
  * wait for each other.
  */
-export function rankOfPeer(core: Core, peer: PeerId, shown: Certificate | null = null): number {
+export function rankOfPeer(
+  core: RaftState,
+  peer: PeerId,
+  shown: Certificate | null = null,
+): number {
   const record = core.log.configuration.members.find((item) => item.peerId === peer);
   return (record ?? certificateOf(core, peer, shown))?.rank ?? 0;
 }
 
 /** One pause between attempts: at least 10 ms, or a round trip. */
-export function pauseMs(core: Core): Ms {
+export function pauseMs(core: RaftState): Ms {
   return Math.max(pauseMsMin, core.rttMs);
 }
 
@@ -223,14 +227,14 @@ export function pauseMs(core: Core): Ms {
  * The same for real votes, whose round trip holds two fsyncs, the candidate's and the voter's;
  * without them slow disks would make candidates overtake each other for ever.
  */
-export function votePauseMs(core: Core): Ms {
+export function votePauseMs(core: RaftState): Ms {
   return Math.max(pauseMsMin, core.rttMs + 2 * core.out.fsyncMs);
 }
 
 /** Election timeouts of silence after which a node that elects nobody calls the leader lost. */
 const learnerPatience = 3;
 
-export function resetElectionTimer(core: Core): void {
+export function resetElectionTimer(core: RaftState): void {
   const { timing, prng } = core.options;
   const stretch = {
     leaseMs: core.leaseMsHeard,
@@ -244,14 +248,14 @@ export function resetElectionTimer(core: Core): void {
 }
 
 /** It gave the lead up a while ago, and whoever has had it since is there. */
-function isPaused({ now, election, options }: Core): boolean {
+function isPaused({ now, election, options }: RaftState): boolean {
   if (now.monoMs >= election.pausedUntilMs) return false;
   const lostForMs = election.lostLeader === null ? 0 : now.monoMs - election.lostAtMs;
   return lostForMs < 2 * options.timing.electionMsMax;
 }
 
 /** Why this node can't lead now whatever happens, or null. */
-export function cannotLead(core: Core): string | null {
+export function cannotLead(core: RaftState): string | null {
   const { certificate } = core;
   if (core.broken) return core.broken;
   if (core.log.understood < core.log.lastIndex) return 'version';
@@ -269,7 +273,7 @@ export function cannotLead(core: Core): string | null {
 }
 
 /** This node's place among those that may lead, best first; the lost leader does not count. */
-export function placeOf(core: Core, without: PeerId | null): number {
+export function placeOf(core: RaftState, without: PeerId | null): number {
   const mine = rankOfPeer(core, core.id);
   let place = 0;
   for (const peer of votersOf(core.log.configuration)) {
@@ -283,12 +287,12 @@ export function placeOf(core: Core, without: PeerId | null): number {
 }
 
 /** A message that does not count is told, and nothing else comes of it. */
-export function refuse(core: Core, from: PeerId, code: string, detail: string): void {
+export function refuse(core: RaftState, from: PeerId, code: string, detail: string): void {
   core.out.facts.push({ type: 'refused-message', from, code, detail });
 }
 
 /** The log is damaged or contradicts a leader's: named, and this node stops voting. */
-export function declareCorrupt(core: Core, detail: string): void {
+export function declareCorrupt(core: RaftState, detail: string): void {
   core.out.facts.push({ type: 'corruption', detail });
   core.broken = 'corrupt';
 }

@@ -7,16 +7,16 @@
 import { abandonOwn } from './forward.ts';
 import { wholeAt } from './freshness.ts';
 import { abandonOwnReads, parts } from './read-index.ts';
-import { type Core, header, send } from './state.ts';
-import { noteLeadEnded } from './takeover.ts';
+import { header, type RaftState, send } from './state.ts';
+import { noteLeadershipEnded } from './takeover.ts';
 
 /** Everything but the change of state itself. */
-export function endLead(core: Core): void {
+export function releaseLeaderState(core: RaftState): void {
   const { lead } = core;
   if (!lead) return;
   core.learning.wholeAt = wholeAt(core, core.now);
   core.lead = null;
-  noteLeadEnded(core, lead);
+  noteLeadershipEnded(core, lead);
   const reads = new Map<string, number[]>();
   for (const { origin } of lead.reads) {
     if (origin.from === null) continue;

@@ -12,7 +12,7 @@ import { enterTerm } from './advance-vote.ts';
 import { endCampaign, startPreVote } from './election.ts';
 import { acceptEntries } from './follower.ts';
 import { appendBytesMax, appendEntriesMax } from './progress.ts';
-import { type Core, header, send } from './state.ts';
+import { header, type RaftState, send } from './state.ts';
 
 /** Largest answer: beyond the usual page it goes on until it is ahead of the asker. */
 const suffixBytesMax = 4 * 1024 * 1024;
@@ -22,7 +22,7 @@ interface LogEnd {
   readonly lastIndex: LogIndex;
 }
 
-export function askSuffix(core: Core, from: PeerId, refuser: LogEnd): void {
+export function askSuffix(core: RaftState, from: PeerId, refuser: LogEnd): void {
   const { election, log, now } = core;
   if (!log.isBehind(refuser.lastTerm, refuser.lastIndex)) return;
   // A request that got no answer is given up after an election timeout.
@@ -44,13 +44,13 @@ export function askSuffix(core: Core, from: PeerId, refuser: LogEnd): void {
 }
 
 /** Where the asker's log and ours surely agree: its end, if we hold it, or else its commit. */
-function commonPoint(core: Core, message: Fetch): LogIndex | null {
+function commonPoint(core: RaftState, message: Fetch): LogIndex | null {
   const { log } = core;
   if (log.termAt(message.lastIndex) === message.lastTerm) return message.lastIndex;
   return log.termAt(message.commit) === null ? null : message.commit;
 }
 
-export function answerSuffix(core: Core, from: PeerId, message: Fetch): void {
+export function answerSuffix(core: RaftState, from: PeerId, message: Fetch): void {
   const { log } = core;
   if (log.covers(message.lastTerm, message.lastIndex)) {
     replyTo(core, from, message, { ...nothing(core), code: 'behind' });
@@ -85,14 +85,14 @@ export function answerSuffix(core: Core, from: PeerId, message: Fetch): void {
 type Found = Pick<FetchReply, 'code' | 'prevIndex' | 'prevTerm' | 'prevHash' | 'entries'>;
 
 /** An answer without entries. */
-export const nothing = (core: Core): Omit<Found, 'code'> => ({
+export const nothing = (core: RaftState): Omit<Found, 'code'> => ({
   prevIndex: 0,
   prevTerm: 0,
   prevHash: core.log.base.hash,
   entries: [],
 });
 
-export function replyTo(core: Core, to: PeerId, message: Fetch, found: Found): void {
+export function replyTo(core: RaftState, to: PeerId, message: Fetch, found: Found): void {
   send(core, to, {
     type: 'fetch-reply',
     ...header(core),
@@ -105,7 +105,7 @@ export function replyTo(core: Core, to: PeerId, message: Fetch, found: Found): v
   });
 }
 
-export function onSuffix(core: Core, from: PeerId, message: FetchReply): void {
+export function onSuffix(core: RaftState, from: PeerId, message: FetchReply): void {
   const { election, log } = core;
   const asked = election.suffix;
   if (!asked || asked.id !== message.id || asked.from !== from) return;

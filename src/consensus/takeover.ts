@@ -13,17 +13,17 @@ import { releaseOf } from './advance-vote.ts';
 import type { ConsensusOptions } from './api.ts';
 import type { Campaign } from './ballot.ts';
 import { askPreVotes, startPreVote } from './election.ts';
-import { reluctance } from './leader-fitness.ts';
-import type { Lead } from './leader-state.ts';
+import { unfitReason } from './leader-fitness.ts';
+import type { LeaderState } from './leader-state.ts';
 import { leaseValid } from './lease.ts';
-import { type Core, cannotLead, certificateOf, header, rankOfPeer, send } from './state.ts';
+import { cannotLead, certificateOf, header, type RaftState, rankOfPeer, send } from './state.ts';
 import { cooldownMsMax, holdsToReset } from './timing.ts';
 import {
   bestTarget,
-  type EndedHandover,
+  type EndedTransfer,
   onPrepared,
-  settleHandover,
-  startHandover,
+  settleTransfer,
+  startTransfer,
 } from './transfer.ts';
 
 export interface Challenge {
@@ -42,7 +42,7 @@ export interface Challenge {
   /** When the last take-over was seen here; null: none. */
   lastTakeoverMs: Ms | null;
   cooldownMs: Ms;
-  ended: EndedHandover | null;
+  ended: EndedTransfer | null;
 }
 
 export function createChallenge(options: ConsensusOptions): Challenge {
@@ -75,10 +75,10 @@ function recall(challenge: Challenge, options: ConsensusOptions): void {
 }
 
 /** A new leader (or this node) is known. */
-export function noteLeader(core: Core, leader: PeerId): void {
+export function noteLeader(core: RaftState, leader: PeerId): void {
   const { challenge } = core;
   challenge.won = false;
-  if (challenge.ended) settleHandover(core, challenge.ended, leader);
+  if (challenge.ended) settleTransfer(core, challenge.ended, leader);
   challenge.ended = null;
   if (challenge.current === leader) return;
   challenge.cooldownMs = cooldownAfter(core);
@@ -88,7 +88,7 @@ export function noteLeader(core: Core, leader: PeerId): void {
 }
 
 /** The cool-down once the current lead is over. */
-function cooldownAfter(core: Core): Ms {
+function cooldownAfter(core: RaftState): Ms {
   const { challenge, now } = core;
   const { holdMs, takeoverCooldownMs } = core.options.timing;
   if (!challenge.current) return challenge.cooldownMs;
@@ -100,14 +100,14 @@ function cooldownAfter(core: Core): Ms {
 }
 
 /** What the opening entry of this node's term says. */
-export function cooldownAtStart(core: Core): Ms {
+export function cooldownAtStart(core: RaftState): Ms {
   const cooldownMs = cooldownAfter(core);
   noteLeader(core, core.id);
   core.challenge.cooldownMs = cooldownMs;
   return cooldownMs;
 }
 
-export function noteLeadEnded(core: Core, lead: Lead): void {
+export function noteLeadershipEnded(core: RaftState, lead: LeaderState): void {
   const { handover } = lead;
   if (!handover) return;
   const { to, reason, waiting } = handover;
@@ -115,7 +115,7 @@ export function noteLeadEnded(core: Core, lead: Lead): void {
 }
 
 /** An opening entry is committed: all nodes learn how this lead began and the cool-down. */
-export function noteOpening(core: Core, entry: Entry): void {
+export function noteOpening(core: RaftState, entry: Entry): void {
   if (entry.kind === 'empty' && entry.data.length > 0)
     readOpening(core.challenge, entry, core.now.monoMs);
 }
@@ -132,7 +132,7 @@ function readOpening(challenge: Challenge, entry: Entry, nowMs: Ms): void {
 }
 
 /** The challenger's side, at every tick and heartbeat. */
-export function driveChallenge(core: Core): void {
+export function driveChallenge(core: RaftState): void {
   const { challenge, leader } = core;
   const nowMs = core.now.monoMs;
   const { holdMs, heartbeatMs } = core.options.timing;
@@ -143,7 +143,7 @@ export function driveChallenge(core: Core): void {
     rankOfPeer(core, core.id) > rankOfPeer(core, leader) &&
     certificateOf(core, leader) !== null &&
     !cannotLead(core) &&
-    !reluctance(core) &&
+    !unfitReason(core) &&
     core.applied >= core.commit - 1024;
   if (!fit || !leader) {
     challenge.steadySinceMs = null;
@@ -157,7 +157,7 @@ export function driveChallenge(core: Core): void {
 }
 
 /** Why the leader does not consent, or null. */
-function whyNot(core: Core, lead: Lead, from: PeerId): string | null {
+function whyNot(core: RaftState, lead: LeaderState, from: PeerId): string | null {
   const nowMs = core.now.monoMs;
   const { holdMs, leaseMs } = core.options.timing;
   const progress = lead.progress.get(from);
@@ -180,7 +180,7 @@ function whyNot(core: Core, lead: Lead, from: PeerId): string | null {
   return null;
 }
 
-export function onTakeover(core: Core, from: PeerId, message: Takeover): void {
+export function onTakeover(core: RaftState, from: PeerId, message: Takeover): void {
   const { lead } = core;
   if (!lead || message.term !== core.hard.term) return;
   const { handover } = lead;
@@ -196,10 +196,10 @@ export function onTakeover(core: Core, from: PeerId, message: Takeover): void {
       consent: code === null,
       code: code ?? 'consent',
     });
-  else if (code === null) startHandover(core, lead, from, 'takeover', []);
+  else if (code === null) startTransfer(core, lead, from, 'takeover', []);
 }
 
-export function onTakeoverReply(core: Core, from: PeerId, message: TakeoverReply): void {
+export function onTakeoverReply(core: RaftState, from: PeerId, message: TakeoverReply): void {
   if (core.leader !== from || message.term !== core.hard.term || !message.consent) return;
   core.challenge.invited = false;
   startPreVote(core, 'takeover', releaseOf(from, message.term));
@@ -210,7 +210,7 @@ export function onTakeoverReply(core: Core, from: PeerId, message: TakeoverReply
  * with every heartbeat; the answers of far voters and slow disks take longer than the pause between
  * two, so a question stays open and only goes out again to whoever has not granted.
  */
-export function onInvited(core: Core, leader: PeerId): void {
+export function onInvited(core: RaftState, leader: PeerId): void {
   const { campaign, prepared, preVoteSentMs } = core.election;
   const { heartbeatMs, leaseMs } = core.options.timing;
   const nowMs = core.now.monoMs;
@@ -228,14 +228,14 @@ export function onInvited(core: Core, leader: PeerId): void {
 }
 
 /** A majority would follow: now the leader may hand over. */
-export function onConsentedPreVoteWon(core: Core, consent: Release): void {
+export function onConsentedPreVoteWon(core: RaftState, consent: Release): void {
   if (core.leader !== consent.leader || core.hard.term !== consent.term) return;
   core.challenge.won = !core.challenge.invited;
   send(core, consent.leader, { type: 'takeover', ...header(core), phase: 'ready' });
 }
 
 /** When the challenger should look again. */
-export function challengeWakeMs(core: Core): Ms {
+export function challengeWakeMs(core: RaftState): Ms {
   const { steadySinceMs, askedMs } = core.challenge;
   if (steadySinceMs === null) return Number.POSITIVE_INFINITY;
   const { holdMs, heartbeatMs } = core.options.timing;

@@ -13,10 +13,10 @@ import type { Refusal } from './api.ts';
 import { startVote } from './election.ts';
 import { onLeaderKnown, settleOrigin } from './forward.ts';
 import { heartbeatTo, stepDown } from './leader.ts';
-import type { Handover, Lead, Origin } from './leader-state.ts';
+import type { LeaderState, Origin, Transfer } from './leader-state.ts';
 import { votersOf } from './quorum.ts';
 import { resignationPauseMs } from './resignation.ts';
-import { type Core, header, rankOfPeer, send } from './state.ts';
+import { header, type RaftState, rankOfPeer, send } from './state.ts';
 import { askMsMax, prepareMsMax, promiseLengthMs, transferMsMax } from './timing.ts';
 
 type Refused = { code: Refusal; detail: string };
@@ -29,7 +29,7 @@ export function encodeTransfer(to: PeerId | null): Uint8Array {
 }
 
 /** Why `peer` can't take the lead, or null. */
-function unfit(core: Core, lead: Lead, peer: PeerId): string | null {
+function unfit(core: RaftState, lead: LeaderState, peer: PeerId): string | null {
   if (peer === core.id) return 'it leads already';
   if (!core.log.configuration.voters.includes(peer)) return 'it is not a voter';
   const progress = lead.progress.get(peer);
@@ -40,7 +40,7 @@ function unfit(core: Core, lead: Lead, peer: PeerId): string | null {
   return null;
 }
 
-function hasJustFailed(core: Core, lead: Lead, peer: PeerId): boolean {
+function hasJustFailed(core: RaftState, lead: LeaderState, peer: PeerId): boolean {
   return core.now.monoMs < (lead.failedHeirs.get(peer) ?? 0);
 }
 
@@ -48,7 +48,7 @@ function hasJustFailed(core: Core, lead: Lead, peer: PeerId): boolean {
  * Those that can take the lead, as far as is known, best first: by rank, then by how much of the
  * log they hold. Whoever failed to take it a moment ago comes after all others.
  */
-function heirs(core: Core, lead: Lead): PeerId[] {
+function heirs(core: RaftState, lead: LeaderState): PeerId[] {
   const failedOf = (peer: PeerId): number => Number(hasJustFailed(core, lead, peer));
   const rankOf = (peer: PeerId): number => rankOfPeer(core, peer);
   const matchOf = (peer: PeerId): number => lead.progress.get(peer)?.match ?? 0;
@@ -64,14 +64,14 @@ function heirs(core: Core, lead: Lead): PeerId[] {
 }
 
 /** The best one for a leader that hands over by itself: it rather waits than tries one again. */
-export function bestTarget(core: Core, lead: Lead): PeerId | null {
+export function bestTarget(core: RaftState, lead: LeaderState): PeerId | null {
   const [best] = heirs(core, lead);
   return best === undefined || hasJustFailed(core, lead, best) ? null : best;
 }
 
 export function askTransfer(
-  core: Core,
-  lead: Lead,
+  core: RaftState,
+  lead: LeaderState,
   origin: Origin,
   data: Uint8Array,
 ): Refused | null {
@@ -83,15 +83,15 @@ export function askTransfer(
   if (!to) return { code: 'conflict', detail: 'no other voter can take the lead' };
   const why = unfit(core, lead, to);
   if (why) return { code: 'conflict', detail: `${to} can't take the lead: ${why}` };
-  startHandover(core, lead, to, 'asked', [origin]);
+  startTransfer(core, lead, to, 'asked', [origin]);
   return null;
 }
 
-export function startHandover(
-  core: Core,
-  lead: Lead,
+export function startTransfer(
+  core: RaftState,
+  lead: LeaderState,
   to: PeerId,
-  reason: Handover['reason'],
+  reason: Transfer['reason'],
   waiting: Origin[],
 ): void {
   const startedMs = core.now.monoMs;
@@ -102,10 +102,10 @@ export function startHandover(
     ...{ asks: prepared, prepared, closed: false, sentMs: null, waiting },
   };
   if (!prepared) heartbeatTo(core, lead, to, true);
-  driveHandover(core, lead);
+  driveTransfer(core, lead);
 }
 
-export function driveHandover(core: Core, lead: Lead): void {
+export function driveTransfer(core: RaftState, lead: LeaderState): void {
   const { handover } = lead;
   if (!handover) return;
   const nowMs = core.now.monoMs;
@@ -142,7 +142,7 @@ export function driveHandover(core: Core, lead: Lead): void {
  * The target asks the voters: it says when a majority would follow. Without one it would only take
  * the lead away from here.
  */
-export function noteAsking(core: Core, from: PeerId, consent: Release | null): void {
+export function noteAsking(core: RaftState, from: PeerId, consent: Release | null): void {
   const handover = core.lead?.handover;
   if (handover?.to === from && consent?.term === core.hard.term) handover.asks = true;
 }
@@ -152,7 +152,7 @@ export function noteAsking(core: Core, from: PeerId, consent: Release | null): v
  * not. While it may be bound by a promise to an earlier leader (or, after a restart, to whomever)
  * it can't ask, nor would it lead.
  */
-function isOlder(core: Core, lead: Lead, { asks, startedMs, to }: Handover): boolean {
+function isOlder(core: RaftState, lead: LeaderState, { asks, startedMs, to }: Transfer): boolean {
   const nowMs = core.now.monoMs;
   const steadySinceMs = lead.progress.get(to)?.steadySinceMs ?? nowMs;
   const freeAtMs = steadySinceMs + promiseLengthMs(core.options.timing.leaseMs);
@@ -160,7 +160,7 @@ function isOlder(core: Core, lead: Lead, { asks, startedMs, to }: Handover): boo
 }
 
 /** Proposals wait from here on; the last entries leave without waiting for company. */
-function close(core: Core, lead: Lead, handover: Handover): void {
+function close(core: RaftState, lead: LeaderState, handover: Transfer): void {
   if (handover.closed) return;
   lead.dirty = true;
   handover.closed = true;
@@ -168,13 +168,13 @@ function close(core: Core, lead: Lead, handover: Handover): void {
 }
 
 /** The target has collected its pledges. */
-export function onPrepared(core: Core, lead: Lead, handover: Handover): void {
+export function onPrepared(core: RaftState, lead: LeaderState, handover: Transfer): void {
   handover.prepared = true;
-  driveHandover(core, lead);
+  driveTransfer(core, lead);
 }
 
 /** What a hand-over was begun for is asked for again at every step until the request leaves. */
-function whyOver(core: Core, lead: Lead, { reason, to }: Handover): string | null {
+function whyOver(core: RaftState, lead: LeaderState, { reason, to }: Transfer): string | null {
   const { draining, paused } = core.local;
   if (reason === 'drain') return draining ? null : 'undrained';
   if (reason !== 'takeover') return null;
@@ -182,13 +182,13 @@ function whyOver(core: Core, lead: Lead, { reason, to }: Handover): string | nul
   return isSteady(core, lead, to) ? null : 'not-steady';
 }
 
-function isSteady(core: Core, lead: Lead, peer: PeerId): boolean {
+function isSteady(core: RaftState, lead: LeaderState, peer: PeerId): boolean {
   const since = lead.progress.get(peer)?.steadySinceMs ?? null;
   return since !== null && core.now.monoMs - since >= core.options.timing.holdMs;
 }
 
 /** The lead stays here, lease intact; what waited is taken again. */
-function cancel(core: Core, lead: Lead, handover: Handover, result: string): void {
+function cancel(core: RaftState, lead: LeaderState, handover: Transfer, result: string): void {
   lead.handover = null;
   const { to, prepared, closed } = handover;
   if (result !== 'undrained')
@@ -203,12 +203,12 @@ function cancel(core: Core, lead: Lead, handover: Handover, result: string): voi
   onLeaderKnown(core);
 }
 
-export function reportTakeover(core: Core, to: PeerId, result: string): void {
+export function reportTakeover(core: RaftState, to: PeerId, result: string): void {
   core.out.facts.push({ type: 'takeover', from: core.id, to, result });
 }
 
 /** When the hand-over needs attention by time alone. */
-export function handoverWakeMs(core: Core, lead: Lead): Ms {
+export function transferWakeMs(core: RaftState, lead: LeaderState): Ms {
   const { handover } = lead;
   if (!handover) return Number.POSITIVE_INFINITY;
   const { sentMs, startedMs, untilMs, asks } = handover;
@@ -217,13 +217,13 @@ export function handoverWakeMs(core: Core, lead: Lead): Ms {
 }
 
 /** The leader asks this node to take over now; nothing more will be in the log of its term. */
-export function onTimeoutNow(core: Core, from: PeerId, message: Message): void {
+export function onTimeoutNow(core: RaftState, from: PeerId, message: Message): void {
   if (message.term !== core.hard.term || core.leader !== from) return;
   startVote(core, releaseOf(from, message.term));
 }
 
 /** fsync or apply stands still: resign, unless no other voter reports itself better. */
-export function resignStalled(core: Core, lead: Lead): void {
+export function resignStalled(core: RaftState, lead: LeaderState): void {
   if (lead.handover || lead.leaseDropped) return;
   const better = heirs(core, lead).filter((peer) => lead.progress.get(peer)?.stalled === false);
   if (better.length === 0) return;
@@ -241,13 +241,13 @@ export function resignStalled(core: Core, lead: Lead): void {
 }
 
 /** The lead ended while a hand-over was under way: who waits learns how it ended. */
-export interface EndedHandover {
+export interface EndedTransfer {
   readonly to: PeerId;
-  readonly reason: Handover['reason'];
+  readonly reason: Transfer['reason'];
   readonly waiting: readonly Origin[];
 }
 
-export function settleHandover(core: Core, ended: EndedHandover, leader: PeerId): void {
+export function settleTransfer(core: RaftState, ended: EndedTransfer, leader: PeerId): void {
   const done = leader === ended.to;
   if (ended.reason === 'takeover') reportTakeover(core, ended.to, done ? 'done' : 'another-leader');
   for (const origin of ended.waiting) {

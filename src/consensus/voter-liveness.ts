@@ -16,7 +16,7 @@ const voteless: ReadonlySet<string> = new Set([
 export const isVoteless = (word: string | null): boolean => word !== null && voteless.has(word);
 
 /** How the votes would stand without `peer`, as `whyUnsafe` (src/replication/plan/safety.ts) judges them. */
-export interface VotesWithout {
+export interface QuorumWithout {
   readonly peer: PeerId;
   readonly isMember: boolean;
   readonly leads: boolean;
@@ -29,7 +29,7 @@ export interface VotesWithout {
 }
 
 /** By the status of the leader, `self`. */
-export function votesWithout(
+export function quorumWithout(
   peer: PeerId,
   {
     configuration,
@@ -37,7 +37,7 @@ export function votesWithout(
     commitIndex,
   }: Pick<Status, 'configuration' | 'progress' | 'commitIndex'>,
   { self, leaseMs, nowMs }: { readonly self: PeerId; readonly leaseMs: Ms; readonly nowMs: Ms },
-): VotesWithout {
+): QuorumWithout {
   const { voters, outgoing } = configuration;
   const sound = progress.filter(({ match, cannotLead, lastAckMs, steadySinceMs }) => {
     if (cannotLead === 'unheard' || nowMs - lastAckMs > leaseMs) return false;

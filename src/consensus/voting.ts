@@ -8,12 +8,12 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { PreVote, Release, Vote, VoteCode } from '../wire/consensus-message.ts';
 import type { Certificate } from '../wire/member.ts';
-import { pledgeVote, saveHardState } from './advance-vote.ts';
+import { castAdvanceVote, saveHardState } from './advance-vote.ts';
 import { becomeFollower, noteFollowed, startPreVote } from './election.ts';
-import { reluctance } from './leader-fitness.ts';
+import { unfitReason } from './leader-fitness.ts';
 import { leaseValid } from './lease.ts';
 import { isGone, type LinkChange } from './links.ts';
-import { type Core, cannotLead, certificateOf, header, pauseMs, rankOfPeer } from './state.ts';
+import { cannotLead, certificateOf, header, pauseMs, type RaftState, rankOfPeer } from './state.ts';
 import { noteAsking } from './transfer.ts';
 
 /** Candidates that may wait for a corrected answer; there are at most 7 voters in each half. */
@@ -21,7 +21,7 @@ const earlyMax = 16;
 
 /** Rights and bonds, which come before any question of term or log. */
 function bound(
-  core: Core,
+  core: RaftState,
   from: PeerId,
   shown: Certificate | null,
   release: Release | null,
@@ -50,7 +50,7 @@ interface Verdict {
   readonly promiseMs: Ms;
 }
 
-function reply(core: Core, to: PeerId, asked: PreVote | Vote, verdict: Verdict): void {
+function reply(core: RaftState, to: PeerId, asked: PreVote | Vote, verdict: Verdict): void {
   const { code, promiseMs } = verdict;
   const body = {
     ...header(core),
@@ -61,7 +61,7 @@ function reply(core: Core, to: PeerId, asked: PreVote | Vote, verdict: Verdict):
     promiseMs,
     lastTerm: core.log.lastTerm,
     lastIndex: core.log.lastIndex,
-    cannotLead: cannotLead(core) ?? reluctance(core),
+    cannotLead: cannotLead(core) ?? unfitReason(core),
   };
   // What a reply says of term and vote must be durable first; a pre-vote changes neither, unless
   // the leader consents: then the vote is given along with the answer.
@@ -69,15 +69,15 @@ function reply(core: Core, to: PeerId, asked: PreVote | Vote, verdict: Verdict):
     const answer = { type: 'pre-vote-reply', ...body, round: asked.round } as const;
     // Only the leader of this very term can vouch for the target's log.
     const vouched = answer.granted && asked.consent?.term === core.hard.term;
-    const job = vouched ? pledgeVote(core, to, asked.term) : null;
+    const job = vouched ? castAdvanceVote(core, to, asked.term) : null;
     if (job === null) core.out.send(to, answer);
     else core.out.sendAfter(job, to, { ...answer, pledged: true });
   } else core.out.sendAfter(core.out.hardStateJob, to, { type: 'vote-reply', ...body });
 }
 
 /** A higher rank asks first; an equal one only while it asks already and has the better id. */
-function vetoes(core: Core, from: PeerId, candidateRank: number): boolean {
-  if (!core.election.mayVeto || cannotLead(core) || reluctance(core) || core.lead) return false;
+function vetoes(core: RaftState, from: PeerId, candidateRank: number): boolean {
+  if (!core.election.mayVeto || cannotLead(core) || unfitReason(core) || core.lead) return false;
   const rank = rankOfPeer(core, core.id);
   if (rank > candidateRank) return true;
   const preVoting = core.election.campaign?.kind === 'pre-vote';
@@ -85,7 +85,7 @@ function vetoes(core: Core, from: PeerId, candidateRank: number): boolean {
 }
 
 export function onPreVote(
-  core: Core,
+  core: RaftState,
   from: PeerId,
   message: PreVote,
   shown: Certificate | null,
@@ -99,7 +99,7 @@ export function onPreVote(
 }
 
 /** The link to somebody whom this node promised has closed; it may not count as gone yet. */
-function isLinkClosing(core: Core): boolean {
+function isLinkClosing(core: RaftState): boolean {
   return core.promises.list.some(({ leader }) => leader && core.links.get(leader)?.open === false);
 }
 
@@ -107,7 +107,7 @@ function isLinkClosing(core: Core): boolean {
  * A link's fate became known. Whoever asked a moment too early, while this node's own link to the
  * leader had closed and was being redialled, need not ask again: its answer is corrected.
  */
-export function answerEarly(core: Core, change: LinkChange): void {
+export function answerEarly(core: RaftState, change: LinkChange): void {
   // The leader may be alive after all: whoever asked asks again by itself.
   if (change === 'opened') core.early.clear();
   for (const [from, { message, shown }] of core.early) {
@@ -118,12 +118,12 @@ export function answerEarly(core: Core, change: LinkChange): void {
 }
 
 function answerPreVote(
-  core: Core,
+  core: RaftState,
   from: PeerId,
   message: PreVote,
   shown: Certificate | null,
 ): VoteCode {
-  const code = judgePreVote(core, from, message, shown);
+  const code = decidePreVote(core, from, message, shown);
   const promiseMs = core.promises.remainingMs(from, message.consent, core.now.monoMs);
   reply(core, from, message, { code, promiseMs });
   if (code !== 'veto') return code;
@@ -134,8 +134,8 @@ function answerPreVote(
   return code;
 }
 
-function judgePreVote(
-  core: Core,
+function decidePreVote(
+  core: RaftState,
   from: PeerId,
   message: PreVote,
   shown: Certificate | null,
@@ -152,7 +152,12 @@ function judgePreVote(
   return 'granted';
 }
 
-export function onVote(core: Core, from: PeerId, message: Vote, shown: Certificate | null): void {
+export function onVote(
+  core: RaftState,
+  from: PeerId,
+  message: Vote,
+  shown: Certificate | null,
+): void {
   const promiseMs = core.promises.remainingMs(from, message.transfer, core.now.monoMs);
   const refused = bound(core, from, shown, message.transfer, 'vote');
   if (refused) {
@@ -160,7 +165,7 @@ export function onVote(core: Core, from: PeerId, message: Vote, shown: Certifica
     return;
   }
   if (message.term > core.hard.term) becomeFollower(core, message.term, null, 'vote-request');
-  const code = judgeVote(core, from, message);
+  const code = decideVote(core, from, message);
   if (code === 'granted' && core.hard.vote !== from) {
     saveHardState(core, { vote: from });
   }
@@ -169,11 +174,11 @@ export function onVote(core: Core, from: PeerId, message: Vote, shown: Certifica
 }
 
 /** Whoever gave its vote waits a full timeout before it asks for itself. */
-function grantedUntilMs(core: Core): Ms {
+function grantedUntilMs(core: RaftState): Ms {
   return Math.max(core.election.deadlineMs, core.now.monoMs + core.options.timing.electionMsMin);
 }
 
-function judgeVote(core: Core, from: PeerId, message: Vote): VoteCode {
+function decideVote(core: RaftState, from: PeerId, message: Vote): VoteCode {
   if (message.term < core.hard.term) return 'stale-term';
   if (core.hard.vote !== null && core.hard.vote !== from) return 'voted';
   // A pledge was asked for by the leader of this term: it has one.

@@ -9,7 +9,7 @@ import type { DaemonClient } from './daemon-client.ts';
 import type { DaemonOptions } from './options.ts';
 import type { OutputLog } from './output-log.ts';
 import type { Ask, Cause, DaemonState, Desired } from './supervise/api.ts';
-import type { Patience } from './timeouts.ts';
+import type { DaemonTimeouts } from './timeouts.ts';
 
 export const daemonTypes = [
   'ipfs',
@@ -29,7 +29,7 @@ export interface Endpoint {
 }
 
 /** What an adapter is given to work with; the ports are chosen and free when it gets them. */
-export interface Place {
+export interface DaemonContext {
   readonly options: DaemonOptions;
   /** The daemon's own folder (repo, config): the one in the options, or one in the data folder. */
   readonly folder: string;
@@ -105,27 +105,27 @@ export interface DaemonAdapter {
   /** How long one look may take. */
   readonly checkMsMax: Ms;
   /** Where its kind needs more time than most. */
-  readonly patience?: Partial<Patience>;
+  readonly patience?: Partial<DaemonTimeouts>;
   /** Is this the command line of such a daemon, whoever's it is? */
   matches(argv: readonly string[]): boolean;
   /**
    * Makes folder and config ready, keeps a copy of what a person wrote before it changes it, and
    * removes lock files whose owner is gone. Throws a `CauseError` where it knows the cause.
    */
-  prepare(place: Place, signal: AbortSignal): Promise<Launch>;
+  prepare(place: DaemonContext, signal: AbortSignal): Promise<Launch>;
   /** Where a managed daemon answers; reads tokens that the daemon itself writes. */
-  endpoint(place: Place): Endpoint;
+  endpoint(place: DaemonContext): Endpoint;
   /**
    * Throws when it can't be had; the runner owns the deadline behind `signal`. An open port is no
    * answer yet: with a `place` it makes sure that its own daemon answers there; null: external.
    */
-  check(client: DaemonClient, signal: AbortSignal, place: Place | null): Promise<Finding>;
+  check(client: DaemonClient, signal: AbortSignal, place: DaemonContext | null): Promise<Finding>;
   /** Its own graceful way to end; null: SIGTERM is the graceful way. */
   readonly shutdown: ((client: DaemonClient, signal: AbortSignal) => Promise<void>) | null;
   /** The cause behind an exit; null: nothing known beyond code and signal. */
   classify(exit: Exit): Cause | null;
   /** API sockets that a killed daemon leaves behind. */
-  sockets(place: Pick<Place, 'folder' | 'options'>): readonly string[];
+  sockets(place: Pick<DaemonContext, 'folder' | 'options'>): readonly string[];
 }
 
 /** What is seen of one daemon from outside, always from memory (`/status.daemons`). */
@@ -171,7 +171,7 @@ export const waitingOf = ({ held }: Pick<DaemonView, 'held'>): string | null =>
   held?.startsWith('waits for ') ? held : null;
 
 /** What is on this machine right now, looked up when asked. */
-export interface ProcessLook {
+export interface ProcessProbe {
   /** Processes with such a command line, whoever's they are. */
   readonly pids: readonly number[];
   /** This node's own daemon is there. */
@@ -192,7 +192,7 @@ export interface Daemon {
   view(): DaemonView;
   /** Looks once more, within `timeoutMs`, and answers with the view after it. */
   check(timeoutMs: Ms): Promise<DaemonView>;
-  look(): Promise<ProcessLook>;
+  look(): Promise<ProcessProbe>;
   /**
    * A person's wish; resolves once it has come about, has failed, or `timeoutMs` is over. Throws
    * `daemon-external`, `daemon-off` or `cooling-down`.

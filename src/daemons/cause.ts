@@ -58,7 +58,7 @@ const wordsMax = 3;
  * What a program said last that tells a person something: no stack frames of Go, and of an error
  * with its causes, printed one below the other, all of them, the outermost first.
  */
-export function lastWords(lines: readonly string[]): string | null {
+export function lastOutput(lines: readonly string[]): string | null {
   const told = lines.filter((line, i) => {
     const isFrame = stackFrame.test(line) || stackFrame.test(lines[i + 1] ?? '');
     return line.trim() !== '' && !isFrame;

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import type { Ms } from '../base/brand.ts';
-import type { DaemonType, Endpoint, Place } from './api.ts';
+import type { DaemonContext, DaemonType, Endpoint } from './api.ts';
 import type { DaemonOptions } from './options.ts';
 
 const runMsUsual: Ms = 60_000;
@@ -11,7 +11,7 @@ const outputBytesMax = 16 * 1024 * 1024;
 export const homeOf = (options: DaemonOptions, runFolder: string): string =>
   options.folder ?? join(runFolder, 'home');
 
-export interface PlaceParts {
+export interface DaemonContextParts {
   readonly options: DaemonOptions;
   readonly runFolder: string;
   readonly binary: string;
@@ -45,7 +45,7 @@ function runToEnd(
   });
 }
 
-export function createPlace(parts: PlaceParts): Place {
+export function createDaemonContext(parts: DaemonContextParts): DaemonContext {
   const { options, runFolder, binary, ports, endpointOf, peerIdOf } = parts;
   return {
     options,

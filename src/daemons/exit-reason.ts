@@ -3,7 +3,7 @@
  */
 
 import type { DaemonAdapter } from './api.ts';
-import { causeOfExit, isCrash, lastWords } from './cause.ts';
+import { causeOfExit, isCrash, lastOutput } from './cause.ts';
 import type { OutputLog } from './output-log.ts';
 import { oomKills } from './proc.ts';
 import type { ProcessEnd } from './process.ts';
@@ -27,7 +27,7 @@ export interface Course {
 export const howOf = ({ code, signal }: ProcessEnd): string =>
   signal ?? (code === null ? 'went away' : `exit code ${code}`);
 
-export async function whyEnded(
+export async function exitReason(
   { adapter, output, outputFrom, oomBefore }: Course,
   end: ProcessEnd,
 ): Promise<{ readonly cause: Cause; readonly detail: string }> {
@@ -39,7 +39,7 @@ export async function whyEnded(
   const exit = { ...end, logTail: tail.join('\n') };
   const oomKilled = oomBefore !== null && (oomKills() ?? 0) > oomBefore;
   const known = end.signal === null ? adapter.classify(exit) : null;
-  const said = crash ?? lastWords(tail);
+  const said = crash ?? lastOutput(tail);
   const detail = said === null ? howOf(end) : `${howOf(end)}; last said: ${said}`;
   return { cause: known ?? causeOfExit(exit, oomKilled), detail: detail.slice(0, detailMax) };
 }

@@ -8,7 +8,7 @@ import type { Clock } from '../base/clock.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import type { Daemon, DaemonAdapter, DaemonView, Endpoint } from './api.ts';
 import type { DaemonOptions } from './options.ts';
-import { createLooks } from './prober.ts';
+import { createProber } from './prober.ts';
 import { findProcesses } from './proc.ts';
 import type { DaemonState, Supervision } from './supervise/api.ts';
 import { viewOf } from './view.ts';
@@ -56,7 +56,7 @@ export function externalEndpoint(options: DaemonOptions): Endpoint {
 export function createExternalDaemon(deps: ExternalDeps): Daemon {
   const { adapter, options, clock } = deps;
   const { type, title } = adapter;
-  const looks = createLooks(
+  const looks = createProber(
     adapter,
     () => null,
     () => clock.wallMs(),

@@ -16,7 +16,7 @@ import { createOffDaemon } from './off-daemon.ts';
 import type { DaemonsConfig } from './options.ts';
 import { modeOfRole } from './role-mode.ts';
 import type { SupervisePolicy } from './supervise/api.ts';
-import { type Patience, patienceOf } from './timeouts.ts';
+import { type DaemonTimeouts, timeoutsOf } from './timeouts.ts';
 
 export interface DaemonsDeps {
   readonly config: { readonly daemons: DaemonsConfig; readonly workersMayLead: boolean };
@@ -41,7 +41,7 @@ export interface Daemons {
 
 export function policyOf(
   { coolDownMs, unresponsiveMs, checkMs }: DaemonsConfig,
-  { silentMs, readyMs }: Patience,
+  { silentMs, readyMs }: DaemonTimeouts,
 ): SupervisePolicy {
   return {
     coolDownMs,
@@ -79,7 +79,7 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
     const managed = createManagedDaemon({
       ...common,
       runFolder: join(deps.dataFolder, 'daemons', type),
-      policy: policyOf(config.daemons, patienceOf(adapter)),
+      policy: policyOf(config.daemons, timeoutsOf(adapter)),
       prng: prng.fork(),
       endpointOf: (other) => one(other).endpoint(),
       peerIdOf: (other) => {

@@ -6,26 +6,33 @@ import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
-import type { Daemon, DaemonAdapter, DaemonType, DaemonView, Endpoint, Place } from './api.ts';
+import type {
+  Daemon,
+  DaemonAdapter,
+  DaemonContext,
+  DaemonType,
+  DaemonView,
+  Endpoint,
+} from './api.ts';
 import { failureOf } from './cause.ts';
-import { createPlace, homeOf } from './daemon-context.ts';
-import { howOf, whyEnded } from './exit-reason.ts';
+import { createDaemonContext, homeOf } from './daemon-context.ts';
+import { exitReason, howOf } from './exit-reason.ts';
 import { limitHitBy } from './limits.ts';
 import type { DaemonOptions } from './options.ts';
 import { createOutputLog } from './output-log.ts';
-import { createLooks, withLimit } from './prober.ts';
+import { createProber, withLimit } from './prober.ts';
 import { diskWork, findProcesses, oomKills } from './proc.ts';
 import { adopt, type DaemonProcess, type ProcessEnd } from './process.ts';
 import { startProcess } from './start-process.ts';
 import type {
   SuperviseAction,
   SuperviseEvent,
-  SuperviseFact,
   SupervisePolicy,
+  SupervisorReport,
 } from './supervise/api.ts';
 import { createSupervisor } from './supervise/supervisor.ts';
 import { createSupervisionFile } from './supervision-file.ts';
-import { patienceOf } from './timeouts.ts';
+import { timeoutsOf } from './timeouts.ts';
 import { socketExists, viewOf } from './view.ts';
 import { createWatchers } from './watchers.ts';
 
@@ -67,7 +74,7 @@ export interface ManagedDaemon extends Daemon {
 export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   const { adapter, options, runFolder, clock, policy } = deps;
   const { type, title } = adapter;
-  const { stopMs } = patienceOf(adapter);
+  const { stopMs } = timeoutsOf(adapter);
   const file = createSupervisionFile(runFolder, options.autoHeal ?? true, clock, (detail) =>
     deps.tell('daemon-not-stored', { daemon: type, detail }),
   );
@@ -76,8 +83,8 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   const aborter = new AbortController();
   const watchers = createWatchers(() => view());
   let process: DaemonProcess | null = null;
-  let place: Place | null = null;
-  const looks = createLooks(
+  let place: DaemonContext | null = null;
+  const looks = createProber(
     adapter,
     () => place,
     () => clock.wallMs(),
@@ -97,7 +104,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   const nowMs = (): Ms => clock.now().monoMs;
   const endpoint = (): Endpoint | null => (place === null ? null : adapter.endpoint(place));
 
-  function tellFact(fact: SuperviseFact): void {
+  function tellFact(fact: SupervisorReport): void {
     const { type: kind, ...data } = fact;
     deps.tell(kind, { daemon: type, ...data });
   }
@@ -145,7 +152,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     await taken
       .end(stopMs)
       .catch((thrown: unknown) => deps.onFailure(`${title} left processes behind`, thrown));
-    const why = await whyEnded({ adapter, output, outputFrom, oomBefore }, end).catch(
+    const why = await exitReason({ adapter, output, outputFrom, oomBefore }, end).catch(
       (thrown: unknown) => {
         // Whatever can't be read now, it has gone, and that must be known.
         deps.onFailure(`${title}: its last words can't be read`, thrown);
@@ -208,7 +215,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     if (refused !== null) deps.tell('daemon-refused', { daemon: type, detail: refused });
     if (found !== null) {
       const binary = found.note.argv[0] ?? '';
-      place = createPlace({ ...deps, binary, ports: found.note.ports });
+      place = createDaemonContext({ ...deps, binary, ports: found.note.ports });
       [outputFrom, oomBefore] = [from, kills];
       take(found);
     }

@@ -1,10 +1,10 @@
 /**
  * What an operator sets about daemons: the `daemons:` section of the configuration, one entry per
- * kind. Rules across fields are in `daemonMistakes`; defaults that depend on the node's role
+ * kind. Rules across fields are in `daemonIssues`; defaults that depend on the node's role
  * belong to the adapters.
  */
 import { z } from 'zod';
-import { followMistakes, followSchema } from './cluster/foreign.ts';
+import { followIssues, followSchema } from './cluster/foreign.ts';
 
 const port = z.int().min(1).max(65_535);
 const bytes = z.int().min(1_048_576);
@@ -84,30 +84,30 @@ export const daemonsSchema = z.strictObject({
 export type DaemonsOptions = z.infer<typeof daemonsSchema>;
 
 /** What contradicts itself in one daemon's settings, one sentence each. */
-export function daemonMistakes(type: string, options: DaemonOptions): string[] {
+export function daemonIssues(type: string, options: DaemonOptions): string[] {
   const at = `daemons.${type}`;
-  const mistakes: string[] = [];
+  const issues: string[] = [];
   const { mode = 'off', url, auth, tls } = options;
   if (mode === 'external' && url === undefined)
-    mistakes.push(`${at}.url: an external daemon needs the URL of its API`);
+    issues.push(`${at}.url: an external daemon needs the URL of its API`);
   if (mode !== 'external' && (url !== undefined || auth !== undefined || tls !== undefined))
-    mistakes.push(`${at}: url, auth and tls are for mode external; the mode is ${mode}`);
+    issues.push(`${at}: url, auth and tls are for mode external; the mode is ${mode}`);
   if (tls !== undefined && url !== undefined && !url.startsWith('https:'))
-    mistakes.push(`${at}.tls: the url ${url} is not https`);
+    issues.push(`${at}.tls: the url ${url} is not https`);
   if (mode === 'by-role' && type !== 'ipfs_cluster_service' && type !== 'ipfs_cluster_follow')
-    mistakes.push(
+    issues.push(
       `${at}.mode: by-role is for the two of ipfs-cluster. It takes managed, external, off`,
     );
   if (mode === 'by-role' && options.follow !== undefined)
-    mistakes.push(
+    issues.push(
       `${at}.mode: by-role follows the cluster that the agents run; with follow it takes managed`,
     );
   if (options.privateNetwork !== undefined && type !== 'ipfs')
-    mistakes.push(`${at}.privateNetwork: only ipfs (kubo) takes the network key`);
+    issues.push(`${at}.privateNetwork: only ipfs (kubo) takes the network key`);
   if (options.follow !== undefined) {
     if (type !== 'ipfs_cluster_follow')
-      mistakes.push(`${at}.follow: only ipfs_cluster_follow follows somebody's cluster`);
-    mistakes.push(...followMistakes(`${at}.follow`, options.follow));
+      issues.push(`${at}.follow: only ipfs_cluster_follow follows somebody's cluster`);
+    issues.push(...followIssues(`${at}.follow`, options.follow));
   }
   if (mode === 'external')
     for (const name of [
@@ -122,8 +122,8 @@ export function daemonMistakes(type: string, options: DaemonOptions): string[] {
       'ports',
     ] as const)
       if (options[name] !== undefined)
-        mistakes.push(`${at}.${name}: we only watch an external daemon and change nothing of it`);
-  return mistakes;
+        issues.push(`${at}.${name}: we only watch an external daemon and change nothing of it`);
+  return issues;
 }
 
 export type DaemonsConfig = DaemonsOptions &

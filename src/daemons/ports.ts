@@ -10,7 +10,7 @@ import { createServer } from 'node:net';
 import { basename } from 'node:path';
 import { systemCode } from '../base/error.ts';
 import { CauseError } from './cause.ts';
-import { holderOf, type ProcessFacts, type Protocol } from './proc.ts';
+import { holderOf, type ProcessInfo, type Protocol } from './proc.ts';
 
 const triesMax = 200;
 /** Never taken unasked: the follower's proxy has this one where there is such a proxy. */
@@ -59,7 +59,7 @@ async function isFreeUdp(port: number): Promise<boolean> {
   }
 }
 
-export interface PortWishes {
+export interface PortRequests {
   readonly title: string;
   readonly wanted: Readonly<Record<string, number>>;
   /** Names of the ports that it uses for UDP as well. */
@@ -69,7 +69,7 @@ export interface PortWishes {
   /** Belongs to another daemon of this agent. */
   readonly claimed: (port: number) => boolean;
   /** Was started by this agent for this daemon, although its notes do not describe it. */
-  readonly isOrphan: (holder: ProcessFacts) => boolean;
+  readonly isOrphan: (holder: ProcessInfo) => boolean;
 }
 
 /** In which protocol somebody has the port; null: nobody has. */
@@ -78,7 +78,7 @@ async function takenIn(port: number, udp: boolean): Promise<Protocol | null> {
   return udp && !(await isFreeUdp(port)) ? 'udp' : null;
 }
 
-async function noteFor(name: string, port: number, wishes: PortWishes): Promise<string> {
+async function noteFor(name: string, port: number, wishes: PortRequests): Promise<string> {
   const taken = await takenIn(port, wishes.udp?.includes(name) === true);
   const at = `${wishes.title}: ${name} port ${port}${taken === 'udp' ? ' (UDP)' : ''}`;
   if (wishes.claimed(port) || taken === null)
@@ -93,7 +93,7 @@ async function noteFor(name: string, port: number, wishes: PortWishes): Promise<
   return `${at} is held by pid ${holder.pid} (${line})${orphan}`;
 }
 
-export async function choosePorts(wishes: PortWishes): Promise<ChosenPorts> {
+export async function choosePorts(wishes: PortRequests): Promise<ChosenPorts> {
   const ports: Record<string, number> = {};
   const notes: string[] = [];
   const usable = async (name: string, port: number): Promise<boolean> =>

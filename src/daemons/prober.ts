@@ -4,19 +4,19 @@
  */
 import type { Ms } from '../base/brand.ts';
 import { errorText } from '../base/error.ts';
-import type { DaemonAdapter, Endpoint, Finding, Place } from './api.ts';
+import type { DaemonAdapter, DaemonContext, Endpoint, Finding } from './api.ts';
 import { createDaemonClient, type DaemonClient } from './daemon-client.ts';
 import { withDeadline } from './deadline.ts';
 import type { limitHitBy } from './limits.ts';
 
-export interface LookState {
+export interface ProbeState {
   readonly finding: Finding | null;
   readonly findingAtMs: Ms | null;
   readonly atMs: Ms | null;
   readonly error: string | null;
 }
 
-export interface Looks {
+export interface Prober {
   /** Answers with the finding, or null when there was no answer in time. */
   look(endpoint: Endpoint, timeoutMs: Ms): Promise<Finding | null>;
   /** Starts a look unless one is under way; `done` hears how it ended. */
@@ -24,14 +24,14 @@ export interface Looks {
   /** The process has gone: what it said is history, and connections to it are closed. */
   forget(): void;
   client(endpoint: Endpoint): DaemonClient;
-  state(): LookState;
+  state(): ProbeState;
 }
 
 const sameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
   a.url === b.url && a.authorization === b.authorization;
 
 /** Who answers although it has run into a limit serves those who are connected, and nobody else. */
-export function withLimit(state: LookState, limit: ReturnType<typeof limitHitBy>): LookState {
+export function withLimit(state: ProbeState, limit: ReturnType<typeof limitHitBy>): ProbeState {
   if (limit === null || state.finding === null) return state;
   const problem = { code: limit.cause, text: limit.detail };
   return {
@@ -40,14 +40,14 @@ export function withLimit(state: LookState, limit: ReturnType<typeof limitHitBy>
   };
 }
 
-export function createLooks(
+export function createProber(
   adapter: Pick<DaemonAdapter, 'title' | 'check' | 'checkMsMax'>,
-  place: () => Place | null,
+  place: () => DaemonContext | null,
   wallMs: () => Ms,
   onFailure: (text: string, error: unknown) => void,
-): Looks {
+): Prober {
   let opened: { endpoint: Endpoint; client: DaemonClient } | null = null;
-  let state: LookState = { finding: null, findingAtMs: null, atMs: null, error: null };
+  let state: ProbeState = { finding: null, findingAtMs: null, atMs: null, error: null };
   let underWay = false;
 
   function close(): void {

@@ -15,7 +15,7 @@ export interface ProcessId {
   readonly boot: string;
 }
 
-export interface ProcessFacts {
+export interface ProcessInfo {
   readonly pid: number;
   readonly argv: readonly string[];
 }
@@ -196,8 +196,8 @@ export async function isOpenInGroup(leader: number, path: string): Promise<boole
 /** Every process of this machine whose command line `matches`. */
 export async function findProcesses(
   matches: (argv: readonly string[]) => boolean,
-): Promise<ProcessFacts[]> {
-  const found: ProcessFacts[] = [];
+): Promise<ProcessInfo[]> {
+  const found: ProcessInfo[] = [];
   for (const pid of await pids()) {
     const text = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(orNull<string>);
     if (text === null || text === '') continue;
@@ -235,7 +235,7 @@ async function socketsOn(port: number, protocol: Protocol): Promise<Set<string>>
 export async function holderOf(
   port: number,
   protocol: Protocol = 'tcp',
-): Promise<ProcessFacts | null> {
+): Promise<ProcessInfo | null> {
   const inodes = await socketsOn(port, protocol);
   if (inodes.size === 0) return null;
   for (const pid of await pids()) {
@@ -257,8 +257,8 @@ export async function hasOpen(pid: number, path: string): Promise<boolean> {
 }
 
 /** Who has a file open; who may not be looked at is left out. */
-export async function openersOf(path: string): Promise<ProcessFacts[]> {
-  const found: ProcessFacts[] = [];
+export async function openersOf(path: string): Promise<ProcessInfo[]> {
+  const found: ProcessInfo[] = [];
   for (const pid of await pids())
     if (await hasOpen(pid, path)) found.push({ pid, argv: commandLine(pid) ?? [] });
   return found;

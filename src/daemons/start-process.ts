@@ -6,14 +6,14 @@ import { mkdirSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import {
   type DaemonAdapter,
+  type DaemonContext,
   type DaemonType,
   daemonTypes,
   type Endpoint,
-  type Place,
 } from './api.ts';
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';
-import { createPlace } from './daemon-context.ts';
+import { createDaemonContext } from './daemon-context.ts';
 import { withDeadline } from './deadline.ts';
 import { limitsOf, machineOf } from './limits.ts';
 import type { DaemonOptions } from './options.ts';
@@ -33,7 +33,7 @@ export interface StartParts {
 
 export interface Started {
   readonly process: DaemonProcess;
-  readonly place: Place;
+  readonly place: DaemonContext;
   readonly notes: readonly string[];
   readonly unenforced: readonly string[];
 }
@@ -55,7 +55,7 @@ export async function startProcess(parts: StartParts, signal: AbortSignal): Prom
     claimed: parts.claimed,
     isOrphan: ({ argv }) => last !== null && argv.join('\0') === last.argv.join('\0'),
   });
-  const place = createPlace({ ...parts, binary, ports });
+  const place = createDaemonContext({ ...parts, binary, ports });
   const prepared = await withDeadline(prepareMsMax, `preparing ${adapter.title}`, (late) =>
     adapter.prepare(place, AbortSignal.any([signal, late])),
   );

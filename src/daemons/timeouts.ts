@@ -5,7 +5,7 @@
 import type { Ms } from '../base/brand.ts';
 import type { DaemonAdapter } from './api.ts';
 
-export interface Patience {
+export interface DaemonTimeouts {
   /** Running, but without an answer for less than this, it does not hang. */
   readonly silentMs: Ms;
   /** A start that neither gets ready nor makes progress for so long has failed. */
@@ -14,9 +14,9 @@ export interface Patience {
   readonly stopMs: Ms;
 }
 
-const usual: Patience = { silentMs: 0, readyMs: 90_000, stopMs: 6000 };
+const usual: DaemonTimeouts = { silentMs: 0, readyMs: 90_000, stopMs: 6000 };
 
-export const patienceOf = ({ patience }: Pick<DaemonAdapter, 'patience'>): Patience => ({
+export const timeoutsOf = ({ patience }: Pick<DaemonAdapter, 'patience'>): DaemonTimeouts => ({
   ...usual,
   ...patience,
 });

@@ -3,14 +3,14 @@ import { existsSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import type { DaemonAdapter, DaemonView } from './api.ts';
 import type { DaemonOptions } from './options.ts';
-import type { LookState } from './prober.ts';
+import type { ProbeState } from './prober.ts';
 import type { Supervision } from './supervise/api.ts';
 
 export interface ViewParts {
   readonly adapter: Pick<DaemonAdapter, 'type' | 'title'>;
   readonly mode: DaemonView['mode'];
   readonly supervision: Supervision;
-  readonly looks: LookState;
+  readonly looks: ProbeState;
   readonly ports: Readonly<Record<string, number>>;
   readonly url: string | null;
   readonly folder: string | null;

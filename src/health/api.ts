@@ -3,7 +3,7 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { HealthGossip, Resources } from '../wire/health-record.ts';
 import type { Grade } from './rules/grade.ts';
-import type { MeshFacts } from './rules/mesh-score.ts';
+import type { MeshStats } from './rules/mesh-score.ts';
 import type { MemberState } from './rules/watched-member.ts';
 
 export interface MemberHealth {
@@ -20,7 +20,7 @@ export interface MemberHealth {
 }
 
 /** The mesh of this node as people ask for it. */
-export interface MeshReport extends MeshFacts {
+export interface MeshReport extends MeshStats {
   readonly peerId: PeerId;
   readonly port: number | null;
   readonly addresses: readonly string[];

@@ -31,13 +31,13 @@ function findingOf({ code, text }: { code: string; text: string }): Finding {
 
 const phases: readonly DaemonPhase[] = ['idle', 'downloading', 'following'];
 
-export interface DaemonJudge {
+export interface DaemonEvaluator {
   /** In the order of the views. */
   judge(views: readonly DaemonView[], role: Role, nowMs: Ms): DaemonHealth[];
 }
 
 /** Remembers when each daemon's progress last moved. */
-export function createDaemonJudge(): DaemonJudge {
+export function createDaemonEvaluator(): DaemonEvaluator {
   const progresses = new Map<DaemonType, Progress>();
 
   function progressOf(view: DaemonView, nowMs: Ms): Progress | null {

@@ -16,10 +16,10 @@ import {
 import {
   askedMax,
   badForMs,
+  classifyDialable,
   type Dialable,
   type DialBack,
   goodForMs,
-  judgeDialable,
   unknownDialable,
 } from './rules/dialable.ts';
 
@@ -77,7 +77,7 @@ export function createDialBack(deps: {
         ({ connected, direction }) => connected && (direction === 'in' || direction === 'both'),
       );
     const answers = inbound ? [] : await Promise.all(helpers().map(ask));
-    const next = judgeDialable(found, { inbound, answers });
+    const next = classifyDialable(found, { inbound, answers });
     const changed = JSON.stringify(next) !== JSON.stringify(found);
     found = next;
     if (changed) deps.onFound(found);

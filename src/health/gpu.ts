@@ -42,12 +42,12 @@ export function gpusOf(text: string): Gpu | null {
   };
 }
 
-export interface GpuLook {
+export interface GpuProbe {
   /** From the last look, which is made anew beside when it is old. */
   read(): Gpu | null;
 }
 
-export function createGpuLook(program = 'nvidia-smi'): GpuLook {
+export function createGpuProbe(program = 'nvidia-smi'): GpuProbe {
   let gpu: Gpu | null = null;
   let dueMs = 0;
   let absent = false;

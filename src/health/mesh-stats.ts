@@ -3,16 +3,16 @@ import type { Ms, PeerId } from '../base/brand.ts';
 import type { Mesh, MeshLink } from '../mesh/api.ts';
 import type { Directory } from '../node/replica/peer-directory.ts';
 import type { MeshReport } from './api.ts';
-import type { MeshFacts } from './rules/mesh-score.ts';
+import type { MeshStats } from './rules/mesh-score.ts';
 
-export function meshFactsOf(input: {
+export function meshStatsOf(input: {
   readonly self: PeerId;
   readonly directory: Directory;
   readonly links: readonly MeshLink[];
   readonly alive: (peer: PeerId) => boolean;
   readonly gossipAgeMs: Ms | null;
   readonly upForMs: Ms;
-}): MeshFacts {
+}): MeshStats {
   const { directory, links } = input;
   const members = directory
     .configuration()
@@ -43,7 +43,7 @@ function portOf(addresses: readonly string[]): number | null {
 }
 
 export function meshReportOf(
-  facts: MeshFacts,
+  facts: MeshStats,
   mesh: Mesh,
   more: Pick<MeshReport, 'bootstrapPeers' | 'lastHealAt'>,
 ): MeshReport {

@@ -17,17 +17,17 @@ import {
   reasonsSaidMax,
 } from '../wire/health-record.ts';
 import type { HealthWatch, MemberHealth } from './api.ts';
-import { meshFactsOf, meshReportOf } from './mesh-stats.ts';
+import { meshReportOf, meshStatsOf } from './mesh-stats.ts';
 import { createProber } from './prober.ts';
-import { createSpeaker } from './publisher.ts';
-import { type DaemonFacts, daemonComponent } from './rules/daemon-score.ts';
+import { createPublisher } from './publisher.ts';
+import { type DaemonStats, daemonComponent } from './rules/daemon-score.ts';
 import { createFailureDetector } from './rules/failure-detector.ts';
 import { flapsForMs } from './rules/flaps.ts';
 import { type Grading, healthyFrom, regrade } from './rules/grade.ts';
 import { agentComponent, machineComponent } from './rules/machine-score.ts';
 import { meshComponent } from './rules/mesh-score.ts';
-import { createSaying } from './rules/publish-schedule.ts';
-import { createRecordBook } from './rules/record-table.ts';
+import { createPublishSchedule } from './rules/publish-schedule.ts';
+import { createRecordTable } from './rules/record-table.ts';
 import { type NodeScore, nodeScore } from './rules/score.ts';
 
 const lookEveryMs: Ms = 1000;
@@ -37,7 +37,7 @@ const healEveryMs: Ms = 30_000;
 const settleMs: Ms = 10_000;
 
 export interface DaemonHealth {
-  readonly facts: DaemonFacts;
+  readonly facts: DaemonStats;
   readonly mode: string;
   readonly version: string | null;
   /** Switched off, or stopped by a person: shown, but not judged. */
@@ -58,17 +58,17 @@ export interface HealthWatchDeps {
 
 export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const { node, clock } = deps;
-  const { directory, mesh, runtime, self } = node;
+  const { directory, mesh, replica, self } = node;
   const nowMs = (): Ms => clock.now().monoMs;
   const startedMs = nowMs();
-  const book = createRecordBook<HealthGossip>();
+  const book = createRecordTable<HealthGossip>();
   let beat = 0;
   let own: NodeScore | null = null;
   let grading: Grading | null = null;
   let resources: Resources | null = null;
   let resourcesMs = Number.NEGATIVE_INFINITY;
   let gossipMs: Ms | null = null;
-  const saying = createSaying(startedMs);
+  const saying = createPublishSchedule(startedMs);
   let lookTimer: NodeJS.Timeout | null = null;
   let healedMs = Number.NEGATIVE_INFINITY;
   let lastHealAt: string | null = null;
@@ -87,7 +87,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     ...{ node, clock, detector },
     onSay: (above) => {
       beat = Math.max(beat, above);
-      speaker.soon();
+      publisher.soon();
     },
     onChanged: ({ peer, from, to, accusers, why, doubt }) => {
       const names = accusers.map((accuser) => directory.nameOf(accuser));
@@ -97,7 +97,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   });
 
   const meshFacts = () =>
-    meshFactsOf({
+    meshStatsOf({
       self,
       directory,
       links: mesh.links(),
@@ -110,8 +110,8 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     const settled = nowMs() - startedMs >= settleMs;
     const components = [
       agentComponent({
-        storeWritable: runtime.storage.failure() === null,
-        loopLagMs: runtime.loopLagMs(),
+        storeWritable: replica.storage.failure() === null,
+        loopLagMs: replica.loopLagMs(),
         contentUp: !settled || deps.contentUp(),
         leaderKnown: !settled || node.leadership.view().leader !== null,
         identityClash: node.clashes.own() !== null,
@@ -156,7 +156,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
 
   const graded = () => ({ score: own?.score ?? null, grade: grading?.grade ?? null });
 
-  const speaker = createSpeaker({
+  const publisher = createPublisher({
     nowMs,
     members: () => watched.length,
     doubt: detector.doubt,
@@ -173,7 +173,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     resourcesMs = nowMs();
     const first = resources === null;
     resources = await deps.resources();
-    if (first) speaker.soon();
+    if (first) publisher.soon();
   }
 
   async function healMesh(why: string): Promise<MeshHealing> {
@@ -214,7 +214,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       });
     healWhereNeeded();
     const due = saying.due(graded(), watched.length, nowMs());
-    if (due !== null) speaker.soon(due === 'news');
+    if (due !== null) publisher.soon(due === 'news');
   }
 
   function setMembers(): void {
@@ -262,7 +262,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       prober.start();
       setMembers();
       directory.onChange(setMembers);
-      node.networkKeys.onTold(() => speaker.soon());
+      node.networkKeys.onTold(() => publisher.soon());
       lookTimer = setInterval(look, lookEveryMs);
       look();
     },
@@ -270,7 +270,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
       if (lookTimer !== null) clearInterval(lookTimer);
       prober.stop();
       leaving = true;
-      await speaker.end();
+      await publisher.end();
     },
     of: (peer) => {
       if (peer === self) return ownHealth();

@@ -26,14 +26,14 @@ const pauseMs = (members: number, doubt: number): Ms => {
   return Math.min(pauseMsMax, Math.max(apartMs, wantedMs));
 };
 
-export interface Speaker {
+export interface Publisher {
   /** `news`: it says more than that this node still is what it was. */
   soon(news?: boolean): void;
   /** The last word, at once. */
   end(): Promise<void>;
 }
 
-export function createSpeaker(deps: {
+export function createPublisher(deps: {
   readonly nowMs: () => Ms;
   readonly members: () => number;
   /** How much this node doubts itself, in steps. */
@@ -41,7 +41,7 @@ export function createSpeaker(deps: {
   /** `again`: it is no news. */
   readonly say: (again: boolean) => Promise<void>;
   readonly onFailure: (error: unknown) => void;
-}): Speaker {
+}): Publisher {
   let saidMs = Number.NEGATIVE_INFINITY;
   const words = { left: atOnceMax, countedMs: deps.nowMs() };
   let timer: NodeJS.Timeout | null = null;

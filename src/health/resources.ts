@@ -5,7 +5,7 @@
 import { statfs } from 'node:fs/promises';
 import { cpus, freemem, loadavg, totalmem } from 'node:os';
 import type { Resources } from '../wire/health-record.ts';
-import { createGpuLook } from './gpu.ts';
+import { createGpuProbe } from './gpu.ts';
 
 const lookMsMin = 1000;
 
@@ -30,7 +30,7 @@ function cpuTimes(): CpuTimes {
 export function createResources(dataFolder: string): () => Promise<Resources> {
   let last = cpuTimes();
   let cpuPercent: number | null = null;
-  const gpus = createGpuLook();
+  const gpus = createGpuProbe();
   return async () => {
     if (performance.now() - last.atMs >= lookMsMin) {
       const next = cpuTimes();

@@ -5,7 +5,7 @@ import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import type { HealthWatch } from './api.ts';
-import { createDaemonJudge } from './daemon-health.ts';
+import { createDaemonEvaluator } from './daemon-health.ts';
 import { createDialBack } from './dial-back.ts';
 import { createHealthWatch } from './monitor.ts';
 import { createResources } from './resources.ts';
@@ -71,11 +71,11 @@ function tellFigures({ metrics, node, daemons }: StartHealthDeps, watch: HealthW
 
 export function startHealth(deps: StartHealthDeps): HealthWatch {
   const { node, clock, event, onFailure, contentUp, bootstrapPeers } = deps;
-  const judge = createDaemonJudge();
+  const judge = createDaemonEvaluator();
   const dialBack = createDialBack({
     ...{ node, clock, dialOutOnly: deps.dialOutOnly },
     onFound: ({ dialable, notBy }) => {
-      node.runtime.setUndialable(dialable !== true);
+      node.replica.setUndialable(dialable !== true);
       const by = notBy.map((peer) => node.directory.nameOf(peer));
       event('dialable', { dialable, notBy: by });
     },
@@ -94,7 +94,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
     resources: createResources(deps.dataFolder),
     daemons: () => judge.judge(deps.daemons(), node.certificate().role, clock.now().monoMs),
   });
-  node.runtime.setHealth(watch.score);
+  node.replica.setHealth(watch.score);
   tellFigures(deps, watch);
   watch.start();
   dialBack.start();

@@ -75,7 +75,7 @@ export const freshness = {
   staleMs: z.number().nullable(),
 };
 
-function tellFreshness(reply: FastifyReply, fresh: Omit<Fresh<unknown>, 'value'>) {
+function setFreshnessHeaders(reply: FastifyReply, fresh: Omit<Fresh<unknown>, 'value'>) {
   reply.header('bellwether-applied-index', String(fresh.appliedIndex));
   if (fresh.staleMs !== null)
     reply.header('bellwether-stale-ms', String(Math.round(fresh.staleMs)));
@@ -88,7 +88,7 @@ export function withFreshness<T extends object>(
   fresh: Omit<Fresh<unknown>, 'value'>,
   body: T,
 ): T & { appliedIndex: number; staleMs: number | null } {
-  return { ...body, ...tellFreshness(reply, fresh) };
+  return { ...body, ...setFreshnessHeaders(reply, fresh) };
 }
 
 /** The expected version from `If-Match`, `If-None-Match: *` or the query; null: whatever it is. */

@@ -10,7 +10,7 @@ import { z } from 'zod';
 import type { Agent } from '../agent/api.ts';
 import { AgentError, systemCode } from '../base/error.ts';
 import { createAccess } from './access.ts';
-import { createDashboardRoutes } from './compat/routes.ts';
+import { createCompatRoutes } from './compat/routes.ts';
 import { answerEverybody, limitBody, refuseBytes } from './connections.ts';
 import { createFastLane } from './fast-lane.ts';
 import { createHttpMetrics } from './http-metrics.ts';
@@ -39,7 +39,7 @@ const bodyBytesMax = 1024 * 1024;
 const connectionsMax = 4096;
 const paramCharactersMax = 6000;
 
-export interface StatusPortOptions {
+export interface HttpServerOptions {
   /** Address to listen on; beyond loopback every path asks for the token. */
   readonly host: string;
   /** 0 takes a free one. */
@@ -53,7 +53,7 @@ export interface StatusPortOptions {
   readonly onBug: (error: unknown, request: string) => void;
 }
 
-export interface StatusPort {
+export interface HttpServer {
   /** Throws `port-in-use`. */
   listen(): Promise<{ port: number }>;
   close(): Promise<void>;
@@ -107,7 +107,7 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createOperationRoutes(agent),
     ...createRecoveryRoutes(agent),
     ...createDaemonRoutes(agent),
-    ...createDashboardRoutes(agent),
+    ...createCompatRoutes(agent),
     ...createFederationRoutes(agent),
   ];
   let document: unknown = null;
@@ -150,7 +150,7 @@ function schemaOf({ method, url, params, query, body, streams }: Route): Record<
   };
 }
 
-export function createStatusPort(agent: Agent, options: StatusPortOptions): StatusPort {
+export function createHttpServer(agent: Agent, options: HttpServerOptions): HttpServer {
   const { host, names, openProbes = false, version, onBug } = options;
   const metrics = createHttpMetrics();
   const access = createAccess({ host, names, token: agent.token, openProbes });

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { ProblemError } from './problem.ts';
 
-interface Mistake {
+interface Issue {
   readonly field: string;
   readonly got: string;
   readonly text: string;
@@ -17,17 +17,17 @@ function shown(value: unknown): string {
   return text.length > 80 ? `${text.slice(0, 77)}...` : text;
 }
 
-const mistakeOf = (field: string, given: unknown, takes: string): Mistake => {
+const issueOf = (field: string, given: unknown, takes: string): Issue => {
   const got = shown(given);
   return { field, got, text: `${field}: got ${got}. ${takes}` };
 };
 
-const refusalOf = (errors: readonly Mistake[]): ProblemError =>
+const refusalOf = (errors: readonly Issue[]): ProblemError =>
   new ProblemError('bad-request', errors.map(({ text }) => text).join('; '), { errors });
 
 /** The refusal of one field, found by hand; `takes` is a sentence. */
 export const wrongField = (field: string, got: unknown, takes: string): ProblemError =>
-  refusalOf([mistakeOf(field, got, takes)]);
+  refusalOf([issueOf(field, got, takes)]);
 
 /** The fields of the object at `path`, which is `input`; none where the schema doesn't tell. */
 function fieldsAt(schema: unknown, path: readonly PropertyKey[], input: unknown): string[] {
@@ -50,7 +50,7 @@ function fieldsAt(schema: unknown, path: readonly PropertyKey[], input: unknown)
     : fieldsAt(schema.shape[String(name)], below, input);
 }
 
-function mistakeIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): Mistake {
+function issueIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): Issue {
   const field = [where, ...issue.path.map(String)].join('.');
   if (issue.code === 'unrecognized_keys') {
     const known = fieldsAt(schema, issue.path, issue.input).join(', ');
@@ -59,7 +59,7 @@ function mistakeIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): M
   }
   // Of a name that is wrong the reason stands one level below.
   const reason = issue.code === 'invalid_key' ? issue.issues[0]?.message : undefined;
-  return mistakeOf(field, issue.input, reason ?? issue.message);
+  return issueOf(field, issue.input, reason ?? issue.message);
 }
 
 /** Compiles one schema into the function that fastify calls for every request. */
@@ -70,6 +70,6 @@ export function validatorOf(schema: z.ZodType, part: string) {
     if (parsed.success) return { value: parsed.data };
     const again = schema.safeParse(input, { reportInput: true });
     const issues = again.success ? [] : again.error.issues;
-    return { error: refusalOf(issues.map((issue) => mistakeIn(where, issue, schema))) };
+    return { error: refusalOf(issues.map((issue) => issueIn(where, issue, schema))) };
   };
 }

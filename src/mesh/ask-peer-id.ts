@@ -10,13 +10,13 @@ import { createLibp2p } from 'libp2p';
 import type { PeerId } from '../base/brand.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import { onlyNetworkKey } from '../wire/network-key.ts';
-import { createNetworkGuard } from './pnet/protector.ts';
+import { createProtector } from './pnet/protector.ts';
 
 const askMsMax = 5000;
 
-function guardOf(secret: string): ReturnType<typeof createNetworkGuard> {
+function guardOf(secret: string): ReturnType<typeof createProtector> {
   const keys = onlyNetworkKey(secret);
-  return createNetworkGuard(() => keys);
+  return createProtector(() => keys);
 }
 
 /** `secret`: 64 hex digits of the private network that it is in; null: none. */

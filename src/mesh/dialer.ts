@@ -82,7 +82,7 @@ export async function dialAddress(host: Host, address: string, timeoutMs: Ms): P
         throw new AgentError('conflict', `${address} is this node itself`, { cause });
       // Another key is refused by the other side, at once.
       const refused = !silent && !patience.aborted;
-      if (refused && (await knock(target, Math.min(timeoutMs, 1000), 'data')) === 'taken')
+      if (refused && (await probeTcp(target, Math.min(timeoutMs, 1000), 'data')) === 'taken')
         throw new AgentError(
           'network-key-mismatch',
           `${address} answers but refuses the handshake: is its network key the same?`,
@@ -107,7 +107,9 @@ export async function allRefuse(addresses: readonly string[], timeoutMs: Ms): Pr
       return [];
     }
   });
-  const answers = await Promise.all(targets.map((target) => knock(target, timeoutMs, 'connect')));
+  const answers = await Promise.all(
+    targets.map((target) => probeTcp(target, timeoutMs, 'connect')),
+  );
   return answers.length > 0 && answers.every((answer) => answer === 'refused');
 }
 
@@ -116,7 +118,7 @@ export async function allRefuse(addresses: readonly string[], timeoutMs: Ms): Pr
  * sides of a private network begin by sending a nonce, while a port forwarder before an agent that
  * is not up yet takes the connection and says nothing.
  */
-function knock(
+function probeTcp(
   target: Multiaddr,
   timeoutMs: Ms,
   sign: 'connect' | 'data',

@@ -25,7 +25,7 @@ import { pushedMembersMax, sayAgainMsMax } from '../wire/gossip-pace.ts';
 import type { Host } from './host.ts';
 import { differing } from './record-buckets.ts';
 import type { Records, Verdict } from './records.ts';
-import { createOneATurn } from './tick-throttle.ts';
+import { createTickThrottle } from './tick-throttle.ts';
 
 /** One exchange with one random connected peer this often, spread by half. */
 const exchangeMs: Ms = 4000;
@@ -100,7 +100,7 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
   };
   let timer: NodeJS.Timeout | null = null;
   let repeatedMs = deps.monoMs();
-  const queue = createOneATurn();
+  const queue = createTickThrottle();
 
   async function take(bytes: Uint8Array, by: PeerId): Promise<Verdict> {
     await queue.turn();

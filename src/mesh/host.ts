@@ -16,10 +16,10 @@ import { gossipRecordBytesMax } from '../wire/gossip.ts';
 import { createHandshakeWatch } from '../wire/handshake-watch.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
 import { addressSorter, dialOpts } from './pnet/dial-options.ts';
-import { createPorch } from './pnet/handshake-limiter.ts';
+import { createHandshakeLimiter } from './pnet/handshake-limiter.ts';
 import { quietNoise } from './pnet/noise.ts';
 import { type OwnAddresses, ownAddresses } from './pnet/own-addresses.ts';
-import { createNetworkGuard, type Traffic } from './pnet/protector.ts';
+import { createProtector, type Traffic } from './pnet/protector.ts';
 
 /** Connections of all peers together: every member may have a link here, for a moment two. */
 const connectionsMax = 2 * membersMax;
@@ -90,7 +90,7 @@ export const messageId = ({ topic, data }: { topic: string; data: Uint8Array }):
 /** A host that is not started yet. */
 export function createHost(options: HostOptions): Promise<Host> {
   const watch = createHandshakeWatch((address) => options.onHandshakeFailed?.(address));
-  const porch = createPorch();
+  const handshakes = createHandshakeLimiter();
   return createLibp2p<HostServices>({
     start: false,
     privateKey: options.privateKey,
@@ -99,7 +99,7 @@ export function createHost(options: HostOptions): Promise<Host> {
     transports: [
       tcp({ dialOpts, inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0 }),
     ],
-    connectionProtector: createNetworkGuard(options.networkKeys, {
+    connectionProtector: createProtector(options.networkKeys, {
       watch,
       traffic: options.traffic,
     }),
@@ -131,9 +131,9 @@ export function createHost(options: HostOptions): Promise<Host> {
     // but a later default must not.
     connectionGater: {
       denyDialMultiaddr: () => false,
-      denyInboundConnection: (connection) => !porch.admits(connection),
+      denyInboundConnection: (connection) => !handshakes.admits(connection),
       denyInboundEncryptedConnection: (_peer, connection) => {
-        porch.passed(connection);
+        handshakes.passed(connection);
         watch.passed(connection);
         return false;
       },

@@ -14,15 +14,15 @@ import {
   clashRequest,
   decodeClashNotice,
   decodeInstanceQuestion,
-  decodeInstanceWord,
+  decodeInstanceStatement,
   encodeInstance,
-  type InstanceWord,
+  type InstanceStatement,
   instanceRequest,
   instanceStatement,
   provesClash,
 } from '../wire/instance.ts';
 import type { Clash } from './api.ts';
-import { createPeerLines } from './peer-streams.ts';
+import { createPeerStreams } from './peer-streams.ts';
 
 const askTimeoutMs: Ms = 3000;
 /** Connections of one peer that are asked. */
@@ -60,14 +60,14 @@ export interface InstancesDeps<C> {
 export const isInstanceRequest = (name: string): boolean =>
   name === instanceRequest || name === clashRequest;
 
-async function isSignedBy(peer: PeerId, word: InstanceWord): Promise<boolean> {
+async function isSignedBy(peer: PeerId, word: InstanceStatement): Promise<boolean> {
   const { publicKey } = peerIdFromString(peer);
   return (await publicKey?.verify(instanceStatement(peer, word), word.signature)) ?? false;
 }
 
 /** One question on a stream that is closed after the answer. */
 export const askOverConnection: AskOver<Connection> = async (connection, name, body) => {
-  const lines = createPeerLines(
+  const lines = createPeerStreams(
     () => connection,
     () => undefined,
   );
@@ -97,9 +97,13 @@ export function createInstances<C extends object>(deps: InstancesDeps<C>): Insta
     return encodeInstance({ ...word, signature });
   }
 
-  async function wordOf(peer: PeerId, connection: C, met: string | null): Promise<InstanceWord> {
+  async function wordOf(
+    peer: PeerId,
+    connection: C,
+    met: string | null,
+  ): Promise<InstanceStatement> {
     counts.instances_asked_total += 1;
-    const word = decodeInstanceWord(
+    const word = decodeInstanceStatement(
       await deps.ask(connection, instanceRequest, encodeInstance({ met })),
     );
     if (word.met !== met || !(await isSignedBy(peer, word)))
@@ -119,7 +123,11 @@ export function createInstances<C extends object>(deps: InstancesDeps<C>): Insta
     return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
   }
 
-  async function tell(run: Run<C>, other: InstanceWord, address: string | null): Promise<void> {
+  async function tell(
+    run: Run<C>,
+    other: InstanceStatement,
+    address: string | null,
+  ): Promise<void> {
     try {
       await deps.ask(run.connection, clashRequest, encodeInstance({ other, address }));
     } catch (thrown) {

@@ -58,12 +58,12 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
     if (peers.length <= measuredMax) return [...peers];
     const from = turn % peers.length;
     turn = from + measuredMax;
-    const inTurn = [...peers.slice(from), ...peers.slice(0, from)].slice(0, measuredMax);
+    const exclusive = [...peers.slice(from), ...peers.slice(0, from)].slice(0, measuredMax);
     // A lost ping can't wait for its turn, nor a second connection: the first one may be dead.
     const urgent = peers.filter(
       (peer) => silent.has(peer) || (links.state(peer)?.connections.length ?? 0) > 1,
     );
-    return [...new Set([...urgent, ...inTurn])];
+    return [...new Set([...urgent, ...exclusive])];
   }
 
   async function measure(peer: PeerId): Promise<void> {

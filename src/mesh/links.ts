@@ -8,7 +8,7 @@ import { peerIdFromString } from '@libp2p/peer-id';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { MeshHandlers } from './api.ts';
 import type { Host } from './host.ts';
-import { overstaying, strangersMax } from './unauthenticated-peers.ts';
+import { expired, unauthenticatedMax } from './unauthenticated-peers.ts';
 
 export interface LinkState {
   readonly connections: readonly Connection[];
@@ -67,7 +67,7 @@ export function createLinks(deps: LinksDeps): Links {
       state.sinceMs = monoMs();
       onChange(peer, 'opened');
     }
-    if (all().length > strangersMax) sendAway();
+    if (all().length > unauthenticatedMax) sendAway();
   }
 
   function closed(event: CustomEvent<Connection>): void {
@@ -103,7 +103,7 @@ export function createLinks(deps: LinksDeps): Links {
         .slice(handlers.knows(peer) ? perPeerMax : 0)
         .filter(({ direction }) => direction === 'inbound'),
     );
-    for (const connection of overstaying(strangers, Date.now())) {
+    for (const connection of expired(strangers, Date.now())) {
       connection.abort(new Error('no member, and it stayed too long or with too many'));
       handlers.onTurnedAway(connection.remotePeer.toString(), connection.remoteAddr.toString());
     }

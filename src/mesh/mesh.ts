@@ -21,9 +21,9 @@ import { createUpkeep } from './link-maintenance.ts';
 import { countStreams, listLinks } from './link-table.ts';
 import { createLinks, type Links } from './links.ts';
 import { chooseNeighbours, handfulSize } from './neighbours.ts';
-import { createLaterRuns } from './newer-incarnations.ts';
-import { createVisits } from './on-demand-links.ts';
-import { bytesProtocol, createPeerLines, type PeerLines } from './peer-streams.ts';
+import { createNewerIncarnations } from './newer-incarnations.ts';
+import { createOnDemandLinks } from './on-demand-links.ts';
+import { bytesProtocol, createPeerStreams, type PeerStreams } from './peer-streams.ts';
 import { createReconnector } from './reconnector.ts';
 import { createRecords } from './records.ts';
 import { serve } from './serving.ts';
@@ -75,13 +75,13 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     onHandshakeFailed: handlers.onHandshakeFailed,
   });
 
-  const lines = new Map<PeerId, PeerLines>();
+  const lines = new Map<PeerId, PeerStreams>();
   const counts = { frames_sent_total: 0, frames_received_total: 0, frames_dropped_total: 0 };
   let peers = new Map<PeerId, MeshPeer>();
   let neighbours: PeerId[] = [];
   let refreshTimer: NodeJS.Timeout | null = null;
 
-  const laterRuns = createLaterRuns({
+  const laterRuns = createNewerIncarnations({
     incarnation: await nextIncarnation(options.dir, clock.wallMs()),
     take: (atLeast) => nextIncarnation(options.dir, atLeast),
     // Whoever is linked to both can prove that two machines have this key.
@@ -107,7 +107,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     dial,
     onFailed: (peer) => handlers.onLink(peer, 'redial-failed'),
   });
-  const visits = createVisits({
+  const visits = createOnDemandLinks({
     ...{ monoMs, connected: links.connected },
     dial: (peer) => dial(peer, false),
   });
@@ -148,11 +148,11 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     peers.has(peer) && !neighbours.includes(peer) && !links.connected(peer);
 
   /** Lines exist while a link does; to anybody else they refuse at once. */
-  function linesTo(peer: PeerId): PeerLines {
+  function linesTo(peer: PeerId): PeerStreams {
     const existing = lines.get(peer);
     if (existing) return existing;
     if (!links.connected(peer)) throw new AgentError('unavailable', `not connected to ${peer}`);
-    const made = createPeerLines(
+    const made = createPeerStreams(
       () => links.connection(peer),
       (dropped) => {
         counts.frames_dropped_total += dropped;

@@ -7,7 +7,7 @@
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import { compareAge, type GossipRecord } from '../wire/gossip.ts';
-import { sayAgainMs } from '../wire/gossip-pace.ts';
+import { republishIntervalMs } from '../wire/gossip-pace.ts';
 
 /** After a word of a later run, two machines may have the key for this long. */
 const suspicionMs: Ms = 10 * 60 * 1000;
@@ -18,7 +18,7 @@ const incarnationMax = 2 ** 52;
 
 type Word = Pick<GossipRecord, 'incarnation' | 'seq'>;
 
-export interface LaterRuns {
+export interface NewerIncarnations {
   /** This run's own; it may rise. */
   incarnation(): number;
   /** A word of a later run came; the same one comes again with every exchange of records. */
@@ -28,7 +28,7 @@ export interface LaterRuns {
   round(members: number): Promise<void>;
 }
 
-export function createLaterRuns(deps: {
+export function createNewerIncarnations(deps: {
   readonly incarnation: number;
   /** An incarnation of at least this, kept for the next start as well. */
   readonly take: (atLeast: number) => Promise<number>;
@@ -36,7 +36,7 @@ export function createLaterRuns(deps: {
   /** Nothing was suspected before. */
   readonly onSuspicion: () => void;
   readonly log?: ((fact: { type: string } & Record<string, unknown>) => void) | undefined;
-}): LaterRuns {
+}): NewerIncarnations {
   const { monoMs } = deps;
   let own = deps.incarnation;
   let last: Word = { incarnation: own, seq: Number.POSITIVE_INFINITY };
@@ -56,7 +56,7 @@ export function createLaterRuns(deps: {
       if (!before) deps.onSuspicion();
     },
     round: async (members) => {
-      const silent = monoMs() - heardMs >= sayAgainMs(silentMs, members);
+      const silent = monoMs() - heardMs >= republishIntervalMs(silentMs, members);
       const above = last.incarnation > own && last.incarnation < incarnationMax;
       if (taking || !above || !silent) return;
       taking = true;

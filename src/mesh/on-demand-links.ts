@@ -7,17 +7,17 @@ import type { Ms, PeerId } from '../base/brand.ts';
 
 const pauseMs: Ms = 1000;
 
-export interface Visits {
+export interface OnDemandLinks {
   /** Resolves when there is a link, when dialling has failed or would be too early, or in time. */
   to(peer: PeerId, timeoutMs: Ms): Promise<void>;
 }
 
-export function createVisits(deps: {
+export function createOnDemandLinks(deps: {
   readonly monoMs: () => Ms;
   readonly connected: (peer: PeerId) => boolean;
   /** Settles when the dial is over. */
   readonly dial: (peer: PeerId) => Promise<void>;
-}): Visits {
+}): OnDemandLinks {
   const under = new Map<PeerId, Promise<void>>();
   const failedMs = new Map<PeerId, Ms>();
   function begin(peer: PeerId): Promise<void> {

@@ -18,7 +18,7 @@ export const bytesProtocol = '/bellwether/bytes/1';
 const frameBytesQueuedMax = 16 * 1024 * 1024;
 const callBytesQueuedMax = 16 * 1024 * 1024;
 
-export interface PeerLines {
+export interface PeerStreams {
   readonly frames: Channel;
   readonly calls: Channel;
   readonly asker: Asker;
@@ -27,10 +27,10 @@ export interface PeerLines {
   close(): void;
 }
 
-export function createPeerLines(
+export function createPeerStreams(
   connection: () => Connection | null,
   onDropped: (frames: number) => void,
-): PeerLines {
+): PeerStreams {
   const asker = createAsker(() => calls);
   const frames = createChannel(
     { connection, onClose: onDropped },

@@ -14,7 +14,7 @@ import {
   bytesProtocol,
   callProtocol,
   frameProtocol,
-  type PeerLines,
+  type PeerStreams,
   readFrames,
 } from './peer-streams.ts';
 
@@ -26,7 +26,7 @@ const bytesInMax = 8;
 const strangerFrameBytesMax = 128 * 1024;
 
 export interface Serving {
-  readonly lines: (peer: PeerId) => PeerLines;
+  readonly lines: (peer: PeerId) => PeerStreams;
   readonly gossip: Gossiper;
   readonly instances: Instances;
   readonly counts: { frames_received_total: number };

@@ -2,14 +2,14 @@
  * Lets work through one piece a turn of the event loop. What comes from outside in masses would
  * otherwise be done in one go, while the heartbeats that came behind it wait unread.
  */
-export interface OneATurn {
+export interface TickThrottle {
   /** Resolves when it is this one's turn. */
   turn(): Promise<void>;
   /** How many wait. */
   readonly waiting: number;
 }
 
-export function createOneATurn(): OneATurn {
+export function createTickThrottle(): TickThrottle {
   const waiting: (() => void)[] = [];
 
   function next(): void {

@@ -3,14 +3,14 @@ import type { Ms } from '../base/brand.ts';
 import type { Provider } from '../content/api.ts';
 import { version } from '../system/version.ts';
 import { encodeGossip } from '../wire/gossip.ts';
-import { sayAgainMs } from '../wire/gossip-pace.ts';
+import { republishIntervalMs } from '../wire/gossip-pace.ts';
 import type { Node } from './node.ts';
 
 const sayEveryMs: Ms = 60_000;
 
-export const sayWhereAgainMs = (members: number): Ms => sayAgainMs(sayEveryMs, members);
+export const announceAgainMs = (members: number): Ms => republishIntervalMs(sayEveryMs, members);
 
-export function sayWhere(
+export function announce(
   node: Node,
   { provider, statusUrl }: { provider: Provider | null; statusUrl: string | null },
   onFailure: (text: string, error: unknown) => void,

@@ -21,36 +21,36 @@ import type { Membership } from './membership/membership.ts';
 import type { PeerService } from './membership/peer-service.ts';
 import type { Leadership } from './replica/leadership.ts';
 import type { Directory } from './replica/peer-directory.ts';
-import type { Runtime } from './replica/replica.ts';
+import type { Replica } from './replica/replica.ts';
 import type { AgentMetrics } from './telemetry/metrics.ts';
-import type { IdentityFace } from './trust/api.ts';
+import type { IdentityApi } from './trust/api.ts';
 import { createEnrolment } from './trust/ca/enrolment.ts';
-import { createVault, type KeyCustody } from './trust/ca/key-store.ts';
+import { type CaKeyHolders, createCaKeyStore } from './trust/ca/key-store.ts';
 import { createRenewal, type Renewal } from './trust/ca/renewal.ts';
 import type { IssuedCertificates } from './trust/ca/roles.ts';
-import { createTokenDoor } from './trust/ca/token-check.ts';
-import { createLooks } from './trust/catalog-sync.ts';
-import { createKeptPapers } from './trust/credential-writer.ts';
-import type { Papers } from './trust/credentials.ts';
+import { createTokenCheck } from './trust/ca/token-check.ts';
+import { createCatalogSync } from './trust/catalog-sync.ts';
+import { createCredentialWriter } from './trust/credential-writer.ts';
+import type { Credentials } from './trust/credentials.ts';
 import type { KeyRing } from './trust/network-key-ring.ts';
-import type { DoorLog } from './trust/refusal-log.ts';
+import type { RefusalLog } from './trust/refusal-log.ts';
 import { kidOf } from './trust/signatures.ts';
-import type { Trust } from './trust/verifier.ts';
+import type { Verifier } from './trust/verifier.ts';
 
 const readTimeoutMs = 10_000;
 const handOverTimeoutMs = 2000;
 /** Between two members that ask for a certificate of a new authority. */
 const renewalSpreadMs = 20;
 
-export interface StandingDeps {
+export interface IdentityServiceDeps {
   readonly config: Config;
   readonly dir: string;
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly peers: PeerService;
-  readonly doors: DoorLog;
-  readonly trust: Trust;
-  readonly papers: Papers;
+  readonly refusalLog: RefusalLog;
+  readonly trust: Verifier;
+  readonly credentials: Credentials;
   readonly networkKeys: KeyRing;
   /** Of the log that is applied here. */
   readonly epoch: () => string;
@@ -65,22 +65,22 @@ export interface StandingDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-export interface Standing {
+export interface IdentityService {
   /** What the catalog says of certificates, into the judge; this node's own is adopted. */
   look(): Promise<void>;
   /** Entries were applied: there may be something among them. */
   onApplied(): void;
-  readonly custody: KeyCustody;
+  readonly custody: CaKeyHolders;
   /** Serves newcomers and renews; the log can be written to by now. */
-  start(runtime: Runtime): IdentityFace;
+  start(replica: Replica): IdentityApi;
   stop(): Promise<void>;
 }
 
-export function createStanding(deps: StandingDeps): Standing {
-  const { trust, papers, mesh, directory, stores, clock, event, onFailure } = deps;
+export function createIdentityService(deps: IdentityServiceDeps): IdentityService {
+  const { trust, credentials, mesh, directory, stores, clock, event, onFailure } = deps;
   let renewal: Renewal | null = null;
-  const kept = createKeptPapers({
-    ...{ dir: deps.dir, authorities: trust.authorities, authority: papers.authority },
+  const kept = createCredentialWriter({
+    ...{ dir: deps.dir, authorities: trust.authorities, authority: credentials.authority },
     onAuthority: () => event('authority-changed', { authority: kidOf(trust.authorities.signer()) }),
   });
 
@@ -106,15 +106,19 @@ export function createStanding(deps: StandingDeps): Standing {
     const { accepts, sends } = deps.networkKeys.told();
     event('network-keys-changed', { accepts, sends });
   });
-  const { secret, next } = papers;
-  const vault = createVault({ ...{ trust, mesh, secret, next, masters }, dir: deps.dir, event });
+  const { secret, next } = credentials;
+  const keyStore = createCaKeyStore({
+    ...{ trust, mesh, secret, next, masters },
+    dir: deps.dir,
+    event,
+  });
 
   async function issued(): Promise<IssuedCertificates> {
     const { value } = await stores.catalog.query('certificates.list', {});
     return value as IssuedCertificates;
   }
 
-  const looks = createLooks({
+  const looks = createCatalogSync({
     appliedIndex: () => stores.catalog.appliedIndex(),
     look,
     onFailure: (error) => onFailure('certificates could not be read', error),
@@ -144,7 +148,7 @@ export function createStanding(deps: StandingDeps): Standing {
   function renewSoon(): void {
     const { members } = directory.configuration();
     const place = members.findIndex(({ peerId }) => peerId === mesh.peerId);
-    renewal?.poke(Math.max(0, place) * renewalSpreadMs);
+    renewal?.trigger(Math.max(0, place) * renewalSpreadMs);
   }
 
   /** The authority made something else of this node. */
@@ -157,7 +161,7 @@ export function createStanding(deps: StandingDeps): Standing {
     await trust.setOwn(next.text);
     event('role-changed', { from: own.member.role, to: next.member.role });
     deps.onCertified(next.member);
-    renewal?.poke();
+    renewal?.trigger();
     tell();
   }
 
@@ -174,7 +178,7 @@ export function createStanding(deps: StandingDeps): Standing {
 
   function startRenewal(): void {
     renewal = createRenewal({
-      ...{ trust, mesh, clock, vault, onFailure },
+      ...{ trust, mesh, clock, keyStore, onFailure },
       masters: certifiers,
       write: kept.certificate,
       onRenewed: tell,
@@ -185,24 +189,24 @@ export function createStanding(deps: StandingDeps): Standing {
 
   return {
     look: looks.now,
-    onApplied: looks.poke,
-    custody: vault,
-    start: (runtime) => {
+    onApplied: looks.trigger,
+    custody: keyStore,
+    start: (replica) => {
       startRenewal();
       looks.start();
       const { networkKeys, metrics, peers } = deps;
       return createEnrolment({
         ...{ trust, networkKeys, directory, clock, peers, metrics, event },
-        vault,
+        keyStore,
         workersMayLead: deps.config.workersMayLead,
         addresses: () => mesh.addresses(),
         leader: () => deps.leadership.view().leader,
         propose: (command, timeoutMs) =>
-          runtime.proposer.propose(command, { idempotency: null, timeoutMs }),
-        reconfigure: (change, timeoutMs) => runtime.reconfigure(change, timeoutMs),
-        handOver: () => runtime.transfer(null, handOverTimeoutMs),
-        tokenDoor: createTokenDoor({
-          ...{ clock, doors: deps.doors },
+          replica.proposer.propose(command, { idempotency: null, timeoutMs }),
+        reconfigure: (change, timeoutMs) => replica.reconfigure(change, timeoutMs),
+        handOver: () => replica.transfer(null, handOverTimeoutMs),
+        tokenCheck: createTokenCheck({
+          ...{ clock, refusalLog: deps.refusalLog },
           refusal: async (question) => {
             const gone = whyGone(directory.configuration(), question.peer);
             if (gone !== null)
@@ -210,16 +214,16 @@ export function createStanding(deps: StandingDeps): Standing {
             const { value } = await stores.catalog.query('tokens.refusal', question);
             return (value as { refusal: Refusal | null }).refusal;
           },
-          catchUp: async () => void (await runtime.read(readTimeoutMs)),
+          catchUp: async () => void (await replica.read(readTimeoutMs)),
           addressOf: (peer) =>
             mesh.links().find(({ peerId }) => peerId === peer)?.remoteAddress ?? null,
         }),
         issued: async () => {
-          await runtime.read(readTimeoutMs);
+          await replica.read(readTimeoutMs);
           return issued();
         },
         catchUp: async () => {
-          await runtime.read(readTimeoutMs);
+          await replica.read(readTimeoutMs);
           await looks.now();
         },
         ask: (peer, name, body, timeoutMs) => mesh.request(peer, name, body, { timeoutMs }),

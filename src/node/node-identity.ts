@@ -19,13 +19,13 @@ import {
 import { createLeadership, type Leadership } from './replica/leadership.ts';
 import { createDirectory, type Directory } from './replica/peer-directory.ts';
 import { checkRole } from './start-plan.ts';
-import { type Papers, readPapers } from './trust/credentials.ts';
+import { type Credentials, readCredentials } from './trust/credentials.ts';
 import { type KeyRing, openKeyRing } from './trust/network-key-ring.ts';
-import { openTrust, type Trust, type TrustDeps } from './trust/verifier.ts';
+import { openVerifier, type Verifier, type VerifierDeps } from './trust/verifier.ts';
 
 export interface Identity {
-  readonly trust: Trust;
-  readonly papers: Papers;
+  readonly trust: Verifier;
+  readonly credentials: Credentials;
   readonly mesh: Mesh;
   readonly networkKeys: KeyRing;
   readonly directory: Directory;
@@ -44,7 +44,7 @@ export type IdentityDeps = Pick<
   | 'pace'
   | 'onFailure'
 > &
-  Pick<TrustDeps, 'onRefused'> & {
+  Pick<VerifierDeps, 'onRefused'> & {
     readonly config: Config;
     readonly folder: DataFolder;
     readonly clock: Clock;
@@ -69,8 +69,8 @@ export function countsAsMember(
 /** The mesh is made and not started. */
 export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
   const { config, folder, clock, handlers, cluster } = deps;
-  const papers = await readPapers(folder.path);
-  if (papers === null) throw uncertified(folder.path);
+  const credentials = await readCredentials(folder.path);
+  if (credentials === null) throw uncertified(folder.path);
   const networkKeys = await openKeyRing({ dir: folder.path, file: config.networkKeyFile });
   const mesh = await createMesh(
     { handlers, clock, prng: createPrng(randomInt(2 ** 48 - 1)) },
@@ -83,8 +83,8 @@ export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
     },
   );
   const { onRefused } = deps;
-  const trust = await openTrust({
-    ...{ self: mesh.peerId, clock, papers, onRefused },
+  const trust = await openVerifier({
+    ...{ self: mesh.peerId, clock, credentials, onRefused },
     isMember: (peer) => countsAsMember(peer, directory.configuration().members, folder.node()),
   });
   checkRole(config.nodeId, trust.own().member.role, config.role);
@@ -97,5 +97,5 @@ export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
     leader: () => leadership.view().leader,
     leads: () => leadership.view().state === 'leader',
   });
-  return { trust, papers, mesh, networkKeys, directory, leadership, membership };
+  return { trust, credentials, mesh, networkKeys, directory, leadership, membership };
 }

@@ -8,14 +8,14 @@
 import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
-import type { Fact } from '../consensus/api.ts';
+import type { ConsensusEvent } from '../consensus/api.ts';
 import type { Mesh } from '../mesh/api.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Hello } from '../wire/node-message.ts';
 import type { Config } from './config/config.ts';
 import type { DataFolder, MemberFile } from './datadir/data-folder.ts';
 import { openStores, type Stores } from './datadir/stores.ts';
-import { createStanding, type Standing } from './identity-service.ts';
+import { createIdentityService, type IdentityService } from './identity-service.ts';
 import { createAddressBook } from './membership/address-book.ts';
 import { keepLinks } from './membership/link-policy.ts';
 import { findByMdns } from './membership/mdns.ts';
@@ -25,31 +25,31 @@ import { dialSeeds } from './membership/seeds.ts';
 import { createStrays, type Stray } from './membership/strays.ts';
 import { type Identity, openIdentity } from './node-identity.ts';
 import { entryWallMs } from './replica/cluster-clock.ts';
-import type { StoreReturn } from './replica/disk-recovery.ts';
+import type { DiskRecovery } from './replica/disk-recovery.ts';
 import type { Leadership } from './replica/leadership.ts';
 import type { Directory } from './replica/peer-directory.ts';
-import { createRuntime, type Runtime } from './replica/replica.ts';
+import { createReplica, type Replica } from './replica/replica.ts';
 import { foundsCluster, identify, planStart, type StartPlan } from './start-plan.ts';
 import type { AgentMetrics } from './telemetry/metrics.ts';
-import type { IdentityFace } from './trust/api.ts';
-import { foundCluster } from './trust/bootstrap.ts';
-import { type ClashWatch, createClashWatch } from './trust/identity-clash.ts';
+import type { IdentityApi } from './trust/api.ts';
+import { bootstrapCluster } from './trust/bootstrap.ts';
+import { createIdentityClashMonitor, type IdentityClashMonitor } from './trust/identity-clash.ts';
 import type { KeyRing } from './trust/network-key-ring.ts';
-import { createDoorLog, type DoorLog } from './trust/refusal-log.ts';
-import type { LastRefusal, Trust } from './trust/verifier.ts';
+import { createRefusalLog, type RefusalLog } from './trust/refusal-log.ts';
+import type { LastRefusal, Verifier } from './trust/verifier.ts';
 
 export interface NodeDeps {
   readonly config: Config;
   readonly folder: DataFolder;
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
-  readonly storeReturn: StoreReturn | null;
+  readonly storeReturn: DiskRecovery | null;
   readonly statusUrl: () => string | null;
   readonly event: (type: string, data: Record<string, unknown>) => void;
   readonly onRefused: (refusal: LastRefusal) => void;
   /** This node counts as something else from here on. */
   readonly onCertified: () => void;
-  readonly onFact: (fact: Fact, directory: Directory) => void;
+  readonly onFact: (fact: ConsensusEvent, directory: Directory) => void;
   readonly onChanged: () => void;
   readonly onFailure: (text: string, error: unknown) => void;
   readonly onFatal: (error: unknown) => void;
@@ -60,17 +60,17 @@ export interface Node {
   readonly self: PeerId;
   readonly mesh: Mesh;
   readonly stores: Stores;
-  readonly runtime: Runtime;
+  readonly replica: Replica;
   readonly directory: Directory;
   readonly leadership: Leadership;
   readonly peers: PeerService;
-  readonly trust: Trust;
-  readonly clashes: ClashWatch;
-  readonly doors: DoorLog;
-  readonly identity: IdentityFace;
+  readonly trust: Verifier;
+  readonly clashes: IdentityClashMonitor;
+  readonly refusalLog: RefusalLog;
+  readonly identity: IdentityApi;
   /** Takes over what the applied log says of certificates and network keys, now. */
   lookAround(): Promise<void>;
-  readonly custody: Standing['custody'];
+  readonly custody: IdentityService['custody'];
   readonly networkKeys: KeyRing;
   readonly member: MemberFile;
   /** Members of this cluster that are in another epoch. */
@@ -83,7 +83,7 @@ export interface Node {
 export interface NodeStarter {
   start(signal: AbortSignal): Promise<Node>;
   /** Why it has not joined yet. */
-  obstacle(): string;
+  joinBlocker(): string;
   /** Stops what has been started, in reverse. */
   stop(): Promise<void>;
 }
@@ -101,32 +101,32 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
   let cluster: Identified = nowhere;
   const strays = createStrays(folder, deps.onFailure);
   let identity: Identity | null = null;
-  let runtime: Runtime | null = null;
+  let replica: Replica | null = null;
 
   const need = <T>(value: T | null, what: string): T => {
     if (value === null) throw new AgentError('unavailable', `${what} is not there yet`);
     return value;
   };
-  const clashes = createClashWatch({
+  const clashes = createIdentityClashMonitor({
     ...{ dir: folder.path, clock, event: deps.event, onFailure: deps.onFailure },
     votes: () => identity?.trust.own().member.votes ?? false,
     nameOf: (peer) => identity?.directory.nameOf(peer) ?? peer,
   });
-  const doors = createDoorLog({
+  const refusalLog = createRefusalLog({
     ...{ clock, event: deps.event },
     count: (by) => deps.metrics.count('connections_refused', by),
   });
   const peers = createPeerService({
     clock,
-    doors,
+    refusalLog,
     clashes: () => clashes,
     metrics: deps.metrics,
     trust: () => need(identity, 'trust').trust,
     membership: () => need(identity, 'membership').membership,
     directory: () => need(identity, 'directory').directory,
     leadership: () => identity?.leadership ?? null,
-    snapshots: () => runtime?.snapshots ?? null,
-    post: (event) => runtime?.post(event),
+    snapshots: () => replica?.snapshots ?? null,
+    post: (event) => replica?.post(event),
     event: deps.event,
   });
 
@@ -141,7 +141,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       },
       strayed: (hello, certificate) => strays.note(hello, certificate, clock.now().monoMs),
       returned: strays.returned,
-      reconfigure: (change, timeoutMs) => need(runtime, 'consensus').reconfigure(change, timeoutMs),
+      reconfigure: (change, timeoutMs) => need(replica, 'consensus').reconfigure(change, timeoutMs),
     });
 
   async function openMember(plan: StartPlan, who: Identity, signal: AbortSignal) {
@@ -165,13 +165,13 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     return { member, stores };
   }
 
-  async function startRuntime(
+  async function startReplica(
     who: Identity,
     stores: Stores,
     member: MemberFile,
-    standing: Standing,
-  ): Promise<Runtime> {
-    const made = createRuntime({
+    standing: IdentityService,
+  ): Promise<Replica> {
+    const made = createReplica({
       ...{ config, clock, metrics: deps.metrics, mesh: who.mesh, stores, member },
       pinWallMs: () => entryWallMs(clock, who.directory),
       storeReturn: deps.storeReturn,
@@ -192,7 +192,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     });
     await made.snapshots.clear();
     who.directory.setConfiguration(made.status().configuration);
-    runtime = made;
+    replica = made;
     made.start();
     clashes.onStopVoting(() => made.post({ type: 'identity-clash' }));
     closers.push({ name: 'consensus', close: () => made.stop() });
@@ -225,7 +225,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
   async function start(signal: AbortSignal): Promise<Node> {
     if (foundsCluster(config, folder)) {
       const { nodeId: name, zone, rank, workersMayLead } = config;
-      await foundCluster(folder, { name, zone, rank, workersMayLead }, clock.wallMs());
+      await bootstrapCluster(folder, { name, zone, rank, workersMayLead }, clock.wallMs());
     }
     const plan = planStart(config, folder);
     const who = await openOwnIdentity();
@@ -241,12 +241,12 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     await who.mesh.start();
     closers.push({ name: 'mesh', close: () => who.mesh.stop() });
     const { member, stores } = await openMember(plan, who, signal);
-    const standing = createStanding({
-      ...{ ...who, config, clock, peers, doors, stores, dir: folder.path },
+    const standing = createIdentityService({
+      ...{ ...who, config, clock, peers, refusalLog, stores, dir: folder.path },
       ...{ metrics: deps.metrics, event: deps.event, onFailure: deps.onFailure },
       epoch: () => member.epoch,
       onCertified: (certificate) => {
-        runtime?.post({ type: 'certified', certificate });
+        replica?.post({ type: 'certified', certificate });
         deps.onCertified();
       },
     });
@@ -254,7 +254,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     closers.push({ name: 'standing', close: () => standing.stop() });
     const places = await book.start(who.directory);
     closers.push({ name: 'addresses', close: () => book.stop() });
-    const made = await startRuntime(who, stores, member, standing);
+    const made = await startReplica(who, stores, member, standing);
     const face = standing.start(made);
     const search = { ...who, signal, onFailure: deps.onFailure };
     const seeds = dialSeeds({
@@ -268,12 +268,12 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     return {
       ...{ self: who.mesh.peerId, mesh: who.mesh, trust: who.trust },
       stores,
-      runtime: made,
+      replica: made,
       directory: who.directory,
       leadership: who.leadership,
       peers,
       clashes,
-      doors,
+      refusalLog,
       ...{ identity: face, lookAround: standing.look, custody: standing.custody },
       networkKeys: who.networkKeys,
       get member() {
@@ -288,7 +288,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
 
   return {
     start,
-    obstacle: () => identity?.membership.obstacle() ?? 'it is starting',
+    joinBlocker: () => identity?.membership.joinBlocker() ?? 'it is starting',
     stop: async () => {
       for (const { name, close } of closers.splice(0).reverse())
         try {

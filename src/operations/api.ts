@@ -1,20 +1,20 @@
 /** What people do to a running cluster, and what they may ask before they do it. */
 
 import type { Ms, PeerId } from '../base/brand.ts';
-import type { ElectionAccount, LeaderAccount, WhyNot } from '../consensus/explain-election.ts';
+import type { ElectionReport, LeaderReport, WhyNot } from '../consensus/explain-election.ts';
 import type { MemberState } from '../health/rules/watched-member.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { Role } from '../wire/member.ts';
 
-export type { ElectionAccount, LeaderAccount, WhyNot } from '../consensus/explain-election.ts';
+export type { ElectionReport, LeaderReport, WhyNot } from '../consensus/explain-election.ts';
 
 /** What is known of the election of one term, across the cluster. */
-export interface TermAccount {
+export interface TermReport {
   readonly term: number;
   /** The winner's ballot, from the log; null: nobody won, or it is not here (yet). */
-  readonly election: ElectionAccount | null;
+  readonly election: ElectionReport | null;
   /** What else the candidates remember, by candidate: votes and pre-votes that led to nothing. */
-  readonly attempts: readonly ElectionAccount[];
+  readonly attempts: readonly ElectionReport[];
   /** Members that did not answer; what they remember is not in here. */
   readonly unheard: readonly PeerId[];
 }
@@ -140,7 +140,7 @@ export interface Operations {
   safeToStop(reserveMs: Ms | null): Promise<SafeToStop>;
   /** Gives the turn to stop back. */
   stay(): Promise<void>;
-  whyLeader(): Promise<LeaderAccount>;
+  whyLeader(): Promise<LeaderReport>;
   whyNot(name: string): Promise<WhyNot>;
-  whyElection(term: number): Promise<TermAccount>;
+  whyElection(term: number): Promise<TermReport>;
 }

@@ -7,7 +7,7 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { Ballot } from '../consensus/api.ts';
-import { accountOf, whyNotIn } from '../consensus/explain-election.ts';
+import { reportOf, whyNotIn } from '../consensus/explain-election.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import { ballotSchema, type StoredBallot } from '../wire/ballot-record.ts';
@@ -23,7 +23,7 @@ import type { Operations } from './api.ts';
 const askTimeoutMs: Ms = 2000;
 
 export interface ElectionAccountsDeps {
-  readonly node: Pick<Node, 'directory' | 'runtime' | 'stores' | 'peers' | 'mesh' | 'self'>;
+  readonly node: Pick<Node, 'directory' | 'replica' | 'stores' | 'peers' | 'mesh' | 'self'>;
   /** The newest events of this node, oldest first. */
   readonly events: () => readonly AgentEvent[];
 }
@@ -42,7 +42,7 @@ export function ballotsIn(events: readonly AgentEvent[], term: number): StoredBa
 export function createElectionAccounts(
   deps: ElectionAccountsDeps,
 ): Pick<Operations, 'whyLeader' | 'whyNot' | 'whyElection'> {
-  const { directory, runtime, stores, peers, mesh, self } = deps.node;
+  const { directory, replica, stores, peers, mesh, self } = deps.node;
 
   async function winnerOf(term: number): Promise<Ballot | null> {
     const { value } = await stores.catalog.query('ballots.get', { term });
@@ -54,7 +54,7 @@ export function createElectionAccounts(
   }
 
   function leaderNow() {
-    const { leader, term } = runtime.status();
+    const { leader, term } = replica.status();
     if (leader === null) throw new AgentError('no-quorum', 'nobody leads: see why election');
     return { leader, term };
   }
@@ -83,7 +83,7 @@ export function createElectionAccounts(
     whyLeader: async () => {
       const { leader, term } = leaderNow();
       const ballot = await winnerOf(term);
-      return { leader, term, election: ballot === null ? null : accountOf(ballot) };
+      return { leader, term, election: ballot === null ? null : reportOf(ballot) };
     },
     whyNot: async (name) => {
       const member = directory.byName(name);
@@ -107,14 +107,14 @@ export function createElectionAccounts(
       const attempts = remembered
         .flatMap(({ ballots }) => ballots ?? [])
         .filter(({ won, candidate }) => !won || candidate !== winner?.candidate)
-        .map(accountOf);
+        .map(reportOf);
       const unheard = remembered.flatMap(({ peerId, ballots }) => (ballots ? [] : [peerId]));
       if (winner === null && attempts.length === 0) {
         const silent = unheard.map((peer) => directory.nameOf(peer)).join(', ');
         const missing = silent === '' ? '' : `; not heard: ${silent}`;
         throw new AgentError('not-found', `no ballot of term ${term} is remembered${missing}`);
       }
-      return { term, election: winner === null ? null : accountOf(winner), attempts, unheard };
+      return { term, election: winner === null ? null : reportOf(winner), attempts, unheard };
     },
   };
 }

@@ -4,7 +4,7 @@
  */
 import type { PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import type { KeyCustody } from '../node/trust/ca/key-store.ts';
+import type { CaKeyHolders } from '../node/trust/ca/key-store.ts';
 import type { Operations } from './api.ts';
 
 export interface ForgetDeps {
@@ -12,7 +12,7 @@ export interface ForgetDeps {
   /** Throws where nobody is called so. */
   readonly peerOf: (name: string) => PeerId;
   readonly isAlive: (peer: PeerId) => boolean;
-  readonly custody: Pick<KeyCustody, 'whyLost'>;
+  readonly custody: Pick<CaKeyHolders, 'whyLost'>;
   /** The configuration without this member, in the log. */
   readonly remove: (peer: PeerId, owner: string) => Promise<void>;
 }

@@ -6,7 +6,7 @@
  */
 import { diskFreeBytesMin, freeBytesOf } from '../store/disk.ts';
 
-export interface TroubleDeps {
+export interface ImpairmentDeps {
   readonly folder: string;
   /** Bytes that may still be written to the folder; for tests. */
   readonly freeBytes?: (folder: string) => Promise<number>;
@@ -15,7 +15,7 @@ export interface TroubleDeps {
   readonly flaps: () => boolean;
 }
 
-export function createTrouble(deps: TroubleDeps): () => Promise<string | null> {
+export function createImpairment(deps: ImpairmentDeps): () => Promise<string | null> {
   const freeBytes = deps.freeBytes ?? freeBytesOf;
   return async () => {
     if ((await freeBytes(deps.folder)) < diskFreeBytesMin) return 'disk-full';

@@ -6,8 +6,8 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { Node } from '../node/node.ts';
-import type { KeyCustody } from '../node/trust/ca/key-store.ts';
-import { createTurns } from '../system/mutex.ts';
+import type { CaKeyHolders } from '../node/trust/ca/key-store.ts';
+import { createMutex } from '../system/mutex.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { leaveRequest, leaveSchema } from '../wire/operation-message.ts';
 import type { Operations, Reason } from './api.ts';
@@ -45,13 +45,13 @@ export function createOwnRemoval(
   deps: OwnRemovalDeps,
 ): (how: { owner: string; force: boolean }) => Promise<void> {
   const { self, leadership } = node;
-  const inTurn = createTurns();
+  const exclusive = createMutex();
   const leads = (): boolean => leadership.view().leader === self;
 
   /** `go` in its turn, unless the member would be missed by then. */
   function decide(peer: PeerId, force: boolean, go: () => Promise<void>): Promise<void> {
     const askedMs = performance.now();
-    return inTurn(async () => {
+    return exclusive(async () => {
       // By an earlier request, whose answer was lost.
       if (deps.isOut(peer)) return;
       // Who asked has given up by now, and may count as one that stays.
@@ -96,7 +96,7 @@ export interface LeaveDeps {
   readonly isGone: () => boolean;
   /** Why this node should not stop. */
   readonly reasons: () => Promise<readonly Reason[]>;
-  readonly custody: Pick<KeyCustody, 'whyKept' | 'part'>;
+  readonly custody: Pick<CaKeyHolders, 'whyKept' | 'part'>;
   /** The configuration without this node, in the log; a leader hands over before. */
   readonly remove: (how: { owner: string; force: boolean }) => Promise<void>;
   readonly onLeft: () => Promise<void>;

@@ -6,16 +6,16 @@
 import type { Ms, PeerId } from '../base/brand.ts';
 import { isOver } from '../catalog/apply-operations.ts';
 import type { OperationRecords, Pause } from '../catalog/query-operations.ts';
-import type { Standing } from '../node/replica/replica.ts';
-import { createRounds } from '../system/reconcile-loop.ts';
+import type { MaintenanceFlags } from '../node/replica/replica.ts';
+import { createReconcileLoop } from '../system/reconcile-loop.ts';
 
-export interface StandingDeps {
+export interface MaintenanceStateDeps {
   readonly self: PeerId;
   readonly query: (name: string, args: unknown) => Promise<unknown>;
   readonly wallMs: () => Ms;
   /** Why this node can't do a leader's duty now, or null. */
   readonly trouble: () => Promise<string | null>;
-  readonly tell: (standing: Standing) => void;
+  readonly tell: (standing: MaintenanceFlags) => void;
   /** This node has the turn to stop, and runs. */
   readonly onOwnTurn: () => void;
   /** The catalog was looked at. */
@@ -23,11 +23,11 @@ export interface StandingDeps {
   readonly onFailure: (error: unknown) => void;
 }
 
-export interface StandingView {
+export interface MaintenanceState {
   start(): void;
   stop(): Promise<void>;
   /** Entries were applied here. */
-  poke(): void;
+  trigger(): void;
   /** Reads the catalog now. */
   read(): Promise<OperationRecords>;
   isDraining(peer: PeerId): boolean;
@@ -37,7 +37,7 @@ export interface StandingView {
 
 const periodMs: Ms = 1000;
 
-export function createStanding(deps: StandingDeps): StandingView {
+export function createMaintenanceState(deps: MaintenanceStateDeps): MaintenanceState {
   let records: OperationRecords = { drains: [], pause: null, stopping: null };
   let told = '';
 
@@ -67,9 +67,16 @@ export function createStanding(deps: StandingDeps): StandingView {
     return performance.now() - begunMs;
   }
 
-  const rounds = createRounds({
+  const rounds = createReconcileLoop({
     ...{ periodMs, gatherMs: 5, apartMs: 50, run: round },
     onFailure: deps.onFailure,
   });
-  return { start: rounds.start, stop: rounds.stop, poke: rounds.poke, read, isDraining, pause };
+  return {
+    start: rounds.start,
+    stop: rounds.stop,
+    trigger: rounds.trigger,
+    read,
+    isDraining,
+    pause,
+  };
 }

@@ -10,13 +10,13 @@ import type { HealthWatch } from '../health/api.ts';
 import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
-import { createSteadyQuery } from '../node/replica/cached-query.ts';
+import { createCachedQuery } from '../node/replica/cached-query.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { Replication } from '../replication/api.ts';
 import type { Operations } from './api.ts';
-import { createTrouble } from './leader-impairment.ts';
-import { createStanding, type StandingView } from './maintenance-state.ts';
+import { createImpairment } from './leader-impairment.ts';
+import { createMaintenanceState, type MaintenanceState } from './maintenance-state.ts';
 import { createNetworkKeys } from './network-keys.ts';
 import { createOperations } from './operations.ts';
 
@@ -44,23 +44,23 @@ export interface MaintenanceDeps {
 
 export interface Maintenance {
   readonly operations: Operations;
-  readonly standing: StandingView;
+  readonly standing: MaintenanceState;
 }
 
 export function createMaintenance(deps: MaintenanceDeps): Maintenance {
   const { node, config, clock, folder, event } = deps;
-  const query = createSteadyQuery(node.stores.catalog);
-  const standing = createStanding({
+  const query = createCachedQuery(node.stores.catalog);
+  const standing = createMaintenanceState({
     ...{ self: node.self, query },
     wallMs: () => clock.wallMs(),
-    trouble: createTrouble({
+    trouble: createImpairment({
       folder: folder.path,
       contentGone: () => deps.replication()?.contentGone() ?? false,
       flaps: () => deps.health.of(node.self).flapsForMs > 0,
     }),
     tell: (next) => {
       event('standing', { ...next });
-      node.runtime.setStanding(next);
+      node.replica.setStanding(next);
       deps.suspend(next.paused ? 'paused' : next.draining ? 'draining' : null);
     },
     onOwnTurn: () => operations.handBack(),
@@ -92,14 +92,14 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     healthOf: deps.health.of,
     query,
     catchUp: async () => {
-      await node.runtime.read(proposeTimeoutMs);
+      await node.replica.read(proposeTimeoutMs);
       await node.lookAround();
     },
     commit: async (command) => {
-      const result = await node.runtime.proposer.propose(command, proposeOptions);
+      const result = await node.replica.proposer.propose(command, proposeOptions);
       if (!result.ok) throw new AgentError(result.code, result.detail);
     },
-    mayDecide: () => node.runtime.mayAct() !== null && standing.pause() === null,
+    mayDecide: () => node.replica.mayAct() !== null && standing.pause() === null,
     ...{ event, onFailure: deps.onFailure },
   });
   return { operations: { ...operations, networkKeys }, standing };

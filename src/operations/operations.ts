@@ -19,9 +19,9 @@ import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.t
 import { createElectionAccounts } from './election-history.ts';
 import { createForget } from './forget.ts';
 import { createLeave, createOwnRemoval } from './leave.ts';
-import type { StandingView } from './maintenance-state.ts';
+import type { MaintenanceState } from './maintenance-state.ts';
 import { createSafety, reasonsAgainst } from './safe-to-stop.ts';
-import { createOwnTurn } from './stop-reservation.ts';
+import { createStopReservation } from './stop-reservation.ts';
 import { createSwitchover } from './switchover.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
@@ -31,7 +31,7 @@ export interface OperationsDeps {
   readonly node: Node;
   readonly config: Config;
   readonly clock: Clock;
-  readonly standing: StandingView;
+  readonly standing: MaintenanceState;
   readonly replication: () => Replication;
   readonly leader: () => LeaderAnswer;
   /** As far as this node knows: it has neither failed nor stopped. */
@@ -59,14 +59,14 @@ export function createOperations(
   deps: OperationsDeps,
 ): Omit<Operations, 'networkKeys'> & { handBack(): void } {
   const { node, clock, standing } = deps;
-  const { directory, leadership, runtime, self } = node;
+  const { directory, leadership, replica, self } = node;
   const switchover = createSwitchover(node);
   const accounts = createElectionAccounts({ node, events: deps.events });
   const safety = createSafety({
     node,
     turn: async () => (await standing.read()).stopping,
     propose: (command, timeoutMs) =>
-      runtime.proposer.propose(command, { idempotency: null, timeoutMs }),
+      replica.proposer.propose(command, { idempotency: null, timeoutMs }),
     leaseMs: deps.config.timing.leaseMs,
     nowMs: () => clock.now().monoMs,
     holding: (peer) => deps.replication().holding(peer),
@@ -74,12 +74,12 @@ export function createOperations(
 
   async function commit(command: Command): Promise<void> {
     const options = { idempotency: null, timeoutMs: proposeTimeoutMs };
-    const result = await runtime.proposer.propose(command, options);
+    const result = await replica.proposer.propose(command, options);
     if (!result.ok) throw new AgentError(result.code, result.detail);
     deps.event(command.type, { ...command });
     // This node's own copy is what is read next: it has to be as new as the answer.
-    await runtime.read(proposeTimeoutMs);
-    standing.poke();
+    await replica.read(proposeTimeoutMs);
+    standing.trigger();
   }
 
   function memberNamed(name: string | null): { name: string; peer: PeerId } {
@@ -113,7 +113,7 @@ export function createOperations(
   /** The configuration without `peer`, in the log. */
   async function remove(peer: PeerId, how: 'left' | 'forgotten', by: string): Promise<void> {
     const change = { type: 'forget' as const, peerId: peer, how, by, atMs: clock.wallMs() };
-    await runtime.reconfigure(change, reconfigureTimeoutMs);
+    await replica.reconfigure(change, reconfigureTimeoutMs);
     deps.event('member-removed', { node: directory.nameOf(peer), peerId: peer, how, by });
   }
 
@@ -122,7 +122,7 @@ export function createOperations(
    * completed, or come to nothing.
    */
   function isOut(peer: PeerId): boolean {
-    const committed = runtime.snapshotMeta(runtime.status().commitIndex)?.configuration;
+    const committed = replica.snapshotMeta(replica.status().commitIndex)?.configuration;
     if (committed === undefined) return false;
     const isMember = committed.members.some(({ peerId }) => peerId === peer);
     return !isMember && whyGone(committed, peer) !== null;
@@ -145,16 +145,16 @@ export function createOperations(
     const key = `${command.type} ${self} ${version}`;
     const idempotency = { key, requestHash: hash('sha256', key, 'hex') };
     const options = { idempotency, timeoutMs: proposeTimeoutMs };
-    const { ok } = await runtime.proposer.propose(command, options);
+    const { ok } = await replica.proposer.propose(command, options);
     if (ok) deps.event(command.type, { ...command });
-    standing.poke();
+    standing.trigger();
   }
 
-  const ownTurn = createOwnTurn({
+  const ownTurn = createStopReservation({
     self,
     nowMs: () => clock.now().monoMs,
     turn: async () => {
-      await runtime.read(proposeTimeoutMs);
+      await replica.read(proposeTimeoutMs);
       return (await standing.read()).stopping;
     },
     release: releaseTurn,

@@ -6,12 +6,12 @@
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
-import type { StopTurn } from '../catalog/query-operations.ts';
-import { votesWithout } from '../consensus/voter-liveness.ts';
+import type { StopReservationRow } from '../catalog/query-operations.ts';
+import { quorumWithout } from '../consensus/voter-liveness.ts';
 import type { Node } from '../node/node.ts';
-import type { Holding } from '../replication/api.ts';
+import type { StopImpact } from '../replication/api.ts';
 import { atRisk, whyUnsafe } from '../replication/plan/safety.ts';
-import { createTurns } from '../system/mutex.ts';
+import { createMutex } from '../system/mutex.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { type SafetyAnswer, safetyAnswerSchema, safetySchema } from '../wire/operation-message.ts';
@@ -25,9 +25,9 @@ export interface SafetyDeps {
   readonly node: Node;
   readonly leaseMs: Ms;
   readonly nowMs: () => Ms;
-  readonly holding: (peer: PeerId) => Promise<Holding>;
+  readonly holding: (peer: PeerId) => Promise<StopImpact>;
   /** Whose turn it is to stop, by this node's catalog. */
-  readonly turn: () => Promise<StopTurn | null>;
+  readonly turn: () => Promise<StopReservationRow | null>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
 }
 
@@ -35,10 +35,10 @@ export interface SafetyDeps {
  * How long a turn holds, by this node's monotonic clock from when it first saw it: a new leader
  * counts anew, so that no wall clock of another machine can shorten it.
  */
-export function createTurnClock(nowMs: () => Ms, graceMs: Ms) {
+export function createReservationClock(nowMs: () => Ms, graceMs: Ms) {
   let seen = { version: 0, sinceMs: 0 };
   return {
-    inForce: (turn: StopTurn | null): StopTurn | null => {
+    inForce: (turn: StopReservationRow | null): StopReservationRow | null => {
       if (turn === null) return null;
       if (turn.version !== seen.version) seen = { version: turn.version, sinceMs: nowMs() };
       return nowMs() - seen.sinceMs < turn.forMs + graceMs ? turn : null;
@@ -60,12 +60,15 @@ export interface Safety {
 
 export function createSafety(deps: SafetyDeps): Safety {
   const { node, leaseMs, nowMs, holding } = deps;
-  const { directory, leadership, mesh, runtime, self } = node;
-  const turns = createTurnClock(nowMs, turnGraceMs);
-  const inTurn = createTurns();
+  const { directory, leadership, mesh, replica, self } = node;
+  const turns = createReservationClock(nowMs, turnGraceMs);
+  const exclusive = createMutex();
 
   /** Somebody else's turn as a reason, or null. */
-  function taken(turn: StopTurn | null, peer: PeerId): SafetyAnswer['reasons'][number] | null {
+  function taken(
+    turn: StopReservationRow | null,
+    peer: PeerId,
+  ): SafetyAnswer['reasons'][number] | null {
     if (turn === null || turn.peer === peer) return null;
     const detail = `${directory.nameOf(turn.peer)} was told that it may stop and is not back yet`;
     return { code: 'reserved', detail };
@@ -74,10 +77,10 @@ export function createSafety(deps: SafetyDeps): Safety {
   async function answer(peer: PeerId): Promise<SafetyAnswer> {
     const reserved = taken(turns.inForce(await deps.turn()), peer);
     const { held, allocated } = await holding(peer);
-    const status = runtime.status();
+    const status = replica.status();
     const { term } = status;
-    if (runtime.mayAct() === null) return nobody(term);
-    const votes = votesWithout(peer, status, { self, leaseMs, nowMs: nowMs() });
+    if (replica.mayAct() === null) return nobody(term);
+    const votes = quorumWithout(peer, status, { self, leaseMs, nowMs: nowMs() });
     const reasons = whyUnsafe({ ...votes, held });
     return {
       ...{ acting: true, term, allocated, leads: peer === self },
@@ -107,7 +110,7 @@ export function createSafety(deps: SafetyDeps): Safety {
   /** One at a time: the second one sees the turn of the first. */
   function decide(peer: PeerId, reserveMs: Ms | undefined): Promise<SafetyAnswer> {
     if (reserveMs === undefined) return answer(peer);
-    return inTurn(() => reserve(peer, reserveMs));
+    return exclusive(() => reserve(peer, reserveMs));
   }
 
   node.peers.serve('safety', 'member', async (from, body) => {

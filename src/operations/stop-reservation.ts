@@ -6,15 +6,15 @@
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
-import type { StopTurn } from '../catalog/query-operations.ts';
-import { createTurns } from '../system/mutex.ts';
+import type { StopReservationRow } from '../catalog/query-operations.ts';
+import { createMutex } from '../system/mutex.ts';
 import type { Reason } from './api.ts';
 
-export interface OwnTurnDeps {
+export interface StopReservationDeps {
   readonly self: PeerId;
   readonly nowMs: () => Ms;
   /** Whose turn it is, up to date with everything that was acknowledged. */
-  readonly turn: () => Promise<StopTurn | null>;
+  readonly turn: () => Promise<StopReservationRow | null>;
   /**
    * Ends the turn that this entry gave; however often it is sent, it takes effect once at most.
    * Resolves when the log has answered, and throws when nobody knows whether it will.
@@ -23,7 +23,7 @@ export interface OwnTurnDeps {
   readonly onFailure: (error: unknown) => void;
 }
 
-export interface OwnTurn {
+export interface StopReservation {
   /** Has `ask` ask for the turn; its answer is why this node may not stop. */
   take(forMs: Ms, ask: () => Promise<readonly Reason[]>): Promise<readonly Reason[]>;
   giveBack(): Promise<void>;
@@ -31,7 +31,7 @@ export interface OwnTurn {
   seen(): void;
 }
 
-export function createOwnTurn(deps: OwnTurnDeps): OwnTurn {
+export function createStopReservation(deps: StopReservationDeps): StopReservation {
   const { self, nowMs } = deps;
   let asking = 0;
   let keptUntilMs: Ms = Number.NEGATIVE_INFINITY;
@@ -53,12 +53,12 @@ export function createOwnTurn(deps: OwnTurnDeps): OwnTurn {
   }
 
   /** One after the other: the next one begins with what this one left. */
-  const inTurn = createTurns();
+  const exclusive = createMutex();
 
   /** What was sent to end an earlier turn has its answer; otherwise why not. */
   async function settle(): Promise<readonly Reason[]> {
     try {
-      await inTurn(async () => {
+      await exclusive(async () => {
         if (unsure !== null) await release(unsure);
       });
       return [];
@@ -81,11 +81,11 @@ export function createOwnTurn(deps: OwnTurnDeps): OwnTurn {
         asking -= 1;
       }
     },
-    giveBack: () => inTurn(releaseOwn),
+    giveBack: () => exclusive(releaseOwn),
     seen: () => {
       if (asking > 0 || handingBack || nowMs() < keptUntilMs) return;
       handingBack = true;
-      inTurn(releaseOwn)
+      exclusive(releaseOwn)
         .catch((error: unknown) => {
           if (asAgentError(error).code !== 'not-found') deps.onFailure(error);
         })

@@ -31,10 +31,10 @@ export interface Switchover {
 }
 
 export function createSwitchover(node: Node): Switchover {
-  const { directory, leadership, mesh, runtime, self } = node;
+  const { directory, leadership, mesh, replica, self } = node;
 
   const own = (): Electable => {
-    const { cannotLeadReason, term, leader, commitIndex, appliedIndex } = runtime.status();
+    const { cannotLeadReason, term, leader, commitIndex, appliedIndex } = replica.status();
     return { reason: cannotLeadReason, term, leader, behind: commitIndex - appliedIndex };
   };
   node.peers.serve('electable', 'member', () => encodeNodeMessage(own()));
@@ -126,7 +126,7 @@ export function createSwitchover(node: Node): Switchover {
       }
       const peer = to === null ? null : (target?.peerId ?? null);
       try {
-        await runtime.transfer(peer, transferTimeoutMs);
+        await replica.transfer(peer, transferTimeoutMs);
       } catch (thrown) {
         const { code, message } = asAgentError(thrown);
         if (code !== 'conflict') throw thrown;

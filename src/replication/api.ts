@@ -57,10 +57,10 @@ export interface Replication {
   /** Whether copies are here, or may be. */
   holdsCopies(): Promise<boolean>;
   /** As the leader sees it: what would be missed without this member. */
-  holding(peer: PeerId): Promise<Holding>;
+  holding(peer: PeerId): Promise<StopImpact>;
 }
 
-export interface Holding {
+export interface StopImpact {
   /** null: the leader has not heard all of it yet. */
   readonly held: readonly HeldPin[] | null;
   /** Pins whose allocation names it. */

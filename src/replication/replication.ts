@@ -11,11 +11,11 @@ import { createPrng } from '../base/prng.ts';
 import { isVoteless } from '../consensus/voter-liveness.ts';
 import type { Span } from '../content/api.ts';
 import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
-import { createSteadyQuery } from '../node/replica/cached-query.ts';
-import { createExpiryClock } from '../node/replica/cluster-clock.ts';
+import { createCachedQuery } from '../node/replica/cached-query.ts';
+import { createClusterClock } from '../node/replica/cluster-clock.ts';
 import { leaderKnown } from '../node/replica/leadership.ts';
 import { within } from '../system/deadline.ts';
-import { createRounds } from '../system/reconcile-loop.ts';
+import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import {
   decodeNodeMessage,
   encodeNodeMessage,
@@ -27,20 +27,20 @@ import {
 import { createAdding, metadataFrom } from './add.ts';
 import type { Replication, ReplicationDeps } from './api.ts';
 import { exportBlocks } from './block-export.ts';
-import { createToldSummary } from './holder/leader-summary.ts';
-import { createHoldings } from './holder/pin-tracker.ts';
+import { createLeaderSummary } from './holder/leader-summary.ts';
+import { createPinTracker } from './holder/pin-tracker.ts';
 import { createReporter } from './holder/reporter.ts';
 import { createChallenges } from './leader/challenges.ts';
 import { alivePeers, reportLastsMs } from './leader/node-views.ts';
 import { createObserved } from './leader/observed.ts';
 import { updatePeerRows } from './leader/peer-rows.ts';
-import { createDriver } from './leader/reconciler.ts';
-import { createReportDesk } from './leader/report-handler.ts';
+import { createReconciler } from './leader/reconciler.ts';
+import { createReportHandler } from './leader/report-handler.ts';
 import { createNodeEngine } from './node-engine.ts';
 import { createOrders } from './orders.ts';
 import { createPinReports } from './pin-reports.ts';
 import { createRepairBudget } from './plan/repair-budget.ts';
-import { engineRuns, holdingOf, storingRoles } from './stop-impact.ts';
+import { engineRuns, stopImpactOf, storingRoles } from './stop-impact.ts';
 import { createTasks } from './tasks.ts';
 
 const reportTimeoutMs: Ms = 3000;
@@ -52,14 +52,14 @@ const repairBudget = { bytesPerSecond: 100 * 1024 * 1024, burstSeconds: 10 };
 
 export function createReplication(deps: ReplicationDeps): Replication {
   const { node, config, clock, metrics } = deps;
-  const { self, mesh, runtime, directory, leadership } = node;
+  const { self, mesh, replica, directory, leadership } = node;
   const nowMs = (): Ms => clock.now().monoMs;
   const wallMs = (): Ms => clock.wallMs();
   const leads = (): boolean => leadership.view().state === 'leader';
-  const { propose } = runtime.proposer;
-  const mayChange = () => (deps.paused() ? null : runtime.mayAct());
+  const { propose } = replica.proposer;
+  const mayChange = () => (deps.paused() ? null : replica.mayAct());
   const { appliedIndex } = node.stores.catalog;
-  const query = createSteadyQuery(node.stores.catalog);
+  const query = createCachedQuery(node.stores.catalog);
   const request = (name: string) => (to: PeerId, body: Uint8Array, timeoutMs: Ms) =>
     mesh.request(to, name, body, { timeoutMs });
   const engine = createNodeEngine(deps, onEngine);
@@ -70,16 +70,16 @@ export function createReplication(deps: ReplicationDeps): Replication {
     isPinned: async (cid) => (await query('pins.get', { cid })) !== null,
     metadataOf: metadataFrom(query),
   });
-  const told = createToldSummary(nowMs, () => directory.configuration().members.length);
+  const told = createLeaderSummary(nowMs, () => directory.configuration().members.length);
   let leadsSinceMs = nowMs();
   let usage: Report['usage'] | null = null;
   let starting: Promise<void> | null = null;
   let everRan = false;
   const holdsContent = (): boolean => storingRoles.has(node.certificate().role);
 
-  const holdings = createHoldings({
+  const pinTracker = createPinTracker({
     ...{ self, engine, query, appliedIndex, adding, paused: deps.paused },
-    caughtUp: () => runtime.read(readIndexTimeoutMs),
+    caughtUp: () => replica.read(readIndexTimeoutMs),
     onHeld: (copy) => reporter.tell(copy),
     onForgotten: (cid, reason) => {
       reporter.gone(cid);
@@ -89,10 +89,10 @@ export function createReplication(deps: ReplicationDeps): Replication {
   });
   const orders = createOrders({
     ...{ self, engine, metrics },
-    order: runtime.order,
-    mayAct: runtime.mayAct,
+    order: replica.order,
+    mayAct: replica.mayAct,
     request: request('order'),
-    onHurry: holdings.poke,
+    onHurry: pinTracker.trigger,
     onRefused: (from, order, fence) =>
       deps.event('order-refused', { from, term: order.term, epoch: order.epoch, fence }),
     onExecuted: (from, { term, epoch, order }, fence) =>
@@ -101,39 +101,39 @@ export function createReplication(deps: ReplicationDeps): Replication {
   const challenges = createChallenges({
     ...{ self, observed, orders, metrics, nowMs },
     alive: () => alivePeers(driver.nodes()),
-    actingTerm: () => runtime.mayAct()?.term ?? null,
+    actingTerm: () => replica.mayAct()?.term ?? null,
     onVerified: (cid) => onCopies([cid]),
     onUnproved: (cid) => driver.touch([cid]),
     onFailed: (cid, peer, detail) =>
       deps.event('possession-failed', { cid, node: directory.nameOf(peer), detail }),
   });
-  const driver = createDriver({
+  const driver = createReconciler({
     ...{ observed, challenges },
     budget: createRepairBudget(repairBudget),
     metrics,
     prng: createPrng(randomInt(2 ** 48 - 1)),
     repairGraceMs: config.timing.repairGraceMs,
     nowMs,
-    wallMs: createExpiryClock({ clock, directory, event: deps.event }),
+    wallMs: createClusterClock({ clock, directory, event: deps.event }),
     ...{ leadsSinceMs: () => leadsSinceMs, healthOf: deps.health.of },
-    ...{ mayAct: runtime.mayAct, mayChange, isDraining: deps.isDraining },
+    ...{ mayAct: replica.mayAct, mayChange, isDraining: deps.isDraining },
     members: () => directory.configuration().members,
     ...{ query, appliedIndex, propose, give: orders.give },
     ...{ event: deps.event, onFailure: deps.onFailure },
   });
-  const planning = createRounds({
+  const planning = createReconcileLoop({
     periodMs: 5000,
     gatherMs: 20,
     apartMs: 100,
     run: async () => {
       if (!leads()) return 0;
       // Elected, but an older promise still runs: look again as soon as it may be over.
-      if (runtime.mayAct() === null) setTimeout(planning.poke, 50);
+      if (replica.mayAct() === null) setTimeout(planning.trigger, 50);
       return driver.round();
     },
     onFailure: (error) => deps.onFailure('a round of the plan failed', error),
   });
-  const peerRows = createRounds({
+  const peerRows = createReconcileLoop({
     periodMs: 10_000,
     gatherMs: 500,
     apartMs: 1000,
@@ -148,15 +148,15 @@ export function createReplication(deps: ReplicationDeps): Replication {
     nowMs,
     request: request('copies'),
   });
-  const reportDesk = createReportDesk({
+  const reportHandler = createReportHandler({
     ...{ observed, challenges, query, nowMs, onCopies },
-    actingTerm: () => runtime.mayAct()?.term ?? null,
+    actingTerm: () => replica.mayAct()?.term ?? null,
   });
   const reporter = createReporter({
     ...{ engine, incarnation: deps.incarnation, holdsContent },
     epoch: () => node.member.epoch,
     // Who takes no entries any more never hears of new pins: its place is to go to others.
-    leader: () => (isVoteless(runtime.status().cannotLeadReason) ? null : leadership.view().leader),
+    leader: () => (isVoteless(replica.status().cannotLeadReason) ? null : leadership.view().leader),
     members: () => directory.configuration().members.length,
     deliver: async (leader, report) => {
       usage = report.usage;
@@ -168,21 +168,21 @@ export function createReplication(deps: ReplicationDeps): Replication {
     onAnswer: (answer) => {
       if (answer.leads) deps.health.flaps(answer.flapsForMs);
       if (answer.summary !== null && !leads()) told.note(answer.summary);
-      holdings.release(answer.released);
+      pinTracker.release(answer.released);
     },
     onFailure: deps.onFailure,
   });
 
   function onCopies(cids: readonly CidText[]): void {
     driver.touch(cids);
-    planning.poke();
+    planning.trigger();
   }
 
   /** A node's report, where this node leads. */
   async function onReport(from: PeerId, report: Report): Promise<ReportAnswer> {
     if (!leads())
       return { leads: false, resend: false, released: [], summary: null, flapsForMs: 0 };
-    const { resend } = await reportDesk.take(from, report);
+    const { resend } = await reportHandler.take(from, report);
     const released = [...driver.releasable(from)];
     const { flapsForMs } = deps.health.of(from);
     return { leads: leads(), resend, released, summary: driver.summary(), flapsForMs };
@@ -201,15 +201,15 @@ export function createReplication(deps: ReplicationDeps): Replication {
     }
     told.note(null);
     // What another leader said of copies elsewhere is no word of this one.
-    holdings.release([]);
+    pinTracker.release([]);
     reporter.leaderChanged();
-    planning.poke();
-    peerRows.poke();
+    planning.trigger();
+    peerRows.trigger();
   }
 
   function onEngine(event: EngineEvent): void {
     deps.onEngine(event);
-    if (event.type === 'content-restarted') holdings.restarted();
+    if (event.type === 'content-restarted') pinTracker.restarted();
     if ('provider' in event) deps.onProvider(event.provider);
   }
 
@@ -226,12 +226,12 @@ export function createReplication(deps: ReplicationDeps): Replication {
     node.peers.serve('copies', 'member', (_from, body) => reports.onCopies(body));
     directory.onChange(() => {
       tellProviders();
-      peerRows.poke();
+      peerRows.trigger();
     });
     tellProviders();
     leadership.onChange(onLeader);
     reporter.start();
-    holdings.start();
+    pinTracker.start();
     planning.start();
     peerRows.start();
     if (first.status === 'rejected') throw first.reason;
@@ -256,12 +256,12 @@ export function createReplication(deps: ReplicationDeps): Replication {
     },
     stop: async () => {
       challenges.clear();
-      await Promise.all([peerRows.stop(), planning.stop(), holdings.stop(), reporter.stop()]);
+      await Promise.all([peerRows.stop(), planning.stop(), pinTracker.stop(), reporter.stop()]);
       await engine.stop();
     },
     onApplied: () => {
-      holdings.poke();
-      if (leads()) planning.poke();
+      pinTracker.trigger();
+      if (leads()) planning.trigger();
     },
     add: async (entries, options) => {
       await started();
@@ -284,10 +284,10 @@ export function createReplication(deps: ReplicationDeps): Replication {
     holdsCopies: async () =>
       engineRuns(engine) ? (await engine.pins(null, 1)).length > 0 : everRan,
     holding: (peer) =>
-      holdingOf(peer, {
+      stopImpactOf(peer, {
         ...{ observed, query, nowMs, links: mesh.links, isDraining: deps.isDraining },
         ...{ leadsSinceMs: () => leadsSinceMs, members: () => directory.configuration().members },
-        term: () => runtime.mayAct()?.term ?? null,
+        term: () => replica.mayAct()?.term ?? null,
       }),
     summary: () => {
       const summary = leads() ? driver.summary() : told.now();

@@ -8,7 +8,7 @@ import { mayDrop, type PinRecord } from '../catalog/query-pins.ts';
 import type { ContentEngine } from '../content/api.ts';
 import type { MeshLink } from '../mesh/api.ts';
 import type { Certificate, Role } from '../wire/member.ts';
-import type { Holding } from './api.ts';
+import type { StopImpact } from './api.ts';
 import { nodeViews } from './leader/node-views.ts';
 import type { Observed } from './leader/observed.ts';
 import type { HeldPin } from './plan/safety.ts';
@@ -18,7 +18,7 @@ const pageLimit = 500;
 /** Roles whose nodes hold copies. */
 export const storingRoles: ReadonlySet<Role> = new Set(['master', 'worker']);
 
-export interface HeldPinsDeps {
+export interface StopImpactDeps {
   readonly observed: Observed;
   readonly query: (name: string, args: unknown) => Promise<unknown>;
   readonly term: () => Term | null;
@@ -30,7 +30,7 @@ export interface HeldPinsDeps {
 }
 
 /** Storing members whose reports come and whose link, where there is one, is open. */
-function livingOf(deps: HeldPinsDeps): ReadonlySet<PeerId> {
+function livingOf(deps: StopImpactDeps): ReadonlySet<PeerId> {
   const cut = new Set(deps.links().flatMap(({ peerId, connected }) => (connected ? [] : [peerId])));
   const { observed, isDraining } = deps;
   const times = { nowMs: deps.nowMs(), leadsSinceMs: deps.leadsSinceMs() };
@@ -49,13 +49,13 @@ function livingOf(deps: HeldPinsDeps): ReadonlySet<PeerId> {
  * The other members that can hold copies, dead ones included: they may come back. A node that is
  * emptied relies on none that is emptied, too.
  */
-function othersOf(peer: PeerId, { members, isDraining }: HeldPinsDeps): ReadonlySet<PeerId> {
+function othersOf(peer: PeerId, { members, isDraining }: StopImpactDeps): ReadonlySet<PeerId> {
   const others = members().filter(({ peerId, role }) => peerId !== peer && storingRoles.has(role));
   const counted = isDraining(peer) ? others.filter(({ peerId }) => !isDraining(peerId)) : others;
   return new Set(counted.map(({ peerId }) => peerId));
 }
 
-export async function holdingOf(peer: PeerId, deps: HeldPinsDeps): Promise<Holding> {
+export async function stopImpactOf(peer: PeerId, deps: StopImpactDeps): Promise<StopImpact> {
   const { observed, query } = deps;
   const counted = await query('allocations.count', { peer });
   const { count: allocated } = counted as { count: number };

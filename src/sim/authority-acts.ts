@@ -57,7 +57,7 @@ export function createAuthorityActs(
     person.run(command, Number.POSITIVE_INFINITY, (result) => done(present(result, 'a result')));
 
   const signers = (): SimNode[] =>
-    nodes.signers().filter((node) => nodes.papersOf(node).signer() === newest);
+    nodes.signers().filter((node) => nodes.credentialsOf(node).signer() === newest);
 
   /** As soon as a master runs that can sign. */
   function withSigner(run: (by: SimNode) => void): void {
@@ -100,7 +100,7 @@ export function createAuthorityActs(
         if (masters.length > 1 && others.length === 0) return end();
         keys += 1;
         const to = `key-${keys}`;
-        for (const node of [by, ...others]) nodes.papersOf(node).secrets.add(to);
+        for (const node of [by, ...others]) nodes.credentialsOf(node).secrets.add(to);
         const statement = sign(newest, { kind: 'succession', iss: clusterId, to });
         propose({ type: 'authority.put', kind: 'succession', statement }, () => {
           newest = to;
@@ -111,9 +111,9 @@ export function createAuthorityActs(
     retire: (force) => {
       begin('former authorities end');
       withSigner((by) => {
-        const former = nodes.papersOf(by).accepted().slice(0, -1);
+        const former = nodes.credentialsOf(by).accepted().slice(0, -1);
         const members = world.nodes.filter((node) => node.admitted);
-        const behind = members.some((node) => nodes.papersOf(node).own().by !== newest);
+        const behind = members.some((node) => nodes.credentialsOf(node).own().by !== newest);
         if (former.length === 0 || (behind && !force)) return end();
         const statement = sign(newest, { kind: 'retirement', iss: clusterId, keys: former });
         propose({ type: 'authority.put', kind: 'retirement', statement }, end);

@@ -16,7 +16,7 @@ const strikesMax = 5;
 const actMsMin: Ms = 300;
 const actMsMax: Ms = 1500;
 
-export function createPassingYears(world: World, prng: Prng): LastAct {
+export function createCertificateAging(world: World, prng: Prng): LastAct {
   const { queue } = world;
   const slots = world.nodes.filter((node) => node.core() !== null).map(({ number }) => number);
   let nodes: CertifiedNodes | null = null;

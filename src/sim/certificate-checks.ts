@@ -9,11 +9,11 @@ import type { Statement } from '../node/trust/rules/authority-log.ts';
 import { type Claims, clockToleranceMs, memberOf } from '../wire/certificate.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Fail } from './log-checks.ts';
-import type { PapersAt } from './logged-certificates.ts';
+import type { CertificatesAt } from './logged-certificates.ts';
 import { read } from './node-credentials.ts';
 
 /** What a node knows from its log. */
-export interface LogWord {
+export interface LogStatement {
   readonly revoked: ReadonlySet<PeerId>;
   /** Authorities that were retired. */
   readonly retired: ReadonlySet<string>;
@@ -31,12 +31,12 @@ export interface CertificateChecks {
     readonly to: PeerId;
     readonly from: PeerId;
     readonly certificate: Certificate;
-    readonly word: LogWord;
+    readonly word: LogStatement;
     readonly wallMs: Ms;
   }): void;
 }
 
-export function wordOf({ statements, certificates }: PapersAt): LogWord {
+export function statementOf({ statements, certificates }: CertificatesAt): LogStatement {
   const said = statements.map(({ statement }) => read<Statement>(statement).said);
   return {
     revoked: new Set(said.flatMap((one) => (one.kind === 'revocation' ? one.sub : []))),

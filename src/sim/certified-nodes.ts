@@ -12,16 +12,16 @@ import type { Certificate } from '../wire/member.ts';
 import {
   type CertificateChecks,
   createCertificateChecks,
-  type LogWord,
-  wordOf,
+  type LogStatement,
+  statementOf,
 } from './certificate-checks.ts';
-import { createNodePapers, type NodePapers, sign } from './node-credentials.ts';
+import { createNodeCredentials, type NodeCredentials, sign } from './node-credentials.ts';
 import type { SimNode } from './sim-node.ts';
 import type { World } from './world.ts';
 
 export interface CertifiedNodes {
   readonly checks: CertificateChecks;
-  papersOf(node: SimNode): NodePapers;
+  credentialsOf(node: SimNode): NodeCredentials;
   /** By this node's clock, in days that fly. */
   wallMs(node: SimNode): Ms;
   /** Runs and has the secret of the newest authority. */
@@ -41,12 +41,12 @@ const greetAgainMs: Ms = 500;
 const requestBytes = 1000;
 
 interface Holder {
-  readonly papers: NodePapers;
+  readonly credentials: NodeCredentials;
   readonly greeted: Map<PeerId, Ms>;
   startedMs: Ms;
   /** The log was looked through up to here. */
   lookedTo: number;
-  word: LogWord;
+  word: LogStatement;
 }
 
 /** `members`: as what they are certified at first. */
@@ -69,13 +69,13 @@ export function createCertifiedNodes(
     checks.onGiven(member);
     const certificate = sign(firstKey, datedFrom(claimsOf(clusterId, member, 1), wallMs(node)));
     checks.onSigned(certificate);
-    const papers = createNodePapers({
+    const credentials = createNodeCredentials({
       ...{ self, clusterId, certificate, root: firstKey, wallMs: () => wallMs(node) },
       isMember: (peer) => recordOf(node, peer) !== null,
     });
-    if (member.role === 'master') papers.secrets.add(firstKey);
-    const word = wordOf({ statements: [], certificates: [] });
-    return { papers, greeted: new Map(), startedMs: node.startedMs(), lookedTo: 0, word };
+    if (member.role === 'master') credentials.secrets.add(firstKey);
+    const word = statementOf({ statements: [], certificates: [] });
+    return { credentials, greeted: new Map(), startedMs: node.startedMs(), lookedTo: 0, word };
   }
 
   /** What it knows of the others is of this process. */
@@ -84,7 +84,7 @@ export function createCertifiedNodes(
     holders.set(node, holder);
     if (holder.startedMs === node.startedMs()) return holder;
     holder.startedMs = node.startedMs();
-    holder.papers.restart();
+    holder.credentials.restart();
     holder.greeted.clear();
     // Not 0: a power cut may leave an empty catalog, and what it said before counts no more.
     holder.lookedTo = -1;
@@ -95,15 +95,15 @@ export function createCertifiedNodes(
   function follow(node: SimNode, holder: Holder): void {
     const index = node.catalog.appliedIndex();
     if (index === holder.lookedTo) return;
-    const said = log.oracle.papers.at(index);
+    const said = log.oracle.credentials.at(index);
     holder.lookedTo = index;
-    holder.word = wordOf(said);
-    if (holder.papers.follow(said)) certified(node, holder.papers);
+    holder.word = statementOf(said);
+    if (holder.credentials.follow(said)) certified(node, holder.credentials);
   }
 
   /** The node goes by another certificate, and shows it to whoever is linked. */
-  function certified(node: SimNode, papers: NodePapers): void {
-    node.certificate = papers.own().member;
+  function certified(node: SimNode, credentials: NodeCredentials): void {
+    node.certificate = credentials.own().member;
     node.post({ type: 'certified', certificate: node.certificate });
     for (const other of world.nodes) if (linked(node, other)) greet(node, other);
   }
@@ -129,40 +129,40 @@ export function createCertifiedNodes(
 
   function greet(from: SimNode, to: SimNode): void {
     ask(from, to, () => {
-      const [a, b] = [holderOf(from).papers, holderOf(to).papers];
+      const [a, b] = [holderOf(from).credentials, holderOf(to).credentials];
       orRefused(() => b.meet(from.id, a.hello()));
       a.meet(to.id, b.hello());
     });
   }
 
   const signers = (): SimNode[] =>
-    world.nodes.filter((node) => node.state() === 'running' && holderOf(node).papers.signer());
+    world.nodes.filter((node) => node.state() === 'running' && holderOf(node).credentials.signer());
 
   /**
    * Who signs the next certificate: a master its own, unless it was away while the authority
    * changed; then others know better.
    */
-  function certifierOf(node: SimNode, papers: NodePapers): SimNode | null {
+  function certifierOf(node: SimNode, credentials: NodeCredentials): SimNode | null {
     const others = signers().filter((other) => linked(node, other));
-    const signs = papers.signer() !== null;
-    if (signs && (papers.isSignerNewest() || others.length === 0)) return node;
+    const signs = credentials.signer() !== null;
+    if (signs && (credentials.isSignerNewest() || others.length === 0)) return node;
     return others.length === 0 ? null : prng.pick(others);
   }
 
   /** A master gets the secret as well. */
-  function renew(node: SimNode, { papers }: Holder): void {
-    const master = certifierOf(node, papers);
+  function renew(node: SimNode, { credentials }: Holder): void {
+    const master = certifierOf(node, credentials);
     if (master === null) return;
     const answer = (): void => {
-      const { papers: theirs } = holderOf(master);
+      const { credentials: theirs } = holderOf(master);
       const record = recordOf(master, node.id);
       if (record === null || theirs.signer() === null) return;
-      const certificate = theirs.certify(node.id, papers.own().text, record);
+      const certificate = theirs.certify(node.id, credentials.own().text, record);
       checks.onSigned(certificate);
-      papers.take({ certificate, chain: theirs.hello().chain });
-      if (papers.own().text === certificate) certified(node, papers);
+      credentials.take({ certificate, chain: theirs.hello().chain });
+      if (credentials.own().text === certificate) certified(node, credentials);
       if (node.certificate.role === 'master')
-        for (const secret of theirs.secrets) papers.secrets.add(secret);
+        for (const secret of theirs.secrets) credentials.secrets.add(secret);
     };
     if (master === node) orRefused(answer);
     else ask(node, master, answer);
@@ -180,18 +180,18 @@ export function createCertifiedNodes(
     if (node.state() !== 'running') return;
     const holder = holderOf(node);
     follow(node, holder);
-    const { papers } = holder;
-    const lacksSecret = node.certificate.role === 'master' && papers.signer() === null;
-    if (papers.isDue() || lacksSecret) renew(node, holder);
+    const { credentials } = holder;
+    const lacksSecret = node.certificate.role === 'master' && credentials.signer() === null;
+    if (credentials.isDue() || lacksSecret) renew(node, holder);
   }
 
   for (const node of world.nodes) {
-    certified(node, holderOf(node).papers);
+    certified(node, holderOf(node).credentials);
     look(node.number);
   }
   world.judgeBy((to, from) => {
-    const { papers, greeted, word } = holderOf(to);
-    const { certificate } = papers.judge(from);
+    const { credentials, greeted, word } = holderOf(to);
+    const { certificate } = credentials.judge(from);
     const nowMs = queue.nowMs();
     if (certificate !== null)
       checks.onHeard({ to: to.id, from, certificate, word, wallMs: wallMs(to) });
@@ -203,7 +203,7 @@ export function createCertifiedNodes(
   }, greet);
 
   function complaint(by: SimNode, about: SimNode, record: Certificate): string | null {
-    const { certificate, refusal } = holderOf(by).papers.judge(about.id);
+    const { certificate, refusal } = holderOf(by).credentials.judge(about.id);
     if (certificate === null) return `${by.id} refuses ${about.id}: ${refusal.code}`;
     if (certificate.role === record.role) return null;
     return `${about.id} is a ${record.role} and certified as ${certificate.role}`;
@@ -211,7 +211,7 @@ export function createCertifiedNodes(
 
   return {
     ...{ checks, wallMs, signers },
-    papersOf: (node) => holderOf(node).papers,
+    credentialsOf: (node) => holderOf(node).credentials,
     unrest: () => {
       const leader = world.nodes.find((node) => node.leads());
       if (leader === undefined) return 'nobody leads';

@@ -6,8 +6,8 @@
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
-import type { LocalFacts } from '../consensus/api.ts';
-import { goodFacts } from '../consensus/state.ts';
+import type { LocalConditions } from '../consensus/api.ts';
+import { goodConditions } from '../consensus/state.ts';
 import type { NetworkWeather } from './network.ts';
 import { clockRateErrorMax } from './node-clock.ts';
 import type { SimNode } from './sim-node.ts';
@@ -136,11 +136,11 @@ export function createFaults(deps: FaultDeps): Faults {
     return mine;
   }
 
-  function tellFacts(node: SimNode, facts: LocalFacts, lastsMs: Ms): void {
+  function tellFacts(node: SimNode, facts: LocalConditions, lastsMs: Ms): void {
     const mine = beginTrouble(node);
     node.post({ type: 'local', facts });
     after(lastsMs, () => {
-      node.post({ type: 'local', facts: goodFacts });
+      node.post({ type: 'local', facts: goodConditions });
       after(wornOffMs, () => {
         if (lastTrouble.get(node) === mine) node.troubled = false;
       });
@@ -238,10 +238,10 @@ export function createFaults(deps: FaultDeps): Faults {
       node.clock.setRate(queue.nowMs(), rate);
       if (prng.chance(0.3)) node.clock.setWall(queue.nowMs(), prng.range(-1e7, 1e7));
     },
-    draining: (ms) => tellFacts(victim(), { ...goodFacts, draining: true }, ms),
-    'read-only': (ms) => tellFacts(victim(), { ...goodFacts, storeWritable: false }, ms),
-    trouble: (ms) => tellFacts(victim(), { ...goodFacts, trouble: 'disk-full' }, ms),
-    lag: (ms) => tellFacts(victim(), { ...goodFacts, loopLagMs: prng.range(1, 150) }, ms),
+    draining: (ms) => tellFacts(victim(), { ...goodConditions, draining: true }, ms),
+    'read-only': (ms) => tellFacts(victim(), { ...goodConditions, storeWritable: false }, ms),
+    trouble: (ms) => tellFacts(victim(), { ...goodConditions, trouble: 'disk-full' }, ms),
+    lag: (ms) => tellFacts(victim(), { ...goodConditions, loopLagMs: prng.range(1, 150) }, ms),
   };
   const names = deps.only.length === 0 ? faultKinds : deps.only;
 
@@ -263,7 +263,7 @@ export function createFaults(deps: FaultDeps): Faults {
         queue.in(wornOffMs, () => {
           node.troubled = false;
         });
-        node.post({ type: 'local', facts: goodFacts });
+        node.post({ type: 'local', facts: goodConditions });
       }
       for (const node of [...failed]) if (deps.slots().includes(node.number)) replaceDisk(node);
       for (const slot of deps.slots()) world.start(slot);

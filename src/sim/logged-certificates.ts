@@ -6,24 +6,24 @@ import type { LogIndex, PeerId } from '../base/brand.ts';
 import type { CertificateRecord, LoggedStatement } from '../catalog/query-identity.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 
-export interface PapersAt {
+export interface CertificatesAt {
   readonly statements: readonly LoggedStatement[];
   readonly certificates: readonly CertificateRecord[];
 }
 
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
-type PaperCommand = Of<'certificate.put' | 'certificate.revoke' | 'authority.put'>;
+type CertificateCommand = Of<'certificate.put' | 'certificate.revoke' | 'authority.put'>;
 
-export interface LoggedPapers {
+export interface LoggedCertificates {
   /** What the catalog must answer. */
-  take(index: LogIndex, command: PaperCommand): CommandResult;
+  take(index: LogIndex, command: CertificateCommand): CommandResult;
   /** Whoever is no member any more has no certificate either. */
   onMembers(index: LogIndex, isMember: (peer: PeerId) => boolean): void;
   /** After entry `index` was applied. */
-  at(index: LogIndex): PapersAt;
+  at(index: LogIndex): CertificatesAt;
 }
 
-export function createLoggedPapers(): LoggedPapers {
+export function createLoggedCertificates(): LoggedCertificates {
   const statements: LoggedStatement[] = [];
   const certificates: CertificateRecord[] = [];
 

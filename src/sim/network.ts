@@ -76,7 +76,7 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
   const { queue, prng, ends, nodes } = deps;
   const at = (from: number, to: number): number => from * nodes + to;
   const cuts: boolean[] = new Array(nodes * nodes).fill(false);
-  const arrivals: number[] = new Array(nodes * nodes).fill(0);
+  const importQueue: number[] = new Array(nodes * nodes).fill(0);
   const slow: Ms[] = new Array(nodes).fill(0);
   const sides: Side[] = Array.from({ length: nodes * nodes }, () => ({
     connection: 0,
@@ -195,8 +195,8 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
     let arrival = queue.nowMs() + delay(from);
     if (weather.reordering > 0 && prng.chance(weather.reordering))
       arrival += prng.range(0, weather.delayMsMax * 3);
-    else arrival = Math.max(arrival, arrivals[path] as number);
-    arrivals[path] = Math.max(arrivals[path] as number, arrival);
+    else arrival = Math.max(arrival, importQueue[path] as number);
+    importQueue[path] = Math.max(importQueue[path] as number, arrival);
     queue.at(arrival, () => arrive(from, to, connection, packet));
   }
 

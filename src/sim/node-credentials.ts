@@ -11,7 +11,11 @@ import {
   firstAuthority,
   type Statement,
 } from '../node/trust/rules/authority-log.ts';
-import { createJudge, type Judge, type Shown } from '../node/trust/rules/certificate-policy.ts';
+import {
+  type CertificatePolicy,
+  createCertificatePolicy,
+  type Shown,
+} from '../node/trust/rules/certificate-policy.ts';
 import {
   acceptedKeys,
   type KnownKeys,
@@ -22,7 +26,7 @@ import {
 import { endsSoon, isOutdated, nextClaims } from '../node/trust/rules/renewal.ts';
 import { type Claims, datedFrom, memberOf } from '../wire/certificate.ts';
 import type { Certificate } from '../wire/member.ts';
-import type { PapersAt } from './logged-certificates.ts';
+import type { CertificatesAt } from './logged-certificates.ts';
 
 interface Signed<T> {
   readonly by: string;
@@ -39,7 +43,7 @@ export interface Hello {
   readonly chain: readonly string[];
 }
 
-export interface NodePapers extends Pick<Judge, 'own' | 'judge'> {
+export interface NodeCredentials extends Pick<CertificatePolicy, 'own' | 'judge'> {
   /** Secrets of the authority, also of successors that the log did not bring yet. */
   readonly secrets: Set<string>;
   /** The key that signs by the log, if its secret is here; null: this node certifies nobody. */
@@ -52,7 +56,7 @@ export interface NodePapers extends Pick<Judge, 'own' | 'judge'> {
   /** A new process knows what is in the folder, and nobody yet. */
   restart(): void;
   /** Takes over what the log says; true: it brought this node another certificate. */
-  follow(logged: PapersAt): boolean;
+  follow(logged: CertificatesAt): boolean;
   /** Throws why what the peer shows does not count. */
   meet(peer: PeerId, hello: Hello): void;
   isDue(): boolean;
@@ -62,7 +66,7 @@ export interface NodePapers extends Pick<Judge, 'own' | 'judge'> {
   take(hello: Hello): void;
 }
 
-export interface PapersDeps {
+export interface CredentialsDeps {
   readonly self: PeerId;
   readonly clusterId: ClusterId;
   readonly wallMs: () => Ms;
@@ -73,7 +77,7 @@ export interface PapersDeps {
   readonly certificate: string;
 }
 
-export function createNodePapers(deps: PapersDeps): NodePapers {
+export function createNodeCredentials(deps: CredentialsDeps): NodeCredentials {
   const { self, clusterId, wallMs, root, isMember } = deps;
   const secrets = new Set<string>();
   let keys: KnownKeys = { root, logged: [], trusted: [root], offered: new Map() };
@@ -88,8 +92,8 @@ export function createNodePapers(deps: PapersDeps): NodePapers {
     if (order.place(by) >= 0) return { text, by, claims: said, member: memberOf(said) };
     throw new AgentError('certificate-invalid', `${by} is an authority that nobody knows here`);
   }
-  const judgeWith = (own: Shown): Judge =>
-    createJudge({ self, clusterId, wallMs, isMember, keys: order, own });
+  const judgeWith = (own: Shown): CertificatePolicy =>
+    createCertificatePolicy({ self, clusterId, wallMs, isMember, keys: order, own });
   let judge = judgeWith(shown(deps.certificate));
 
   /** Keys that follow from those that count here, by their own signature. */
@@ -101,7 +105,7 @@ export function createNodePapers(deps: PapersDeps): NodePapers {
     }
   }
 
-  function followStatements(statements: PapersAt['statements']): void {
+  function followStatements(statements: CertificatesAt['statements']): void {
     let log = firstAuthority(root);
     chain = [];
     for (const { kind, statement, atIndex } of statements) {

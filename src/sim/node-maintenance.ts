@@ -5,54 +5,54 @@
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
-import type { LocalFacts } from '../consensus/api.ts';
-import { goodFacts } from '../consensus/state.ts';
+import type { LocalConditions } from '../consensus/api.ts';
+import { goodConditions } from '../consensus/state.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { EventQueue } from './event-queue.ts';
 import type { NodeCatalog } from './node-catalog.ts';
 
-export interface Standing {
+export interface MaintenanceFlags {
   readonly draining: boolean;
   readonly paused: boolean;
   /** When it was last told to drain; a hand-over may still be under way a little later. */
   readonly drainedMs: Ms;
 }
 
-export interface NodeStanding {
-  view(): Standing;
+export interface NodeMaintenance {
+  view(): MaintenanceFlags;
   /** These facts, and what the catalog adds to them. */
-  merged(facts: LocalFacts): LocalFacts;
+  merged(facts: LocalConditions): LocalConditions;
   onStart(): void;
   /** Entries were applied; null: a whole snapshot. */
   onApplied(entries: readonly Entry[] | null): void;
 }
 
-export interface NodeStandingDeps {
+export interface NodeMaintenanceDeps {
   readonly id: PeerId;
   readonly queue: EventQueue;
   readonly prng: Prng;
   readonly catalog: NodeCatalog;
   readonly wallMs: () => Ms;
-  readonly tell: (facts: LocalFacts) => void;
+  readonly tell: (facts: LocalConditions) => void;
 }
 
 const lookMsMax: Ms = 60;
 /** An expiry is noticed by looking again. */
 const expiryLookMs: Ms = 1000;
-const nothing: Standing = {
+const nothing: MaintenanceFlags = {
   draining: false,
   paused: false,
   drainedMs: Number.NEGATIVE_INFINITY,
 };
 
-export function createNodeStanding(deps: NodeStandingDeps): NodeStanding {
+export function createNodeMaintenance(deps: NodeMaintenanceDeps): NodeMaintenance {
   const { id, queue, prng, catalog } = deps;
-  let own = goodFacts;
+  let own = goodConditions;
   let view = nothing;
   let life = 0;
   let looking = false;
 
-  const merged = (): LocalFacts => ({
+  const merged = (): LocalConditions => ({
     ...own,
     draining: own.draining || view.draining,
     paused: own.paused || view.paused,
@@ -89,7 +89,7 @@ export function createNodeStanding(deps: NodeStandingDeps): NodeStanding {
     onStart: () => {
       life += 1;
       looking = false;
-      own = goodFacts;
+      own = goodConditions;
       view = nothing;
       lookIn(prng.range(1, lookMsMax));
     },

@@ -4,7 +4,14 @@
  * `afterStep`.
  */
 import type { LogIndex, PeerId } from '../base/brand.ts';
-import type { Event, Fact, Outcome, PersistJob, ReadOutcome, Ready } from '../consensus/api.ts';
+import type {
+  ConsensusEvent,
+  Event,
+  Outcome,
+  PersistJob,
+  ReadOutcome,
+  Ready,
+} from '../consensus/api.ts';
 import type { Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { SimNode } from './sim-node.ts';
@@ -20,7 +27,7 @@ export interface NodeObserver {
   onDurable(node: SimNode, job: PersistJob): void;
   onInstalled(node: SimNode, index: LogIndex): void;
   onApplied(node: SimNode, entries: readonly Entry[]): void;
-  onFact(node: SimNode, fact: Fact): void;
+  onFact(node: SimNode, fact: ConsensusEvent): void;
   onOutcome(node: SimNode, ref: number, outcome: Outcome): void;
   onRead(node: SimNode, ref: number, outcome: ReadOutcome): void;
   onOrder(node: SimNode, answer: Ready['orders'][number]): void;

@@ -10,7 +10,7 @@ import { type Command, type CommandResult, decodeResult, encodeResult } from '..
 import type { Entry } from '../wire/entry.ts';
 import type { Role } from '../wire/member.ts';
 import { readConfiguration, readEnvelope } from './entry-contents.ts';
-import { createLoggedPapers, type LoggedPapers } from './logged-certificates.ts';
+import { createLoggedCertificates, type LoggedCertificates } from './logged-certificates.ts';
 
 export interface Maintenance {
   readonly drained: readonly PeerId[];
@@ -35,7 +35,7 @@ export interface Oracle {
   maintenance(index?: LogIndex): Maintenance;
   /** Without an entry of its own, after entry `index`. */
   endPause(index: LogIndex): void;
-  readonly papers: LoggedPapers;
+  readonly credentials: LoggedCertificates;
 }
 
 export const keyOf = (type: string, key: string): string => `${type}/${key}`;
@@ -86,7 +86,7 @@ export function createOracle(): Oracle {
   const pins = new Map<string, Since<Pin | null>[]>();
   const maintenance: Since<Maintenance>[] = [];
   const maintaining = new Set<LogIndex>();
-  const papers = createLoggedPapers();
+  const credentials = createLoggedCertificates();
   let members = new Map<PeerId, Role>();
   /** Keeps the refusal that a real catalog is asked for. */
   let keepRefusal: ((answer: Uint8Array) => void) | null = null;
@@ -144,7 +144,7 @@ export function createOracle(): Oracle {
       case 'certificate.put':
       case 'certificate.revoke':
       case 'authority.put':
-        return papers.take(index, command);
+        return credentials.take(index, command);
       default:
         return maintain(index, command, atMs);
     }
@@ -183,7 +183,7 @@ export function createOracle(): Oracle {
   function configure({ index, data }: Entry): void {
     maintaining.add(index);
     members = new Map(readConfiguration(data).members.map(({ peerId, role }) => [peerId, role]));
-    papers.onMembers(index, (peer) => members.has(peer));
+    credentials.onMembers(index, (peer) => members.has(peer));
     const before = inForce();
     const drained = before.drained.filter((peer) => members.has(peer));
     if (drained.length < before.drained.length)
@@ -222,7 +222,7 @@ export function createOracle(): Oracle {
   }
 
   return {
-    papers,
+    credentials,
     take,
     hear,
     versionAt: (key, index) => rows.get(key)?.findLast((row) => row.index <= index)?.value ?? 0,

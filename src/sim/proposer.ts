@@ -64,14 +64,14 @@ export function createProposer(deps: ProposerDeps): Proposer {
     return up.length === 0 ? null : prng.pick(up);
   }
 
-  interface Wish {
+  interface PendingRequest {
     readonly command: Command;
     readonly data: Uint8Array;
     readonly floor: LogIndex;
     readonly done: (result: CommandResult | null) => void;
   }
 
-  function attempt(wish: Wish, tries: number): void {
+  function attempt(wish: PendingRequest, tries: number): void {
     if (tries <= 0) {
       wish.done(null);
       return;
@@ -91,7 +91,12 @@ export function createProposer(deps: ProposerDeps): Proposer {
     node.post({ type: 'propose', ref, data, deadlineMs: node.now().monoMs + requestMs });
   }
 
-  function propose(command: Command, number: number, tries: number, done: Wish['done']): void {
+  function propose(
+    command: Command,
+    number: number,
+    tries: number,
+    done: PendingRequest['done'],
+  ): void {
     const atMs = epochStartMs + Math.floor(queue.nowMs());
     const envelope = { v: 1 as const, session, seq: number, atMs, idempotency: null, command };
     const floor = deps.acknowledged();

@@ -47,7 +47,7 @@ export function createRestoredCluster(
   let joining = 0;
 
   /** Addresses are used again, and whoever knows an old one sends to it. */
-  function mistake(other: (node: SimNode) => boolean): void {
+  function issue(other: (node: SimNode) => boolean): void {
     world.observer.tap((from, _, message) => {
       if (prng.int(messagesPerMistake) > 0) return;
       const others = world.nodes.filter((node) => other(node) && node.state() === 'running');
@@ -72,12 +72,12 @@ export function createRestoredCluster(
     if (backup === null) return false;
     const old = epochOf(world);
     const isOld = (node: SimNode): boolean => node.epoch === old.epoch;
-    mistake((node) => !isOld(node));
+    issue((node) => !isOld(node));
     const [first = 0, ...others] = prng.shuffle(slots).slice(0, 1 + prng.int(slots.length));
     for (const slot of [first, ...others]) world.end(slot, prng.chance(0.5) ? 'kill' : 'power');
     const node = world.restore(first, certificate(`r${first}`, 'master', 0), backup);
     node.admitted = true;
-    mistake(isOld);
+    issue(isOld);
     world.start(first);
     const operator = createOperator(world, prng.fork());
     joining = others.length;

@@ -5,7 +5,7 @@
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { createPrng, type Prng } from '../base/prng.ts';
-import { createPassingYears } from './certificate-aging.ts';
+import { createCertificateAging } from './certificate-aging.ts';
 import { type Client, createClient } from './client.ts';
 import { explainUnrest } from './convergence.ts';
 import { asSimFailure, SimFailure } from './failure.ts';
@@ -212,7 +212,7 @@ function prepareLastAct(world: World, plan: SeedPlan, prng: Prng): MakeAct | nul
       return (own) => createRestoredCluster(world, own, backup);
     }
     case 'passing-years':
-      return (own) => createPassingYears(world, own);
+      return (own) => createCertificateAging(world, own);
     case null:
       return null;
   }

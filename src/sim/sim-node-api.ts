@@ -12,7 +12,7 @@ import type { EventQueue } from './event-queue.ts';
 import type { NodeCatalog } from './node-catalog.ts';
 import type { NodeClock } from './node-clock.ts';
 import type { NodeDisk } from './node-disk.ts';
-import type { Standing } from './node-maintenance.ts';
+import type { MaintenanceFlags } from './node-maintenance.ts';
 import type { NodeObserver } from './observer.ts';
 
 export type ProcessState = 'running' | 'stopped' | 'absent';
@@ -62,7 +62,7 @@ export interface SimNode {
   admitted: boolean;
   readonly state: () => ProcessState;
   /** What it knows of drains and of a pause. */
-  readonly standing: () => Standing;
+  readonly standing: () => MaintenanceFlags;
   readonly core: () => Consensus | null;
   readonly now: () => Now;
   /** What was found to be damaged at the last start, or null. */

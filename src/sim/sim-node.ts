@@ -11,7 +11,7 @@ import type { Consensus, Event, Ready } from '../consensus/api.ts';
 import { createConsensus } from '../consensus/consensus.ts';
 import { decodeMessage, encodeMessage, type Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
-import { createNodeStanding } from './node-maintenance.ts';
+import { createNodeMaintenance } from './node-maintenance.ts';
 import type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-api.ts';
 
 export type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-api.ts';
@@ -46,7 +46,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
   let sent = 0;
 
   const now = (): Now => clock.now(queue.nowMs());
-  const standing = createNodeStanding({
+  const standing = createNodeMaintenance({
     ...{ id, queue, catalog, prng: prng.fork() },
     wallMs: () => clock.wallMs(queue.nowMs()),
     tell: (facts) => enqueue({ type: 'local', facts }),

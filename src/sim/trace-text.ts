@@ -1,5 +1,5 @@
 /** Short lines for the readable trace of a failing seed. */
-import type { Event, Fact, PersistJob } from '../consensus/api.ts';
+import type { ConsensusEvent, Event, PersistJob } from '../consensus/api.ts';
 import type { Message } from '../wire/consensus-message.ts';
 
 function flat(value: Record<string, unknown>, without: readonly string[]): string {
@@ -38,7 +38,7 @@ export function describeJob(job: PersistJob): string {
   return `job ${job.id}${install}${cut}${entries}${hard}`;
 }
 
-export function describeFact(fact: Fact): string {
+export function describeConsensusEvent(fact: ConsensusEvent): string {
   if (fact.type === 'ballot') {
     const { ballot } = fact;
     const answers = ballot.answers.map((a) => `${a.from}:${a.code}`).join(' ');

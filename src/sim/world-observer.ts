@@ -15,7 +15,12 @@ import type { Fail, LogChecks } from './log-checks.ts';
 import type { NodeObserver } from './observer.ts';
 import type { SimNode } from './sim-node.ts';
 import type { Trace } from './trace.ts';
-import { describeEvent, describeFact, describeJob, describeMessage } from './trace-text.ts';
+import {
+  describeConsensusEvent,
+  describeEvent,
+  describeJob,
+  describeMessage,
+} from './trace-text.ts';
 
 export interface WorldObserverDeps {
   readonly queue: EventQueue;
@@ -131,7 +136,7 @@ export function createWorldObserver(deps: WorldObserverDeps): WorldObserver {
       leadership.onApplied(entries);
     },
     onFact: (node, fact) => {
-      trace.line(queue.nowMs(), () => `${node.id} fact ${describeFact(fact)}`);
+      trace.line(queue.nowMs(), () => `${node.id} fact ${describeConsensusEvent(fact)}`);
       if (fact.type === 'state-changed' && fact.state === 'leader') {
         leadership.onLeader(node, fact.term, fact.reason === 'transfer');
         log.onLeader(node, fact.term);

@@ -56,7 +56,7 @@ export interface WorldOptions {
 }
 
 /** What `from` counts as for `to`, now; null: what it says is not heard. */
-export type CertificateJudge = (to: SimNode, from: PeerId) => Certificate | null;
+export type CertificateChecker = (to: SimNode, from: PeerId) => Certificate | null;
 
 export interface World {
   readonly options: WorldOptions;
@@ -82,7 +82,7 @@ export interface World {
   /** As `replace`, and the first node of a new cluster that begins with this backup. */
   restore(number: number, certificate: Certificate, backup: Backup): SimNode;
   /** From now on this tells what a sender counts as; before, all have the certificates they had. */
-  judgeBy(judge: CertificateJudge, onLinked: (at: SimNode, peer: SimNode) => void): void;
+  judgeBy(judge: CertificateChecker, onLinked: (at: SimNode, peer: SimNode) => void): void;
   /** The newest epoch. */
   epoch(): EpochId;
   /** The node in this slot, which is stopped, goes on in a new epoch as its only voter. */
@@ -140,7 +140,7 @@ export function createWorld(options: WorldOptions): World {
     ...{ queue, nodes, network },
     slotOf: (peer) => numbers.get(peer),
   });
-  let judge: CertificateJudge = (_, peer) => certificates.get(peer) ?? null;
+  let judge: CertificateChecker = (_, peer) => certificates.get(peer) ?? null;
   let onLinked = (_at: SimNode, _peer: SimNode): void => undefined;
   const checksOf = (node: SimNode): EpochChecks =>
     present(

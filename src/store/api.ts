@@ -4,7 +4,7 @@
  */
 import type { LogIndex } from '../base/brand.ts';
 import type { AppliedResult } from '../catalog/api.ts';
-import type { Revival } from '../catalog/restore-fixup.ts';
+import type { RestoreFixup } from '../catalog/restore-fixup.ts';
 import type { PersistJob, Restored, SnapshotMeta } from '../consensus/api.ts';
 import type { Entry } from '../wire/entry.ts';
 
@@ -58,7 +58,7 @@ export interface CatalogStore {
   /** A named query (catalog/queries.ts) on a reader thread. */
   query(name: string, args: unknown): Promise<{ value: unknown; appliedIndex: LogIndex }>;
   /** See the catalog's; answers how many pins end later by it. */
-  revive(how: Revival): Promise<number>;
+  revive(how: RestoreFixup): Promise<number>;
   digest(): Promise<string>;
   /** Makes everything applied so far durable (fsync); returns that index. */
   checkpoint(): Promise<LogIndex>;

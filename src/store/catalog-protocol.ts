@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
 import type { LogIndex } from '../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode, systemCode } from '../base/error.ts';
 import type { AppliedResult } from '../catalog/api.ts';
-import type { Revival } from '../catalog/restore-fixup.ts';
+import type { RestoreFixup } from '../catalog/restore-fixup.ts';
 import type { Entry } from '../wire/entry.ts';
 import { packEntries } from '../wire/entry-block.ts';
 
@@ -18,7 +18,7 @@ export interface WorkerInput {
 export type Request =
   | { readonly type: 'open' }
   | { readonly type: 'apply'; readonly previousIndex: LogIndex; readonly block: Uint8Array }
-  | { readonly type: 'revive'; readonly how: Revival }
+  | { readonly type: 'revive'; readonly how: RestoreFixup }
   | { readonly type: 'digest' }
   | { readonly type: 'checkpoint' }
   /** Reads every row and compares: `damaged` unless all is as it was written. */

@@ -23,9 +23,9 @@ import {
 import { createCatalogReaders } from './catalog-readers.ts';
 import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
 import { createDisk, diskError } from './disk.ts';
-import { createBriefQuestions } from './inline-queries.ts';
-import { createTwin, openTwin, type TwinFile } from './redundant-file.ts';
-import type { SnapshotFacts } from './snapshot-file.ts';
+import { createInlineQueries } from './inline-queries.ts';
+import { createRedundantFile, openRedundantFile, type RedundantFile } from './redundant-file.ts';
+import type { SnapshotStats } from './snapshot-file.ts';
 import { unsyncedMark } from './synced-files.ts';
 
 export interface CatalogStoreOptions {
@@ -82,12 +82,12 @@ function settled(current: Current, startIndex: LogIndex, atStart: boolean): Curr
 }
 
 /** Which database is the catalog; 1 in a new folder. */
-async function openCurrent(dir: string): Promise<TwinFile<Current>> {
+async function openCurrent(dir: string): Promise<RedundantFile<Current>> {
   const disk = createDisk();
   await disk.makeDir(dir);
   const place = { disk, dir, name: currentName };
   const parse = (value: unknown) => currentSchema.parse(value);
-  const found = await openTwin(place, parse);
+  const found = await openRedundantFile(place, parse);
   if (found !== null) return found.twin;
   const databases = (await disk.list(dir)).filter((name) => name.endsWith('.sqlite'));
   if (databases.length > 0)
@@ -95,9 +95,9 @@ async function openCurrent(dir: string): Promise<TwinFile<Current>> {
       'damaged',
       `${join(dir, currentName)}.a and .b are missing beside ${databases.join(', ')}`,
     );
-  await createTwin(place, { number: 1, previous: null });
+  await createRedundantFile(place, { number: 1, previous: null });
   await disk.syncDir(dir);
-  const made = await openTwin(place, parse);
+  const made = await openRedundantFile(place, parse);
   if (made === null) throw new AgentError('internal', `${dir}: the new catalog has no file`);
   return made.twin;
 }
@@ -153,10 +153,10 @@ async function startWriter(path: string): Promise<{ writer: CatalogThread; appli
  * Once a sync has failed, what is read of a database may be in memory only, and count as clean: no
  * later sync brings it to the disk. All of it is written anew, into another file.
  */
-async function writeAnew(dir: string, current: TwinFile<Current>, writer: CatalogThread) {
+async function writeAnew(dir: string, current: RedundantFile<Current>, writer: CatalogThread) {
   const number = current.value().number + 1;
   const path = join(dir, fileName(number));
-  const copy = (await writer.ask({ type: 'snapshot', dir, alone: true })) as SnapshotFacts;
+  const copy = (await writer.ask({ type: 'snapshot', dir, alone: true })) as SnapshotStats;
   await writer.ask({ type: 'restore', snapshot: copy.path, path });
   await current.write({ number, previous: null });
   await writer.ask({ type: 'switch', path });
@@ -181,7 +181,7 @@ export async function openCatalogStore(options: CatalogStoreOptions): Promise<Ca
 
 async function openNamed(
   { dir, log }: CatalogStoreOptions,
-  current: TwinFile<Current>,
+  current: RedundantFile<Current>,
 ): Promise<CatalogStore> {
   /** Makes an installation final or takes it back, and removes what is no longer named. */
   const settle = async (atStart: boolean) => {
@@ -215,11 +215,11 @@ async function openNamed(
     readersMax,
     idleMs: readerIdleMs,
   });
-  const inTurn = createTurns();
-  const brief = createBriefQuestions(writer, readers.any);
+  const exclusive = createTurns();
+  const brief = createInlineQueries(writer, readers.any);
 
   const apply: CatalogStore['apply'] = (entries) =>
-    inTurn(async () => {
+    exclusive(async () => {
       const last = entries.at(-1)?.index;
       if (last === undefined) return [];
       const durable = log.lastIndex();
@@ -232,7 +232,7 @@ async function openNamed(
     });
 
   const install: CatalogStore['install'] = (snapshot) =>
-    inTurn(async () => {
+    exclusive(async () => {
       await settle(false);
       const { number, previous } = current.value();
       // Databases are never overwritten: one above every number in use.
@@ -263,10 +263,10 @@ async function openNamed(
       const answer = (isBrief ? await brief.ask(request) : null) ?? (await readers.ask(request));
       return answer as { value: unknown; appliedIndex: LogIndex };
     },
-    revive: (how) => inTurn(async () => (await writer.ask({ type: 'revive', how })) as number),
-    digest: () => inTurn(async () => (await writer.ask({ type: 'digest' })) as string),
+    revive: (how) => exclusive(async () => (await writer.ask({ type: 'revive', how })) as number),
+    digest: () => exclusive(async () => (await writer.ask({ type: 'digest' })) as string),
     checkpoint: () =>
-      inTurn(async () => {
+      exclusive(async () => {
         const index = (await writer.ask({ type: 'checkpoint' })) as LogIndex;
         await settle(false);
         await measure();
@@ -274,13 +274,13 @@ async function openNamed(
       }),
     verify: async () => void (await readers.ask({ type: 'verify' })),
     snapshot: async ({ alone } = { alone: false }) => {
-      return (await readers.ask({ type: 'snapshot', dir, alone })) as SnapshotFacts;
+      return (await readers.ask({ type: 'snapshot', dir, alone })) as SnapshotStats;
     },
     install,
     close: async () => {
       try {
         await readers.close();
-        await inTurn(() => writer.close());
+        await exclusive(() => writer.close());
       } finally {
         await current.close();
       }

@@ -13,16 +13,16 @@ const atOnceMax = 4;
 const patienceMs: Ms = 50;
 const lookMs: Ms = 5;
 
-export interface BriefQuestions {
+export interface InlineQueries {
   /** The writer's answer; null where it has other things to do, and a reader is to be asked. */
   ask(request: Request): Promise<unknown>;
 }
 
-export function createBriefQuestions(
+export function createInlineQueries(
   writer: Pick<CatalogThread, 'ask' | 'pending'>,
   /** Somebody else can answer at once. */
   hasReader: () => boolean,
-): BriefQuestions {
+): InlineQueries {
   let asked = 0;
 
   return {

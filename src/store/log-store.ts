@@ -24,7 +24,11 @@ import {
 import { type RecoveryInput, recoverLog, settleEnd } from './log-recovery.ts';
 import { openLogWriter } from './log-writer.ts';
 import { batchHeadBytes } from './record.ts';
-import { createTwin, type FoundTwin, openTwin } from './redundant-file.ts';
+import {
+  createRedundantFile,
+  type FoundRedundantFile,
+  openRedundantFile,
+} from './redundant-file.ts';
 import { createSegment, segmentHeadBytes, segmentName, segmentNumber } from './segment.ts';
 import { parseStart, type StoredStart } from './start-position.ts';
 import { checkHeader, headerName, parseHeader, type StoreHeader } from './store-header.ts';
@@ -55,7 +59,7 @@ export async function readStoreHeader(
   dir: string,
   disk: Disk = createDisk(),
 ): Promise<StoreHeader | null> {
-  const found = await openTwin({ disk, dir, name: headerName }, parseHeader);
+  const found = await openRedundantFile({ disk, dir, name: headerName }, parseHeader);
   await found?.twin.close();
   return found?.twin.value() ?? null;
 }
@@ -74,8 +78,8 @@ async function createLog(disk: Disk, options: LogStoreOptions, seed: LogSeed): P
   const bytes = options.segmentBytes ?? segmentBytesDefault;
   const hardState: StoredHardState = { hardState: seed.hardState, end: noEnd };
   const start: StoredStart = { meta: seed.meta, firstSegment: 1 };
-  await createTwin({ disk, dir, name: hardStateName }, hardState);
-  await createTwin({ disk, dir, name: startName }, start);
+  await createRedundantFile({ disk, dir, name: hardStateName }, hardState);
+  await createRedundantFile({ disk, dir, name: startName }, start);
   await createSegment(disk, dir, {
     number: 1,
     bytes,
@@ -87,7 +91,7 @@ async function createLog(disk: Disk, options: LogStoreOptions, seed: LogSeed): P
     baseHash: seed.meta?.hash ?? chainStart,
   });
   const header: StoreHeader = { format: 1, clusterId, epoch, identity };
-  await createTwin({ disk, dir, name: headerName }, header);
+  await createRedundantFile({ disk, dir, name: headerName }, header);
   await disk.syncDir(dir);
 }
 
@@ -109,7 +113,7 @@ async function removePassing(disk: Disk, dir: string): Promise<string[]> {
 async function openHeader(disk: Disk, options: LogStoreOptions): Promise<readonly string[]> {
   const { dir, identity } = options;
   const place = { disk, dir, name: headerName };
-  let found = await openTwin(place, parseHeader);
+  let found = await openRedundantFile(place, parseHeader);
   if (found === null) {
     if (options.mustExist === true)
       throw new AgentError(
@@ -119,7 +123,7 @@ async function openHeader(disk: Disk, options: LogStoreOptions): Promise<readonl
     if (!(await neverUsed(disk, dir)))
       throw new AgentError('damaged', `${join(dir, headerName)}.a and .b are missing`);
     await createLog(disk, options, options.seed ?? emptySeed);
-    found = await openTwin(place, parseHeader);
+    found = await openRedundantFile(place, parseHeader);
   }
   if (found === null) throw new AgentError('internal', `${dir}: the new log has no header`);
   await found.twin.close();
@@ -132,8 +136,8 @@ async function needTwin<T>(
   dir: string,
   name: string,
   parse: (value: unknown) => T,
-): Promise<FoundTwin<T>> {
-  const found = await openTwin({ disk, dir, name }, parse);
+): Promise<FoundRedundantFile<T>> {
+  const found = await openRedundantFile({ disk, dir, name }, parse);
   if (found === null)
     throw new AgentError('damaged', `${join(dir, name)}.a and .b are both missing`);
   return found;

@@ -17,7 +17,7 @@ import type { EndMark, LogEnd, StoredHardState } from './hard-state.ts';
 import { batchesOf, bytesOf } from './log-batches.ts';
 import type { KeptSegment } from './log-recovery.ts';
 import { encodeBatch, type LogRecord } from './record.ts';
-import type { TwinFile } from './redundant-file.ts';
+import type { RedundantFile } from './redundant-file.ts';
 import { createSegment, type SegmentHead, segmentHeadBytes, segmentName } from './segment.ts';
 import type { StoredStart } from './start-position.ts';
 
@@ -31,8 +31,8 @@ const timesKept = 256;
 export interface WriterDeps {
   readonly disk: Disk;
   readonly dir: string;
-  readonly hardState: TwinFile<StoredHardState>;
-  readonly start: TwinFile<StoredStart>;
+  readonly hardState: RedundantFile<StoredHardState>;
+  readonly start: RedundantFile<StoredStart>;
   readonly mark: EndMark;
   /** Monotonic milliseconds, for the statistics. */
   readonly nowMs: () => number;

@@ -19,15 +19,15 @@ interface Whole {
   readonly text: string;
 }
 
-export interface TwinFile<T> {
+export interface RedundantFile<T> {
   value(): T;
   /** Durable in both copies when it resolves; a failed write must end the use of the store. */
   write(value: T): Promise<void>;
   close(): Promise<void>;
 }
 
-export interface FoundTwin<T> {
-  readonly twin: TwinFile<T>;
+export interface FoundRedundantFile<T> {
+  readonly twin: RedundantFile<T>;
   /** What was wrong with a copy, in words; empty when both were whole and the same. */
   readonly notes: readonly string[];
 }
@@ -77,7 +77,7 @@ async function createCopy(place: Place, copy: Copy, bytes: Buffer): Promise<void
 }
 
 /** Makes both copies of a new value. The names are durable once the caller syncs the folder. */
-export async function createTwin<T>(place: Place, value: T): Promise<void> {
+export async function createRedundantFile<T>(place: Place, value: T): Promise<void> {
   const bytes = encode(JSON.stringify(value), 1, 0);
   for (const copy of copies) await createCopy(place, copy, bytes);
 }
@@ -120,10 +120,10 @@ function readValue<T>({ dir, name }: Place, text: string, parse: (value: unknown
  * Opens the value; null if neither copy exists. Both copies are written again, the lesser one
  * first, so that what was read is durable in both whatever happened before.
  */
-export async function openTwin<T>(
+export async function openRedundantFile<T>(
   place: Place,
   parse: (value: unknown) => T,
-): Promise<FoundTwin<T> | null> {
+): Promise<FoundRedundantFile<T> | null> {
   const found = {
     a: await readOrEmpty(place.disk, pathOf(place, 'a')),
     b: await readOrEmpty(place.disk, pathOf(place, 'b')),
@@ -156,7 +156,7 @@ export async function openTwin<T>(
 function twinOf<T>(
   files: Record<Copy, DiskFile>,
   start: { value: T; generation: number; fileBytes: number },
-): TwinFile<T> {
+): RedundantFile<T> {
   let { value, generation, fileBytes } = start;
   return {
     value: () => value,

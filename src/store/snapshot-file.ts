@@ -29,7 +29,7 @@ const blockBytes = 1024 * 1024;
 /** After so many bytes more the room is looked at again. */
 const stepBytes = 8 * blockBytes;
 
-export interface SnapshotFacts {
+export interface SnapshotStats {
   readonly path: string;
   readonly index: LogIndex;
   readonly bytes: number;
@@ -66,7 +66,7 @@ export function writeSnapshot(
   index: LogIndex,
   chunks: Iterable<Uint8Array>,
   freeBytes = freeBytesIn,
-): SnapshotFacts {
+): SnapshotStats {
   const passing = `${path}.tmp`;
   const file = openSync(passing, 'w', 0o600);
   const hash = createHash('sha256');

@@ -4,14 +4,14 @@
  */
 import type { Ms } from '../base/brand.ts';
 
-export interface Rounds {
+export interface ReconcileLoop {
   start(): void;
   stop(): Promise<void>;
   /** Something may have changed. */
-  poke(): void;
+  trigger(): void;
 }
 
-export interface RoundsOptions {
+export interface ReconcileLoopOptions {
   readonly periodMs: Ms;
   /** Pokes within this time cost one round. */
   readonly gatherMs: Ms;
@@ -26,12 +26,12 @@ export interface RoundsOptions {
 const shareMax = 9;
 const restMsMax = 1500;
 
-export function createRounds(options: RoundsOptions): Rounds {
+export function createReconcileLoop(options: ReconcileLoopOptions): ReconcileLoop {
   let timer: NodeJS.Timeout | null = null;
   let dueMs = 0;
   let earliestMs = 0;
   let running: Promise<void> | null = null;
-  let poked = false;
+  let triggered = false;
   let started = false;
 
   function arm(afterMs: Ms): void {
@@ -45,7 +45,7 @@ export function createRounds(options: RoundsOptions): Rounds {
 
   function begin(): void {
     timer = null;
-    poked = false;
+    triggered = false;
     const begunMs = performance.now();
     running = options
       .run()
@@ -57,7 +57,7 @@ export function createRounds(options: RoundsOptions): Rounds {
         const restMs = Math.max(Math.min(workedMs * shareMax, restMsMax), workedMs);
         earliestMs = begunMs + Math.max(options.apartMs, workedMs + restMs);
         running = null;
-        arm(poked ? options.gatherMs : options.periodMs);
+        arm(triggered ? options.gatherMs : options.periodMs);
       });
   }
 
@@ -71,8 +71,8 @@ export function createRounds(options: RoundsOptions): Rounds {
       if (timer !== null) clearTimeout(timer);
       await running;
     },
-    poke: () => {
-      poked = true;
+    trigger: () => {
+      triggered = true;
       arm(options.gatherMs);
     },
   };

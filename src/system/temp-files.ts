@@ -7,7 +7,7 @@ import { rmSync } from 'node:fs';
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** `path`, a file or a folder, is gone afterwards, unless the work gave it another name. */
-export async function passing<T>(path: string, work: () => Promise<T>): Promise<T> {
+export async function withTempFiles<T>(path: string, work: () => Promise<T>): Promise<T> {
   // What still writes there may hinder the removal for a moment.
   const remove = () => rmSync(path, { recursive: true, force: true, maxRetries: 5 });
   const unwatch = () => {

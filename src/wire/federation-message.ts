@@ -33,7 +33,7 @@ export type PinsetAnswer = z.infer<typeof pinsetAnswerSchema>;
 
 /** How far a member is with a restart of its daemons, of which the leader allows one at a time. */
 export const restartTurnSchema = z.looseObject({ step: z.enum(['wanted', 'begun', 'done']) });
-export type RestartTurn = z.infer<typeof restartTurnSchema>;
+export type RestartLockRequest = z.infer<typeof restartTurnSchema>;
 
 export const restartTurnAnswerSchema = z.looseObject({ given: z.boolean() });
-export type RestartTurnAnswer = z.infer<typeof restartTurnAnswerSchema>;
+export type RestartLockAnswer = z.infer<typeof restartTurnAnswerSchema>;

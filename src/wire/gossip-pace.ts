@@ -20,6 +20,6 @@ const membersUsual = 5;
  */
 export const pushedMembersMax = 16;
 
-export function sayAgainMs(usualMs: Ms, members: number): Ms {
+export function republishIntervalMs(usualMs: Ms, members: number): Ms {
   return Math.min(sayAgainMsMax, usualMs * Math.max(1, members / membersUsual));
 }

@@ -26,7 +26,7 @@ const wordSchema = z.looseObject({
   signature: z.instanceof(Uint8Array).refine(({ length }) => length === 64, '64 bytes'),
 });
 /** What a run says of itself, signed by its node's key. */
-export type InstanceWord = z.infer<typeof wordSchema>;
+export type InstanceStatement = z.infer<typeof wordSchema>;
 
 const noticeSchema = z.looseObject({
   other: wordSchema,
@@ -36,26 +36,29 @@ const noticeSchema = z.looseObject({
 export type ClashNotice = z.infer<typeof noticeSchema>;
 
 /** The bytes to sign; the first field keeps them from passing for any other signed statement. */
-export function instanceStatement(peer: PeerId, word: Omit<InstanceWord, 'signature'>): Uint8Array {
+export function instanceStatement(
+  peer: PeerId,
+  word: Omit<InstanceStatement, 'signature'>,
+): Uint8Array {
   return encodeCbor(['bellwether-instance', 1, peer, word.instance, word.met]);
 }
 
 /** Whether two words, signatures aside, prove that two runs of one key overlapped. */
 export function provesClash(
-  a: Pick<InstanceWord, 'instance' | 'met'>,
-  b: Pick<InstanceWord, 'instance' | 'met'>,
+  a: Pick<InstanceStatement, 'instance' | 'met'>,
+  b: Pick<InstanceStatement, 'instance' | 'met'>,
 ): boolean {
   return a.instance !== b.instance && a.met === b.instance && b.met === a.instance;
 }
 
 export const encodeInstance = (
-  value: InstanceQuestion | InstanceWord | ClashNotice | Record<string, never>,
+  value: InstanceQuestion | InstanceStatement | ClashNotice | Record<string, never>,
 ): Uint8Array => encodeCbor(value);
 
 /** Each throws `bad-request` that names message and field. */
 export const decodeInstanceQuestion = (bytes: Uint8Array): InstanceQuestion =>
   checked('instance question', questionSchema, fromPeer('instance question', bytes));
-export const decodeInstanceWord = (bytes: Uint8Array): InstanceWord =>
+export const decodeInstanceStatement = (bytes: Uint8Array): InstanceStatement =>
   checked('instance word', wordSchema, fromPeer('instance word', bytes));
 export const decodeClashNotice = (bytes: Uint8Array): ClashNotice =>
   checked('clash notice', noticeSchema, fromPeer('clash notice', bytes));

@@ -18,7 +18,7 @@ const wordSchema = z.object({
   asks: z.boolean(),
   addresses: z.array(z.string().min(1).max(256)).max(16),
 });
-export type MdnsWord = Readonly<Omit<z.infer<typeof wordSchema>, 'v'>>;
+export type MdnsMessage = Readonly<Omit<z.infer<typeof wordSchema>, 'v'>>;
 
 /** Random, for each packet. */
 export const mdnsSaltBytes = 16;
@@ -48,7 +48,7 @@ function sealOf(key: string, salt: Uint8Array) {
 }
 
 /** The packet for those who have this network key, 64 hex digits. */
-export function encodeMdns(word: MdnsWord, key: string, salt: Uint8Array): Uint8Array {
+export function encodeMdns(word: MdnsMessage, key: string, salt: Uint8Array): Uint8Array {
   const seal = createCipheriv(...sealOf(key, salt));
   const sealed = Buffer.concat([seal.update(encodeCbor({ v: 1, ...word })), seal.final()]);
   const text = Buffer.concat([salt, sealed, seal.getAuthTag()]);
@@ -77,7 +77,7 @@ const beginsWith = (packet: Buffer, head: Buffer): boolean =>
   packet.subarray(0, head.length).equals(head);
 
 /** What a packet says under one of these network keys; null: it is not for this cluster. */
-export function decodeMdns(packet: Buffer, keys: readonly string[]): MdnsWord | null {
+export function decodeMdns(packet: Buffer, keys: readonly string[]): MdnsMessage | null {
   // Other programs speak here all the time.
   if (!beginsWith(packet, header)) return null;
   const key = keys.find((one) => beginsWith(packet, headOf(one)));

@@ -13,8 +13,8 @@ import type {
   ClusterDaemonAnswer,
   PinsetAnswer,
   PinsetRequest,
-  RestartTurn,
-  RestartTurnAnswer,
+  RestartLockAnswer,
+  RestartLockRequest,
 } from './federation-message.ts';
 import { cid, hex32, peerId } from './fields.ts';
 import { certificateSchema } from './member.ts';
@@ -238,8 +238,8 @@ export function encodeNodeMessage(
     | ClusterDaemonAnswer
     | PinsetRequest
     | PinsetAnswer
-    | RestartTurn
-    | RestartTurnAnswer,
+    | RestartLockRequest
+    | RestartLockAnswer,
 ): Uint8Array {
   return encodeCbor(value);
 }

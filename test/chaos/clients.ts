@@ -6,7 +6,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Prng } from '../../src/base/prng.ts';
-import { type ChaosNode, type Flock, machineMs } from './cluster.ts';
+import { type ChaosNode, type Cluster, machineMs } from './cluster.ts';
 import { createHistory, type Invocation, type Operation } from './history.ts';
 
 export type Plant = 'stale-read' | 'lost-write' | null;
@@ -37,14 +37,14 @@ export interface Clients {
 }
 
 export interface ClientDeps {
-  readonly flock: Flock;
+  readonly cluster: Cluster;
   readonly prng: Prng;
   readonly plant: Plant;
   /** Half of the questions go there, if anywhere. */
   readonly focus: () => ChaosNode | null;
 }
 
-export function createClients({ flock, prng, plant, focus }: ClientDeps): Clients {
+export function createClients({ cluster, prng, plant, focus }: ClientDeps): Clients {
   const history = createHistory(machineMs);
   const counts = new Map<string, number>();
   let running = true;
@@ -61,7 +61,7 @@ export function createClients({ flock, prng, plant, focus }: ClientDeps): Client
     const query = new URLSearchParams({ timeoutMs: '3000' });
     if (operation.type === 'read') query.set('consistency', 'linearizable');
     if (operation.type === 'cas') query.set('expectedVersion', String(operation.expected));
-    const headers: Record<string, string> = { authorization: `Bearer ${flock.token(node)}` };
+    const headers: Record<string, string> = { authorization: `Bearer ${cluster.token(node)}` };
     const init: RequestInit = { headers, signal: AbortSignal.timeout(answerMsMax) };
     if (operation.type !== 'read') {
       headers['content-type'] = 'application/json';
@@ -102,7 +102,7 @@ export function createClients({ flock, prng, plant, focus }: ClientDeps): Client
     const idempotency = randomUUID();
     let certain = true;
     for (let attempt = 0; attempt < triesMax; attempt++) {
-      const node = (prng.chance(0.5) ? focus() : null) ?? prng.pick(flock.nodes);
+      const node = (prng.chance(0.5) ? focus() : null) ?? prng.pick(cluster.nodes);
       const reply = await ask(node, key, operation, idempotency);
       if (reply !== null && settle(open, reply)) {
         count(open.answer?.type ?? 'unknown');

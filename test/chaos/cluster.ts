@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { foundFlock } from '../../src/node/trust/bootstrap.ts';
+import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
 import { checkedRole, getJson, type Page, until } from '../e2e/cluster.ts';
 import { nodeBinary, programIn } from '../e2e/program.ts';
 import type { EndRecord } from './acting.ts';
@@ -29,7 +29,7 @@ export interface ChaosNode {
   readonly clockFile: string | null;
 }
 
-export interface Flock {
+export interface Cluster {
   readonly nodes: readonly ChaosNode[];
   readonly ends: readonly EndRecord[];
   /** Processes that ended though nobody asked: name and exit code. */
@@ -50,7 +50,7 @@ export interface Flock {
   stopAll(): Promise<void>;
 }
 
-export interface FlockOptions {
+export interface ClusterOptions {
   readonly dir: string;
   readonly names: readonly string[];
   readonly network: Network;
@@ -59,7 +59,7 @@ export interface FlockOptions {
   readonly timing: Readonly<Record<string, number>>;
 }
 
-export async function createFlock(options: FlockOptions): Promise<Flock> {
+export async function createCluster(options: ClusterOptions): Promise<Cluster> {
   const { dir, network } = options;
   const program = programIn(dir);
   const config = join(dir, 'config.yaml');
@@ -90,7 +90,7 @@ export async function createFlock(options: FlockOptions): Promise<Flock> {
     });
   }
 
-  await foundFlock(
+  await bootstrapMembers(
     nodes.map(({ name, data, number }) => ({
       ...{ name, role: checkedRole(name.replace(/-\d+$/, '')), data },
       mesh: `/ip4/${network.address(number)}/tcp/${meshPort}`,

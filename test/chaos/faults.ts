@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Prng } from '../../src/base/prng.ts';
 import { segmentHeadBytes } from '../../src/store/segment.ts';
-import type { ChaosNode, Flock } from './cluster.ts';
+import type { ChaosNode, Cluster } from './cluster.ts';
 import type { Network } from './network.ts';
 import { sh } from './shell.ts';
 
 export interface Scene {
-  readonly flock: Flock;
+  readonly cluster: Cluster;
   readonly network: Network;
   readonly prng: Prng;
   /** Who leads as far as anybody says; null: nobody. */
@@ -39,10 +39,10 @@ export interface Fault {
 const refusalMsMax = 30_000;
 const nothing = async (): Promise<void> => undefined;
 
-const restart = async ({ flock }: Scene, node: ChaosNode): Promise<void> => {
-  await flock.kill(node);
-  flock.mayEnd(node, false);
-  flock.start(node);
+const restart = async ({ cluster }: Scene, node: ChaosNode): Promise<void> => {
+  await cluster.kill(node);
+  cluster.mayEnd(node, false);
+  cluster.start(node);
 };
 
 /** Damages a segment of the log well before its end: a byte changed, or some missing. */
@@ -61,9 +61,9 @@ function damage(prng: Prng, folder: string): string {
 
 /** A node with a damaged log must refuse to start and name the file; then it gets its bytes back. */
 const damagedStore: Begin = async (scene, node) => {
-  const { flock, network, prng } = scene;
-  await flock.kill(node);
-  flock.mayEnd(node, true);
+  const { cluster, network, prng } = scene;
+  await cluster.kill(node);
+  cluster.mayEnd(node, true);
   const log = join(node.data, 'log');
   const kept = join(node.disk.dir, 'kept');
   rmSync(kept, { recursive: true, force: true });
@@ -71,19 +71,19 @@ const damagedStore: Begin = async (scene, node) => {
   const file = damage(prng, log);
   const before = readFileSync(node.logFile, 'utf8').length;
   // If it did start, it must not be able to harm the others: its bytes are put back afterwards.
-  for (const other of flock.nodes) {
+  for (const other of cluster.nodes) {
     if (other === node) continue;
     await network.cut(node.number, other.number);
     await network.cut(other.number, node.number);
   }
-  flock.start(node);
-  const code = await flock.ended(node, refusalMsMax);
+  cluster.start(node);
+  const code = await cluster.ended(node, refusalMsMax);
   const said = readFileSync(node.logFile, 'utf8').slice(before);
   if (code === null) scene.finding(`${node.name} started with a damaged ${file}`);
   else if (code === 0 || !said.includes(file))
     scene.finding(`${node.name} ended with ${code} and does not name ${file}: ${said.slice(-300)}`);
   return async () => {
-    await flock.kill(node);
+    await cluster.kill(node);
     rmSync(log, { recursive: true });
     cpSync(kept, log, { recursive: true });
     // Else a power cut soon after would damage it again.
@@ -94,8 +94,8 @@ const damagedStore: Begin = async (scene, node) => {
 
 const isolate =
   (out: boolean, into: boolean): Begin =>
-  async ({ flock, network }, node) => {
-    for (const other of flock.nodes) {
+  async ({ cluster, network }, node) => {
+    for (const other of cluster.nodes) {
       if (other === node) continue;
       if (out) await network.cut(node.number, other.number);
       if (into) await network.cut(other.number, node.number);
@@ -107,16 +107,16 @@ const network = (name: string, begin: Begin): Fault => ({ name, exclusive: false
 const machine = (name: string, begin: Begin): Fault => ({ name, exclusive: true, begin });
 
 /** Power fails everywhere at once: what was not synced is gone, and everything that was is there. */
-const powerCut: Begin = async ({ flock }) => {
-  const { nodes } = flock;
-  for (const node of nodes) flock.mayEnd(node, true);
+const powerCut: Begin = async ({ cluster }) => {
+  const { nodes } = cluster;
+  for (const node of nodes) cluster.mayEnd(node, true);
   await Promise.all(nodes.map((node) => node.disk.abort()));
-  await Promise.all(nodes.map((node) => flock.kill(node)));
+  await Promise.all(nodes.map((node) => cluster.kill(node)));
   return async () => {
     for (const node of nodes) {
       await node.disk.repair();
-      flock.mayEnd(node, false);
-      flock.start(node);
+      cluster.mayEnd(node, false);
+      cluster.start(node);
     }
   };
 };
@@ -124,19 +124,19 @@ const powerCut: Begin = async ({ flock }) => {
 export const faults: readonly Fault[] = [
   { ...machine('power cut', powerCut), whole: true },
   machine('kill', async (scene, node) => {
-    await scene.flock.kill(node);
-    return async () => scene.flock.start(node);
+    await scene.cluster.kill(node);
+    return async () => scene.cluster.start(node);
   }),
   machine('kill and start at once', async (scene, node) => {
     await restart(scene, node);
     return nothing;
   }),
-  machine('stop and continue', async ({ flock }, node) => {
-    flock.stop(node);
-    return async () => flock.resume(node);
+  machine('stop and continue', async ({ cluster }, node) => {
+    cluster.stop(node);
+    return async () => cluster.resume(node);
   }),
   machine('disk full', async (scene, node) => {
-    scene.flock.mayEnd(node, true);
+    scene.cluster.mayEnd(node, true);
     await node.disk.fill();
     return async () => {
       node.disk.free();
@@ -152,10 +152,10 @@ export const faults: readonly Fault[] = [
     return () => slow;
   }),
   machine('disk read-only', async (scene, node) => {
-    scene.flock.mayEnd(node, true);
+    scene.cluster.mayEnd(node, true);
     await node.disk.abort();
     return async () => {
-      await scene.flock.kill(node);
+      await scene.cluster.kill(node);
       await node.disk.repair();
       await restart(scene, node);
     };
@@ -190,8 +190,9 @@ export const faults: readonly Fault[] = [
     await net.reset(a.number, b.number);
     return nothing;
   }),
-  network('reset by everybody', async ({ flock, network: net }, node) => {
-    for (const other of flock.nodes) if (other !== node) await net.reset(node.number, other.number);
+  network('reset by everybody', async ({ cluster, network: net }, node) => {
+    for (const other of cluster.nodes)
+      if (other !== node) await net.reset(node.number, other.number);
     return nothing;
   }),
   network('thin link', async ({ network: net, prng }, node) => {
@@ -215,11 +216,11 @@ interface Choice {
 /** Long enough that another one leads and something is written there. */
 const directedMs = [2500, 4000] as const;
 
-async function aim({ prng, flock, leader }: Scene, directed: Directed): Promise<Choice[]> {
+async function aim({ prng, cluster, leader }: Scene, directed: Directed): Promise<Choice[]> {
   const leads = await leader();
   // Nobody leads just now: there is nothing to aim at until somebody does.
   if (leads === null) return [];
-  const others = flock.nodes.filter((node) => node !== leads);
+  const others = cluster.nodes.filter((node) => node !== leads);
   const name = prng.pick(directed.faults);
   const fault = faults.find((each) => each.name === name);
   if (fault === undefined) throw new Error(`no fault is called ${name}`);
@@ -228,15 +229,15 @@ async function aim({ prng, flock, leader }: Scene, directed: Directed): Promise<
   return [{ fault, node: follower, other: leads }];
 }
 
-async function choose({ prng, flock, leader }: Scene): Promise<Choice[]> {
+async function choose({ prng, cluster, leader }: Scene): Promise<Choice[]> {
   const count = 1 + (prng.chance(0.5) ? 1 : 0) + (prng.chance(0.25) ? 1 : 0);
   const leads = await leader();
   const taken = new Set<ChaosNode>();
   const chosen: Choice[] = [];
   for (let i = 0; i < count; i++) {
     const fault = prng.pick(faults);
-    const node = leads !== null && prng.chance(0.5) ? leads : prng.pick(flock.nodes);
-    const other = prng.pick(flock.nodes.filter((each) => each !== node));
+    const node = leads !== null && prng.chance(0.5) ? leads : prng.pick(cluster.nodes);
+    const other = prng.pick(cluster.nodes.filter((each) => each !== node));
     if ((fault.exclusive && taken.has(node)) || fault.fits?.(node) === false) continue;
     if (fault.whole && chosen.length > 0) continue;
     if (fault.exclusive) taken.add(node);

@@ -138,7 +138,7 @@ function stepsOf(invocations: readonly Invocation[]): Step[] {
 }
 
 /** Steps done so far: all below `low`, and those in `above`; the version that stands. */
-interface Place {
+interface Position {
   readonly low: number;
   readonly above: readonly number[];
   readonly version: number;
@@ -151,7 +151,7 @@ function after({ needs, makes, not }: Step, version: number): number | null {
   return makes > version ? makes : null;
 }
 
-function withDone(place: Place, i: number, version: number): Place {
+function withDone(place: Position, i: number, version: number): Position {
   if (i !== place.low) {
     const above = [...place.above, i].sort((a, b) => a - b);
     return { low: place.low, above, version };
@@ -166,7 +166,7 @@ function withDone(place: Place, i: number, version: number): Place {
 }
 
 /** What may come next: steps not done that began before the first of those has ended. */
-function candidates(steps: readonly Step[], { low, above }: Place): number[] {
+function candidates(steps: readonly Step[], { low, above }: Position): number[] {
   const found: number[] = [];
   let firstEndMs = Infinity;
   for (let i = low; i < steps.length; i++) {
@@ -183,7 +183,7 @@ function candidates(steps: readonly Step[], { low, above }: Place): number[] {
  * Where to go from here. What fits and changes nothing may be placed at once: nothing is lost. And
  * versions only grow, so a write that leaves a lower one behind leads nowhere.
  */
-function choices(steps: readonly Step[], place: Place): { i: number; version: number }[] {
+function choices(steps: readonly Step[], place: Position): { i: number; version: number }[] {
   const open = candidates(steps, place);
   const lowest = Math.min(...open.map((i) => steps[i]?.makes ?? Infinity));
   const fitting = open.flatMap((i) => {
@@ -195,9 +195,9 @@ function choices(steps: readonly Step[], place: Place): { i: number; version: nu
 }
 
 function search(key: string, steps: readonly Step[], stepsMax: number): Verdict {
-  const start: Place = { low: 0, above: [], version: 0 };
+  const start: Position = { low: 0, above: [], version: 0 };
   const seen = new Set<string>();
-  const stack: Place[] = [start];
+  const stack: Position[] = [start];
   let deepest = start;
   for (let place = stack.pop(); place !== undefined; place = stack.pop()) {
     if (place.low === steps.length)

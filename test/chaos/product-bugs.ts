@@ -18,9 +18,9 @@ export const productBugs: readonly ProductBug[] = [
     edits: [
       {
         file: 'consensus/read-index.ts',
-        find: 'readDesk.pending.set(id, { id, ref, deadlineMs, sentTo: null, sentMs: 0, index: null });',
+        find: 'pendingReads.pending.set(id, { id, ref, deadlineMs, sentTo: null, sentMs: 0, index: null });',
         replace:
-          'readDesk.pending.set(id, { id, ref, deadlineMs, sentTo: null, sentMs: 0, index: core.applied });',
+          'pendingReads.pending.set(id, { id, ref, deadlineMs, sentTo: null, sentMs: 0, index: core.applied });',
       },
     ],
     faults: ['isolated', 'hears nobody'],

@@ -12,7 +12,7 @@ import { compare, createWriter, readIndex, type Writer } from '../e2e/writer.ts'
 import { type ActingRecord, actingIntervals, overlaps, staleOrders } from './acting.ts';
 import { readLogs } from './checker.ts';
 import { type Clients, createClients, type Plant } from './clients.ts';
-import { type ChaosNode, createFlock, type Flock } from './cluster.ts';
+import { type ChaosNode, type Cluster, createCluster } from './cluster.ts';
 import { type Directed, episode, type Scene } from './faults.ts';
 import { judgeHistory } from './linearizability.ts';
 import { createNetwork } from './network.ts';
@@ -43,7 +43,7 @@ export interface RoundResult {
   readonly orders: number;
 }
 
-const flocks: readonly (readonly string[])[] = [
+const clusters: readonly (readonly string[])[] = [
   ['master-1', 'master-2', 'worker-1'],
   ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'],
   ['master-1', 'master-2', 'worker-1', 'worker-2', 'worker-3'],
@@ -59,12 +59,12 @@ const [liesMin, lieMsMax] = [4, 120_000];
 
 const say = (text: string): void => void process.stderr.write(`${text}\n`);
 
-async function addContent(flock: Flock, node: ChaosNode): Promise<void> {
+async function addContent(cluster: Cluster, node: ChaosNode): Promise<void> {
   for (let i = 1; i <= pins; i++) {
     const response = await fetch(`${node.url}/v1/content?name=pin-${i}&min=2&max=3`, {
       method: 'POST',
       headers: {
-        authorization: `Bearer ${flock.token(node)}`,
+        authorization: `Bearer ${cluster.token(node)}`,
         'content-type': 'application/octet-stream',
       },
       body: Buffer.alloc(contentBytes, i),
@@ -73,9 +73,9 @@ async function addContent(flock: Flock, node: ChaosNode): Promise<void> {
   }
 }
 
-async function leaderOf(flock: Flock): Promise<ChaosNode | null> {
-  const pages = await Promise.all(flock.nodes.map(flock.page));
-  return flock.nodes.find((_, i) => pages[i]?.election.acting === true) ?? null;
+async function leaderOf(cluster: Cluster): Promise<ChaosNode | null> {
+  const pages = await Promise.all(cluster.nodes.map(cluster.page));
+  return cluster.nodes.find((_, i) => pages[i]?.election.acting === true) ?? null;
 }
 
 /**
@@ -83,14 +83,14 @@ async function leaderOf(flock: Flock): Promise<ChaosNode | null> {
  * what comes no nearer for a while is missing.
  */
 async function audit(
-  flock: Flock,
+  cluster: Cluster,
   node: ChaosNode,
   writer: Writer,
   findings: string[],
 ): Promise<void> {
   let least = Number.POSITIVE_INFINITY;
   for (let nearerAtMs = performance.now(); ; await wait(200)) {
-    const there = await readIndex(node.url, 'k', flock.token(node)).catch(() => null);
+    const there = await readIndex(node.url, 'k', cluster.token(node)).catch(() => null);
     const { lost, doubled } =
       there === null
         ? { lost: ['it does not answer'], doubled: [] }
@@ -113,19 +113,21 @@ async function audit(
 }
 
 /** Everything works again: one leader, everybody has everything, the copies are there. */
-async function settle(flock: Flock, writer: Writer, findings: string[]): Promise<void> {
-  await flock.leader(settleMsMax);
+async function settle(cluster: Cluster, writer: Writer, findings: string[]): Promise<void> {
+  await cluster.leader(settleMsMax);
   await writer.stop();
-  await Promise.all(flock.nodes.map((node) => audit(flock, node, writer, findings)));
+  await Promise.all(cluster.nodes.map((node) => audit(cluster, node, writer, findings)));
   await until(
     'all pins have their copies',
     async () => {
-      const page = await leaderOf(flock).then((node) => (node === null ? null : flock.page(node)));
+      const page = await leaderOf(cluster).then((node) =>
+        node === null ? null : cluster.page(node),
+      );
       const seen = page?.replication ?? null;
       const proved = seen?.underReplicated === 0 && seen.checking === 0;
       return proved && seen.pins >= pins ? true : null;
     },
-    { deadlineMs: settleMsMax, everyMs: 200, seen: async () => leaderOf(flock) },
+    { deadlineMs: settleMsMax, everyMs: 200, seen: async () => leaderOf(cluster) },
   ).catch((thrown: Error) => findings.push(thrown.message));
 }
 
@@ -166,20 +168,20 @@ function laterTerms(records: readonly ActingRecord[], atMs: number): number {
 }
 
 interface Judged {
-  readonly flock: Flock;
+  readonly cluster: Cluster;
   readonly clients: Clients;
   readonly findings: string[];
   readonly settledAtMs: number;
 }
 
-function judge({ flock, clients, findings, settledAtMs }: Judged) {
-  const logged = readLogs(flock.nodes.map(({ logFile }) => logFile));
-  const intervals = actingIntervals(logged.acting, flock.ends);
+function judge({ cluster, clients, findings, settledAtMs }: Judged) {
+  const logged = readLogs(cluster.nodes.map(({ logFile }) => logFile));
+  const intervals = actingIntervals(logged.acting, cluster.ends);
   for (const pair of overlaps(intervals))
     findings.push(`two acted at once: ${JSON.stringify(pair)}`);
   for (const order of staleOrders(logged.orders))
     findings.push(`an order of an old fence was executed: ${JSON.stringify(order)}`);
-  findings.push(...flock.surprises, ...logged.fatal);
+  findings.push(...cluster.surprises, ...logged.fatal);
   const verdict = judgeHistory(clients.history());
   if (verdict.type !== 'linearizable') findings.push(JSON.stringify(verdict));
   return {
@@ -193,20 +195,20 @@ function judge({ flock, clients, findings, settledAtMs }: Judged) {
 
 async function worldOf(round: Round, prng: Prng) {
   const plain = round.lossy !== null || round.directed !== null;
-  const names = plain ? (flocks[0] ?? []) : prng.pick(flocks);
+  const names = plain ? (clusters[0] ?? []) : prng.pick(clusters);
   const proxied = round.lossy !== null || (!plain && prng.chance(0.2));
   const network = await createNetwork({ nodes: names.length, proxied });
   const clocks = plain ? [] : [prng.pick(names)];
-  const flock = await createFlock({ dir: round.dir, names, network, clocks, timing });
+  const cluster = await createCluster({ dir: round.dir, names, network, clocks, timing });
   say(`round ${round.seed}: ${names.join(', ')}; ${proxied ? 'proxied' : 'routed'}`);
-  for (const node of flock.nodes) flock.start(node);
-  await flock.leader(settleMsMax);
-  await addContent(flock, flock.nodes[0] as ChaosNode);
+  for (const node of cluster.nodes) cluster.start(node);
+  await cluster.leader(settleMsMax);
+  await addContent(cluster, cluster.nodes[0] as ChaosNode);
   if (round.lossy !== null) {
     network.delay(round.lossy.ms, round.lossy.jitterMs);
     await network.loss(round.lossy.loss);
   } else if (proxied) network.delay(prng.range(1, 40), prng.range(0, 20));
-  return { network, flock };
+  return { network, cluster };
 }
 
 async function play(round: Round): Promise<RoundResult> {
@@ -214,41 +216,41 @@ async function play(round: Round): Promise<RoundResult> {
   const findings: string[] = [];
   const faults = new Map<string, number>();
   mkdirSync(round.dir, { recursive: true });
-  const { network, flock } = await worldOf(round, prng);
+  const { network, cluster } = await worldOf(round, prng);
   const settledAtMs = Number(process.hrtime.bigint()) / 1e6 + settledMs;
   const aimed: Scene['aimed'] = { at: null };
   const clients = createClients({
-    ...{ flock, prng: createPrng(round.seed + 1), plant: round.plant },
+    ...{ cluster, prng: createPrng(round.seed + 1), plant: round.plant },
     focus: () => aimed.at,
   });
   const turns = createPrng(round.seed + 2);
   const writer = createWriter({
     target: () => {
-      const node = turns.pick(flock.nodes);
-      return { url: node.url, token: flock.token(node) };
+      const node = turns.pick(cluster.nodes);
+      return { url: node.url, token: cluster.token(node) };
     },
     prefix: 'k',
     lanes: 2,
   });
-  const leader = () => leaderOf(flock);
+  const leader = () => leaderOf(cluster);
   const finding = (text: string): void => void findings.push(text);
-  const scene: Scene = { flock, network, prng, leader, finding, aimed };
+  const scene: Scene = { cluster, network, prng, leader, finding, aimed };
   await burn(round, scene, clients.lies, faults);
   const electionsEndMs = Number(process.hrtime.bigint()) / 1e6;
   await clients.stop();
-  await settle(flock, planted(writer, round.plant), findings).catch((thrown: Error) =>
+  await settle(cluster, planted(writer, round.plant), findings).catch((thrown: Error) =>
     findings.push(thrown.message),
   );
   say(`judging after ${Math.round(electionsEndMs - settledAtMs + settledMs)} ms`);
-  await flock.stopAll();
+  await cluster.stopAll();
   network.close();
-  const judged = judge({ flock, clients, findings, settledAtMs });
+  const judged = judge({ cluster, clients, findings, settledAtMs });
   if (findings.length > 0)
     writeFileSync(join(round.dir, 'history.json'), JSON.stringify(clients.history()));
   return {
     seed: round.seed,
     findings,
-    nodes: flock.nodes.map(({ name }) => name),
+    nodes: cluster.nodes.map(({ name }) => name),
     faults: Object.fromEntries(faults),
     acknowledged: writer.acknowledged.size,
     answers: Object.fromEntries(clients.counts),

@@ -2,9 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createEmbeddedEngine } from '../../src/content/embedded/embedded-engine.ts';
-import { type ContentFlock, contentConformance } from './content.ts';
+import { type ContentCluster, contentConformance } from './content.ts';
 
-async function openEmbedded(): Promise<ContentFlock> {
+async function openEmbedded(): Promise<ContentCluster> {
   const base = await mkdtemp(join(tmpdir(), 'bellwether-content-'));
   const engines = ['a', 'b', 'c'].map((name) =>
     createEmbeddedEngine(

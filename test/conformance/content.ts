@@ -9,7 +9,7 @@ import { present } from '../../src/base/assert.ts';
 import { createPrng } from '../../src/base/prng.ts';
 import type { AddEntry, ContentEngine, PinStatus } from '../../src/content/api.ts';
 
-export interface ContentFlock {
+export interface ContentCluster {
   readonly engines: readonly ContentEngine[];
   close(): Promise<void>;
 }
@@ -75,23 +75,23 @@ export const nobodysCid = (seed: number): string => {
   return bits > 0 ? text + alphabet[(value << (5 - bits)) & 31] : text;
 };
 
-export function contentConformance(name: string, open: () => Promise<ContentFlock>): void {
+export function contentConformance(name: string, open: () => Promise<ContentCluster>): void {
   describe(`${name}: what every content engine does`, () => {
-    let flock: ContentFlock;
+    let cluster: ContentCluster;
     let first: ContentEngine;
     let second: ContentEngine;
     let third: ContentEngine;
 
     beforeAll(async () => {
-      flock = await open();
-      first = present(flock.engines[0], 'first engine');
-      second = present(flock.engines[1], 'second engine');
-      third = present(flock.engines[2], 'third engine');
+      cluster = await open();
+      first = present(cluster.engines[0], 'first engine');
+      second = present(cluster.engines[1], 'second engine');
+      third = present(cluster.engines[2], 'third engine');
       first.setProviders([second.provider(), third.provider()]);
       second.setProviders([first.provider(), third.provider()]);
       third.setProviders([first.provider(), second.provider()]);
     });
-    afterAll(() => flock.close());
+    afterAll(() => cluster.close());
 
     test('a single file has its own CID and no folder around it', async () => {
       const bytes = bytesOf(1, 1000);

@@ -1,17 +1,17 @@
 /** Adds a file made of `text` through a node of a flock; its CID. */
-import type { Flock } from '../e2e/cluster.ts';
+import type { Cluster } from '../e2e/cluster.ts';
 
 export async function addFile(
-  flock: Pick<Flock, 'node' | 'token'>,
+  cluster: Pick<Cluster, 'node' | 'token'>,
   name: string,
   text: string,
   { min, max }: { readonly min: number; readonly max: number },
 ): Promise<string> {
-  const { url } = flock.node(name);
+  const { url } = cluster.node(name);
   const response = await fetch(`${url}/v1/content?name=${text}&min=${min}&max=${max}`, {
     method: 'POST',
     headers: {
-      authorization: `Bearer ${flock.token(name)}`,
+      authorization: `Bearer ${cluster.token(name)}`,
       'content-type': 'application/octet-stream',
     },
     body: text.repeat(1000),

@@ -17,11 +17,11 @@ import {
   overview,
   realtime,
 } from '../../src/http/compat/schemas.ts';
-import { createFlock, type Flock, until } from '../e2e/cluster.ts';
+import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { daemonBinary } from './binaries.ts';
 
 const name = 'master-1';
-let flock: Flock;
+let cluster: Cluster;
 /** The kubo that was seen running; ended at last by its own pid, if it still is. */
 let pid: number | null = null;
 
@@ -42,9 +42,9 @@ beforeAll(async () => {
     ipfs: { mode: 'managed', network: 'local', ports: { rpc, gateway, swarm } },
     lotus: { mode: 'managed', binary: join(tmpdir(), 'no-lotus-here') },
   };
-  flock = await createFlock({ names: [name], daemons });
-  flock.startAll();
-  await flock.leader(60_000);
+  cluster = await createCluster({ names: [name], daemons });
+  cluster.startAll();
+  await cluster.leader(60_000);
 });
 
 afterAll(async () => {
@@ -54,8 +54,8 @@ afterAll(async () => {
     } catch (thrown) {
       if ((thrown as NodeJS.ErrnoException).code !== 'ESRCH') throw thrown;
     }
-  if (flock.node(name).running()) await flock.signal(name, 'SIGTERM');
-  await flock.stop();
+  if (cluster.node(name).running()) await cluster.signal(name, 'SIGTERM');
+  await cluster.stop();
 });
 
 async function call<T extends z.ZodType>(
@@ -64,10 +64,10 @@ async function call<T extends z.ZodType>(
   path: string,
   body?: unknown,
 ): Promise<z.infer<T>> {
-  const response = await fetch(`${flock.node(name).url}${path}`, {
+  const response = await fetch(`${cluster.node(name).url}${path}`, {
     method,
     headers: {
-      authorization: `Bearer ${flock.token(name)}`,
+      authorization: `Bearer ${cluster.token(name)}`,
       ...(body === undefined ? {} : { 'content-type': 'application/json' }),
     },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
@@ -148,7 +148,7 @@ test('a kubo that hangs holds up no read, and is told as what it is', async () =
   process.stdout.write(`reads beside a hung kubo: median ${median.toFixed(1)} ms\n`);
   // Its own look waits for three seconds; a read never does.
   expect(median).toBeLessThan(1000);
-  const live = await fetch(`${flock.node(name).url}/livez`);
+  const live = await fetch(`${cluster.node(name).url}/livez`);
   expect(live.status).toBe(200);
   process.kill(pid ?? 0, 'SIGCONT');
   await ipfsUntil('healthy again', ({ health }) => health === 'healthy');

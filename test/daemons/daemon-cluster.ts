@@ -5,18 +5,18 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { DaemonView } from '../../src/daemons/api.ts';
-import { createFlock, type Flock, freePorts, getJson } from '../e2e/cluster.ts';
+import { type Cluster, createCluster, freePorts, getJson } from '../e2e/cluster.ts';
 import { daemonsFolder } from './binaries.ts';
 
 const portsPerNode = 9;
 
-export interface DaemonFlock extends Flock {
+export interface DaemonCluster extends Cluster {
   daemons(name: string): Promise<DaemonView[]>;
   daemon(name: string, type: string): Promise<DaemonView | null>;
   end(): Promise<void>;
 }
 
-export interface DaemonFlockOptions {
+export interface DaemonClusterOptions {
   readonly names: readonly string[];
   readonly workersMayLead: boolean;
   /** Added to what every kubo is set to. */
@@ -38,11 +38,11 @@ function daemonsConfig(ports: readonly number[]) {
   };
 }
 
-export async function createDaemonFlock(options: DaemonFlockOptions): Promise<DaemonFlock> {
+export async function createDaemonCluster(options: DaemonClusterOptions): Promise<DaemonCluster> {
   const { names, workersMayLead } = options;
   process.env.BELLWETHER_DAEMONS_DIR ??= daemonsFolder();
   const ports = await freePorts(names.length * portsPerNode);
-  const flock = await createFlock({
+  const cluster = await createCluster({
     names,
     timing: { holdMs: 3000, voterGraceMs: 3000, repairGraceMs: 5000 },
     configOf: (name) => {
@@ -56,7 +56,7 @@ export async function createDaemonFlock(options: DaemonFlockOptions): Promise<Da
   const pids = new Set<number>();
 
   async function daemons(name: string): Promise<DaemonView[]> {
-    const url = `${flock.node(name).url}/v1/daemons`;
+    const url = `${cluster.node(name).url}/v1/daemons`;
     const page = await getJson<{ daemons: DaemonView[] }>(url);
     for (const { pid } of page?.daemons ?? []) if (pid !== null) pids.add(pid);
     return page?.daemons ?? [];
@@ -72,18 +72,18 @@ export async function createDaemonFlock(options: DaemonFlockOptions): Promise<Da
   }
 
   return {
-    ...flock,
+    ...cluster,
     daemons,
     daemon: async (name, type) => (await daemons(name)).find((one) => one.type === type) ?? null,
     end: async () => {
-      const living = flock.nodes.filter((node) => node.running());
+      const living = cluster.nodes.filter((node) => node.running());
       await Promise.all(living.map(({ name }) => daemons(name)));
       await Promise.race([
-        Promise.all(living.map(({ name }) => flock.signal(name, 'SIGTERM'))),
+        Promise.all(living.map(({ name }) => cluster.signal(name, 'SIGTERM'))),
         wait(30_000),
       ]);
       endLeftOver();
-      await flock.stop();
+      await cluster.stop();
     },
   };
 }

@@ -11,9 +11,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import { allocations, askId, ownPins, pingingPeers } from '../../src/daemons/cluster/rest.ts';
 import { createDaemonClient, type DaemonClient } from '../../src/daemons/daemon-client.ts';
-import { lookAt, takeStock } from '../../src/daemons/kubo/kubo-rpc.ts';
+import { probeKubo, takeStock } from '../../src/daemons/kubo/kubo-rpc.ts';
 import { freePorts, getJson, until } from '../e2e/cluster.ts';
-import { createDaemonFlock, createReader, type DaemonFlock } from '../e2e/daemon-cluster.ts';
+import { createDaemonCluster, createReader, type DaemonCluster } from '../e2e/daemon-cluster.ts';
 import {
   lotusMethods,
   type RpcServer,
@@ -31,7 +31,7 @@ const types = ['ipfs', 'ipfs_cluster_service', 'ipfs_cluster_follow', 'lotus'] a
 const proxies = {} as Record<(typeof types)[number], FaultProxy>;
 const foreign: ForeignDaemon[] = [];
 let lotus: RpcServer;
-let flock: DaemonFlock;
+let cluster: DaemonCluster;
 /** Where the service itself answers, past its proxy. */
 let serviceUrl = '';
 let cids: string[] = [];
@@ -59,7 +59,7 @@ const allWell = () =>
   until(
     'every daemon answers',
     async () => {
-      const views = await Promise.all(types.map((type) => flock.view(name, type)));
+      const views = await Promise.all(types.map((type) => cluster.view(name, type)));
       return views.every((view) => view?.state === 'running' && view.checkError === null)
         ? true
         : null;
@@ -67,7 +67,7 @@ const allWell = () =>
     {
       deadlineMs: 90_000,
       everyMs: 200,
-      seen: () => Promise.all(types.map((t) => flock.view(name, t))),
+      seen: () => Promise.all(types.map((t) => cluster.view(name, t))),
     },
   );
 
@@ -80,9 +80,9 @@ async function proxyService(real: number, api: number): Promise<void> {
   await until(
     'the service itself answers',
     async () => ((await getJson(`${serviceUrl}/id`)) === null ? null : true),
-    { deadlineMs: 90_000, everyMs: 200, seen: () => flock.view(name, 'ipfs_cluster_service') },
+    { deadlineMs: 90_000, everyMs: 200, seen: () => cluster.view(name, 'ipfs_cluster_service') },
   );
-  const chosen = (await flock.view(name, 'ipfs_cluster_service'))?.ports.api;
+  const chosen = (await cluster.view(name, 'ipfs_cluster_service'))?.ports.api;
   expect(chosen).toBe(api);
   proxies.ipfs_cluster_service = await createFaultProxy(serviceUrl, api);
 }
@@ -95,15 +95,15 @@ beforeAll(async () => {
   proxies.ipfs = await createFaultProxy(kubo.url);
   proxies.lotus = await createFaultProxy(lotus.url);
   writeFileSync(join(folder, 'token'), rpcToken);
-  const [api = 0, real = 0, proxy, cluster, pinning, followProxy = 0] = await freePorts(6);
-  flock = await createDaemonFlock([name], {
+  const [api = 0, real = 0, proxy, swarm, pinning, followProxy = 0] = await freePorts(6);
+  cluster = await createDaemonCluster([name], {
     checkMs: 300,
     unresponsiveMs: 86_400_000,
     ipfs: { mode: 'external', url: proxies.ipfs.url },
     ipfs_cluster_service: {
       mode: 'managed',
       autoHeal: false,
-      ports: { api, proxy, cluster, pinning },
+      ports: { api, proxy, cluster: swarm, pinning },
       settings: { CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: `/ip4/127.0.0.1/tcp/${real}` },
     },
     ipfs_cluster_follow: { mode: 'external', url: `http://127.0.0.1:${followProxy}` },
@@ -113,12 +113,12 @@ beforeAll(async () => {
       auth: { type: 'bearer', file: join(folder, 'token') },
     },
   });
-  flock.start(name);
-  await flock.leader();
+  cluster.start(name);
+  await cluster.leader();
   await proxyService(real, api);
-  const template = new URL('/v1/federation/service.json', flock.node(name).url);
+  const template = new URL('/v1/federation/service.json', cluster.node(name).url);
   template.username = 'bellwether';
-  template.password = flock.token(name);
+  template.password = cluster.token(name);
   const initUrl = template.href;
   const follow = { folder: join(folder, 'follow'), name: 'bellwether', kubo: kubo.url, initUrl };
   const follower = await startFollow(follow);
@@ -127,7 +127,7 @@ beforeAll(async () => {
   await allWell();
   cids = (
     await Promise.all(
-      ['one', 'two', 'three'].map((text) => addFile(flock, name, text, { min: 1, max: 1 })),
+      ['one', 'two', 'three'].map((text) => addFile(cluster, name, text, { min: 1, max: 1 })),
     )
   ).sort();
   await until(
@@ -138,7 +138,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await flock.stop();
+  await cluster.stop();
   for (const daemon of [...foreign].reverse()) await daemon.end();
   await Promise.all(Object.values(proxies).map((proxy) => proxy.close()));
   await lotus.close();
@@ -198,7 +198,7 @@ describe('an answer that is cut off, at every byte, is an error', () => {
   });
 
   test.each([
-    ['/api/v0/id', lookAt],
+    ['/api/v0/id', probeKubo],
     ['/api/v0/pin/ls?type=recursive&stream=true', takeStock],
   ] as const)('kubo %s', async (path, ask) => {
     await cutEverywhere(proxies.ipfs, path, 'POST', ask);
@@ -252,7 +252,7 @@ test('reads end while the answer of every daemon is held back', async () => {
       async () => {
         const before = waiting();
         const fromMs = performance.now();
-        const response = await fetch(`${flock.node(name).url}${path}`);
+        const response = await fetch(`${cluster.node(name).url}${path}`);
         await response.arrayBuffer();
         expect([path, response.status]).toEqual([path, 200]);
         tookMs.push(performance.now() - fromMs);
@@ -285,7 +285,7 @@ const reasons: Record<(typeof faults)[number], RegExp> = {
 test.each(faults)(
   'every daemon spoiled by %s: shown, survived, nothing unpinned',
   async (fault) => {
-    const livez = createReader(`${flock.node(name).url}/livez`);
+    const livez = createReader(`${cluster.node(name).url}/livez`);
     const listed = (): number =>
       proxies.ipfs_cluster_service.asked.filter(({ path }) => path.startsWith('/allocations'))
         .length;
@@ -295,13 +295,13 @@ test.each(faults)(
       const view = await until(
         `${type} shows why`,
         async () => {
-          const seen = await flock.view(name, type);
+          const seen = await cluster.view(name, type);
           return seen?.checkError != null && reasons[fault].test(seen.checkError) ? seen : null;
         },
-        { deadlineMs: 60_000, everyMs: 100, seen: () => flock.view(name, type) },
+        { deadlineMs: 60_000, everyMs: 100, seen: () => cluster.view(name, type) },
       );
       const backend = type === 'ipfs_cluster_service' ? 'ipfs_cluster' : type;
-      const url = `${flock.node(name).url}/api/dashboard/backends/${backend}/status`;
+      const url = `${cluster.node(name).url}/api/dashboard/backends/${backend}/status`;
       const page = await getJson<{ data: { health: string; errors: { error: string }[] } }>(url);
       expect([type, page?.data.health]).not.toEqual([type, 'healthy']);
       expect(page?.data.errors.length, `${type}: ${view.checkError}`).toBeGreaterThan(0);
@@ -309,12 +309,12 @@ test.each(faults)(
     await until(
       'the mirror says that it can not',
       async () => {
-        const page = (await flock.status(name)) as unknown as {
+        const page = (await cluster.status(name)) as unknown as {
           federation: { mirror: { code: string | null } };
         };
         return page.federation.mirror.code;
       },
-      { deadlineMs: 60_000, everyMs: 100, seen: () => flock.status(name) },
+      { deadlineMs: 60_000, everyMs: 100, seen: () => cluster.status(name) },
     );
     await until('the mirror asks for the pinset', () => listed() > before || null, {
       deadlineMs: 90_000,
@@ -331,9 +331,9 @@ test('a removal waits while the pinset comes cut off, and is done once it comes 
   const proxy = proxies.ipfs_cluster_service;
   const [gone = '', ...rest] = cids;
   proxy.spoil({ type: 'cut' }, /allocations/);
-  const response = await fetch(`${flock.node(name).url}/v1/pins/${gone}`, {
+  const response = await fetch(`${cluster.node(name).url}/v1/pins/${gone}`, {
     method: 'DELETE',
-    headers: { authorization: `Bearer ${flock.token(name)}` },
+    headers: { authorization: `Bearer ${cluster.token(name)}` },
   });
   expect(response.ok).toBe(true);
   const asked = () => proxy.asked.filter(({ path }) => path.startsWith('/allocations')).length;

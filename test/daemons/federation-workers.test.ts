@@ -7,29 +7,29 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { FederationPage } from '../../src/agent/daemon-services.ts';
 import { getJson, until } from '../e2e/cluster.ts';
 import { addFile } from './add-file.ts';
-import { createDaemonFlock, type DaemonFlock } from './daemon-cluster.ts';
+import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 
 const names = ['master-1', 'master-2', 'worker-1'];
 const type = 'ipfs_cluster_service';
-let flock: DaemonFlock;
+let cluster: DaemonCluster;
 
 beforeAll(() =>
-  createDaemonFlock({ names, workersMayLead: true }).then((made) => {
-    flock = made;
-    flock.startAll();
+  createDaemonCluster({ names, workersMayLead: true }).then((made) => {
+    cluster = made;
+    cluster.startAll();
   }),
 );
-afterAll(() => flock.end());
+afterAll(() => cluster.end());
 
 const ask = (name: string, method: string, path: string) =>
-  fetch(`${flock.node(name).url}${path}`, {
+  fetch(`${cluster.node(name).url}${path}`, {
     method,
-    headers: { authorization: `Bearer ${flock.token(name)}` },
+    headers: { authorization: `Bearer ${cluster.token(name)}` },
   });
 
 async function federationOf(name: string): Promise<FederationPage | null> {
   const page = await getJson<{ federation: FederationPage | null }>(
-    `${flock.node(name).url}/status`,
+    `${cluster.node(name).url}/status`,
   );
   return page?.federation ?? null;
 }
@@ -41,7 +41,7 @@ interface Allocation {
 
 /** The pinset as that node's own service has it. */
 async function pinsetOf(name: string): Promise<Allocation[]> {
-  const view = await flock.daemon(name, type);
+  const view = await cluster.daemon(name, type);
   const text = await (await fetch(`${view?.url}/allocations`)).text();
   return text
     .split('\n')
@@ -51,7 +51,7 @@ async function pinsetOf(name: string): Promise<Allocation[]> {
 
 const seen = () =>
   Promise.all(
-    names.map(async (name) => [name, await federationOf(name), await flock.daemon(name, type)]),
+    names.map(async (name) => [name, await federationOf(name), await cluster.daemon(name, type)]),
   );
 const eventually = <T>(what: string, ask: () => Promise<T | null>): Promise<T> =>
   until(what, ask, { deadlineMs: 150_000, everyMs: 300, seen });
@@ -75,7 +75,7 @@ const settled = (leader: string, cid: string, without: readonly string[]): Promi
     const pin = await getJson<{
       allocations: string[];
       copies: { node: string; peerId: string }[];
-    }>(`${flock.node(leader).url}/v1/pins/${cid}`);
+    }>(`${cluster.node(leader).url}/v1/pins/${cid}`);
     const peers = (await federationOf(leader))?.peers ?? [];
     const services = new Map(peers.map(({ node, peerId }) => [node, peerId]));
     // Whoever added it may hold a copy beside the allocated ones for a while, and an allocated
@@ -93,10 +93,10 @@ const settled = (leader: string, cid: string, without: readonly string[]): Promi
   });
 
 test('every node runs a service, all of them trusted, and pins go where the catalog says', async () => {
-  const leader = await flock.leader();
+  const leader = await cluster.leader();
   await eventually('all services run and trust each other', async () => {
     const pages = await Promise.all(names.map(federationOf));
-    const views = await Promise.all(names.map((name) => flock.daemon(name, type)));
+    const views = await Promise.all(names.map((name) => cluster.daemon(name, type)));
     const well = pages.every(
       (page) =>
         page?.peers.length === 3 &&
@@ -104,13 +104,13 @@ test('every node runs a service, all of them trusted, and pins go where the cata
     );
     return well && views.every((view) => view?.finding?.facts.peer_count === 3) ? pages : null;
   });
-  const cid = await addFile(flock, leader, 'two', { min: 2, max: 2 });
+  const cid = await addFile(cluster, leader, 'two', { min: 2, max: 2 });
   await settled(leader, cid, []);
   await everywhere([cid]);
 });
 
 test('a pin moves away from the service of a node that drains', async () => {
-  const leader = await flock.leader();
+  const leader = await cluster.leader();
   const cid = (await pinsetOf(leader))[0]?.cid ?? '';
   const placed = await settled(leader, cid, []);
   const name = [...placed].find((node) => node !== leader) ?? '';
@@ -120,22 +120,22 @@ test('a pin moves away from the service of a node that drains', async () => {
 });
 
 test('a removal reaches every pinset, and a foreign pin in it stays', async () => {
-  const leader = await flock.leader();
+  const leader = await cluster.leader();
   const [{ cid: gone = '' } = {}] = await pinsetOf(leader);
-  const kept = await addFile(flock, leader, 'kept', { min: 1, max: 1 });
+  const kept = await addFile(cluster, leader, 'kept', { min: 1, max: 1 });
   // Pinned by somebody else in the same cluster: no mark of ours, so it is not ours to unpin.
   const foreign = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
-  const view = await flock.daemon(leader, type);
+  const view = await cluster.daemon(leader, type);
   expect((await fetch(`${view?.url}/pins/${foreign}`, { method: 'POST' })).ok).toBe(true);
   expect((await ask(leader, 'DELETE', `/v1/pins/${gone}`)).ok).toBe(true);
   await everywhere([kept, foreign]);
 });
 
 test('a leader without its service keeps pins queued, says so, and catches up', async () => {
-  const leader = await flock.leader();
+  const leader = await cluster.leader();
   expect((await ask(leader, 'POST', `/v1/daemons/${type}/stop`)).ok).toBe(true);
   const before = (await pinsetOf(names.find((name) => name !== leader) ?? '')).length;
-  const cid = await addFile(flock, leader, 'late', { min: 1, max: 1 });
+  const cid = await addFile(cluster, leader, 'late', { min: 1, max: 1 });
   const page = await eventually('the leader says that it has no service', async () => {
     const now = await federationOf(leader);
     return now?.mirror.code === 'no-trusted-service' && now.mirror.pins === 2 ? now : null;

@@ -5,36 +5,36 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { until } from '../e2e/cluster.ts';
 import { addFile } from './add-file.ts';
-import { createDaemonFlock, type DaemonFlock } from './daemon-cluster.ts';
+import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 
-let flock: DaemonFlock;
+let cluster: DaemonCluster;
 
 beforeAll(async () => {
-  flock = await createDaemonFlock({
+  cluster = await createDaemonCluster({
     names: ['master-1', 'master-2', 'worker-1'],
     workersMayLead: false,
   });
-  flock.startAll();
+  cluster.startAll();
 });
-afterAll(() => flock.end());
+afterAll(() => cluster.end());
 
 async function statusOf(name: string) {
-  return (await flock.status(name)) as unknown as {
+  return (await cluster.status(name)) as unknown as {
     federation: { mirror: { state: string; code: string | null; queued: number } } | null;
   } | null;
 }
 
 test('all daemons get running, the follower hears the leader, its pinset is in sync', async () => {
-  const leader = await flock.leader();
-  const cid = await addFile(flock, leader, 'hello', { min: 2, max: 3 });
+  const leader = await cluster.leader();
+  const cid = await addFile(cluster, leader, 'hello', { min: 2, max: 3 });
   const seen = async () =>
     Promise.all(
-      flock.nodes.map(async ({ name }) => [await statusOf(name), await flock.daemons(name)]),
+      cluster.nodes.map(async ({ name }) => [await statusOf(name), await cluster.daemons(name)]),
     );
   await until(
     'every daemon runs',
     async () => {
-      const views = await Promise.all(flock.nodes.map(({ name }) => flock.daemons(name)));
+      const views = await Promise.all(cluster.nodes.map(({ name }) => cluster.daemons(name)));
       const managed = views.flat().filter(({ mode }) => mode === 'managed');
       return managed.length === 6 && managed.every(({ state }) => state === 'running')
         ? true
@@ -45,7 +45,7 @@ test('all daemons get running, the follower hears the leader, its pinset is in s
   await until(
     'the pinset of the follower is in sync',
     async () => {
-      const facts = (await flock.daemon('worker-1', 'ipfs_cluster_follow'))?.finding?.facts;
+      const facts = (await cluster.daemon('worker-1', 'ipfs_cluster_follow'))?.finding?.facts;
       return facts?.pinset_in_sync === true && facts.pinset_expected === 1 ? facts : null;
     },
     { deadlineMs: 200_000, everyMs: 500, seen },
@@ -53,7 +53,7 @@ test('all daemons get running, the follower hears the leader, its pinset is in s
   await until(
     'the mirror of whoever leads by now has nothing left to do',
     async () => {
-      const mirror = (await statusOf(await flock.leader()))?.federation?.mirror;
+      const mirror = (await statusOf(await cluster.leader()))?.federation?.mirror;
       return mirror?.state === 'mirroring' && mirror.queued === 0 ? true : null;
     },
     { deadlineMs: 60_000, everyMs: 500, seen },
@@ -63,9 +63,9 @@ test('all daemons get running, the follower hears the leader, its pinset is in s
 
 test("the follower's settings are made anew over HTTP, and no answer shows its token", async () => {
   const name = 'worker-1';
-  const token = flock.token(name);
+  const token = cluster.token(name);
   const call = async (method: string, path: string, body?: object) => {
-    const response = await fetch(`${flock.node(name).url}/api/dashboard${path}`, {
+    const response = await fetch(`${cluster.node(name).url}/api/dashboard${path}`, {
       method,
       headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
@@ -81,7 +81,7 @@ test("the follower's settings are made anew over HTTP, and no answer shows its t
   expect(settings.service_config.source).toMatch(/^http:\/\/\*\*\*@.*service\.json$/);
   const act = (action: string) =>
     call('POST', '/daemon/action', { daemon_name: 'ipfs_cluster_follow', action });
-  const before = (await flock.daemon(name, 'ipfs_cluster_follow'))?.finding?.facts.peer_id;
+  const before = (await cluster.daemon(name, 'ipfs_cluster_follow'))?.finding?.facts.peer_id;
   expect((await act('stop')).success).toBe(true);
   const made = await call('POST', '/cluster/config/create', {
     ...{ service_type: 'follow', cluster_name: 'bellwether', overwrite: true },
@@ -91,13 +91,13 @@ test("the follower's settings are made anew over HTTP, and no answer shows its t
   await until(
     'the follower is in sync again',
     async () => {
-      const facts = (await flock.daemon(name, 'ipfs_cluster_follow'))?.finding?.facts;
+      const facts = (await cluster.daemon(name, 'ipfs_cluster_follow'))?.finding?.facts;
       return facts?.pinset_in_sync === true && facts.peer_id === before ? true : null;
     },
     {
       deadlineMs: 120_000,
       everyMs: 300,
-      seen: () => flock.daemon(name, 'ipfs_cluster_follow'),
+      seen: () => cluster.daemon(name, 'ipfs_cluster_follow'),
     },
   );
   const libp2p = await call('GET', '/backends/libp2p/status');

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { freePorts, getJson, until } from '../e2e/cluster.ts';
-import { createDaemonFlock, type DaemonFlock } from './daemon-cluster.ts';
+import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 import { type ForeignDaemon, serveJson, startKubo, startService } from './foreign-daemons.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'bellwether-theirs-'));
@@ -19,7 +19,7 @@ const type = 'ipfs_cluster_follow';
 let kubo: ForeignDaemon;
 let service: ForeignDaemon;
 let template: Awaited<ReturnType<typeof serveJson>>;
-let flock: DaemonFlock;
+let cluster: DaemonCluster;
 let cid = '';
 
 /** Adds a file to their kubo and pins it in their cluster, by their own APIs. */
@@ -61,7 +61,7 @@ beforeAll(async () => {
     'master-1': { api: a, cluster: b },
     'worker-1': { api: c, cluster: d },
   };
-  flock = await createDaemonFlock({
+  cluster = await createDaemonCluster({
     names: ['master-1', 'worker-1'],
     workersMayLead: false,
     daemonsOf: (name) => ({
@@ -69,13 +69,13 @@ beforeAll(async () => {
       ipfs_cluster_follow: { mode: 'managed', ports: ports[name], follow: follows[name] },
     }),
   });
-  flock.startAll();
-  await flock.leader();
+  cluster.startAll();
+  await cluster.leader();
   cid = await pinTheirs('what they keep\n'.repeat(100));
 });
 
 afterAll(async () => {
-  await flock.end();
+  await cluster.end();
   await template.close();
   await service.end();
   await kubo.end();
@@ -86,10 +86,10 @@ const followerOf = (name: string, what: string, wanted: (view: DaemonView) => bo
   until(
     `the follower of ${name} ${what}`,
     async () => {
-      const view = await flock.daemon(name, type);
+      const view = await cluster.daemon(name, type);
       return view !== null && wanted(view) ? view : null;
     },
-    { deadlineMs: 120_000, everyMs: 300, seen: () => flock.daemon(name, type) },
+    { deadlineMs: 120_000, everyMs: 300, seen: () => cluster.daemon(name, type) },
   );
 
 test.each(['master-1', 'worker-1'])(
@@ -109,11 +109,11 @@ test.each(['master-1', 'worker-1'])(
       pin_count: 1,
     });
     expect(view.finding?.problems).toEqual([]);
-    const own = await flock.daemon(name, 'ipfs');
+    const own = await cluster.daemon(name, 'ipfs');
     const held = await fetch(`${own?.url}/api/v0/pin/ls?arg=${cid}`, { method: 'POST' });
     expect(held.status).toBe(200);
     const page = await getJson<{ data: Record<string, unknown> }>(
-      `${flock.node(name).url}/api/dashboard/metrics/realtime`,
+      `${cluster.node(name).url}/api/dashboard/metrics/realtime`,
     );
     expect(page?.data.cluster_follow).toMatchObject({
       ...{ status: 'running', api_reachable: true },
@@ -124,7 +124,7 @@ test.each(['master-1', 'worker-1'])(
 
 test('a bootstrap peer that answers nobody is told as that, and nothing is started', async () => {
   const [nobody = 0] = await freePorts(1);
-  const lost = await createDaemonFlock({
+  const lost = await createDaemonCluster({
     names: ['master-1'],
     workersMayLead: false,
     daemonsOf: () => ({
@@ -159,6 +159,6 @@ test('a bootstrap peer that answers nobody is told as that, and nothing is start
 
 test('their service is untouched', async () => {
   expect([service.alive(), kubo.alive()]).toEqual([true, true]);
-  await flock.signal('worker-1', 'SIGTERM');
+  await cluster.signal('worker-1', 'SIGTERM');
   expect([service.alive(), kubo.alive()]).toEqual([true, true]);
 });

@@ -8,12 +8,12 @@ import { createServer, type Server } from 'node:net';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { until } from '../e2e/cluster.ts';
-import { createDaemonFlock, createReader, type DaemonFlock } from '../e2e/daemon-cluster.ts';
+import { createDaemonCluster, createReader, type DaemonCluster } from '../e2e/daemon-cluster.ts';
 import { daemonBinary } from './binaries.ts';
 
 const name = 'master-1';
 const coolDownMs = 15_000;
-let flock: DaemonFlock;
+let cluster: DaemonCluster;
 let foreign: Server;
 let foreignPort = 0;
 
@@ -22,7 +22,7 @@ beforeAll(async () => {
   foreign = createServer((socket) => socket.end('not kubo\n')).listen(0, '127.0.0.1');
   await once(foreign, 'listening');
   foreignPort = (foreign.address() as { port: number }).port;
-  flock = await createDaemonFlock([name], {
+  cluster = await createDaemonCluster([name], {
     coolDownMs,
     unresponsiveMs: 4000,
     ipfs: {
@@ -33,11 +33,11 @@ beforeAll(async () => {
       limits: { memoryBytes: 3_000_000_000, files: 4096, cpus: 1 },
     },
   });
-  flock.start(name);
+  cluster.start(name);
 });
 
 afterAll(async () => {
-  await flock.stop();
+  await cluster.stop();
   foreign.close();
 });
 
@@ -48,20 +48,20 @@ const toldAfter = (type: string, fromMs: number) =>
   until(
     `event ${type}`,
     async () =>
-      (await flock.events(name)).find(
+      (await cluster.events(name)).find(
         (event) => event.type === type && Date.parse(event.at) >= fromMs,
       ) ?? null,
     { deadlineMs: 60_000 },
   );
 
 async function pidOf(): Promise<number> {
-  const { pid } = await flock.viewUntil('kubo runs', name, ({ state }) => state === 'running');
+  const { pid } = await cluster.viewUntil('kubo runs', name, ({ state }) => state === 'running');
   return pid ?? 0;
 }
 
 // A fresh repo holds one pin: the empty folder.
 test('kubo starts beside a foreign port, and tells what it is', async () => {
-  const view = await flock.viewUntil(
+  const view = await cluster.viewUntil(
     'kubo is counted',
     name,
     ({ state, finding }) => state === 'running' && finding?.facts.pins_count === 1,
@@ -90,7 +90,7 @@ test('kubo starts beside a foreign port, and tells what it is', async () => {
 });
 
 test('kill -9 is noticed within 3 s and healed within 15 s; the second one waits', async () => {
-  const livez = createReader(`${flock.node(name).url}/livez`);
+  const livez = createReader(`${cluster.node(name).url}/livez`);
   const first = await pidOf();
   const killedMs = Date.now();
   process.kill(first, 'SIGKILL');
@@ -104,10 +104,14 @@ test('kill -9 is noticed within 3 s and healed within 15 s; the second one waits
   expect(second).not.toBe(first);
   const againMs = Date.now();
   process.kill(second, 'SIGKILL');
-  const waiting = await flock.viewUntil('it waits', name, ({ state }) => state === 'cooling-down');
+  const waiting = await cluster.viewUntil(
+    'it waits',
+    name,
+    ({ state }) => state === 'cooling-down',
+  );
   expect(waiting.cooldownMsRemaining).toBeGreaterThan(0);
   expect(waiting.alertSince).not.toBeNull();
-  const refused = await flock.act(name, 'POST', 'ipfs/start');
+  const refused = await cluster.act(name, 'POST', 'ipfs/start');
   expect([refused.status, refused.body.code]).toEqual([409, 'cooling-down']);
   const healed = await toldAfter('daemon-starting', againMs);
   const readyMs = Date.parse(ready.at);
@@ -122,7 +126,7 @@ test('kill -9 is noticed within 3 s and healed within 15 s; the second one waits
 });
 
 test('kubo that stands still is unresponsive, then healed; reads stay fast meanwhile', async () => {
-  const { lastHealAt } = await flock.viewUntil('kubo runs', name, (v) => v.state === 'running');
+  const { lastHealAt } = await cluster.viewUntil('kubo runs', name, (v) => v.state === 'running');
   await until(
     'the cool-down',
     () => Date.now() > Date.parse(lastHealAt ?? '') + coolDownMs * 1.2 || null,
@@ -131,7 +135,7 @@ test('kubo that stands still is unresponsive, then healed; reads stay fast meanw
     },
   );
   const pid = await pidOf();
-  const page = createReader(`${flock.node(name).url}/v1/daemons/ipfs`);
+  const page = createReader(`${cluster.node(name).url}/v1/daemons/ipfs`);
   const stoppedMs = Date.now();
   process.kill(pid, 'SIGSTOP');
   const unresponsive = await toldAfter('daemon-unresponsive', stoppedMs);
@@ -147,37 +151,37 @@ test('kubo that stands still is unresponsive, then healed; reads stay fast meanw
 });
 
 test('kill -9 of the agent leaves kubo running, and the next agent takes it over', async () => {
-  const before = await flock.viewUntil('kubo runs', name, ({ state }) => state === 'running');
-  await flock.signal(name, 'SIGKILL');
+  const before = await cluster.viewUntil('kubo runs', name, ({ state }) => state === 'running');
+  await cluster.signal(name, 'SIGKILL');
   const answer = await fetch(`${before.url}/api/v0/version`, { method: 'POST' });
   expect(answer.status).toBe(200);
-  flock.start(name);
-  const after = await flock.viewUntil('kubo runs', name, ({ state }) => state === 'running');
+  cluster.start(name);
+  const after = await cluster.viewUntil('kubo runs', name, ({ state }) => state === 'running');
   expect([after.pid, after.adopted, after.ports]).toEqual([before.pid, true, before.ports]);
 });
 
 test("a person's stop is kept over a restart of the agent; auto_heal off heals nothing", async () => {
-  const stopped = await flock.act(name, 'POST', 'ipfs/stop');
+  const stopped = await cluster.act(name, 'POST', 'ipfs/stop');
   expect(stopped.body).toMatchObject({ state: 'stopped', desired: 'stopped', pid: null });
-  await flock.signal(name, 'SIGTERM');
-  flock.start(name);
-  const view = await flock.viewUntil('the agent is back', name, () => true);
+  await cluster.signal(name, 'SIGTERM');
+  cluster.start(name);
+  const view = await cluster.viewUntil('the agent is back', name, () => true);
   expect(view).toMatchObject({ state: 'stopped', desired: 'stopped', pid: null });
-  const off = await flock.act(name, 'PUT', 'ipfs', { auto_heal: false });
+  const off = await cluster.act(name, 'PUT', 'ipfs', { auto_heal: false });
   expect(off.body.autoHeal).toBe(false);
-  const started = await flock.act(name, 'POST', 'ipfs/start');
+  const started = await cluster.act(name, 'POST', 'ipfs/start');
   expect(started.body).toMatchObject({ state: 'running', desired: 'started' });
   process.kill(started.body.pid ?? 0, 'SIGKILL');
-  const dead = await flock.viewUntil('it is dead', name, ({ pid }) => pid === null);
+  const dead = await cluster.viewUntil('it is dead', name, ({ pid }) => pid === null);
   expect(dead).toMatchObject({ state: 'stopped', desired: 'started', held: 'auto-heal-off' });
-  await flock.act(name, 'PUT', 'ipfs', { auto_heal: true });
-  await flock.act(name, 'POST', 'ipfs/start', { force: true });
+  await cluster.act(name, 'PUT', 'ipfs', { auto_heal: true });
+  await cluster.act(name, 'POST', 'ipfs/start', { force: true });
   await pidOf();
 });
 
 test('stopping the agent ends exactly its own', async () => {
   const pid = await pidOf();
-  await flock.signal(name, 'SIGTERM');
+  await cluster.signal(name, 'SIGTERM');
   expect(() => process.kill(pid, 0)).toThrow('ESRCH');
   expect(foreign.listening).toBe(true);
 });

@@ -8,16 +8,16 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { until } from '../e2e/cluster.ts';
-import { createDaemonFlock, type DaemonFlock } from './daemon-cluster.ts';
+import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 import { type ForeignDaemon, startKubo } from './foreign-daemons.ts';
 
 const names = ['master-1', 'worker-1'] as const;
 const folder = mkdtempSync(join(tmpdir(), 'bellwether-public-'));
-let flock: DaemonFlock;
+let cluster: DaemonCluster;
 let stranger: ForeignDaemon;
 
 beforeAll(async () => {
-  flock = await createDaemonFlock({
+  cluster = await createDaemonCluster({
     names,
     workersMayLead: false,
     kubo: { privateNetwork: true },
@@ -26,11 +26,11 @@ beforeAll(async () => {
       ipfs_cluster_follow: { mode: 'off' },
     }),
   });
-  flock.startAll();
+  cluster.startAll();
   stranger = await startKubo(join(folder, 'kubo'));
 });
 afterAll(async () => {
-  await flock.end();
+  await cluster.end();
   await stranger.end();
   rmSync(folder, { recursive: true, force: true });
 });
@@ -39,10 +39,10 @@ const runs = (name: string): Promise<DaemonView> =>
   until(
     `kubo of ${name} runs`,
     async () => {
-      const view = await flock.daemon(name, 'ipfs');
+      const view = await cluster.daemon(name, 'ipfs');
       return view?.state === 'running' && view.finding !== null ? view : null;
     },
-    { deadlineMs: 90_000, everyMs: 200, seen: () => flock.daemon(name, 'ipfs') },
+    { deadlineMs: 90_000, everyMs: 200, seen: () => cluster.daemon(name, 'ipfs') },
   );
 
 const rpc = (url: string | null, path: string, body?: FormData) =>
@@ -58,7 +58,7 @@ test('those who have the key exchange blocks', async () => {
     true,
     true,
   ]);
-  const key = readFileSync(join(flock.node(names[0]).data, 'network.key'), 'utf8');
+  const key = readFileSync(join(cluster.node(names[0]).data, 'network.key'), 'utf8');
   const [, , digits = ''] = key.trim().split('\n');
   for (const { folder: home } of [a, b])
     expect(readFileSync(join(home ?? '', 'swarm.key'), 'utf8')).toContain(digits || key.trim());

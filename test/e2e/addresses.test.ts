@@ -4,23 +4,23 @@
  */
 import { afterEach, expect, test } from 'vitest';
 import { needs } from '../machine.ts';
-import { createFlock, type Flock, type FlockOptions, getJson, until } from './cluster.ts';
+import { type Cluster, type ClusterOptions, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { addFile, copiesWhere } from './pins.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
 const two = ['master-1', 'worker-1', 'witness-1'];
 
-async function startTwo(options: Partial<FlockOptions> = {}): Promise<Flock> {
-  const made = await createFlock({ names: two, timing: { holdMs: 1500 }, ...options });
-  flock = made;
+async function startTwo(options: Partial<ClusterOptions> = {}): Promise<Cluster> {
+  const made = await createCluster({ names: two, timing: { holdMs: 1500 }, ...options });
+  cluster = made;
   made.startAll();
   await made.voters(3);
   return made;
@@ -91,8 +91,8 @@ test('a node that nobody can dial gets no vote and is named; a leecher may only 
     if (name === 'worker-2') return { announce: ['/ip4/127.0.0.1/tcp/1'] };
     return name === 'leecher-1' ? { dialOutOnly: true } : {};
   };
-  const made = await createFlock({ names, configOf });
-  flock = made;
+  const made = await createCluster({ names, configOf });
+  cluster = made;
   made.startAll();
   await made.leader();
   interface Row {

@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openDataFolder } from '../../src/node/datadir/data-folder.ts';
 import { makeIdentity } from '../../src/node/trust/bootstrap.ts';
-import { claimsFor, signCertificate, writePapers } from '../../src/node/trust/credentials.ts';
+import { claimsFor, signCertificate, writeCredentials } from '../../src/node/trust/credentials.ts';
 import { type Claims, decodeClaims } from '../../src/wire/certificate.ts';
 import type { AuthorityPair } from '../../src/wire/enrolment.ts';
-import { createFlock, type Flock, freePorts, getJson, until } from './cluster.ts';
+import { type Cluster, createCluster, freePorts, getJson, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';
 
@@ -21,7 +21,7 @@ interface Report {
   readonly statementsIgnored: number;
 }
 
-let flock: Flock;
+let cluster: Cluster;
 let writer: Writer;
 let stolen: AuthorityPair;
 let clusterId = '';
@@ -30,18 +30,18 @@ let oldKey = '';
 let key = '';
 
 const fileOf = (name: string, file: string): string =>
-  readFileSync(join(flock.node(name).data, file), 'utf8');
+  readFileSync(join(cluster.node(name).data, file), 'utf8');
 const claimsOf = (name: string): Claims =>
   decodeClaims(Buffer.from(fileOf(name, 'certificate.jwt').split('.')[1] ?? '', 'base64url'));
 const secretOf = (name: string): AuthorityPair => JSON.parse(fileOf(name, 'authority.key')).pair;
 
 const at = (name: string): string[] => {
-  const { url, data } = flock.node(name);
+  const { url, data } = cluster.node(name);
   return ['--url', url, '--data', data];
 };
 const authority = (...args: string[]) =>
-  runCommand(flock.program, ['authority', ...args, ...at('master-2'), '--json']);
-const reportAt = (name: string) => getJson<Report>(`${flock.node(name).url}/v1/authority`);
+  runCommand(cluster.program, ['authority', ...args, ...at('master-2'), '--json']);
+const reportAt = (name: string) => getJson<Report>(`${cluster.node(name).url}/v1/authority`);
 
 /** The report of a node once all of these, and nobody else who is up, have followed. */
 const followed = (seenBy: string, ...names: string[]): Promise<Report> =>
@@ -63,7 +63,7 @@ const said = (name: string, event: string, detail: RegExp): Promise<string> =>
   until(
     `${event} ${detail} at ${name}`,
     () =>
-      readFileSync(flock.node(name).logFile, 'utf8')
+      readFileSync(cluster.node(name).logFile, 'utf8')
         .split('\n')
         .find((line) => line.includes(`"${event}"`) && detail.test(line)) ?? null,
     { deadlineMs: 120_000 },
@@ -71,14 +71,14 @@ const said = (name: string, event: string, detail: RegExp): Promise<string> =>
 
 async function token(): Promise<string> {
   const asked = ['token', 'create', '--role', 'leecher', ...at('master-1')];
-  const made = await runCommand(flock.program, asked);
+  const made = await runCommand(cluster.program, asked);
   expect(made.exit, made.err).toBe(0);
   return made.out.trim();
 }
 
 function joinOnly(text: string, name: string) {
-  const flags = ['--name', name, '--data', join(flock.dir, name), '--no-start', '--json'];
-  return runCommand(flock.program, ['join', text, ...flags]);
+  const flags = ['--name', name, '--data', join(cluster.dir, name), '--no-start', '--json'];
+  return runCommand(cluster.program, ['join', text, ...flags]);
 }
 
 const all = ['master-1', 'master-2', 'master-3', 'worker-1', 'worker-2'];
@@ -91,11 +91,11 @@ beforeAll(async () => {
   // Slow elections: a busy machine causes none, so one that happens is the rotation's.
   const pace = { heartbeatMs: 1000, leaseMs: 5000, electionMsMin: 6000, electionMsMax: 9000 };
   const timing = { ...pace, voterGraceMs: 600_000 };
-  flock = await createFlock({ names: [...all, 'leecher-1'], bare: ['leecher-1'], timing });
-  for (const name of all) flock.start(name);
-  await flock.voters(5);
+  cluster = await createCluster({ names: [...all, 'leecher-1'], bare: ['leecher-1'], timing });
+  for (const name of all) cluster.start(name);
+  await cluster.voters(5);
   writer = createWriter({
-    target: () => ({ url: flock.node('worker-1').url, token: flock.token('worker-1') }),
+    target: () => ({ url: cluster.node('worker-1').url, token: cluster.token('worker-1') }),
     prefix: 'w-',
     lanes: 2,
   });
@@ -103,18 +103,18 @@ beforeAll(async () => {
   stolen = secretOf('master-2');
   oldKey = stolen.x.slice(0, 16);
   clusterId = claimsOf('master-1').iss;
-  for (const name of ['worker-2', 'master-3']) await flock.signal(name, 'SIGTERM');
-  leader = await flock.leader(120_000);
-  term = (await flock.status(leader))?.election.term ?? 0;
+  for (const name of ['worker-2', 'master-3']) await cluster.signal(name, 'SIGTERM');
+  leader = await cluster.leader(120_000);
+  term = (await cluster.status(leader))?.election.term ?? 0;
 });
 
 afterAll(async () => {
   await writer?.stop();
-  await flock?.stop();
+  await cluster?.stop();
 });
 
 test('rotate: whoever is up follows, the secret is on both masters, two wait', async () => {
-  const worker = await runCommand(flock.program, ['authority', 'rotate', ...at('worker-1')]);
+  const worker = await runCommand(cluster.program, ['authority', 'rotate', ...at('worker-1')]);
   expect([worker.exit, worker.err]).toEqual([6, expect.stringContaining('only masters hold')]);
   expect((await authority('retire')).exit).toBe(4);
 
@@ -145,7 +145,7 @@ test('rotate: whoever is up follows, the secret is on both masters, two wait', a
 
 /** Starts an agent whose master's certificate the old key signed, and that has the network key. */
 async function startThief(name: string): Promise<{ ended: Ended; names: string[] }> {
-  const data = join(flock.dir, name);
+  const data = join(cluster.dir, name);
   mkdirSync(data);
   const folder = openDataFolder(data);
   const peerId = await makeIdentity(folder, {
@@ -155,10 +155,10 @@ async function startThief(name: string): Promise<{ ended: Ended; names: string[]
   const claims = claimsFor(clusterId, { ...subject, workersMayLead: true }, Date.now());
   const certificate = await signCertificate(stolen, { ...claims, gen: 1000 });
   const known = { version: 1 as const, clusterId, trusted: [stolen.x] };
-  await writePapers(data, { authority: known, certificate, secret: stolen });
+  await writeCredentials(data, { authority: known, certificate, secret: stolen });
   writeFileSync(join(data, 'network.key'), fileOf('master-1', 'network.key'));
   const place = await getJson<{ addresses: string[] }>(
-    `${flock.node('master-1').url}/v1/members/master-1`,
+    `${cluster.node('master-1').url}/v1/members/master-1`,
   );
   const peers = place?.addresses ?? [];
   await folder.writeNode({ version: 1, state: 'enrolled', name, clusterId, peers });
@@ -166,8 +166,8 @@ async function startThief(name: string): Promise<{ ended: Ended; names: string[]
   const [http = 0, mesh = 0] = await freePorts(2);
   const ports = ['--http-port', String(http), '--mesh-host', '127.0.0.1'];
   const agent = ['agent', '--data', data, ...ports, '--mesh-port', String(mesh)];
-  const ended = await runCommand(flock.program, agent);
-  const names = (await flock.status('master-1'))?.members.map((member) => member.name) ?? [];
+  const ended = await runCommand(cluster.program, agent);
+  const names = (await cluster.status('master-1'))?.members.map((member) => member.name) ?? [];
   return { ended, names };
 }
 
@@ -180,7 +180,7 @@ test('the old key lets nobody in any more, by certificate or token', async () =>
 });
 
 test('a member that was away follows', async () => {
-  flock.start('worker-2');
+  cluster.start('worker-2');
   await followed('master-1', ...up, 'worker-2');
   await followed('worker-2', ...up, 'worker-2');
 });
@@ -212,9 +212,9 @@ test('whoever kept the old key certifies nobody, and old tokens are refused', as
 test('who was away all the time comes back as what the log says, not as its certificate does', async () => {
   const before = claimsOf('master-3');
   const better = { ...before, rank: 3999, zone: 'stolen', gen: 999, iat: before.iat + 3600 };
-  const { data } = flock.node('master-3');
+  const { data } = cluster.node('master-3');
   writeFileSync(join(data, 'certificate.jwt'), `${await signCertificate(stolen, better)}\n`);
-  flock.start('master-3');
+  cluster.start('master-3');
   const { statementsIgnored } = await followed('master-1', ...all);
   expect(statementsIgnored).toBe(0);
   await followed('master-3', ...all);
@@ -235,7 +235,7 @@ test('who was away all the time comes back as what the log says, not as its cert
 
 test('two masters rotate at once: one key follows the other, or one is told that it was late', async () => {
   const rotate = (name: string) =>
-    runCommand(flock.program, ['authority', 'rotate', ...at(name), '--json']);
+    runCommand(cluster.program, ['authority', 'rotate', ...at(name), '--json']);
   const ended = await Promise.all([rotate('master-1'), rotate('master-3')]);
   const exits = ended.map(({ exit }) => exit).sort();
   // 9: the other one was too busy to take the secret, so nothing was changed; asking again helps.
@@ -254,11 +254,11 @@ test('two masters rotate at once: one key follows the other, or one is told that
 });
 
 test('a machine that joins after a retirement is certified by the newest and believes all', async () => {
-  const { data } = flock.node('leecher-1');
+  const { data } = cluster.node('leecher-1');
   const flags = ['--name', 'leecher-1', '--data', data, '--no-start', '--json'];
-  const joined = await runCommand(flock.program, ['join', await token(), ...flags]);
+  const joined = await runCommand(cluster.program, ['join', await token(), ...flags]);
   expect(joined, joined.err).toMatchObject({ exit: 0 });
-  flock.start('leecher-1');
+  cluster.start('leecher-1');
   await followed('leecher-1', ...all, 'leecher-1');
   // What it was told at the door goes without the first key; the log brings that, and what came
   // to nothing there.
@@ -280,18 +280,18 @@ test('a machine that joins after a retirement is certified by the newest and bel
 
 test('revoked by a signed statement: out, refused on both sides; nothing was lost, nobody elected', async () => {
   const revoke = ['revoke', 'worker-2', ...at(leader === 'master-1' ? 'master-2' : 'master-1')];
-  const done = await runCommand(flock.program, [...revoke, '--json']);
+  const done = await runCommand(cluster.program, [...revoke, '--json']);
   expect(done, done.err).toMatchObject({ exit: 0 });
   await said('master-1', 'peer-refused', /certificate-revoked/);
-  await flock.signal('worker-2', 'SIGTERM');
-  flock.start('worker-2');
+  await cluster.signal('worker-2', 'SIGTERM');
+  cluster.start('worker-2');
   await said('worker-2', 'hello-failed', /certificate-revoked/);
-  await flock.signal('worker-2', 'SIGKILL');
+  await cluster.signal('worker-2', 'SIGKILL');
 
-  expect(await flock.leader(120_000)).toBe(leader);
-  expect((await flock.status(leader))?.election.term).toBe(term);
+  expect(await cluster.leader(120_000)).toBe(leader);
+  expect((await cluster.status(leader))?.election.term).toBe(term);
   await writer.stop();
-  const found = await readIndex(flock.node(leader).url, 'w-');
+  const found = await readIndex(cluster.node(leader).url, 'w-');
   const { acknowledged, lost, doubled } = compare(writer.acknowledged, found);
   expect(acknowledged).toBeGreaterThan(100);
   expect([lost, doubled]).toEqual([[], []]);

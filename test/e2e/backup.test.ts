@@ -6,18 +6,18 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, until } from './cluster.ts';
+import { type Cluster, createCluster, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
-interface Facts {
+interface BackupInfo {
   readonly ok: boolean;
   readonly code: string;
   readonly detail: string;
@@ -30,11 +30,11 @@ interface Facts {
 }
 
 test('a backup is made while writes go on, and restored into a new cluster', async () => {
-  const it = await createFlock({
+  const it = await createCluster({
     names: ['master-1', 'master-2', 'worker-1', 'master-9', 'worker-9'],
     bare: ['master-9', 'worker-9'],
   });
-  flock = it;
+  cluster = it;
   for (const name of ['master-1', 'master-2', 'worker-1']) it.start(name);
   await it.leader();
   await until(
@@ -54,9 +54,9 @@ test('a backup is made while writes go on, and restored into a new cluster', asy
   const made = await run('backup', file, '--url', url, '--data', data, '--json');
   await writer.stop();
   expect(made).toMatchObject({ exit: 0 });
-  const facts = jsonOf<Facts>(made);
+  const facts = jsonOf<BackupInfo>(made);
   expect(facts).toMatchObject({ ok: true, linearizable: true });
-  expect(jsonOf<Facts>(await run('backup', 'verify', file, '--json'))).toMatchObject({
+  expect(jsonOf<BackupInfo>(await run('backup', 'verify', file, '--json'))).toMatchObject({
     ok: true,
     index: facts.index,
     digest: facts.digest,
@@ -73,7 +73,7 @@ test('a backup is made while writes go on, and restored into a new cluster', asy
     writeFileSync(`${file}.bad`, bad);
     const found = await run('backup', 'verify', `${file}.bad`, '--json');
     expect(found.exit).toBe(1);
-    expect(jsonOf<Facts>(found).code).toBe('damaged');
+    expect(jsonOf<BackupInfo>(found).code).toBe('damaged');
   }
   writeFileSync(`${file}.bad`, bytes.subarray(0, bytes.length - 100));
   expect((await run('backup', 'verify', `${file}.bad`)).exit).toBe(1);
@@ -83,7 +83,7 @@ test('a backup is made while writes go on, and restored into a new cluster', asy
   expect(occupied.exit).toBe(2);
   const restored = await run('restore', file, '--data', place.data, '--name', 'master-9', '--json');
   expect(restored).toMatchObject({ exit: 0 });
-  expect(jsonOf<Facts>(restored).newClusterId).not.toBe(facts.clusterId);
+  expect(jsonOf<BackupInfo>(restored).newClusterId).not.toBe(facts.clusterId);
   // The old cluster runs on, on the same network; the two never mix.
   it.start('master-9');
   const page = await until(
@@ -94,7 +94,7 @@ test('a backup is made while writes go on, and restored into a new cluster', asy
     },
     { deadlineMs: 60_000, seen: () => it.status('master-9') },
   );
-  expect(page.cluster.id).toBe(jsonOf<Facts>(restored).newClusterId);
+  expect(page.cluster.id).toBe(jsonOf<BackupInfo>(restored).newClusterId);
   expect(page.members.map((member) => member.name)).toEqual(['master-9']);
   expect(compare(before, await readIndex(place.url, 'k'))).toMatchObject({ lost: [], doubled: [] });
   const put = await fetch(`${place.url}/v1/index/knowledge_graph/new`, {
@@ -135,8 +135,8 @@ test('a backup is made while writes go on, and restored into a new cluster', asy
 });
 
 test('the blocks come along as CAR and are there in the new cluster at once', async () => {
-  const it = await createFlock({ names: ['master-1', 'master-9'], bare: ['master-9'] });
-  flock = it;
+  const it = await createCluster({ names: ['master-1', 'master-9'], bare: ['master-9'] });
+  cluster = it;
   it.start('master-1');
   await it.leader();
   const from = it.node('master-1');

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { foundFlock } from '../../src/node/trust/bootstrap.ts';
+import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
 import { type Role, roles } from '../../src/wire/member.ts';
 import { getJson, until } from './ask.ts';
 import { freePorts } from './ports.ts';
@@ -43,7 +43,7 @@ export interface Page {
   readonly replication: { pins: number; underReplicated: number; checking: number | null } | null;
 }
 
-export interface FlockNode {
+export interface ClusterNode {
   readonly name: string;
   readonly role: string;
   readonly url: string;
@@ -54,12 +54,12 @@ export interface FlockNode {
   pid(): number | null;
 }
 
-export interface Flock {
+export interface Cluster {
   readonly dir: string;
   /** The program that the agents run. */
   readonly program: string;
-  readonly nodes: readonly FlockNode[];
-  node(name: string): FlockNode;
+  readonly nodes: readonly ClusterNode[];
+  node(name: string): ClusterNode;
   start(name: string): void;
   startAll(): void;
   /** Sends a signal; with SIGKILL or SIGTERM resolves when the process is gone. */
@@ -81,7 +81,7 @@ export interface Flock {
   stop(): Promise<void>;
 }
 
-export interface FlockOptions {
+export interface ClusterOptions {
   /** Where the mesh listens. @default 127.0.0.1 */
   readonly meshHost?: string;
   /** How the others name the first node. @default meshHost */
@@ -106,39 +106,46 @@ export function checkedRole(role: string): Role {
   return found;
 }
 
-interface Process extends FlockNode {
+interface Process extends ClusterNode {
   readonly args: readonly string[];
   child: ChildProcess | null;
 }
 
 function makeNode(
-  flock: { dir: string; first: number; config: string; meshHost: string; seedHost: string },
+  cluster: { dir: string; first: number; config: string; meshHost: string; seedHost: string },
   spec: { name: string; http: number; mesh: number; starts: boolean },
 ): Process {
   const { name, http, mesh, starts } = spec;
   const role = name.replace(/-\d+$/, '');
-  const data = join(flock.dir, name);
+  const data = join(cluster.dir, name);
   const node: Process = {
     name,
     role,
     data,
     url: `http://127.0.0.1:${http}`,
-    logFile: join(flock.dir, `${name}.log`),
+    logFile: join(cluster.dir, `${name}.log`),
     running: () => node.child !== null,
     pid: () => node.child?.pid ?? null,
     child: null,
     args: [
       'agent',
-      ...['--role', role, '--node-id', name, '--data', data, '--config', flock.config],
-      ...['--http-port', String(http), '--mesh-host', flock.meshHost, '--mesh-port', String(mesh)],
+      ...['--role', role, '--node-id', name, '--data', data, '--config', cluster.config],
+      ...[
+        '--http-port',
+        String(http),
+        '--mesh-host',
+        cluster.meshHost,
+        '--mesh-port',
+        String(mesh),
+      ],
       ...['--log-level', 'debug', '--start-cluster'],
-      ...(starts ? [] : ['--peers', `${flock.seedHost}:${flock.first}`]),
+      ...(starts ? [] : ['--peers', `${cluster.seedHost}:${cluster.first}`]),
     ],
   };
   return node;
 }
 
-export async function createFlock(options: FlockOptions): Promise<Flock> {
+export async function createCluster(options: ClusterOptions): Promise<Cluster> {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-e2e-'));
   const program = programIn(dir);
   const configFor = (name: string): string => {
@@ -158,7 +165,7 @@ export async function createFlock(options: FlockOptions): Promise<Flock> {
   );
 
   // Certified beforehand by the library that `init` uses, so that all start at the same time.
-  await foundFlock(
+  await bootstrapMembers(
     processes
       .map(({ name, role, data }, i) => ({
         ...{

@@ -5,16 +5,16 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, getJson, until } from './cluster.ts';
+import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 
 const five = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
 const bytes = randomBytes(3_000_000);
 const sha256 = (data: Uint8Array): string => createHash('sha256').update(data).digest('hex');
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
 interface Pin {
@@ -24,7 +24,12 @@ interface Pin {
 }
 
 /** The pin, once as many of the named nodes hold verified copies. */
-function verifiedOn(of: Flock, cid: string, names: readonly string[], count: number): Promise<Pin> {
+function verifiedOn(
+  of: Cluster,
+  cid: string,
+  names: readonly string[],
+  count: number,
+): Promise<Pin> {
   const ask = async (): Promise<Pin | null> => {
     for (const name of names) {
       const pin = await getJson<Pin>(`${of.node(name).url}/v1/pins/${cid}`);
@@ -40,13 +45,13 @@ function verifiedOn(of: Flock, cid: string, names: readonly string[], count: num
   });
 }
 
-async function call(of: Flock, name: string, path: string, init: RequestInit): Promise<Response> {
+async function call(of: Cluster, name: string, path: string, init: RequestInit): Promise<Response> {
   const headers = { authorization: `Bearer ${of.token(name)}`, ...init.headers };
   const signal = AbortSignal.timeout(30_000);
   return fetch(`${of.node(name).url}${path}`, { ...init, headers, signal });
 }
 
-async function addOn(of: Flock, name: string): Promise<string> {
+async function addOn(of: Cluster, name: string): Promise<string> {
   return until(
     `${name} takes content`,
     async () => {
@@ -64,8 +69,8 @@ async function addOn(of: Flock, name: string): Promise<string> {
 
 test('copies are verified, repaired, read back, survive kill -9 of all, and go with the pin', async () => {
   const timing = { holdMs: 2000, voterGraceMs: 3000, repairGraceMs: 2000 };
-  const it = await createFlock({ names: five, timing });
-  flock = it;
+  const it = await createCluster({ names: five, timing });
+  cluster = it;
   it.startAll();
   await it.leader();
   const cid = await addOn(it, 'worker-1');

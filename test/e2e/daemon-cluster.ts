@@ -6,16 +6,16 @@
 import { join } from 'node:path';
 import { type DaemonType, type DaemonView, daemonTypes } from '../../src/daemons/api.ts';
 import { adopt } from '../../src/daemons/process.ts';
-import { createFlock, type Flock, getJson, until } from './cluster.ts';
+import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 
-export interface Told {
+export interface ReportedDaemon {
   readonly seq: number;
   readonly at: string;
   readonly type: string;
   readonly data: Record<string, unknown>;
 }
 
-export interface DaemonFlock extends Flock {
+export interface DaemonCluster extends Cluster {
   view(name: string, type?: DaemonType): Promise<DaemonView | null>;
   /** Waits until the daemon's view is as wanted. */
   viewUntil(
@@ -24,7 +24,7 @@ export interface DaemonFlock extends Flock {
     wanted: (view: DaemonView) => boolean,
     deadlineMs?: number,
   ): Promise<DaemonView>;
-  events(name: string): Promise<readonly Told[]>;
+  events(name: string): Promise<readonly ReportedDaemon[]>;
   /** Status and body of a write. */
   act(
     name: string,
@@ -34,19 +34,20 @@ export interface DaemonFlock extends Flock {
   ): Promise<{ status: number; body: DaemonView & { code?: string } }>;
 }
 
-export async function createDaemonFlock(
+export async function createDaemonCluster(
   names: readonly string[],
   daemons: Readonly<Record<string, unknown>>,
-): Promise<DaemonFlock> {
-  const flock = await createFlock({ names, daemons });
-  const urlOf = (name: string): string => flock.node(name).url;
+): Promise<DaemonCluster> {
+  const cluster = await createCluster({ names, daemons });
+  const urlOf = (name: string): string => cluster.node(name).url;
   const view = (name: string, type: DaemonType = 'ipfs'): Promise<DaemonView | null> =>
     getJson<DaemonView>(`${urlOf(name)}/v1/daemons/${type}`);
-  const events = async (name: string): Promise<readonly Told[]> =>
-    (await getJson<{ events: Told[] }>(`${urlOf(name)}/v1/events?limit=1000`))?.events ?? [];
+  const events = async (name: string): Promise<readonly ReportedDaemon[]> =>
+    (await getJson<{ events: ReportedDaemon[] }>(`${urlOf(name)}/v1/events?limit=1000`))?.events ??
+    [];
 
   return {
-    ...flock,
+    ...cluster,
     view,
     events,
     viewUntil: (what, name, wanted, deadlineMs = 60_000) =>
@@ -65,7 +66,7 @@ export async function createDaemonFlock(
       const response = await fetch(`${urlOf(name)}/v1/daemons/${path}`, {
         method,
         headers: {
-          authorization: `Bearer ${flock.token(name)}`,
+          authorization: `Bearer ${cluster.token(name)}`,
           'content-type': 'application/json',
         },
         body: JSON.stringify(body ?? {}),
@@ -73,13 +74,14 @@ export async function createDaemonFlock(
       return { status: response.status, body: (await response.json()) as DaemonView };
     },
     stop: async () => {
-      for (const node of flock.nodes) if (node.running()) await flock.signal(node.name, 'SIGKILL');
-      for (const node of flock.nodes)
+      for (const node of cluster.nodes)
+        if (node.running()) await cluster.signal(node.name, 'SIGKILL');
+      for (const node of cluster.nodes)
         for (const type of daemonTypes) {
           const { process } = await adopt(join(node.data, 'daemons', type));
           await process?.end(3000);
         }
-      await flock.stop();
+      await cluster.stop();
     },
   };
 }

@@ -9,14 +9,14 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { needs } from '../machine.ts';
 import { until } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
-import { createDaemonFlock, createReader, type DaemonFlock } from './daemon-cluster.ts';
+import { createDaemonCluster, createReader, type DaemonCluster } from './daemon-cluster.ts';
 import { nodeBinary } from './program.ts';
 
 const name = 'leecher-1';
 const coolDownMs = 8000;
 const fakes = mkdtempSync(join(tmpdir(), 'bellwether-fakes-'));
 const home = join(fakes, 'repo');
-let flock: DaemonFlock;
+let cluster: DaemonCluster;
 
 beforeAll(() => {
   const text = readFileSync(new URL('fakes/ipfs.txt', import.meta.url), 'utf8');
@@ -25,7 +25,7 @@ beforeAll(() => {
 });
 
 async function startWith(more: Readonly<Record<string, unknown>> = {}): Promise<void> {
-  flock = await createDaemonFlock(['master-1', name], {
+  cluster = await createDaemonCluster(['master-1', name], {
     coolDownMs,
     unresponsiveMs: 3000,
     ipfs: {
@@ -36,17 +36,17 @@ async function startWith(more: Readonly<Record<string, unknown>> = {}): Promise<
       ...more,
     },
   });
-  flock.start(name);
+  cluster.start(name);
 }
 
 afterAll(async () => {
-  await flock.stop();
+  await cluster.stop();
   rmSync(fakes, { recursive: true, force: true });
 });
 
 const fault = (what: string): void => writeFileSync(join(home, 'fault'), what);
 const running = () =>
-  flock.viewUntil('it runs and answers', name, ({ state, finding, checkError }) => {
+  cluster.viewUntil('it runs and answers', name, ({ state, finding, checkError }) => {
     return state === 'running' && finding !== null && checkError === null;
   });
 const starts = (): number => readFileSync(join(home, 'starts'), 'utf8').trim().split('\n').length;
@@ -65,10 +65,10 @@ test.each(['hang', 'garbage', 'error', 'cut'])(
   'an API that answers with %s: the reason is shown, reads stay fast, probes answer',
   async (what) => {
     await running();
-    const livez = createReader(`${flock.node(name).url}/livez`);
-    const page = createReader(`${flock.node(name).url}/v1/daemons/ipfs`);
+    const livez = createReader(`${cluster.node(name).url}/livez`);
+    const page = createReader(`${cluster.node(name).url}/v1/daemons/ipfs`);
     fault(what);
-    const wrong = await flock.viewUntil('an error is shown', name, (v) => v.checkError !== null);
+    const wrong = await cluster.viewUntil('an error is shown', name, (v) => v.checkError !== null);
     expect(wrong.checkError).toMatch(/no answer|not JSON|broken inside|closed|terminated|hang up/);
     fault('');
     await running();
@@ -80,11 +80,11 @@ test.each(['hang', 'garbage', 'error', 'cut'])(
 );
 
 test('a start that fails again and again is a crash loop that is probed, and recovers', async () => {
-  await flock.act(name, 'POST', 'ipfs/stop');
+  await cluster.act(name, 'POST', 'ipfs/stop');
   fault('exit-3');
-  const { body } = await flock.act(name, 'POST', 'ipfs/start', { timeoutMs: 1 });
+  const { body } = await cluster.act(name, 'POST', 'ipfs/start', { timeoutMs: 1 });
   expect(body.state).not.toBe('running');
-  const loop = await flock.viewUntil('a crash loop', name, (v) => v.state === 'crash-loop');
+  const loop = await cluster.viewUntil('a crash loop', name, (v) => v.state === 'crash-loop');
   expect(loop.lastFailure).toMatchObject({ cause: 'exited' });
   expect(loop.lastFailure?.detail).toContain('exit code 3; last said: Error: it does not want to');
   const before = starts();
@@ -94,32 +94,32 @@ test('a start that fails again and again is a crash loop that is probed, and rec
 });
 
 test('a full disk is no case for a hot retry, and is named', async () => {
-  await flock.act(name, 'POST', 'ipfs/stop');
+  await cluster.act(name, 'POST', 'ipfs/stop');
   fault('no-space');
-  await flock.act(name, 'POST', 'ipfs/start', { timeoutMs: 1 });
-  const waiting = await flock.viewUntil('it waits', name, (v) => v.state === 'cooling-down');
+  await cluster.act(name, 'POST', 'ipfs/start', { timeoutMs: 1 });
+  const waiting = await cluster.viewUntil('it waits', name, (v) => v.state === 'cooling-down');
   expect(waiting.lastFailure).toMatchObject({ cause: 'disk-full' });
   expect(waiting.cooldownMsRemaining).toBeGreaterThan(coolDownMs / 2);
   fault('');
-  await flock.act(name, 'POST', 'ipfs/start', { force: true });
+  await cluster.act(name, 'POST', 'ipfs/start', { force: true });
   await running();
 });
 
 test('who hears neither its API nor SIGTERM is ended by force', async () => {
   fault('deaf');
-  await flock.act(name, 'POST', 'ipfs/restart', { force: true });
+  await cluster.act(name, 'POST', 'ipfs/restart', { force: true });
   const { pid } = await running();
-  const stopped = await flock.act(name, 'POST', 'ipfs/stop');
+  const stopped = await cluster.act(name, 'POST', 'ipfs/stop');
   expect(stopped.body).toMatchObject({ state: 'stopped', pid: null });
   expect(() => process.kill(pid ?? 0, 0)).toThrow('ESRCH');
   fault('');
-  await flock.act(name, 'POST', 'ipfs/start');
+  await cluster.act(name, 'POST', 'ipfs/start');
   await running();
 });
 
 test('the commands show it, follow its output and tell what is wrong', async () => {
-  const at = ['--url', flock.node(name).url, '--token', flock.token(name), '--json'];
-  const run = (...args: string[]) => runCommand(flock.program, [...args, ...at]);
+  const at = ['--url', cluster.node(name).url, '--token', cluster.token(name), '--json'];
+  const run = (...args: string[]) => runCommand(cluster.program, [...args, ...at]);
   const list = jsonOf<{ type: string; mode: string }[]>(await run('daemon', 'ls'));
   expect(list.map(({ mode }) => mode)).toEqual(['managed', 'off', 'off', 'off']);
   const logs = jsonOf<{ lines: string[] }>(await run('daemon', 'logs', 'ipfs'));
@@ -130,8 +130,8 @@ test('the commands show it, follow its output and tell what is wrong', async () 
   expect((await run('daemon', 'start', 'lotus')).exit).toBe(4);
   expect((await run('daemon', 'start', 'nothing')).exit).toBe(2);
   expect((await run('daemon', 'restart', 'ipfs')).exit).toBe(0);
-  const unauthorized = await runCommand(flock.program, [
-    ...['daemon', 'stop', 'ipfs', '--url', flock.node(name).url, '--token', 'wrong'],
+  const unauthorized = await runCommand(cluster.program, [
+    ...['daemon', 'stop', 'ipfs', '--url', cluster.node(name).url, '--token', 'wrong'],
   ]);
   expect(unauthorized.exit).toBe(6);
 });
@@ -139,11 +139,11 @@ test('the commands show it, follow its output and tell what is wrong', async () 
 test('kill -9 of the agent: the next one takes over the same process; its stop ends it', async (context) => {
   needs('/proc', context);
   const before = await running();
-  await flock.signal(name, 'SIGKILL');
-  flock.start(name);
+  await cluster.signal(name, 'SIGKILL');
+  cluster.start(name);
   const after = await running();
   expect([after.pid, after.adopted]).toEqual([before.pid, true]);
-  await flock.signal(name, 'SIGTERM');
+  await cluster.signal(name, 'SIGTERM');
   await until('its end', () => !alive(before.pid ?? 0) || null, { deadlineMs: 10_000 });
 });
 

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 
 const listening = /^Debugger listening on (ws:\S+)$/gm;
 
-interface Told {
+interface DebuggerMessage {
   readonly id?: number;
   readonly method?: string;
   readonly params?: { sessionId: string; workerInfo: { title: string } };
@@ -34,7 +34,7 @@ export async function endThreads(logFile: string, word: string): Promise<number>
   const found: string[] = [];
   const enabled = new Promise<void>((resolve) => {
     socket.addEventListener('message', ({ data }) => {
-      const { id, method, params } = JSON.parse(String(data)) as Told;
+      const { id, method, params } = JSON.parse(String(data)) as DebuggerMessage;
       if (method === 'NodeWorker.attachedToWorker' && params?.workerInfo.title.includes(word))
         found.push(params.sessionId);
       if (id === 1) resolve();

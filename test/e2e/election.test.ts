@@ -3,21 +3,21 @@
  * leecher never leads.
  */
 import { afterEach, describe, expect, test } from 'vitest';
-import { createFlock, type Flock, getJson, until } from './cluster.ts';
+import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const five = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
-async function startFive(): Promise<Flock> {
+async function startFive(): Promise<Cluster> {
   const timing = { holdMs: 2000, takeoverCooldownMs: 2000, voterGraceMs: 3000 };
-  const made = await createFlock({ names: five, timing });
-  flock = made;
+  const made = await createCluster({ names: five, timing });
+  cluster = made;
   made.startAll();
   await made.leader();
   await allMembers(made);
@@ -25,7 +25,7 @@ async function startFive(): Promise<Flock> {
 }
 
 /** Everybody is in, three vote, both masters are of them, a master leads, and one may be lost. */
-async function allMembers(of: Flock): Promise<void> {
+async function allMembers(of: Cluster): Promise<void> {
   await until(
     'all five are members, three vote, both masters with them',
     async () => {
@@ -43,7 +43,7 @@ async function allMembers(of: Flock): Promise<void> {
 const otherMaster = (name: string): string => (name === 'master-1' ? 'master-2' : 'master-1');
 
 /** The master that leads: on a busy machine a worker may have been faster, and gives way. */
-function masterLeads(of: Flock): Promise<string> {
+function masterLeads(of: Cluster): Promise<string> {
   const ask = async () => {
     const leader = await of.leader();
     return leader.startsWith('master-') ? leader : null;
@@ -52,7 +52,7 @@ function masterLeads(of: Flock): Promise<string> {
 }
 
 /** The node's copy has every acknowledged key, at the version that was acknowledged. */
-async function sameOn(of: Flock, name: string, acknowledged: ReadonlyMap<string, number>) {
+async function sameOn(of: Cluster, name: string, acknowledged: ReadonlyMap<string, number>) {
   return until(
     `${name} has every acknowledged write`,
     async () => {

@@ -5,7 +5,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createFlock, type Flock, getJson, until } from './cluster.ts';
+import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
 const first = 'master-1';
@@ -27,21 +27,21 @@ interface Event {
   readonly data: Record<string, unknown>;
 }
 
-let flock: Flock;
+let cluster: Cluster;
 beforeAll(async () => {
-  flock = await createFlock({ names });
-  flock.startAll();
-  await flock.leader(60_000);
+  cluster = await createCluster({ names });
+  cluster.startAll();
+  await cluster.leader(60_000);
 });
-afterAll(() => flock.stop());
+afterAll(() => cluster.stop());
 
-const pageOf = (name: string) => getJson<Page>(`${flock.node(name).url}/status`);
+const pageOf = (name: string) => getJson<Page>(`${cluster.node(name).url}/status`);
 const rowsOf = async (about: string, from: readonly string[]) => {
   const pages = await Promise.all(from.map(pageOf));
   return pages.map((page) => page?.members.find(({ name }) => name === about));
 };
 const eventsOf = async (name: string, type: string): Promise<Event[]> => {
-  const page = await getJson<{ events: Event[] }>(`${flock.node(name).url}/v1/events?limit=1000`);
+  const page = await getJson<{ events: Event[] }>(`${cluster.node(name).url}/v1/events?limit=1000`);
   return (page?.events ?? []).filter((event) => event.type === type);
 };
 const allHealthy = (count: number, from: readonly string[]) =>
@@ -60,7 +60,7 @@ test("every node shows every node's score, reasons and machine", async () => {
     const page = await pageOf(from);
     expect(page?.health).toMatchObject({ state: 'healthy' });
     for (const about of names) {
-      const member = await getJson(`${flock.node(from).url}/v1/members/${about}`);
+      const member = await getJson(`${cluster.node(from).url}/v1/members/${about}`);
       expect(member).toMatchObject({
         name: about,
         state: 'alive',
@@ -75,9 +75,9 @@ test("every node shows every node's score, reasons and machine", async () => {
 
 test('one that stands still for two seconds blames nobody', async () => {
   const before = (await eventsOf('worker-2', 'member-suspect')).length;
-  await flock.signal('worker-2', 'SIGSTOP');
+  await cluster.signal('worker-2', 'SIGSTOP');
   await wait(2000);
-  await flock.signal('worker-2', 'SIGCONT');
+  await cluster.signal('worker-2', 'SIGCONT');
   await allHealthy(names.length, names);
   expect(await eventsOf('worker-2', 'member-failed')).toEqual([]);
   expect((await eventsOf('worker-2', 'member-suspect')).length).toBe(before);
@@ -86,7 +86,7 @@ test('one that stands still for two seconds blames nobody', async () => {
 test('a killed node is failed everywhere within five seconds', async () => {
   const others = names.filter((name) => name !== 'worker-1');
   const killedAt = Date.now();
-  await flock.signal('worker-1', 'SIGKILL');
+  await cluster.signal('worker-1', 'SIGKILL');
   await until(
     'worker-1 is failed everywhere',
     async () => {
@@ -113,13 +113,13 @@ test('a killed node is failed everywhere within five seconds', async () => {
     async () => ((await pageOf(first))?.counts.healthy === names.length - 1 ? true : null),
     { deadlineMs: 60_000, seen: () => pageOf(first) },
   );
-  flock.start('worker-1');
+  cluster.start('worker-1');
   await allHealthy(names.length, names);
 });
 
 test('a node that was stopped on purpose has left, and is back when it starts again', async () => {
   const others = names.filter((name) => name !== 'leecher-1');
-  await flock.signal('leecher-1', 'SIGTERM');
+  await cluster.signal('leecher-1', 'SIGTERM');
   await until(
     'leecher-1 has left',
     async () => {
@@ -128,6 +128,6 @@ test('a node that was stopped on purpose has left, and is back when it starts ag
     },
     { deadlineMs: 30_000, seen: () => rowsOf('leecher-1', others) },
   );
-  flock.start('leecher-1');
+  cluster.start('leecher-1');
   await allHealthy(names.length, names);
 });

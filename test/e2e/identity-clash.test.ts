@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createFlock, type Flock, freePorts, getJson, type Page, until } from './cluster.ts';
+import { type Cluster, createCluster, freePorts, getJson, type Page, until } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
 import { nodeBinary } from './program.ts';
 import { createWriter } from './writer.ts';
@@ -24,19 +24,19 @@ type AlarmPage = Omit<Page, 'members'> & {
   readonly health: { reasons: { code: string }[] };
 };
 
-let flock: Flock;
+let cluster: Cluster;
 let copies: ChildProcess[] = [];
 
 beforeEach(async () => {
-  flock = await createFlock({ names });
-  flock.startAll();
-  await flock.leader();
+  cluster = await createCluster({ names });
+  cluster.startAll();
+  await cluster.leader();
   await until(
     'all in',
-    async () => ((await flock.status('master-1'))?.members.length === 4 ? true : null),
+    async () => ((await cluster.status('master-1'))?.members.length === 4 ? true : null),
     { deadlineMs: 60_000 },
   );
-  await flock.voters(3);
+  await cluster.voters(3);
 });
 
 async function end(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
@@ -49,7 +49,7 @@ async function end(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
 afterEach(async () => {
   await Promise.all(copies.map((child) => end(child, 'SIGKILL')));
   copies = [];
-  await flock.stop();
+  await cluster.stop();
 });
 
 interface Copy {
@@ -59,15 +59,15 @@ interface Copy {
 
 /** Stops the node, copies its folder, and starts both. */
 async function startTwice(name: string): Promise<Copy> {
-  const node = flock.node(name);
-  await flock.signal(name, 'SIGTERM');
-  const data = join(flock.dir, `${name}-copy`);
+  const node = cluster.node(name);
+  await cluster.signal(name, 'SIGTERM');
+  const data = join(cluster.dir, `${name}-copy`);
   cpSync(node.data, data, { recursive: true });
   const [http = 0, mesh = 0] = await freePorts(2);
-  flock.start(name);
+  cluster.start(name);
   const args = ['agent', '--data', data, '--role', node.role, '--node-id', name];
   const ports = ['--http-port', `${http}`, '--mesh-host', '127.0.0.1', '--mesh-port', `${mesh}`];
-  const child = spawn(nodeBinary(), [flock.program, ...args, ...ports], { stdio: 'ignore' });
+  const child = spawn(nodeBinary(), [cluster.program, ...args, ...ports], { stdio: 'ignore' });
   copies.push(child);
   return { url: `http://127.0.0.1:${http}`, child };
 }
@@ -92,20 +92,20 @@ const seenBy = (observer: string, name: string, alarm: boolean): Promise<true> =
   until(
     `${observer} ${alarm ? 'sees' : 'no longer sees'} two machines with the key of ${name}`,
     async () => {
-      const page = await pageOf(flock.node(observer).url);
+      const page = await pageOf(cluster.node(observer).url);
       return page !== null && alarmsOf(page, name).length > 0 === alarm ? true : null;
     },
-    { deadlineMs: 60_000, seen: () => pageOf(flock.node(observer).url) },
+    { deadlineMs: 60_000, seen: () => pageOf(cluster.node(observer).url) },
   );
 
 const command = (name: string, ...args: string[]) => {
-  const { url, data } = flock.node(name);
-  return runCommand(flock.program, [...args, '--url', url, '--data', data]);
+  const { url, data } = cluster.node(name);
+  return runCommand(cluster.program, [...args, '--url', url, '--data', data]);
 };
 
 test('a voter that was copied votes on neither machine, and the others go on', async () => {
   const copy = await startTwice('worker-2');
-  const { url } = flock.node('worker-2');
+  const { url } = cluster.node('worker-2');
   for (const page of await Promise.all([alarmed(url, true), alarmed(copy.url, true)])) {
     expect(page.node.cannotLeadReason).toBe('identity-clash');
     expect(page.degradedReason).toBe('identity-clash');
@@ -125,10 +125,10 @@ test('a voter that was copied votes on neither machine, and the others go on', a
   expect(doctor.findings.map(({ what }) => what)).toContain('identity of worker-2');
   expect((await command('master-1', 'members')).out).toMatch(/worker-2 .*identity-clash/);
 
-  const page = await pageOf(flock.node('master-1').url);
+  const page = await pageOf(cluster.node('master-1').url);
   expect(page?.election.leader?.name).not.toBe('worker-2');
   expect(page?.election.failureTolerance).toBe(0);
-  const target = () => ({ url: flock.node('worker-1').url, token: flock.token('worker-1') });
+  const target = () => ({ url: cluster.node('worker-1').url, token: cluster.token('worker-1') });
   const writer = createWriter({ target, prefix: 'clash' });
   await until('writes go on', () => (writer.acknowledged.size > 20 ? true : null), {
     deadlineMs: 30_000,
@@ -137,29 +137,29 @@ test('a voter that was copied votes on neither machine, and the others go on', a
 
   // The copy is gone; what either of them promised or voted is not known any the better for it.
   await end(copy.child, 'SIGKILL');
-  await flock.signal('worker-2', 'SIGTERM');
-  flock.start('worker-2');
+  await cluster.signal('worker-2', 'SIGTERM');
+  cluster.start('worker-2');
   const again = await alarmed(url, true);
   expect(again.node.cannotLeadReason).toBe('identity-clash');
-  await flock.signal('worker-2', 'SIGTERM');
-  const repair = ['repair', '--data', flock.node('worker-2').data, '--json'];
-  const refused = await runCommand(flock.program, repair);
+  await cluster.signal('worker-2', 'SIGTERM');
+  const repair = ['repair', '--data', cluster.node('worker-2').data, '--json'];
+  const refused = await runCommand(cluster.program, repair);
   expect(refused.exit).not.toBe(0);
   expect(refused.err).toContain('another machine ran with the key of worker-2');
-  const repaired = await runCommand(flock.program, [...repair, '--as-new-node']);
+  const repaired = await runCommand(cluster.program, [...repair, '--as-new-node']);
   expect(jsonOf(repaired)).toMatchObject({ ok: true, done: 'new-node' });
 });
 
 test('a leecher that was copied raises the alarm until the copy is gone', async () => {
   const copy = await startTwice('leecher-1');
-  const { url } = flock.node('leecher-1');
+  const { url } = cluster.node('leecher-1');
   await Promise.all([alarmed(url, false), alarmed(copy.url, false)]);
   await seenBy('master-1', 'leecher-1', true);
   // Of which run the word is that counts in the end is chance: the alarm must not outlive either.
   await until(
     'master-1 has it by the word of a run, too',
     async () => {
-      const page = await pageOf(flock.node('master-1').url);
+      const page = await pageOf(cluster.node('master-1').url);
       const row = page?.members.find(({ name }) => name === 'leecher-1');
       return row?.health === 'unhealthy' ? true : null;
     },

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { openDataFolder } from '../../src/node/datadir/data-folder.ts';
-import { foundCluster } from '../../src/node/trust/bootstrap.ts';
+import { bootstrapCluster } from '../../src/node/trust/bootstrap.ts';
 import { freePorts, getJson, type Page, until } from './cluster.ts';
 import { jsonOf, runCommand } from './command.ts';
 import { nodeBinary, programIn } from './program.ts';
@@ -55,13 +55,13 @@ const settled = (url: string, members: number): Promise<Page> =>
     { deadlineMs: 60_000, seen: () => getJson(`${url}/status`) },
   );
 
-interface Place {
+interface Machine {
   readonly data: string;
   readonly url: string;
   readonly flags: readonly string[];
 }
 
-async function places(names: readonly string[]): Promise<Place[]> {
+async function places(names: readonly string[]): Promise<Machine[]> {
   const ports = await freePorts(names.length * 2);
   return names.map((name, i) => {
     const data = join(dir, name);
@@ -107,7 +107,7 @@ test('a certificate that runs out is renewed before anything is refused for it',
   if (!m1) throw new Error('a place');
   const folder = openDataFolder(m1.data);
   const first = { name: 'm1', zone: 'default', rank: 0, workersMayLead: true };
-  await foundCluster(folder, first, Date.now() - 89 * 86_400_000);
+  await bootstrapCluster(folder, first, Date.now() - 89 * 86_400_000);
   folder.release();
   const certificate = (): string => readFileSync(join(m1.data, 'certificate.jwt'), 'utf8');
   const old = certificate();
@@ -124,11 +124,11 @@ test('a certificate that runs out is renewed before anything is refused for it',
   expect(claims.exp * 1000).toBeGreaterThan(Date.now() + 80 * 86_400_000);
 });
 
-const ask = (place: Place): string[] => ['--url', place.url, '--data', place.data];
+const ask = (place: Machine): string[] => ['--url', place.url, '--data', place.data];
 
 /** The row of a member on the page of `place` once `wanted` holds for it. */
 const memberOn = (
-  place: Place,
+  place: Machine,
   name: string,
   what: string,
   wanted: (row: Page['members'][number], page: Page) => boolean,
@@ -158,7 +158,7 @@ test('role set: a worker becomes a master while it runs, the leader a leecher, o
     processes.set(name, run('join', token.out.trim(), '--name', name, ...place.flags));
     await settled(place.url, processes.size);
   }
-  const set = (at: Place, name: string, role: string) =>
+  const set = (at: Machine, name: string, role: string) =>
     runCommand(program, ['role', 'set', name, role, '--json', ...ask(at)]);
 
   // The only master stays one, and nobody else can decide about roles.

@@ -4,24 +4,24 @@
  */
 import { afterEach, expect, test } from 'vitest';
 import { createPrng } from '../../src/base/prng.ts';
-import { createFlock, type Flock, until } from './cluster.ts';
+import { type Cluster, createCluster, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const kills = Number(process.env.BELLWETHER_KILLS ?? '10');
 const seed = Number(process.env.BELLWETHER_SEED ?? Date.now() % 1_000_000);
 const names = ['master-1', 'master-2', 'worker-1'];
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
+  await cluster?.stop();
 });
 
 test(`${kills} kills under constant writes (seed ${seed})`, {
   timeout: 60_000 + kills * 30_000,
 }, async () => {
   const prng = createPrng(seed);
-  const it = await createFlock({ names, timing: { holdMs: 1000 } });
-  flock = it;
+  const it = await createCluster({ names, timing: { holdMs: 1000 } });
+  cluster = it;
   it.startAll();
   await it.leader();
   // A leader that is still the only voter takes the quorum with it.

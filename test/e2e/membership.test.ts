@@ -7,36 +7,36 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createFlock, type Flock, getJson, until } from './cluster.ts';
+import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
 
-let flock: Flock;
+let cluster: Cluster;
 
 beforeAll(async () => {
-  flock = await createFlock({ names: ['master-1', 'worker-1', 'worker-2', 'leecher-1'] });
-  flock.startAll();
-  await flock.leader();
+  cluster = await createCluster({ names: ['master-1', 'worker-1', 'worker-2', 'leecher-1'] });
+  cluster.startAll();
+  await cluster.leader();
 });
 
 afterAll(async () => {
-  await flock.stop();
+  await cluster.stop();
 });
 
 const master = (): string[] => {
-  const { url, data } = flock.node('master-1');
+  const { url, data } = cluster.node('master-1');
   return ['--url', url, '--data', data];
 };
 const free = ['--http-port', '0', '--mesh-host', '127.0.0.1', '--mesh-port', '0'];
-const folder = (name: string): string => join(flock.dir, name);
+const folder = (name: string): string => join(cluster.dir, name);
 
 async function token(...options: string[]): Promise<string> {
-  const made = await runCommand(flock.program, ['token', 'create', ...options, ...master()]);
+  const made = await runCommand(cluster.program, ['token', 'create', ...options, ...master()]);
   expect(made).toMatchObject({ exit: 0 });
   return made.out.trim();
 }
 
 const joinOnly = (text: string, name: string, ...more: string[]) =>
-  runCommand(flock.program, [
+  runCommand(cluster.program, [
     ...['join', text, '--name', name, '--data', folder(name), '--no-start', '--json', ...more],
   ]);
 
@@ -47,7 +47,7 @@ const heard = (name: string, type: string, words: RegExp) =>
   until(
     `${type} ${words} on ${name}`,
     async () => {
-      const url = `${flock.node(name).url}/v1/events?limit=1000`;
+      const url = `${cluster.node(name).url}/v1/events?limit=1000`;
       const page = await getJson<{ events: { type: string; data: unknown }[] }>(url);
       const found = page?.events.find(
         (event) => event.type === type && words.test(JSON.stringify(event.data)),
@@ -89,16 +89,16 @@ test('a token for one name gives that name, and a name that is taken is refused'
   expect(taken.exit).toBe(4);
   expect(taken.err).toMatch(/the name worker-1 belongs to the key/);
   const refused = ['token', 'create', '--role', 'worker', '--name', 'worker-1', ...master()];
-  expect((await runCommand(flock.program, refused)).exit).toBe(4);
+  expect((await runCommand(cluster.program, refused)).exit).toBe(4);
 });
 
 test('only a master makes tokens, and others say where', async () => {
-  const { url, data } = flock.node('worker-1');
+  const { url, data } = cluster.node('worker-1');
   const asked = ['token', 'create', '--role', 'worker', '--url', url, '--data', data, '--json'];
-  const { exit, out } = await runCommand(flock.program, asked);
+  const { exit, out } = await runCommand(cluster.program, asked);
   expect(exit).toBe(6);
   expect(told(out)).toMatchObject({ code: 'role-not-certified' });
-  expect(out).toContain(flock.node('master-1').url);
+  expect(out).toContain(cluster.node('master-1').url);
 });
 
 test('another network key is told as such', async () => {
@@ -106,46 +106,46 @@ test('another network key is told as such', async () => {
   const key = folder('other.key');
   writeFileSync(key, `${randomBytes(32).toString('hex')}\n`);
   const flags = ['agent', '--data', folder('w-key'), '--network-key-file', key, ...free];
-  const { exit, err } = await runCommand(flock.program, flags);
+  const { exit, err } = await runCommand(cluster.program, flags);
   expect(exit).toBe(6);
   expect(err).toMatch(/network key/);
 });
 
 test('a folder in use, one without a certificate, a role that is not certified', async () => {
-  const { data } = flock.node('worker-1');
-  const inUse = await runCommand(flock.program, ['agent', '--data', data, ...free]);
+  const { data } = cluster.node('worker-1');
+  const inUse = await runCommand(cluster.program, ['agent', '--data', data, ...free]);
   expect(inUse.exit).toBe(1);
   expect(inUse.err).toMatch(/another agent uses the data folder/);
 
   const bare = ['agent', '--role', 'worker', '--node-id', 'bare', '--data', folder('bare')];
-  const alone = await runCommand(flock.program, [...bare, ...free]);
+  const alone = await runCommand(cluster.program, [...bare, ...free]);
   expect(alone.exit).toBe(6);
   expect(alone.err).toMatch(/holds no certificate.*bellwether join TOKEN/s);
 
   expect((await joinOnly(await token('--role', 'worker'), 'w-role')).exit).toBe(0);
   const flags = ['agent', '--role', 'master', '--data', folder('w-role'), ...free];
-  const raised = await runCommand(flock.program, flags);
+  const raised = await runCommand(cluster.program, flags);
   expect(raised.exit).toBe(6);
   expect(raised.err).toMatch(/w-role is certified as worker, the configuration says master/);
 });
 
 test('a revoked member is out: refused by the others, and told so itself', async () => {
-  await flock.leader();
+  await cluster.leader();
   const revoke = ['revoke', 'leecher-1', '--reason', 'lost', ...master(), '--json'];
-  const done = await runCommand(flock.program, revoke);
+  const done = await runCommand(cluster.program, revoke);
   expect(done, done.err).toMatchObject({ exit: 0 });
   await until(
     'leecher-1 is no member',
     async () => {
-      const page = await flock.status('worker-1');
+      const page = await cluster.status('worker-1');
       return page?.members.every(({ name }) => name !== 'leecher-1') ? true : null;
     },
     { deadlineMs: 30_000 },
   );
   await heard('master-1', 'peer-refused', /certificate-revoked/);
-  await flock.signal('leecher-1', 'SIGTERM');
-  flock.start('leecher-1');
+  await cluster.signal('leecher-1', 'SIGTERM');
+  cluster.start('leecher-1');
   await heard('leecher-1', 'hello-failed', /certificate-revoked/);
-  const back = await flock.status('master-1');
+  const back = await cluster.status('master-1');
   expect(back?.members.some(({ name }) => name === 'leecher-1')).toBe(false);
 });

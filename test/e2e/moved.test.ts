@@ -9,7 +9,7 @@ import { expect, test, vi } from 'vitest';
 import { createAgent } from '../../src/agent/agent.ts';
 import type { Agent } from '../../src/agent/api.ts';
 import { loadConfig } from '../../src/node/config/config.ts';
-import { foundFlock } from '../../src/node/trust/bootstrap.ts';
+import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
 import { freePorts } from './ports.ts';
 
 const patience = { timeout: 60_000, interval: 100 };
@@ -24,7 +24,7 @@ test.each([2, 3])(
       data: join(dir, `${i}`),
       mesh: `/ip4/127.0.0.1/tcp/${port}`,
     }));
-    await foundFlock(nodes, Date.now());
+    await bootstrapMembers(nodes, Date.now());
     let agents: Agent[] = [];
     const start = async (shift: number): Promise<void> => {
       agents = nodes.map(({ name, role, data }, i) => {

@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { foundFlock } from '../../src/node/trust/bootstrap.ts';
+import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
 import { line } from '../chaos/shell.ts';
 import { getJson, until } from './ask.ts';
 import { nodeBinary, programIn } from './program.ts';
@@ -118,7 +118,7 @@ await line(`ip link add lan type veth peer name lan netns ${second.pid}`);
 for (const machine of [1, 2])
   for (const card of ['lo', 'lan']) await run(machine, `ip link set ${card} up`);
 await enterNextNetwork();
-await foundFlock(
+await bootstrapMembers(
   agents.map((agent) => ({
     ...{ name: agent.name, role: agent.role, data: dataOf(agent) },
     mesh: `/ip4/${addressOf(agent.machine)}/tcp/${agent.meshPort}`,

@@ -8,41 +8,41 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import type { NetworkKeysState } from '../../src/operations/api.ts';
 import { networkKeyFingerprint, networkKeyHexOf } from '../../src/wire/network-key.ts';
-import { createFlock, type Flock, getJson, until } from './cluster.ts';
+import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';
 
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 let writer: Writer | null = null;
 
 afterEach(async () => {
   await writer?.stop();
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
   writer = null;
 });
 
-interface Told {
+interface KeysReport {
   readonly type: string;
   readonly data: Record<string, unknown>;
 }
 
-const command = (of: Flock, name: string, ...args: string[]): Promise<Ended> => {
+const command = (of: Cluster, name: string, ...args: string[]): Promise<Ended> => {
   const { url, data } = of.node(name);
   return runCommand(of.program, [...args, '--url', url, '--data', data, '--json']);
 };
 
-const keysAt = (of: Flock, name: string): Promise<NetworkKeysState | null> =>
+const keysAt = (of: Cluster, name: string): Promise<NetworkKeysState | null> =>
   getJson<NetworkKeysState>(`${of.node(name).url}/v1/network-keys`);
 
-async function eventsAt(of: Flock, name: string): Promise<Told[]> {
-  const page = await getJson<{ events: Told[] }>(`${of.node(name).url}/v1/events?limit=1000`);
+async function eventsAt(of: Cluster, name: string): Promise<KeysReport[]> {
+  const page = await getJson<{ events: KeysReport[] }>(`${of.node(name).url}/v1/events?limit=1000`);
   return page?.events ?? [];
 }
 
 /** The network's keys as one node shows them, once they are as wanted. */
 function keysWhere(
-  of: Flock,
+  of: Cluster,
   name: string,
   what: string,
   wanted: (state: NetworkKeysState) => boolean,
@@ -66,12 +66,12 @@ async function moreWrites(of: Writer, count: number): Promise<void> {
   await until(`${count} more writes`, enough, { deadlineMs: 60_000 });
 }
 
-async function startFlock(): Promise<Flock> {
+async function startCluster(): Promise<Cluster> {
   const names = ['master-1', 'worker-1', 'worker-2', 'worker-3'];
   // An election is to come from a rotation or not at all, however busy the machine is.
   const timing = { heartbeatMs: 500, leaseMs: 5000, electionMsMin: 8000, electionMsMax: 12_000 };
-  const made = await createFlock({ names: [...names, 'worker-4'], bare: ['worker-4'], timing });
-  flock = made;
+  const made = await createCluster({ names: [...names, 'worker-4'], bare: ['worker-4'], timing });
+  cluster = made;
   for (const name of names) made.start(name);
   const settled = async () => ((await made.status('master-1'))?.members.length === 4 ? true : null);
   await until('everybody is in', settled, { deadlineMs: 60_000 });
@@ -80,7 +80,7 @@ async function startFlock(): Promise<Flock> {
 }
 
 test('rotated under load: who was away follows, who missed it is refused, nothing is lost', async () => {
-  const it = await startFlock();
+  const it = await startCluster();
   const running = ['master-1', 'worker-1', 'worker-2'];
   const first = await keysWhere(it, 'master-1', 'all are on one key', (state) =>
     follows(state, ...running, 'worker-3'),

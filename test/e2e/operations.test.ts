@@ -3,21 +3,21 @@
  * pauses that outlive every process, and members that leave or are forgotten.
  */
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, getJson, until } from './cluster.ts';
+import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
 import { addFile, copiesOn, copiesWhere, pinOf } from './pins.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
-async function startFlock(names: readonly string[], voters: number): Promise<Flock> {
-  const made = await createFlock({ names, timing: { holdMs: 1500, takeoverCooldownMs: 2000 } });
-  flock = made;
+async function startCluster(names: readonly string[], voters: number): Promise<Cluster> {
+  const made = await createCluster({ names, timing: { holdMs: 1500, takeoverCooldownMs: 2000 } });
+  cluster = made;
   made.startAll();
   await made.leader();
   await until(
@@ -31,13 +31,13 @@ async function startFlock(names: readonly string[], voters: number): Promise<Flo
 }
 
 /** A command against one node, as its operator gives it. */
-const command = (of: Flock, name: string, ...args: string[]): Promise<Ended> => {
+const command = (of: Cluster, name: string, ...args: string[]): Promise<Ended> => {
   const { url, data } = of.node(name);
   return runCommand(of.program, [...args, '--url', url, '--data', data, '--json']);
 };
 
 /** The node's own answer, once it is yes. */
-const mayStop = (of: Flock, name: string) => {
+const mayStop = (of: Cluster, name: string) => {
   const url = `${of.node(name).url}/safe-to-stop`;
   const seen = async () => (await fetch(url)).json();
   return until(`${name} may stop`, () => getJson(url), { deadlineMs: 60_000, seen });
@@ -45,7 +45,7 @@ const mayStop = (of: Flock, name: string) => {
 
 test('of two nodes that ask at once for the turn to stop, one gets it; it is back when it is back', async () => {
   const names = ['master-1', 'worker-1', 'worker-2'];
-  const it = await startFlock(names, 3);
+  const it = await startCluster(names, 3);
   for (const name of names) await mayStop(it, name);
   const ask = (name: string) => command(it, name, 'safe-to-stop', '--reserve', '5m');
   // A machine that stood still a moment ago: then all are refused.
@@ -81,7 +81,7 @@ test('of two nodes that ask at once for the turn to stop, one gets it; it is bac
 
 test('a rolling restart gated on safe-to-stop loses no write and stays above the quorum', async () => {
   const names = ['master-1', 'worker-1', 'worker-2'];
-  const it = await startFlock(names, 3);
+  const it = await startCluster(names, 3);
   const cid = await addFile(it, 'worker-1', 2, 3);
   let through = 'worker-2';
   const target = () => ({ url: it.node(through).url, token: it.token(through) });
@@ -125,7 +125,7 @@ test('a rolling restart gated on safe-to-stop loses no write and stays above the
 });
 
 test('drain, switchover, why', async () => {
-  const it = await startFlock(['master-1', 'worker-1', 'worker-2', 'worker-3'], 3);
+  const it = await startCluster(['master-1', 'worker-1', 'worker-2', 'worker-3'], 3);
   const cid = await addFile(it, 'master-1', 2, 2);
   const placed = await copiesWhere(it, cid, 'two', (on) => on.length === 2);
   await it.leads('master-1');
@@ -165,20 +165,20 @@ test('drain, switchover, why', async () => {
 });
 
 test('an election that came to nothing is told by whoever stood, on every node', async () => {
-  const it = await startFlock(['master-1', 'worker-1', 'worker-2'], 3);
+  const it = await startCluster(['master-1', 'worker-1', 'worker-2'], 3);
   await it.leads('master-1');
   const before = await it.status('worker-1');
   const term = (before?.election.term ?? 0) + 1;
   const peerOf = (name: string): string | undefined =>
     before?.members.find((member) => member.name === name)?.peerId;
-  type Told = {
+  type Reported = {
     election: { agrees: boolean } | null;
     attempts: { ballot: { candidate: string; won: boolean }; agrees: boolean }[];
     unheard: string[];
   };
-  const told = async (by: string): Promise<Told | null> => {
+  const told = async (by: string): Promise<Reported | null> => {
     const answer = await command(it, by, 'why', 'election', String(term));
-    return answer.exit === 0 ? jsonOf<Told>(answer) : null;
+    return answer.exit === 0 ? jsonOf<Reported>(answer) : null;
   };
   // The leader last: otherwise the two that stay could elect one before the second is killed.
   for (const name of ['worker-2', 'master-1']) await it.signal(name, 'SIGKILL');
@@ -212,7 +212,7 @@ test('an election that came to nothing is told by whoever stood, on every node',
 
 test('a pause survives the restart of everybody, and any node ends it', async () => {
   const names = ['master-1', 'worker-1', 'worker-2'];
-  const it = await startFlock(names, 3);
+  const it = await startCluster(names, 3);
   const paused = await command(it, 'worker-1', 'pause', '--reason', 'racks', '--for', '2h');
   expect(paused.exit, paused.err).toBe(0);
   const cid = await addFile(it, 'worker-1', 2, 3);
@@ -244,7 +244,7 @@ test('a pause survives the restart of everybody, and any node ends it', async ()
 });
 
 test('left, failed and forgotten are three different things', async () => {
-  const it = await startFlock(['master-1', 'worker-1', 'worker-2', 'worker-3'], 3);
+  const it = await startCluster(['master-1', 'worker-1', 'worker-2', 'worker-3'], 3);
   type Departed = { departed: { name: string; state: string }[] };
   const departed = async (): Promise<string[]> => {
     const page = await getJson<Departed>(`${it.node('master-1').url}/status`);

@@ -1,5 +1,5 @@
 /** Files added on one node, and who holds verified copies of them by the word of another. */
-import { type Flock, getJson, until } from './cluster.ts';
+import { type Cluster, getJson, until } from './cluster.ts';
 
 interface Pin {
   readonly allocations: readonly string[];
@@ -8,10 +8,15 @@ interface Pin {
   readonly copies: readonly { node: string; verified: boolean | null }[];
 }
 
-export const pinOf = (of: Flock, name: string, cid: string): Promise<Pin | null> =>
+export const pinOf = (of: Cluster, name: string, cid: string): Promise<Pin | null> =>
   getJson<Pin>(`${of.node(name).url}/v1/pins/${cid}`);
 
-export async function addFile(of: Flock, name: string, min: number, max: number): Promise<string> {
+export async function addFile(
+  of: Cluster,
+  name: string,
+  min: number,
+  max: number,
+): Promise<string> {
   const response = await fetch(`${of.node(name).url}/v1/content?name=file&min=${min}&max=${max}`, {
     method: 'POST',
     headers: {
@@ -34,7 +39,7 @@ export const copiesOn = (pin: Pin | null): string[] =>
  * count, and whoever has just begun to lead asks for all proofs anew.
  */
 export const copiesWhere = (
-  of: Flock,
+  of: Cluster,
   cid: string,
   what: string,
   wanted: (on: readonly string[]) => boolean,

@@ -4,16 +4,16 @@
  */
 import { afterEach, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
-import { createFlock, type Flock, getJson, type Page, until } from './cluster.ts';
+import { type Cluster, createCluster, getJson, type Page, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'worker-3'];
 const survivors = ['worker-2', 'worker-3'];
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
 type ModePage = Page & { mode: string; degradedReason: string | null };
@@ -22,12 +22,12 @@ type ModePage = Page & { mode: string; degradedReason: string | null };
  * The last entry that any survivor knows as decided. What one of them knows it may still tell the
  * other, so how far a single one has come says nothing.
  */
-async function decidedUpTo(it: Flock): Promise<number> {
+async function decidedUpTo(it: Cluster): Promise<number> {
   const pages = await Promise.all(survivors.map(it.status));
   return Math.max(...pages.map((page) => present(page, 'a survivor answers').log.commitIndex));
 }
 
-async function put(it: Flock, name: string, path: string): Promise<Response> {
+async function put(it: Cluster, name: string, path: string): Promise<Response> {
   return fetch(`${it.node(name).url}${path}`, {
     method: 'PUT',
     headers: { authorization: `Bearer ${it.token(name)}`, 'content-type': 'application/json' },
@@ -36,8 +36,8 @@ async function put(it: Flock, name: string, path: string): Promise<Response> {
 }
 
 test('three of five voters are killed', async () => {
-  const it = await createFlock({ names });
-  flock = it;
+  const it = await createCluster({ names });
+  cluster = it;
   it.startAll();
   await it.leader();
   await it.voters(5);

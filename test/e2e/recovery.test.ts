@@ -6,15 +6,15 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, getJson, type Page, until } from './cluster.ts';
+import { type Cluster, createCluster, getJson, type Page, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
 const three = ['master-1', 'master-2', 'worker-1'];
@@ -37,24 +37,24 @@ interface Forced {
   readonly plan: { lostMembers: string[]; lastIndex: number; warnings: string[] };
 }
 
-async function startThree(): Promise<Flock> {
-  const it = await createFlock({ names: three, timing: { voterGraceMs: 3000, holdMs: 2000 } });
-  flock = it;
+async function startThree(): Promise<Cluster> {
+  const it = await createCluster({ names: three, timing: { voterGraceMs: 3000, holdMs: 2000 } });
+  cluster = it;
   it.startAll();
   await it.leader();
   await it.voters(3);
   return it;
 }
 
-const page = async (it: Flock, name: string) => (await it.status(name)) as ClusterPage | null;
+const page = async (it: Cluster, name: string) => (await it.status(name)) as ClusterPage | null;
 
-const recover = (it: Flock, name: string, ...more: string[]): Promise<Ended> => {
+const recover = (it: Cluster, name: string, ...more: string[]): Promise<Ended> => {
   const { url, data } = it.node(name);
   const command = ['recover', '--force-new-epoch', '--url', url, '--data', data];
   return runCommand(it.program, [...command, ...more]);
 };
 
-const rejoin = (it: Flock, name: string, epoch: string): Promise<Ended> =>
+const rejoin = (it: Cluster, name: string, epoch: string): Promise<Ended> =>
   runCommand(it.program, [
     ...['rejoin', '--accept-epoch', epoch, '--data', it.node(name).data, '--json'],
   ]);

@@ -5,15 +5,15 @@
 import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join as pathOf } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, until } from './cluster.ts';
+import { type Cluster, createCluster, until } from './cluster.ts';
 import { type Ended, jsonOf, runCommand } from './command.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';
 
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
 const three = ['master-1', 'master-2', 'worker-1'];
@@ -31,9 +31,9 @@ interface Repaired {
 async function startThree(
   log: Record<string, number>,
   names = three,
-): Promise<{ it: Flock; writer: Writer }> {
-  const it = await createFlock({ names, log });
-  flock = it;
+): Promise<{ it: Cluster; writer: Writer }> {
+  const it = await createCluster({ names, log });
+  cluster = it;
   for (const name of names) it.start(name);
   await it.leader();
   await it.voters(3);
@@ -42,11 +42,11 @@ async function startThree(
   return { it, writer };
 }
 
-const repair = (it: Flock, name: string, ...more: string[]): Promise<Ended> =>
+const repair = (it: Cluster, name: string, ...more: string[]): Promise<Ended> =>
   runCommand(it.program, ['repair', '--data', it.node(name).data, '--json', ...more]);
 
 /** Starts the node, which must refuse; what it said. */
-async function refusal(it: Flock, name: string): Promise<string> {
+async function refusal(it: Cluster, name: string): Promise<string> {
   const before = readFileSync(it.node(name).logFile, 'utf8').length;
   it.start(name);
   await until(`${name} refuses to start`, () => (it.node(name).running() ? null : true), {
@@ -55,7 +55,7 @@ async function refusal(it: Flock, name: string): Promise<string> {
   return readFileSync(it.node(name).logFile, 'utf8').slice(before);
 }
 
-async function complete(it: Flock, name: string, writer: Writer): Promise<void> {
+async function complete(it: Cluster, name: string, writer: Writer): Promise<void> {
   const found = await until(
     `${name} has every acknowledged write`,
     async () => {
@@ -69,7 +69,7 @@ async function complete(it: Flock, name: string, writer: Writer): Promise<void> 
 }
 
 /** Changes a key in the catalog's file, as a disk might. */
-function damageCatalog(it: Flock, name: string): string {
+function damageCatalog(it: Cluster, name: string): string {
   const dir = pathOf(it.node(name).data, 'catalog');
   const file = readdirSync(dir).find((each) => each.endsWith('.sqlite')) ?? '';
   const path = pathOf(dir, file);
@@ -85,7 +85,7 @@ function damageCatalog(it: Flock, name: string): string {
 }
 
 /** Changes a bit in the log, as a disk might; the file. */
-function damageLog(it: Flock, name: string): string {
+function damageLog(it: Cluster, name: string): string {
   const dir = pathOf(it.node(name).data, 'log');
   const segment = readdirSync(dir).find((each) => each.endsWith('.log')) ?? '';
   const path = pathOf(dir, segment);
@@ -95,13 +95,13 @@ function damageLog(it: Flock, name: string): string {
   return path;
 }
 
-const at = (it: Flock, name: string): string[] => {
+const at = (it: Cluster, name: string): string[] => {
   const { url, data } = it.node(name);
   return ['--url', url, '--data', data, '--json'];
 };
 
 /** In the folder that it had, by a token of that master. */
-async function joinAnew(it: Flock, name: string, master: string): Promise<void> {
+async function joinAnew(it: Cluster, name: string, master: string): Promise<void> {
   const { data, role } = it.node(name);
   const wish = ['token', 'create', '--role', role, '--name', name, ...at(it, master)];
   const made = await runCommand(it.program, wish);

@@ -9,7 +9,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { diskFreeBytesMin } from '../../src/store/disk.ts';
 import { needs } from '../machine.ts';
-import { createFlock, type Flock, type FlockOptions, until } from './cluster.ts';
+import { type Cluster, type ClusterOptions, createCluster, until } from './cluster.ts';
 import { endThreads } from './debugger.ts';
 import { fill, makeRoom, pathInside } from './small-disk.ts';
 import { compare, createWriter, readIndex, type Writer } from './writer.ts';
@@ -19,20 +19,20 @@ const timing = { holdMs: 2000, takeoverCooldownMs: 3000 };
 const megabytes = 144;
 /** Enough to go on writing for the length of the test, and too little for a leader. */
 const littleBytes = diskFreeBytesMin * 0.6;
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 let writer: Writer | null = null;
 
 afterEach(async () => {
   const stopped = writer?.stop();
-  await flock?.stop();
+  await cluster?.stop();
   await stopped;
-  flock = null;
+  cluster = null;
   writer = null;
 });
 
-async function startFlock(options: Partial<FlockOptions>): Promise<Flock> {
-  const made = await createFlock({ names, timing, ...options });
-  flock = made;
+async function startCluster(options: Partial<ClusterOptions>): Promise<Cluster> {
+  const made = await createCluster({ names, timing, ...options });
+  cluster = made;
   made.startAll();
   await made.leader();
   await until(
@@ -48,7 +48,7 @@ async function startFlock(options: Partial<FlockOptions>): Promise<Flock> {
 }
 
 /** Writes through whoever runs and has the lowest rank. */
-function startWriter(it: Flock): Writer {
+function startWriter(it: Cluster): Writer {
   const made = createWriter({
     prefix: 'k',
     lanes: 2,
@@ -70,7 +70,7 @@ async function writesFlow(by: Writer): Promise<void> {
 }
 
 /** Every node that runs has what was acknowledged. */
-async function nothingLost(it: Flock, by: Writer): Promise<void> {
+async function nothingLost(it: Cluster, by: Writer): Promise<void> {
   await by.stop();
   for (const { name, url, running } of it.nodes)
     if (running())
@@ -85,7 +85,7 @@ async function nothingLost(it: Flock, by: Writer): Promise<void> {
       );
 }
 
-interface Told {
+interface ReportedEvent {
   readonly node: string;
   readonly msg: string;
   readonly state?: string;
@@ -95,28 +95,28 @@ interface Told {
 }
 
 /** What the nodes logged under this name. */
-function told(it: Flock, msg: string): Told[] {
+function told(it: Cluster, msg: string): ReportedEvent[] {
   return it.nodes.flatMap(({ logFile }) =>
     readFileSync(logFile, 'utf8')
       .split('\n')
       .filter((line) => line.startsWith('{') && line.endsWith('}'))
-      .map((line) => JSON.parse(line) as Told)
+      .map((line) => JSON.parse(line) as ReportedEvent)
       .filter((one) => one.msg === msg),
   );
 }
 
-const resignations = (it: Flock): string[] =>
+const resignations = (it: Cluster): string[] =>
   told(it, 'resigned').map(({ node, reason, to }) => `${node} to ${to}: ${reason}`);
 
 /** Terms that somebody was elected in. */
-const terms = (it: Flock): number =>
+const terms = (it: Cluster): number =>
   new Set(
     told(it, 'state-changed')
       .filter(({ state }) => state === 'leader')
       .map(({ term }) => term),
   ).size;
 
-const leads = (it: Flock, name: string, deadlineMs = 40_000): Promise<true> =>
+const leads = (it: Cluster, name: string, deadlineMs = 40_000): Promise<true> =>
   until(
     `${name} leads`,
     async () => {
@@ -127,7 +127,7 @@ const leads = (it: Flock, name: string, deadlineMs = 40_000): Promise<true> =>
   );
 
 const cannotLead = (
-  it: Flock,
+  it: Cluster,
   name: string,
   reason: string | null,
   deadlineMs = 20_000,
@@ -141,7 +141,7 @@ const cannotLead = (
     { deadlineMs, seen: async () => (await it.status(name))?.node },
   );
 
-const degraded = (it: Flock, name: string, reason: string | null): Promise<true> =>
+const degraded = (it: Cluster, name: string, reason: string | null): Promise<true> =>
   until(
     `${name} leads, degraded: ${reason}`,
     async () => {
@@ -151,7 +151,7 @@ const degraded = (it: Flock, name: string, reason: string | null): Promise<true>
     { deadlineMs: 20_000, seen: async () => (await it.status(name))?.election },
   );
 
-const folderOf = (it: Flock, name: string): string => {
+const folderOf = (it: Cluster, name: string): string => {
   const { data, pid } = it.node(name);
   const running = pid();
   if (running === null) throw new Error(`${name} does not run`);
@@ -160,7 +160,7 @@ const folderOf = (it: Flock, name: string): string => {
 
 test('disks that are nearly full: it resigns and pauses, the last resort leads degraded', async (context) => {
   needs('mounts of its own for a process (unshare --mount)', context);
-  const it = await startFlock({ diskMegabytes: megabytes });
+  const it = await startCluster({ diskMegabytes: megabytes });
   const writes = startWriter(it);
   await writesFlow(writes);
   fill(folderOf(it, 'master-1'), littleBytes);
@@ -201,7 +201,7 @@ test('disks that are nearly full: it resigns and pauses, the last resort leads d
 
 test('a disk that is full to the last byte: another leads; with room again it comes back', async (context) => {
   needs('mounts of its own for a process (unshare --mount)', context);
-  const it = await startFlock({ diskMegabytes: megabytes });
+  const it = await startCluster({ diskMegabytes: megabytes });
   const writes = startWriter(it);
   await writesFlow(writes);
   fill(folderOf(it, 'master-1'), 0);
@@ -223,7 +223,7 @@ test('a disk that is full to the last byte: another leads; with room again it co
 });
 
 test('a content engine that dies again and again: its node resigns until the engine stays', async () => {
-  const it = await startFlock({ nodeFlags: ['--inspect=127.0.0.1:0'] });
+  const it = await startCluster({ nodeFlags: ['--inspect=127.0.0.1:0'] });
   const writes = startWriter(it);
   const { logFile, url } = it.node('master-1');
   // An engine that never ran is another story: here it has run, and something is in it.
@@ -258,7 +258,7 @@ test('a content engine that dies again and again: its node resigns until the eng
 test('a process that keeps standing still: it resigns, once', async () => {
   // Elections wait longer than it stands still: it is its own judgement that it resigns by.
   const slow = { ...timing, electionMsMin: 2500, electionMsMax: 3000 };
-  const it = await startFlock({ timing: slow });
+  const it = await startCluster({ timing: slow });
   const writes = startWriter(it);
   const [stopMs, runMs] = [1000, 300];
   await until(

@@ -3,20 +3,20 @@
  * state as a snapshot, and everything is still there after kill -9 of all.
  */
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, until } from './cluster.ts';
+import { type Cluster, createCluster, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
 const names = ['master-1', 'master-2', 'worker-1', 'leecher-1'];
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
 test('newcomers and stragglers get a snapshot once the log is cut', async () => {
-  const it = await createFlock({ names, log: { keepEntries: 50, cutEntries: 100 } });
-  flock = it;
+  const it = await createCluster({ names, log: { keepEntries: 50, cutEntries: 100 } });
+  cluster = it;
   for (const name of names.slice(0, 3)) it.start(name);
   await it.leader();
   await it.voters(3);

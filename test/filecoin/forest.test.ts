@@ -7,10 +7,10 @@ import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DaemonView } from '../../src/daemons/api.ts';
 import { daemonBinary } from '../daemons/binaries.ts';
-import { createFlock, type Flock, freePorts, getJson, until } from '../e2e/cluster.ts';
+import { type Cluster, createCluster, freePorts, getJson, until } from '../e2e/cluster.ts';
 
 const name = 'master-1';
-let flock: Flock;
+let cluster: Cluster;
 let pid = 0;
 
 beforeAll(async () => {
@@ -36,17 +36,17 @@ beforeAll(async () => {
       },
     },
   };
-  flock = await createFlock({ names: [name], daemons });
-  flock.startAll();
-  await flock.leader(60_000);
+  cluster = await createCluster({ names: [name], daemons });
+  cluster.startAll();
+  await cluster.leader(60_000);
 });
 
 afterAll(async () => {
-  if (flock.node(name).running()) await flock.signal(name, 'SIGTERM');
-  await flock.stop();
+  if (cluster.node(name).running()) await cluster.signal(name, 'SIGTERM');
+  await cluster.stop();
 });
 
-const view = () => getJson<DaemonView>(`${flock.node(name).url}/v1/daemons/lotus`);
+const view = () => getJson<DaemonView>(`${cluster.node(name).url}/v1/daemons/lotus`);
 const viewUntil = (what: string, wanted: (one: DaemonView) => boolean) =>
   until(
     `Forest is ${what}`,
@@ -79,7 +79,7 @@ test('it starts, and is told as it is: far behind, without peers, with its walle
     expect.arrayContaining(['no-peers', 'behind']),
   );
   const page = await getJson<{ data: Record<string, unknown> }>(
-    `${flock.node(name).url}/api/dashboard/metrics/realtime`,
+    `${cluster.node(name).url}/api/dashboard/metrics/realtime`,
   );
   expect(page?.data.lotus).toMatchObject({ status: 'running', sync_status: 'syncing' });
 });
@@ -93,8 +93,8 @@ test('killed, it comes back', async () => {
 });
 
 test('an agent that is killed leaves it running, and the next one takes it over', async () => {
-  await flock.signal(name, 'SIGKILL');
-  flock.start(name);
+  await cluster.signal(name, 'SIGKILL');
+  cluster.start(name);
   const adopted = await viewUntil('taken over', answers);
   expect([adopted.pid, adopted.adopted]).toEqual([pid, true]);
 });

@@ -4,29 +4,29 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { createFlock, type Flock, until } from '../e2e/cluster.ts';
+import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { addFile, copiesWhere, pinOf } from '../e2e/pins.ts';
 
 const timing = { holdMs: 4000, takeoverCooldownMs: 4000 };
 const workers = ['worker-1', 'worker-2'];
 /** What follows sooner is taken for the same return. */
 const stayMs = 21_000;
-let flock: Flock | null = null;
+let cluster: Cluster | null = null;
 
 afterEach(async () => {
-  await flock?.stop();
-  flock = null;
+  await cluster?.stop();
+  cluster = null;
 });
 
-async function isFlapping(it: Flock, by: string): Promise<boolean> {
+async function isFlapping(it: Cluster, by: string): Promise<boolean> {
   const members: readonly { name: string; flapping?: boolean }[] =
     (await it.status(by))?.members ?? [];
   return members.find(({ name }) => name === 'master-1')?.flapping === true;
 }
 
 test('a master that restarts again and again neither leads nor gets copies', async () => {
-  const it = await createFlock({ names: ['master-1', ...workers], timing });
-  flock = it;
+  const it = await createCluster({ names: ['master-1', ...workers], timing });
+  cluster = it;
   it.startAll();
   await it.leads('master-1');
   await it.voters(3);

@@ -4,7 +4,7 @@
  * after every piece of the run, liveness after the faults end.
  */
 import { createPrng, type Prng } from '../../src/base/prng.ts';
-import type { Fact } from '../../src/consensus/api.ts';
+import type { ConsensusEvent } from '../../src/consensus/api.ts';
 import type { Role } from '../../src/wire/member.ts';
 import { type Cluster, formed, type SimNode } from '../scenario/cluster.ts';
 
@@ -21,7 +21,7 @@ class Watch {
   readonly leaders = new Map<number, string>();
   readonly wrong: string[] = [];
   cluster: Cluster | null = null;
-  fact(node: SimNode, fact: Fact): void {
+  fact(node: SimNode, fact: ConsensusEvent): void {
     if (fact.type === 'corruption') this.wrong.push(`${node.id}: corruption ${fact.detail}`);
     if (fact.type !== 'state-changed' || fact.state !== 'leader') return;
     const known = this.leaders.get(fact.term);

@@ -7,8 +7,8 @@
 import { createPrng } from '../../src/base/prng.ts';
 import type {
   Consensus,
+  ConsensusEvent,
   Event,
-  Fact,
   HardState,
   Objection,
   Outcome,
@@ -50,7 +50,7 @@ export interface SimNode {
   outcomes: Map<number, Outcome>;
   reads: Map<number, ReadOutcome>;
   orders: Map<number, { execute: boolean; fence: number }>;
-  facts: Fact[];
+  facts: ConsensusEvent[];
   /** When this node last took a message of that peer. */
   heardMs: Map<string, number>;
   incarnation: number;
@@ -71,7 +71,7 @@ export interface ClusterOptions {
   readonly objection?: Objection;
   /** Slowest and fastest clock; the nodes alternate between them. */
   readonly rates?: readonly [number, number];
-  readonly watch?: (node: SimNode, fact: Fact) => void;
+  readonly watch?: (node: SimNode, fact: ConsensusEvent) => void;
   readonly drop?: (from: string, to: string, message: Message) => boolean;
 }
 

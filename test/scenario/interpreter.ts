@@ -22,16 +22,16 @@
  * status, logs, outcomes
  */
 import { modeOf } from '../../src/agent/mode.ts';
-import type { Fact, LocalFacts, Outcome } from '../../src/consensus/api.ts';
-import { accountOf } from '../../src/consensus/explain-election.ts';
-import { goodFacts } from '../../src/consensus/state.ts';
+import type { ConsensusEvent, LocalConditions, Outcome } from '../../src/consensus/api.ts';
+import { reportOf } from '../../src/consensus/explain-election.ts';
+import { goodConditions } from '../../src/consensus/state.ts';
 import type { Message } from '../../src/wire/consensus-message.ts';
 import { type Role, roles } from '../../src/wire/member.ts';
 import { Cluster, formed, type SimNode } from './cluster.ts';
 
 const isRole = (text: string): text is Role => roles.some((role) => role === text);
 
-function renderFact(fact: Fact): string | null {
+function renderFact(fact: ConsensusEvent): string | null {
   switch (fact.type) {
     case 'state-changed':
       return `${fact.state} in term ${fact.term}, leader ${fact.leader ?? '-'} (${fact.reason})`;
@@ -143,7 +143,7 @@ export class Story {
       if (isRole(value)) members[name] = value;
       else settings[name] = Number(value);
     }
-    const watch = (node: SimNode, fact: Fact): void => {
+    const watch = (node: SimNode, fact: ConsensusEvent): void => {
       const line = renderFact(fact);
       if (line) this.#event(node.id, line);
     };
@@ -281,7 +281,7 @@ export class Story {
     const last = ballots
       .filter(({ kind }) => kind === 'vote')
       .reduce((newest, ballot) => (ballot.term > newest.term ? ballot : newest));
-    const { agrees, others } = accountOf(last);
+    const { agrees, others } = reportOf(last);
     const whys = others.map(({ peer, code }) => `${peer} ${code}`).join(', ');
     this.#say(`${last.candidate} won term ${last.term}, ${agrees ? 'as' : 'NOT as'} counted again`);
     this.#say(`not ${whys}`);
@@ -305,8 +305,8 @@ export class Story {
 
   /** What a node knows of itself from now on, beside what is good. */
   #facts([id = '', ...told]: string[]): void {
-    const facts: LocalFacts = {
-      ...goodFacts,
+    const facts: LocalConditions = {
+      ...goodConditions,
       draining: told.includes('draining'),
       paused: told.includes('paused'),
       undialable: told.includes('undialable'),

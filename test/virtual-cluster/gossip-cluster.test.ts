@@ -1,18 +1,18 @@
 /** What a member sends hardly grows with the members, by the agents' own code on a virtual clock. */
 import { expect, test } from 'vitest';
-import { createGossipFlock } from './gossip-cluster.ts';
+import { createGossipCluster } from './gossip-cluster.ts';
 
 const settledMs = 20_000;
 const measuredMs = 40_000;
 
 async function bytesPerSecond(count: number): Promise<number> {
-  const flock = await createGossipFlock({ seed: 1, count });
-  await flock.passUntil(settledMs);
-  const before = flock.bytes();
-  await flock.passUntil(settledMs + measuredMs);
-  expect(flock.exchangesFailed()).toBe(0);
-  expect(flock.blamed()).toBe(0);
-  return ((flock.bytes() - before) / count / measuredMs) * 1000;
+  const cluster = await createGossipCluster({ seed: 1, count });
+  await cluster.passUntil(settledMs);
+  const before = cluster.bytes();
+  await cluster.passUntil(settledMs + measuredMs);
+  expect(cluster.exchangesFailed()).toBe(0);
+  expect(cluster.blamed()).toBe(0);
+  return ((cluster.bytes() - before) / count / measuredMs) * 1000;
 }
 
 // Beyond some 300 it does grow (docs/decisions/0028).

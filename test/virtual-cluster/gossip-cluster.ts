@@ -9,11 +9,11 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { Ms, PeerId } from '../../src/base/brand.ts';
 import { createPrng, type Prng } from '../../src/base/prng.ts';
 import { votersFor } from '../../src/consensus/voters.ts';
-import type { HealthWord } from '../../src/health/rules/failure-detector.ts';
-import { wordAgainMs } from '../../src/health/rules/publish-schedule.ts';
+import type { HealthMessage } from '../../src/health/rules/failure-detector.ts';
+import { republishMs } from '../../src/health/rules/publish-schedule.ts';
 import { createGossiper, exchangePauseMs, type Gossiper } from '../../src/mesh/gossip.ts';
 import { chooseNeighbours } from '../../src/mesh/neighbours.ts';
-import { sayWhereAgainMs } from '../../src/node/announce.ts';
+import { announceAgainMs } from '../../src/node/announce.ts';
 import { linkTargets } from '../../src/node/membership/link-policy.ts';
 import type { Directory } from '../../src/node/replica/peer-directory.ts';
 import { claimsFor, signCertificate } from '../../src/node/trust/credentials.ts';
@@ -21,13 +21,13 @@ import { generateAuthority } from '../../src/node/trust/signatures.ts';
 import { decodeGossip, encodeGossip } from '../../src/wire/gossip.ts';
 import { createSharedRecords, type SharedRecords } from './shared-records.ts';
 import { createVirtualClock, type VirtualClock } from './virtual-clock.ts';
-import { createVirtualFlock, firstWord, incarnation } from './virtual-cluster.ts';
+import { createVirtualCluster, firstWord, incarnation } from './virtual-cluster.ts';
 import { createVirtualPubsub } from './virtual-pubsub.ts';
 
 const clusterId = '0123456789abcdef0123456789abcdef';
 
 /** What an agent on an idle machine says of itself. */
-const healthBody = (word: HealthWord): Uint8Array =>
+const healthBody = (word: HealthMessage): Uint8Array =>
   encodeGossip('health', {
     ...{ type: 'health', score: 100, grade: 'healthy', reasons: [] },
     components: [
@@ -118,7 +118,7 @@ function keepTalking(
 ): void {
   const { prng, others } = parts;
   const { nowMs, at } = parts.clock;
-  const againMs = sayWhereAgainMs(parts.count);
+  const againMs = announceAgainMs(parts.count);
   const sayWhere = async (): Promise<void> => {
     at(nowMs() + againMs, sayWhere);
     await member.gossiper.publish('members', member.where);
@@ -132,7 +132,7 @@ function keepTalking(
   at(exchangePauseMs(prng), exchange);
 }
 
-export interface GossipFlock {
+export interface GossipCluster {
   passUntil(ms: Ms): Promise<void>;
   /** Sent by all together so far. */
   bytes(): number;
@@ -141,10 +141,10 @@ export interface GossipFlock {
   blamed(): number;
 }
 
-export async function createGossipFlock(options: {
+export async function createGossipCluster(options: {
   readonly seed: number;
   readonly count: number;
-}): Promise<GossipFlock> {
+}): Promise<GossipCluster> {
   const { seed, count } = options;
   const prng = createPrng(seed);
   const clock = createVirtualClock();
@@ -163,8 +163,8 @@ export async function createGossipFlock(options: {
     return member;
   };
 
-  const flock = createVirtualFlock({
-    ...{ seed, count, repeatMs: wordAgainMs(count) },
+  const cluster = createVirtualCluster({
+    ...{ seed, count, repeatMs: republishMs(count) },
     linked: (a, b) => links.get(ids[a] ?? '')?.has(ids[b] ?? '') === true,
     gossip: {
       ...{ clock, names: ids },
@@ -186,7 +186,7 @@ export async function createGossipFlock(options: {
       },
       deliver: ({ topic, from, body }) => {
         const said = decodeGossip(topic, body);
-        if (said.type === 'health') flock.hear(id, from, said);
+        if (said.type === 'health') cluster.hear(id, from, said);
       },
     });
     // It takes pushes from now on; its own timer would count real time.
@@ -206,7 +206,7 @@ export async function createGossipFlock(options: {
     exchangesFailed: () =>
       all.reduce((sum, { gossiper }) => sum + (gossiper.stats().exchanges_failed_total ?? 0), 0),
     blamed: () =>
-      ids.filter((peer) => ids.some((by) => by !== peer && flock.stateOf(by, peer) !== 'alive'))
+      ids.filter((peer) => ids.some((by) => by !== peer && cluster.stateOf(by, peer) !== 'alive'))
         .length,
   };
 }

@@ -8,7 +8,7 @@ import {
   createFailureDetector,
   type DetectorAction,
   type FailureDetector,
-  type HealthWord,
+  type HealthMessage,
 } from '../../src/health/rules/failure-detector.ts';
 import { flapsForMs } from '../../src/health/rules/flaps.ts';
 import type { ProbeResult } from '../../src/health/rules/probes.ts';
@@ -34,7 +34,7 @@ interface VirtualNode {
   readonly waiting: (() => void)[];
 }
 
-export interface VirtualFlock {
+export interface VirtualCluster {
   readonly changes: readonly Change[];
   /** Health records said so far, by all together. */
   words(): number;
@@ -56,12 +56,12 @@ export interface VirtualFlock {
   stateOf(by: string, peer: string): MemberState | null;
   doubtOf(name: string): number;
   /** A word of `from` has reached `by`. */
-  hear(by: string, from: string, word: HealthWord): void;
+  hear(by: string, from: string, word: HealthMessage): void;
   /** Who keeps coming and going as `by` sees it. */
   flappersOf(by: string): string[];
 }
 
-export interface VirtualFlockOptions {
+export interface VirtualClusterOptions {
   readonly seed: number;
   readonly count: number;
   /** Pairs that keep a link; everybody with everybody if not given. */
@@ -78,15 +78,15 @@ export interface VirtualFlockOptions {
     readonly clock: VirtualClock;
     readonly names: readonly string[];
     /** Brings a word to the others, which then `hear` it; `again`: it is no news. */
-    readonly say: (from: string, word: HealthWord, again: boolean) => Promise<void>;
+    readonly say: (from: string, word: HealthMessage, again: boolean) => Promise<void>;
   };
 }
 
 /** Of all of them at first; as large as an agent's, which is the wall time of its start. */
 export const incarnation = 1_700_000_000_000;
-export const firstWord: HealthWord = { incarnation, beat: 0, leaving: false, accused: [] };
+export const firstWord: HealthMessage = { incarnation, beat: 0, leaving: false, accused: [] };
 
-export function createVirtualFlock(options: VirtualFlockOptions): VirtualFlock {
+export function createVirtualCluster(options: VirtualClusterOptions): VirtualCluster {
   const { gossip, repeatMs = 10_000 } = options;
   const prng = createPrng(options.seed);
   const { at, nowMs, runUntil } = gossip?.clock ?? createVirtualClock();
@@ -119,7 +119,7 @@ export function createVirtualFlock(options: VirtualFlockOptions): VirtualFlock {
     words += 1;
     const accused = node.detector.accusations();
     const { incarnation, beat } = node;
-    const word: HealthWord = { incarnation, beat, leaving, accused };
+    const word: HealthMessage = { incarnation, beat, leaving, accused };
     if (gossip !== undefined) at(nowMs(), () => gossip.say(node.name, word, again));
     else
       for (const other of nodes.values())

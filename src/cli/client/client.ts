@@ -11,7 +11,12 @@ import { AgentError, type ErrorCode, errorText, systemCode } from '../../base/er
 import { problemKinds } from '../../http/problem.ts';
 import { ExitError } from '../exit-code.ts';
 import { isOwnUrl } from './is-loopback.ts';
-import { type Patience, patienceDefault, SilenceError, watchSilence } from './liveness-watchdog.ts';
+import {
+  type LivenessTimeouts,
+  livenessTimeoutsDefault,
+  UnresponsiveError,
+  watchLiveness,
+} from './liveness-watchdog.ts';
 import { passes } from './poll.ts';
 
 const repeatsMax = 3;
@@ -117,10 +122,10 @@ function unreachableOf(url: string, verb: Verb, thrown: unknown): Error {
   const why = errorText(thrown);
   if (verb !== 'GET') {
     const broke =
-      thrown instanceof SilenceError ? why : `the connection to ${url} broke off: ${why}`;
+      thrown instanceof UnresponsiveError ? why : `the connection to ${url} broke off: ${why}`;
     return new AgentError('outcome-unknown', `${broke}; what was asked may still happen`, options);
   }
-  if (thrown instanceof SilenceError) return new ExitError('no agent', why, options);
+  if (thrown instanceof UnresponsiveError) return new ExitError('no agent', why, options);
   if (thrown instanceof Error && thrown.name === 'HTTPParserError')
     return new ExitError('no agent', `what answers at ${url} is no agent: ${why}`, options);
   return new AgentError('unavailable', `the connection to ${url} broke off: ${why}`, options);
@@ -142,7 +147,7 @@ type Kind = keyof typeof silentLooksMax;
 export function createClient(
   url: string,
   token: string | null,
-  patience: Patience = patienceDefault,
+  patience: LivenessTimeouts = livenessTimeoutsDefault,
 ): Client {
   let http: ReturnType<typeof openHttp> | null = null;
 
@@ -159,7 +164,7 @@ export function createClient(
     const body = stream ? Readable.from(stream.body, { objectMode: false }) : text;
     http ??= openHttp();
     const { request, dispatcher, livez } = await http;
-    const watch = watchSilence(url, livez, patience, silentLooksMax[kind]);
+    const watch = watchLiveness(url, livez, patience, silentLooksMax[kind]);
     try {
       const { signal } = watch;
       const answer = await request(at, { method: verb, headers, body, dispatcher, signal });
@@ -212,7 +217,7 @@ export function createClient(
           return await call<T>(verb, path, { ...options, headers });
         } catch (thrown) {
           const unknown = thrown instanceof AgentError && thrown.code === 'outcome-unknown';
-          const silent = thrown instanceof AgentError && thrown.cause instanceof SilenceError;
+          const silent = thrown instanceof AgentError && thrown.cause instanceof UnresponsiveError;
           if (unknown) unclear ??= thrown;
           if (unclear !== null && !unknown && passes(thrown)) throw unclear;
           if (!unknown || silent || repeats === repeatsMax) throw thrown;

@@ -6,16 +6,16 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { request } from './http-client.ts';
 
-export interface Patience {
+export interface LivenessTimeouts {
   /** An answer that takes longer is looked after, and again after as long. */
   readonly lookEveryMs: number;
   /** How long `/livez` may take. */
   readonly livezMs: number;
 }
 
-export const patienceDefault: Patience = { lookEveryMs: 5000, livezMs: 10_000 };
+export const livenessTimeoutsDefault: LivenessTimeouts = { lookEveryMs: 5000, livezMs: 10_000 };
 
-export class SilenceError extends Error {
+export class UnresponsiveError extends Error {
   override readonly name = 'SilenceError';
 }
 
@@ -44,10 +44,10 @@ export interface Watch {
 }
 
 /** Watches over one call from its start until `end`; so many silent looks in a row end it. */
-export function watchSilence(
+export function watchLiveness(
   url: string,
   asking: Asking,
-  patience: Patience,
+  patience: LivenessTimeouts,
   looksMax: number,
 ): Watch {
   const silent = new AbortController();
@@ -62,7 +62,7 @@ export function watchSilence(
     }
     const seconds = (looksMax * (lookEveryMs + livezMs)) / 1000;
     silent.abort(
-      new SilenceError(
+      new UnresponsiveError(
         `something takes connections at ${url}, but has answered nothing for ${seconds} s: ` +
           'the agent there hangs or is stopped; look at its process and its log, and start it anew',
       ),

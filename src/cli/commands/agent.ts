@@ -9,11 +9,11 @@ import { setFlagsFromString } from 'node:v8';
 import type { Command } from 'commander';
 import { asAgentError } from '../../base/error.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
-import type { StoreReturn } from '../../node/replica/disk-recovery.ts';
+import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { version } from '../../system/version.ts';
 import type { Run } from '../command.ts';
-import { tellError } from '../connection.ts';
+import { reportError } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { agentArguments, checkService, installService, isStartedAgain } from '../service-unit.ts';
@@ -64,7 +64,7 @@ export function watchForEnd(parentPipe: boolean, hangsUp = hasTerminal()) {
   promise.then(({ starts }) => {
     isAnew = starts !== undefined;
   });
-  const storeReturn: StoreReturn = {
+  const storeReturn: DiskRecovery = {
     starts: startsBefore(),
     startAnew: (starts) =>
       resolve({
@@ -104,7 +104,7 @@ export function startAgainBy(words: readonly string[], options: Options): string
   ];
 }
 
-/** What `tellError` ends the process with decides whether a service starts it again. */
+/** What `reportError` ends the process with decides whether a service starts it again. */
 const startsAgain = (error: unknown): boolean =>
   isStartedAgain(exitCodeOf(asAgentError(error).code));
 
@@ -150,9 +150,9 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   const { ended, hooks } = watchForEnd(options.parentPipe === true);
   // The agent's packages are only loaded by the command that needs them.
   const { createAgent } = await import('../../agent/agent.ts');
-  const { createStatusPort } = await import('../../http/server.ts');
+  const { createHttpServer } = await import('../../http/server.ts');
   const agent = await createAgent(config, { ...hooks, startsAgain });
-  const port = createStatusPort(agent, {
+  const port = createHttpServer(agent, {
     host: config.httpHost,
     port: config.httpPort,
     names: config.httpHosts,
@@ -187,7 +187,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   await port.close();
   // What follows, a new epoch for one, takes as long as it takes.
   clearTimeout(hangs);
-  if (end.thrown) return tellError(end.thrown, io, false);
+  if (end.thrown) return reportError(end.thrown, io, false);
   const words = startAgainBy(process.argv.slice(2), options);
   if (end.newEpoch) return beginEpoch(config.data, end.newEpoch, words, io);
   if (end.starts !== undefined && hooks.storeReturn?.follows())
@@ -232,7 +232,7 @@ export function addAgentCommand(program: Command, io: Io, exit: Run): void {
     .option('--service', 'install and start a systemd service instead of running here');
   withAgentOptions(command).action(async ({ service, ...options }: Record<string, unknown>) => {
     const run = async () => (service === true ? installAgent(options, io) : runAgent(options, io));
-    const code = await run().catch((thrown) => tellError(thrown, io, false));
+    const code = await run().catch((thrown) => reportError(thrown, io, false));
     exit(code);
     // Threads and sockets of a library may linger; everything that had to be written is.
     setImmediate(() => process.exit(code));

@@ -6,9 +6,9 @@ import { lstatSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { BackupFacts, ReadBackup, Restored } from '../../operations/recovery/restore.ts';
+import type { BackupInfo, ReadBackup, Restored } from '../../operations/recovery/restore.ts';
 import { syncPath } from '../../system/durable-file.ts';
-import { drafting, intoFile } from '../atomic-output.ts';
+import { intoFile, writeAtomically } from '../atomic-output.ts';
 import type { Run } from '../command.ts';
 import { clientOf, told, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
@@ -17,14 +17,14 @@ import { programText } from '../program-name.ts';
 
 const loadRestore = () => import('../../operations/recovery/restore.ts');
 
-function missingText({ pinsMissing }: BackupFacts): string {
+function missingText({ pinsMissing }: BackupInfo): string {
   if (pinsMissing === null || pinsMissing.count === 0) return '';
   const { count, first } = pinsMissing;
   const more = count > first.length ? ', ...' : '';
   return `NOT in it: the blocks of ${count} pins: ${first.join(', ')}${more}\n`;
 }
 
-function factsText(facts: BackupFacts): string {
+function factsText(facts: BackupInfo): string {
   const { createdAt, clusterId, epochNumber, epoch, index, pins, members } = facts;
   const whole = facts.linearizable
     ? ''
@@ -60,7 +60,7 @@ function targetOf(file: string): string {
 }
 
 /** What a backup lacks that an earlier one may have; null: nothing. */
-function lackOf({ pinsMissing, linearizable }: BackupFacts): string | null {
+function lackOf({ pinsMissing, linearizable }: BackupInfo): string | null {
   const { count } = pinsMissing ?? { count: 0 };
   if (count > 0) return `no member had all blocks of ${count} pins; the rest is in it`;
   return linearizable ? null : 'no leader could be asked: it may lack what was written last';
@@ -104,7 +104,7 @@ async function makeBackup(file: string, options: Options, io: Io) {
     };
   };
   try {
-    return await drafting(path, make);
+    return await writeAtomically(path, make);
   } finally {
     await client.close();
   }

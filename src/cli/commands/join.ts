@@ -7,7 +7,7 @@ import { AgentError } from '../../base/error.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { decodeJoinToken } from '../../wire/join-token.ts';
 import type { Run } from '../command.ts';
-import { tellError } from '../connection.ts';
+import { reportError } from '../connection.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
@@ -31,11 +31,11 @@ async function init(options: FolderOptions, io: Io): Promise<number> {
   const config = loadConfig({ file: null, env: io.env, flags, certified: () => ({}) });
   const { data, nodeId: name, zone, rank, workersMayLead } = config;
   const { openDataFolder } = await import('../../node/datadir/data-folder.ts');
-  const { foundCluster } = await import('../../node/trust/bootstrap.ts');
+  const { bootstrapCluster } = await import('../../node/trust/bootstrap.ts');
   const folder = openDataFolder(data);
   try {
     const first = { name, zone, rank, workersMayLead };
-    const { clusterId, peerId } = await foundCluster(folder, first, Date.now());
+    const { clusterId, peerId } = await bootstrapCluster(folder, first, Date.now());
     if (options.json)
       io.out(`${JSON.stringify({ ok: true, name, role: 'master', clusterId, peerId, data })}\n`);
     else
@@ -72,7 +72,7 @@ async function startFor(
   agent: AgentOptions,
   io: Io,
 ): Promise<Start> {
-  const { certifiedAs, lastWish } = await import('../../node/datadir/data-folder.ts');
+  const { certifiedAs, lastJoinRequest } = await import('../../node/datadir/data-folder.ts');
   const { role, clusterId } = decodeJoinToken(token);
   const { config: file, parentPipe: _, ...flags } = agent;
   const config = loadConfig({
@@ -80,7 +80,7 @@ async function startFor(
     env: io.env,
     flags: { ...flags, nodeId },
     certified: (data) =>
-      certifiedAs(data, clusterId) === null ? { ...lastWish(data), role } : null,
+      certifiedAs(data, clusterId) === null ? { ...lastJoinRequest(data), role } : null,
   });
   const joined = certifiedAs(config.data, clusterId);
   if (joined !== null || config.role === role) return { config, joined };
@@ -144,7 +144,7 @@ async function joinAndStart(
 export function addJoinCommands(program: Command, io: Io, exit: Run): void {
   const ended = (run: Promise<number>, json: boolean): Promise<void> =>
     run
-      .catch((thrown: unknown) => tellError(thrown, io, json))
+      .catch((thrown: unknown) => reportError(thrown, io, json))
       .then((code) => {
         exit(code);
         setImmediate(() => process.exit(code));

@@ -102,14 +102,17 @@ async function untilDrained(
   limitMs: number,
 ): Promise<DrainState> {
   const { name } = begun;
-  type Look = { readonly state: DrainState; readonly pause: PauseState | null };
-  const first: Look = { state: begun, pause: null };
+  type ProgressReport = { readonly state: DrainState; readonly pause: PauseState | null };
+  const first: ProgressReport = { state: begun, pause: null };
   const { state, pause } = await askUntil(first, {
-    ask: async (): Promise<Look> => {
+    ask: async (): Promise<ProgressReport> => {
       const now = await client.call<DrainState>('GET', drainPath(name));
       // What would be missed is not copied while the cluster is paused; all else goes on.
       if ((now.pinsAtRisk ?? 0) === 0) return { state: now, pause: null };
-      return { state: now, ...(await client.call<Pick<Look, 'pause'>>('GET', '/v1/pause')) };
+      return {
+        state: now,
+        ...(await client.call<Pick<ProgressReport, 'pause'>>('GET', '/v1/pause')),
+      };
     },
     done: (seen) => seen.state.drained || !seen.state.draining || seen.pause !== null,
     limitMs,

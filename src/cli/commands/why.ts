@@ -1,6 +1,6 @@
 /** `why leader`, `why election N`, `why-not NAME`: the stored ballots, counted again. */
 import type { Command } from 'commander';
-import type { ElectionAccount, LeaderAccount, TermAccount, WhyNot } from '../../operations/api.ts';
+import type { ElectionReport, LeaderReport, TermReport, WhyNot } from '../../operations/api.ts';
 import type { Client } from '../client/client.ts';
 import type { Act } from '../command.ts';
 import { tableOf } from '../table.ts';
@@ -16,7 +16,7 @@ async function namesOf(client: Client): Promise<NameOf> {
   return (peer) => names.get(peer) ?? peer;
 }
 
-function electionText(account: ElectionAccount, nameOf: NameOf): string {
+function electionText(account: ElectionReport, nameOf: NameOf): string {
   const { ballot, recount, agrees, granted, refused, others } = account;
   const list = (peers: readonly string[]): string => peers.map(nameOf).join(', ') || 'nobody';
   const how = ballot.transfer ? 'by hand-over' : 'by election';
@@ -33,10 +33,7 @@ function electionText(account: ElectionAccount, nameOf: NameOf): string {
   return `${lines.join('\n')}\n\n${tableOf(['OTHER VOTER', 'WHY NOT'], rows)}`;
 }
 
-function attemptText(
-  { ballot, recount, agrees, refused }: ElectionAccount,
-  nameOf: NameOf,
-): string {
+function attemptText({ ballot, recount, agrees, refused }: ElectionReport, nameOf: NameOf): string {
   const what = ballot.kind === 'vote' ? 'asked for votes' : 'asked whether it could win';
   const no = refused.map(({ peer, code }) => `${nameOf(peer)} (${code})`).join(', ');
   const outcome = ballot.heldBack ? 'held back' : ballot.won ? 'it could' : 'in vain';
@@ -45,7 +42,7 @@ function attemptText(
   return `${nameOf(ballot.candidate)} ${what}: ${outcome}${by}${doubt}`;
 }
 
-function termText({ term, election, attempts, unheard }: TermAccount, nameOf: NameOf): string {
+function termText({ term, election, attempts, unheard }: TermReport, nameOf: NameOf): string {
   const parts = [
     election === null
       ? `nobody is known to have won term ${term}\n`
@@ -64,7 +61,7 @@ export function addWhyCommands(program: Command, act: Act): void {
     .description('how the leader of now was elected')
     .action(
       act(async ({ client, tell }) => {
-        const account = await client.call<LeaderAccount>('GET', '/v1/why/leader');
+        const account = await client.call<LeaderReport>('GET', '/v1/why/leader');
         const nameOf = await namesOf(client);
         const { leader, term, election } = account;
         tell(account, () =>
@@ -81,7 +78,7 @@ export function addWhyCommands(program: Command, act: Act): void {
     .action(
       act(async ({ client, args: [term = ''], tell }) => {
         const path = `/v1/why/elections/${encodeURIComponent(term)}`;
-        const account = await client.call<TermAccount>('GET', path);
+        const account = await client.call<TermReport>('GET', path);
         const nameOf = await namesOf(client);
         tell(account, () => termText(account, nameOf));
       }),

@@ -4,7 +4,7 @@
  */
 import type { Command } from 'commander';
 import type { Run } from '../command.ts';
-import { tellError } from '../connection.ts';
+import { reportError } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 
@@ -54,7 +54,7 @@ export function addDemoCommand(program: Command, io: Io, exit: Run): void {
         const { runFailoverScript } = await import('./failover-script.ts');
         return exit(await runFailoverScript(options, io));
       } catch (thrown) {
-        return exit(tellError(thrown, io, options.json));
+        return exit(reportError(thrown, io, options.json));
       }
     });
 }

@@ -12,7 +12,7 @@ import type { Client } from '../client/client.ts';
 import { ExitError } from '../exit-code.ts';
 import { bytesOf, type Tree, treeOf } from '../local-tree.ts';
 import { hasCopies, upload } from '../upload.ts';
-import type { FlockNode } from './local-cluster.ts';
+import type { LocalNode } from './local-cluster.ts';
 import { pinOf, until } from './wait.ts';
 
 /** A folder of at most so many entries is added entry by entry, so that one sees where each is. */
@@ -65,7 +65,7 @@ const settled = (pin: PinReport): boolean =>
 
 /** Waits until each pin has its copies, as `enough` judges (default: all that were allocated). */
 export async function waitForPins(
-  node: () => FlockNode,
+  node: () => LocalNode,
   cids: readonly string[],
   deadlineMs: number,
   enough: (pin: PinReport) => boolean = settled,

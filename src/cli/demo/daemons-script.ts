@@ -12,7 +12,7 @@ import type { DemoOptions } from './command.ts';
 import { addParts, partsOf, waitForPins } from './content.ts';
 import { createForeign, type Foreign, foreignPort } from './external-cluster.ts';
 import { onStage, type Stage } from './harness.ts';
-import type { FlockNode } from './local-cluster.ts';
+import type { LocalNode } from './local-cluster.ts';
 import { asked, until } from './wait.ts';
 
 const copies = { min: 2, max: 3 };
@@ -23,14 +23,14 @@ const lookEveryMs = 25;
 
 const rounded = (ms: number): number => Math.round(ms);
 
-async function daemonsOf(node: FlockNode): Promise<DaemonView[] | null> {
+async function daemonsOf(node: LocalNode): Promise<DaemonView[] | null> {
   const page = await asked(() =>
     node.client().call<{ daemons: DaemonView[] }>('GET', '/v1/daemons'),
   );
   return page?.daemons.filter(({ mode }) => mode === 'managed') ?? null;
 }
 
-async function daemonOf(node: FlockNode, type: DaemonType): Promise<DaemonView | null> {
+async function daemonOf(node: LocalNode, type: DaemonType): Promise<DaemonView | null> {
   return (await daemonsOf(node))?.find((daemon) => daemon.type === type) ?? null;
 }
 
@@ -38,13 +38,13 @@ const works = ({ state, finding }: DaemonView): boolean =>
   state === 'running' && finding?.ready === true;
 
 /** Waits until every daemon of the node works; answers them. */
-export const allWork = (node: FlockNode): Promise<DaemonView[]> =>
+export const allWork = (node: LocalNode): Promise<DaemonView[]> =>
   until(`every daemon of ${node.name} works`, healthyMsMax, async () => {
     const daemons = await daemonsOf(node);
     return daemons !== null && daemons.length > 0 && daemons.every(works) ? daemons : null;
   });
 
-const working = (node: FlockNode, type: DaemonType, isIt: (view: DaemonView) => boolean) =>
+const working = (node: LocalNode, type: DaemonType, isIt: (view: DaemonView) => boolean) =>
   until(
     `${type} of ${node.name} works again`,
     healMsMax,
@@ -61,7 +61,7 @@ const pidOf = ({ pid, type }: DaemonView): number => {
 };
 
 /** kill -9 of one daemon: how long until the agent knew, and until it worked again. */
-async function killOne(node: FlockNode, type: DaemonType) {
+async function killOne(node: LocalNode, type: DaemonType) {
   const before = await working(node, type, () => true);
   const atMs = performance.now();
   process.kill(pidOf(before), 'SIGKILL');
@@ -84,7 +84,7 @@ async function killOne(node: FlockNode, type: DaemonType) {
 }
 
 /** The second kill within the cool-down: how long its healing waited. */
-async function killAgain(node: FlockNode, type: DaemonType) {
+async function killAgain(node: LocalNode, type: DaemonType) {
   const before = await working(node, type, () => true);
   process.kill(pidOf(before), 'SIGKILL');
   const atMs = performance.now();
@@ -105,7 +105,7 @@ async function killAgain(node: FlockNode, type: DaemonType) {
 }
 
 /** SIGSTOP: it is there and says nothing. */
-async function freeze(node: FlockNode, type: DaemonType) {
+async function freeze(node: LocalNode, type: DaemonType) {
   const before = await working(node, type, () => true);
   const atMs = performance.now();
   process.kill(pidOf(before), 'SIGSTOP');
@@ -128,16 +128,16 @@ const pidsOf = (daemons: readonly DaemonView[]): Record<string, number> =>
   Object.fromEntries(daemons.map((daemon) => [daemon.type, pidOf(daemon)]));
 
 /** kill -9 of an agent: its daemons go on, and the next one takes them over. */
-async function adopt({ flock }: Stage, node: FlockNode) {
+async function adopt({ cluster }: Stage, node: LocalNode) {
   const pidsBefore = pidsOf(await allWork(node));
-  await flock.kill(node.name);
-  flock.start(node.name);
+  await cluster.kill(node.name);
+  cluster.start(node.name);
   const pidsAfter = pidsOf(await allWork(node));
   return { pidsBefore, pidsAfter };
 }
 
 async function followers(stage: Stage, pins: number) {
-  const nodes = stage.flock.nodes.filter(({ role }) => role !== 'master');
+  const nodes = stage.cluster.nodes.filter(({ role }) => role !== 'master');
   const seen = await Promise.all(
     nodes.map((node) =>
       until(`the pinset of ${node.name} is in sync`, syncMsMax, async () => {
@@ -160,14 +160,14 @@ async function followers(stage: Stage, pins: number) {
   };
 }
 
-async function eventsOf(node: FlockNode): Promise<AgentEvent[]> {
+async function eventsOf(node: LocalNode): Promise<AgentEvent[]> {
   const query = { after: 0, limit: 1000 };
   const page = await node.client().call<{ events: AgentEvent[] }>('GET', '/v1/events', { query });
   return page.events;
 }
 
 /** The foreign service: not taken for a follower, not ended, and ours works beside it. */
-async function judgeForeign(node: FlockNode, foreign: Foreign) {
+async function checkForeign(node: LocalNode, foreign: Foreign) {
   const follower = await working(node, 'ipfs_cluster_follow', () => true);
   return {
     followReachable: follower.ports.api === foreignPort,
@@ -183,12 +183,12 @@ async function perform(
   parts: Awaited<ReturnType<typeof partsOf>>,
   say: (text: string) => void,
 ) {
-  const { flock } = stage;
+  const { cluster } = stage;
   const startedMs = performance.now();
-  const daemons = await Promise.all(flock.nodes.map(allWork));
+  const daemons = await Promise.all(cluster.nodes.map(allWork));
   const allHealthyMs = rounded(performance.now() - startedMs);
   say(`all daemons work after ${allHealthyMs} ms`);
-  const nodes = flock.nodes.map(({ name, role }, i) => ({
+  const nodes = cluster.nodes.map(({ name, role }, i) => ({
     name,
     role,
     daemons: Object.fromEntries(
@@ -198,7 +198,7 @@ async function perform(
       ]),
     ),
   }));
-  const leader = flock.node(stage.leader.name);
+  const leader = cluster.node(stage.leader.name);
   const { pins } = await addParts(leader.client(), parts, copies);
   await waitForPins(
     () => leader,
@@ -207,21 +207,21 @@ async function perform(
   );
   const follow = await followers(stage, pins.length);
   say(`the followers hold ${follow.pinset.pinned} of ${follow.pinset.expected} pins`);
-  const worker = flock.node('worker-1');
+  const worker = cluster.node('worker-1');
   const killed = [
     await killOne(worker, 'ipfs'),
-    await killOne(flock.node('master-2'), 'ipfs_cluster_service'),
-    await killOne(flock.node('worker-2'), 'ipfs_cluster_follow'),
+    await killOne(cluster.node('master-2'), 'ipfs_cluster_service'),
+    await killOne(cluster.node('worker-2'), 'ipfs_cluster_follow'),
   ];
   say(
     `killed: ${killed.map(({ told }) => `${told.daemon} back in ${told.healthyMs} ms`).join(', ')}`,
   );
   const cooldown = await killAgain(worker, 'ipfs');
   say(`the second kill waited ${cooldown.waitedMs} ms`);
-  const unresponsive = await freeze(flock.node('leecher-1'), 'ipfs');
+  const unresponsive = await freeze(cluster.node('leecher-1'), 'ipfs');
   say(`frozen kubo healed after ${unresponsive.healedMs} ms`);
   const told = (await eventsOf(worker)).some(({ type }) => type === 'daemon-failed');
-  const adopted = await adopt(stage, flock.node('worker-2'));
+  const adopted = await adopt(stage, cluster.node('worker-2'));
   return {
     nodes,
     allHealthyMs,
@@ -231,11 +231,11 @@ async function perform(
     unresponsive,
     adopted,
     follow,
-    foreign: await judgeForeign(worker, foreign),
+    foreign: await checkForeign(worker, foreign),
   };
 }
 
-type Told = Awaited<ReturnType<typeof perform>>;
+type ScriptReport = Awaited<ReturnType<typeof perform>>;
 
 /** What the script claims; all of it has to hold. */
 function holds({
@@ -246,7 +246,7 @@ function holds({
   follow,
   foreign,
   ...told
-}: Told): boolean {
+}: ScriptReport): boolean {
   return (
     told.eventsTell &&
     killed.every(({ noticedMs, healthyMs }) => noticedMs <= 3000 && healthyMs <= 15_000) &&

@@ -14,7 +14,7 @@ import type { DemoOptions } from './command.ts';
 import { addParts, partsOf, waitForPins } from './content.ts';
 import { allWork } from './daemons-script.ts';
 import { nodeRows, onStage, type Stage } from './harness.ts';
-import type { FlockNode } from './local-cluster.ts';
+import type { LocalNode } from './local-cluster.ts';
 import { actingLeader, votersOf } from './wait.ts';
 import { demoTiming, lockDemo } from './workspace.ts';
 
@@ -24,7 +24,7 @@ const replicatedMsMax = 120_000;
 function nodesText(stage: Stage, leader: string): string {
   return tableOf(
     ['NODE', 'ROLE', 'LEADS', 'PID', 'STATUS PORT', 'DATA'],
-    stage.flock.nodes.map((node) => [
+    stage.cluster.nodes.map((node) => [
       node.name,
       node.role,
       node.name === leader ? 'yes' : '',
@@ -41,15 +41,15 @@ const pinsText = (pins: readonly PinReport[]): string =>
     pins.map((pin) => [pin.name, sizeOf(pin.bytes), copiesText(pin), holdersText(pin), pin.cid]),
   );
 
-const daemonsText = ({ flock }: Stage, seen: readonly (readonly DaemonView[])[]): string =>
+const daemonsText = ({ cluster }: Stage, seen: readonly (readonly DaemonView[])[]): string =>
   tableOf(
     ['NODE', 'DAEMON', 'PID', 'API', 'WHAT IT SAYS'],
-    flock.nodes.flatMap(({ name }, i) =>
+    cluster.nodes.flatMap(({ name }, i) =>
       (seen[i] ?? []).map((one) => [name, one.type, one.pid, one.url, one.finding?.detail ?? '']),
     ),
   );
 
-type Seen = Pick<FlockNode, 'statusUrl' | 'data' | 'pid'>;
+type Seen = Pick<LocalNode, 'statusUrl' | 'data' | 'pid'>;
 
 /** Each command names its agent: where it is typed BELLWETHER_URL may name another cluster. */
 export function tryText(
@@ -88,11 +88,11 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
       { keep: options.keep, bytes, usualPorts: true, daemons: options.daemons, say },
       io,
       async (stage) => {
-        const { flock } = stage;
-        const leading = flock.node(stage.leader.name);
+        const { cluster } = stage;
+        const leading = cluster.node(stage.leader.name);
         if (options.daemons) {
           say('waiting for kubo and ipfs-cluster on every node ...');
-          const seen = await Promise.all(flock.nodes.map(allWork));
+          const seen = await Promise.all(cluster.nodes.map(allWork));
           if (!options.json) io.out(`${daemonsText(stage, seen)}\n`);
         }
         const startedMs = performance.now();
@@ -103,14 +103,14 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
         say(
           `${sizeOf(bytes)} in ${pins.length} pins have their verified copies after ${seconds} s\n`,
         );
-        const leader = (await actingLeader(flock)) ?? stage.leader;
-        const told = { ok: true, nodes: nodeRows(flock), leader, pins: reports };
+        const leader = (await actingLeader(cluster)) ?? stage.leader;
+        const told = { ok: true, nodes: nodeRows(cluster), leader, pins: reports };
         if (options.json) io.out(`${JSON.stringify(told)}\n`);
         else {
           const { name, role, term } = leader;
           io.out(`${name} (${role}) leads in term ${term}.\n\n${nodesText(stage, name)}\n`);
-          const [first, leecher] = [flock.node('master-1'), flock.node('leecher-1')];
-          const seen = { first, leader: flock.node(name), leecher };
+          const [first, leecher] = [cluster.node('master-1'), cluster.node('leecher-1')];
+          const seen = { first, leader: cluster.node(name), leecher };
           // Only a voter can take the lead, and which of the workers is one differs.
           const voters = (await votersOf(seen.leader)) ?? [];
           const heir = voters.findLast((voter) => voter !== name) ?? 'master-2';

@@ -18,7 +18,7 @@ import {
   takeBack,
 } from './failover-steps.ts';
 import { nodeRows, onStage, type Stage } from './harness.ts';
-import type { FlockNode } from './local-cluster.ts';
+import type { LocalNode } from './local-cluster.ts';
 import { asked, pageOf, until } from './wait.ts';
 import { createWriter, type Writer } from './writer.ts';
 
@@ -29,7 +29,7 @@ const caughtUpMsMax = 20_000;
 const rounded = (ms: number): number => Math.round(ms * 10) / 10;
 
 async function replicate(stage: Stage, parts: Awaited<ReturnType<typeof partsOf>>) {
-  const leader = stage.flock.node(stage.leader.name);
+  const leader = stage.cluster.node(stage.leader.name);
   const { pins, acceptedMs } = await addParts(leader.client(), parts, copies);
   const cids = pins.map(({ cid }) => cid);
   const reports = await waitForPins(() => leader, cids, replicatedMsMax);
@@ -48,11 +48,11 @@ async function replicate(stage: Stage, parts: Awaited<ReturnType<typeof partsOf>
 
 /** Waits until every living node has applied what the leader has committed. */
 async function caughtUp(scene: Scene, leaderName: string): Promise<void> {
-  const { flock } = scene.stage;
+  const { cluster } = scene.stage;
   const leader = await until('the status of the leader', caughtUpMsMax, () =>
-    pageOf(flock.node(leaderName)),
+    pageOf(cluster.node(leaderName)),
   );
-  for (const node of flock.living())
+  for (const node of cluster.living())
     await until(`${node.name} has applied all`, caughtUpMsMax, async () => {
       const page = await pageOf(node);
       return page !== null && page.log.appliedIndex >= leader.log.commitIndex ? true : null;
@@ -62,7 +62,7 @@ async function caughtUp(scene: Scene, leaderName: string): Promise<void> {
 async function auditAll(scene: Scene, writer: Writer) {
   let lost = 0;
   let doubled = 0;
-  for (const node of scene.stage.flock.living()) {
+  for (const node of scene.stage.cluster.living()) {
     const audit = await writer.audit(node);
     lost += audit.lost;
     doubled += audit.doubled;
@@ -79,13 +79,13 @@ async function indexOf(client: Client): Promise<string> {
   return JSON.stringify(entries);
 }
 
-async function judgeLeecher(
+async function checkLeecher(
   scene: Scene,
-  leader: FlockNode,
+  leader: LocalNode,
   pins: readonly PinnedPart[],
   leecherAudit: { lost: number },
 ) {
-  const client = scene.stage.flock.node('leecher-1').client();
+  const client = scene.stage.cluster.node('leecher-1').client();
   const same: boolean[] = [];
   for (const pin of pins) same.push(await sameBack(client, pin));
   const refusal = await client
@@ -109,7 +109,7 @@ export async function performFailover(
 ) {
   const { pins, told: replication } = await replicate(stage, parts);
   say(`${sizeOf(replication.bytes)} have ${replication.minReplicas} verified copies or more`);
-  const writer = createWriter(stage.flock.node('worker-1'), randomBytes(4).toString('hex'));
+  const writer = createWriter(stage.cluster.node('worker-1'), randomBytes(4).toString('hex'));
   const scene = createActs(stage, { pins, copies, writer, say });
   writer.start();
   scene.watchLeecher();
@@ -122,11 +122,11 @@ export async function performFailover(
     await writer.stop();
     await caughtUp(scene, takeover.leader.name);
     const writes = await auditAll(scene, writer);
-    const leecherAudit = await writer.audit(stage.flock.node('leecher-1'));
-    const leader = stage.flock.node(takeover.leader.name);
-    const leecher = await judgeLeecher(scene, leader, pins, leecherAudit);
+    const leecherAudit = await writer.audit(stage.cluster.node('leecher-1'));
+    const leader = stage.cluster.node(takeover.leader.name);
+    const leecher = await checkLeecher(scene, leader, pins, leecherAudit);
     return {
-      nodes: nodeRows(stage.flock),
+      nodes: nodeRows(stage.cluster),
       electionMs: rounded(stage.electionMs),
       leaderBefore,
       leaderAfter: first.leader,
@@ -150,10 +150,10 @@ export async function performFailover(
   }
 }
 
-type Told = Awaited<ReturnType<typeof performFailover>>;
+type ScriptReport = Awaited<ReturnType<typeof performFailover>>;
 
 /** What the script claims; all of it has to hold. */
-export function failoverHolds(told: Told): boolean {
+export function failoverHolds(told: ScriptReport): boolean {
   const { leaderBefore, leaderAfter, workerLed, takeover, writes, leecher } = told;
   return (
     leaderBefore.role === 'master' &&

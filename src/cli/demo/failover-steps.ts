@@ -9,7 +9,7 @@ import { ExitError } from '../exit-code.ts';
 import { hasCopies } from '../upload.ts';
 import { type PinnedPart, waitForPins } from './content.ts';
 import type { Stage } from './harness.ts';
-import type { FlockNode } from './local-cluster.ts';
+import type { LocalNode } from './local-cluster.ts';
 import {
   actingLeader,
   copiesOn,
@@ -57,7 +57,7 @@ export function createActs(
   let led = false;
   let ended = false;
   let watching: Promise<unknown> = Promise.resolve();
-  const leecher = stage.flock.node('leecher-1');
+  const leecher = stage.cluster.node('leecher-1');
   const watch = async (): Promise<true | null> => {
     const answer = await leaderOf(leecher);
     led ||= answer?.acting === true || answer?.leader?.name === leecher.name;
@@ -80,7 +80,7 @@ export function createActs(
 /** Nodes that hold copies and will live on without `victim`. */
 const stayers = ({ stage }: Scene, victim: string): Set<string> =>
   new Set(
-    stage.flock
+    stage.cluster
       .living()
       .filter(({ name, role }) => name !== victim && role !== 'leecher')
       .map(({ name }) => name),
@@ -91,7 +91,7 @@ const stayers = ({ stage }: Scene, victim: string): Set<string> =>
  * victim makes up the minimum, nothing would be repaired before the kill; then one more is asked
  * for until after it, as an operator would.
  */
-async function secureCopies(scene: Scene, leader: FlockNode, victim: string): Promise<string[]> {
+async function secureCopies(scene: Scene, leader: LocalNode, victim: string): Promise<string[]> {
   const raised: string[] = [];
   const stay = stayers(scene, victim);
   const { min } = scene.copies;
@@ -113,7 +113,7 @@ const otherLeader = (scene: Scene, not: string): Promise<Leader> =>
     `a leader other than ${not}`,
     leaderMsMax,
     async () => {
-      const leader = await actingLeader(scene.stage.flock);
+      const leader = await actingLeader(scene.stage.cluster);
       return leader !== null && leader.name !== not ? leader : null;
     },
     pollMs,
@@ -124,10 +124,10 @@ const otherLeader = (scene: Scene, not: string): Promise<Leader> =>
  * there, and gives way to it after the hold.
  */
 async function highestRank({ stage }: Scene, first: Leader): Promise<Leader> {
-  const hasMaster = stage.flock.living().some(({ role }) => role === 'master');
+  const hasMaster = stage.cluster.living().some(({ role }) => role === 'master');
   if (first.role === 'master' || !hasMaster) return first;
   const master = async () => {
-    const leader = await actingLeader(stage.flock);
+    const leader = await actingLeader(stage.cluster);
     return leader?.role === 'master' ? leader : null;
   };
   return until('the living master leads', takeBackMsMax, master, pollMs);
@@ -135,14 +135,14 @@ async function highestRank({ stage }: Scene, first: Leader): Promise<Leader> {
 
 /** Kills the leader and measures until the next one serves and acts. */
 export async function killLeader(scene: Scene, victim: Leader): Promise<Killed> {
-  const { flock } = scene.stage;
-  const old = flock.node(victim.name);
+  const { cluster } = scene.stage;
+  const old = cluster.node(victim.name);
   if (victim.role !== 'master')
     throw new ExitError('failure', `${victim.name} leads, a ${victim.role}; a master has to`);
-  await mastersVote(scene.stage.flock, old);
-  await settleVoters(scene.stage.flock, old);
+  await mastersVote(scene.stage.cluster, old);
+  await settleVoters(scene.stage.cluster, old);
   const raised = await secureCopies(scene, old, victim.name);
-  const killing = flock.kill(victim.name);
+  const killing = cluster.kill(victim.name);
   const [killedMs, ackMs, [first, actingAtMs]] = await Promise.all([
     killing,
     scene.writer.firstAckFromNow(),
@@ -150,7 +150,7 @@ export async function killLeader(scene: Scene, victim: Leader): Promise<Killed> 
   ]);
   const leader = await highestRank(scene, first);
   for (const cid of raised)
-    await flock
+    await cluster
       .node(leader.name)
       .client()
       .write('PUT', `/v1/pins/${cid}`, { json: { min: scene.copies.min } });
@@ -165,13 +165,13 @@ export async function killLeader(scene: Scene, victim: Leader): Promise<Killed> 
 
 /** Starts a master again and waits until it has taken the lead from the worker. */
 export async function takeBack(scene: Scene, name: string, from: Leader) {
-  const { flock } = scene.stage;
-  flock.start(name);
+  const { cluster } = scene.stage;
+  cluster.start(name);
   const leader = await until(
     `${name} has the lead back`,
     takeBackMsMax,
     async () => {
-      const now = await actingLeader(flock);
+      const now = await actingLeader(cluster);
       return now?.name === name ? now : null;
     },
     pollMs,
@@ -189,7 +189,7 @@ export async function takeBack(scene: Scene, name: string, from: Leader) {
   return { leader, longestWriteGapMs };
 }
 
-async function addSpares(leader: FlockNode): Promise<string[]> {
+async function addSpares(leader: LocalNode): Promise<string[]> {
   const cids: string[] = [];
   for (let i = 1; i <= sparePins; i++) {
     const bytes = randomBytes(spareBytes);
@@ -209,16 +209,16 @@ async function addSpares(leader: FlockNode): Promise<string[]> {
 
 /** Loses a node for good: how many pins it leaves short, and when all have their minimum again. */
 export async function repairAfterLoss(scene: Scene, victim: string, leaderName: string) {
-  const { flock } = scene.stage;
-  const leader = flock.node(leaderName);
+  const { cluster } = scene.stage;
+  const leader = cluster.node(leaderName);
   const cids = [...scene.pins.map(({ cid }) => cid), ...(await addSpares(leader))];
   const stay = stayers(scene, victim);
-  await settleVoters(flock, leader);
+  await settleVoters(cluster, leader);
   // Every pin at its minimum, and a copy of each on a node that stays.
   const enough = (pin: PinReport): boolean => hasCopies(pin) && copiesOn(pin, stay) > 0;
   const before = await waitForPins(() => leader, cids, copiesMsMax, enough);
   const short = before.filter((pin) => copiesOn(pin, stay) < pin.min);
-  const killedMs = await flock.kill(victim);
+  const killedMs = await cluster.kill(victim);
   const restored = (pin: PinReport): boolean => copiesOn(pin, stay) >= pin.min;
   const after = await waitForPins(() => leader, cids, copiesMsMax, restored);
   const seconds = Math.round(performance.now() - killedMs) / 1000;

@@ -7,9 +7,9 @@ import type { Role } from '../../wire/member.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
-import { createFlock, type Flock } from './local-cluster.ts';
+import { createLocalCluster, type LocalCluster } from './local-cluster.ts';
 import { actingLeader, allThere, type Leader, leaderOf, settleVoters, until } from './wait.ts';
-import { preparePlace } from './workspace.ts';
+import { prepareWorkspace } from './workspace.ts';
 
 /** Long enough for a slow machine; on a usual one a leader is there in less than 3 s. */
 const leaderMsMax = 30_000;
@@ -17,7 +17,7 @@ const membersMsMax = 30_000;
 const founderPollMs = 20;
 
 export interface Stage {
-  readonly flock: Flock;
+  readonly cluster: LocalCluster;
   readonly folder: string;
   /** From the start of the first process to the first leader that acts. */
   readonly electionMs: number;
@@ -41,8 +41,8 @@ export interface NodeRow {
   readonly pid: number;
 }
 
-export const nodeRows = (flock: Flock): NodeRow[] =>
-  flock.nodes.map((node) => ({
+export const nodeRows = (cluster: LocalCluster): NodeRow[] =>
+  cluster.nodes.map((node) => ({
     name: node.name,
     role: node.role,
     statusUrl: node.statusUrl,
@@ -66,29 +66,29 @@ function watchSignals(): { interrupted: Promise<string>; unwatch: () => void } {
  * and only take its processor time, so a new cluster's founder goes first.
  */
 async function startAll(
-  flock: Flock,
+  cluster: LocalCluster,
   founder: string | null,
   lost: ReadonlyMap<string, string>,
 ): Promise<void> {
   if (founder !== null) {
-    const node = flock.node(founder);
-    flock.start(founder);
+    const node = cluster.node(founder);
+    cluster.start(founder);
     const listens = async () => lost.has(founder) || (await leaderOf(node)) !== null || null;
     await until(`an answer of ${founder}`, leaderMsMax, listens, founderPollMs);
   }
-  for (const { name } of flock.nodes) if (name !== founder) flock.start(name);
+  for (const { name } of cluster.nodes) if (name !== founder) cluster.start(name);
 }
 
 /** Waits for the first leader; an agent that ends meanwhile ends the wait with its last words. */
-async function started(flock: Flock, lost: ReadonlyMap<string, string>): Promise<Leader> {
+async function started(cluster: LocalCluster, lost: ReadonlyMap<string, string>): Promise<Leader> {
   return until('a leader', leaderMsMax, async () => {
     const [gone] = lost;
     if (gone)
       throw new ExitError(
         'failure',
-        `${gone[0]} ended (${gone[1]}): ${clean(flock.node(gone[0]).lastWords())}`,
+        `${gone[0]} ended (${gone[1]}): ${clean(cluster.node(gone[0]).lastWords())}`,
       );
-    return actingLeader(flock);
+    return actingLeader(cluster);
   });
 }
 
@@ -100,9 +100,9 @@ export async function onStage<T>(
 ): Promise<T> {
   const { say } = options;
   const { interrupted, unwatch } = watchSignals();
-  const place = await preparePlace(options);
+  const place = await prepareWorkspace(options);
   const lost = new Map<string, string>();
-  const flock = createFlock({
+  const cluster = createLocalCluster({
     ...place,
     program: process.argv[1] ?? '',
     onLost: (name, how) => {
@@ -114,18 +114,18 @@ export async function onStage<T>(
   let staysUp = false;
   const performed = async (): Promise<T> => {
     const startedMs = performance.now();
-    await startAll(flock, place.founder, lost);
-    const leader = await started(flock, lost);
+    await startAll(cluster, place.founder, lost);
+    const leader = await started(cluster, lost);
     const electionMs = performance.now() - startedMs;
     say(`${leader.name} leads after ${Math.round(electionMs)} ms`);
-    const allSeen = () => allThere(flock, flock.node(leader.name));
+    const allSeen = () => allThere(cluster, cluster.node(leader.name));
     await until('all five agents in the cluster', membersMsMax, allSeen);
-    await settleVoters(flock, flock.node(leader.name));
+    await settleVoters(cluster, cluster.node(leader.name));
     const untilInterrupted = (): Promise<string> => {
       staysUp = true;
       return interrupted;
     };
-    return work({ flock, folder: place.folder, electionMs, leader, untilInterrupted });
+    return work({ cluster, folder: place.folder, electionMs, leader, untilInterrupted });
   };
   const performing = performed();
   try {
@@ -138,7 +138,7 @@ export async function onStage<T>(
     whole = true;
     return result;
   } finally {
-    await flock.stop();
+    await cluster.stop();
     if (whole) place.leave();
     else io.err(`bellwether: what the agents logged is in ${place.folder}\n`);
     unwatch();

@@ -24,7 +24,7 @@ export interface NodePlan {
   readonly configFile: string;
 }
 
-export interface FlockNode extends NodePlan {
+export interface LocalNode extends NodePlan {
   readonly statusUrl: string;
   /** Made when the agent has written its token. */
   client(): Client;
@@ -34,10 +34,10 @@ export interface FlockNode extends NodePlan {
   lastWords(): string;
 }
 
-export interface Flock {
-  readonly nodes: readonly FlockNode[];
-  node(name: string): FlockNode;
-  living(): FlockNode[];
+export interface LocalCluster {
+  readonly nodes: readonly LocalNode[];
+  node(name: string): LocalNode;
+  living(): LocalNode[];
   start(name: string): void;
   /** kill -9; resolves when the process is gone, with the instant of the signal. */
   kill(name: string): Promise<number>;
@@ -45,7 +45,7 @@ export interface Flock {
   stop(): Promise<void>;
 }
 
-export interface FlockOptions {
+export interface LocalClusterOptions {
   readonly folder: string;
   /** The program to start agents with; this one. */
   readonly program: string;
@@ -54,7 +54,7 @@ export interface FlockOptions {
   readonly onLost: (name: string, how: string) => void;
 }
 
-function argumentsFor(plan: NodePlan, first: NodePlan, options: FlockOptions): string[] {
+function argumentsFor(plan: NodePlan, first: NodePlan, options: LocalClusterOptions): string[] {
   const mesh = `/ip4/127.0.0.1/tcp/${first.meshPort}`;
   return [
     options.program,
@@ -77,7 +77,7 @@ function tokenIn(file: string): string {
   }
 }
 
-function createNode(plan: NodePlan, first: NodePlan, options: FlockOptions) {
+function createNode(plan: NodePlan, first: NodePlan, options: LocalClusterOptions) {
   const statusUrl = `http://127.0.0.1:${plan.httpPort}`;
   const log = join(options.folder, `${plan.name}.log`);
   let child: ChildProcess | null = null;
@@ -91,7 +91,7 @@ function createNode(plan: NodePlan, first: NodePlan, options: FlockOptions) {
     return child;
   };
 
-  const node: FlockNode = {
+  const node: LocalNode = {
     ...plan,
     statusUrl,
     alive,
@@ -148,7 +148,7 @@ function createNode(plan: NodePlan, first: NodePlan, options: FlockOptions) {
   };
 }
 
-export function createFlock(options: FlockOptions): Flock {
+export function createLocalCluster(options: LocalClusterOptions): LocalCluster {
   const [first] = options.plans;
   if (!first) throw new ExitError('usage', 'a flock needs a node');
   const handles = new Map(

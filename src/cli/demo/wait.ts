@@ -7,7 +7,7 @@ import { AgentError } from '../../base/error.ts';
 import type { LeaderAnswer } from '../../node/replica/leadership.ts';
 import type { PinReport } from '../../replication/pin-reports.ts';
 import { ExitError } from '../exit-code.ts';
-import type { Flock, FlockNode } from './local-cluster.ts';
+import type { LocalCluster, LocalNode } from './local-cluster.ts';
 
 /** Two masters and two workers make three voters: then one may be lost. */
 const votersWanted = 3;
@@ -46,12 +46,12 @@ export async function asked<T>(ask: () => Promise<T>): Promise<T | null> {
   }
 }
 
-export const leaderOf = (node: FlockNode): Promise<LeaderAnswer | null> =>
+export const leaderOf = (node: LocalNode): Promise<LeaderAnswer | null> =>
   asked(() => node.client().call<LeaderAnswer>('GET', '/leader', { accept: [503] }));
 
 /** The node that leads and acts right now, as it says itself. */
-export async function actingLeader(flock: Flock): Promise<Leader | null> {
-  const answers = await Promise.all(flock.living().map(leaderOf));
+export async function actingLeader(cluster: LocalCluster): Promise<Leader | null> {
+  const answers = await Promise.all(cluster.living().map(leaderOf));
   const acting = answers.find((answer) => answer?.acting === true);
   if (!acting?.leader) return null;
   return { name: acting.leader.name, role: acting.leader.role, term: acting.term };
@@ -63,11 +63,11 @@ interface Page {
   readonly log: { readonly commitIndex: number; readonly appliedIndex: number };
 }
 
-export const pageOf = (node: FlockNode): Promise<Page | null> =>
+export const pageOf = (node: LocalNode): Promise<Page | null> =>
   asked(() => node.client().call<Page>('GET', '/status'));
 
 /** Names of the voters, as the leader knows them. */
-export async function votersOf(leader: FlockNode): Promise<string[] | null> {
+export async function votersOf(leader: LocalNode): Promise<string[] | null> {
   const page = await pageOf(leader);
   return page ? page.election.voters.map(({ name }) => name) : null;
 }
@@ -81,7 +81,7 @@ interface Event {
  * Whether the voters are being changed right now: then both the old and the new ones have to agree,
  * and one loss among two old voters would be one too many. Null: the node doesn't answer.
  */
-async function changing(node: FlockNode): Promise<boolean | null> {
+async function changing(node: LocalNode): Promise<boolean | null> {
   let last: Event | null = null;
   for (let after = 0, more = true; more; ) {
     const query = { after, limit: 1000 };
@@ -97,10 +97,10 @@ async function changing(node: FlockNode): Promise<boolean | null> {
 }
 
 /** Waits until one node may be lost: three voters, all of them running. */
-export async function settleVoters(flock: Flock, leader: FlockNode): Promise<void> {
+export async function settleVoters(cluster: LocalCluster, leader: LocalNode): Promise<void> {
   await until('three voters, all of them running', votersMsMax, async () => {
     const voters = await votersOf(leader);
-    const living = new Set(flock.living().map(({ name }) => name));
+    const living = new Set(cluster.living().map(({ name }) => name));
     if (voters === null || voters.length < votersWanted) return null;
     if (!voters.every((name) => living.has(name))) return null;
     return (await changing(leader)) === false ? true : null;
@@ -108,24 +108,24 @@ export async function settleVoters(flock: Flock, leader: FlockNode): Promise<voi
 }
 
 /** Waits until every running master votes: one that came later takes a worker's place by rank. */
-export async function mastersVote(flock: Flock, leader: FlockNode): Promise<void> {
+export async function mastersVote(cluster: LocalCluster, leader: LocalNode): Promise<void> {
   await until('every running master among the voters', votersMsMax, async () => {
     const voters = await votersOf(leader);
-    const masters = flock.living().filter(({ role }) => role === 'master');
+    const masters = cluster.living().filter(({ role }) => role === 'master');
     return masters.every(({ name }) => voters?.includes(name)) ? true : null;
   });
 }
 
 /** Whether the leader sees every node of the flock alive. */
-export async function allThere(flock: Flock, leader: FlockNode): Promise<true | null> {
+export async function allThere(cluster: LocalCluster, leader: LocalNode): Promise<true | null> {
   const page = await pageOf(leader);
   const alive = new Set(
     page?.members.filter(({ state }) => state === 'alive').map(({ name }) => name),
   );
-  return flock.living().every(({ name }) => alive.has(name)) ? true : null;
+  return cluster.living().every(({ name }) => alive.has(name)) ? true : null;
 }
 
-export const pinOf = (node: FlockNode, cid: string): Promise<PinReport | null> =>
+export const pinOf = (node: LocalNode, cid: string): Promise<PinReport | null> =>
   asked(() => node.client().call<PinReport>('GET', `/v1/pins/${cid}`));
 
 /** How many verified copies a pin has on the named nodes. */

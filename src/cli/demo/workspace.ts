@@ -39,7 +39,7 @@ const meshPortFirst = 4101;
 const copiesOnDisk = 3;
 const spareBytes = 256 * 1024 * 1024;
 
-export interface Place {
+export interface Workspace {
   readonly folder: string;
   readonly plans: readonly NodePlan[];
   /** Who makes the cluster; null: it was made in an earlier demo. */
@@ -92,7 +92,7 @@ function folderFor(keep: string | null): string {
   }
 }
 
-export interface PlaceOptions {
+export interface WorkspaceOptions {
   readonly keep: string | null;
   readonly bytes: number;
   /** Take the usual ports where they are free, for a person to remember. */
@@ -101,7 +101,7 @@ export interface PlaceOptions {
   readonly daemons: boolean;
 }
 
-export async function preparePlace(options: PlaceOptions): Promise<Place> {
+export async function prepareWorkspace(options: WorkspaceOptions): Promise<Workspace> {
   const { keep, bytes, usualPorts, daemons } = options;
   const folder = folderFor(keep);
   const leave = (): void => {
@@ -128,12 +128,12 @@ export async function preparePlace(options: PlaceOptions): Promise<Place> {
       });
     }
     // Loaded here alone: whoever talks to an agent over HTTP needs none of it.
-    const { foundFlock } = await import('../../node/trust/bootstrap.ts');
+    const { bootstrapMembers } = await import('../../node/trust/bootstrap.ts');
     const folders = plans.map((plan) => ({
       ...plan,
       mesh: `/ip4/127.0.0.1/tcp/${plan.meshPort}`,
     }));
-    await foundFlock(folders, Date.now());
+    await bootstrapMembers(folders, Date.now());
     return { folder, plans, founder, leave };
   } catch (thrown) {
     leave();

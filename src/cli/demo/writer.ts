@@ -5,7 +5,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { AgentError } from '../../base/error.ts';
 import { ExitError } from '../exit-code.ts';
-import type { FlockNode } from './local-cluster.ts';
+import type { LocalNode } from './local-cluster.ts';
 
 const indexType = 'knowledge_graph';
 /** Writers that each wait for one answer before the next write. */
@@ -43,10 +43,10 @@ export interface Writer {
   /** The longest time without an acknowledgement between two instants. */
   longestGapMs(fromMs: number, toMs: number): number;
   /** Looks for every acknowledged write on a node's own copy. */
-  audit(node: FlockNode): Promise<Audit>;
+  audit(node: LocalNode): Promise<Audit>;
 }
 
-export function createWriter(node: FlockNode, run: string): Writer {
+export function createWriter(node: LocalNode, run: string): Writer {
   /** Number of the write to the version that its acknowledgement told. */
   const acknowledged = new Map<number, number>();
   const ackMs: number[] = [];
@@ -85,7 +85,7 @@ export function createWriter(node: FlockNode, run: string): Writer {
     work.then(forget, () => undefined);
   }
 
-  async function entriesOn(at: FlockNode) {
+  async function entriesOn(at: LocalNode) {
     const found = new Map<string, number[]>();
     for (let after: string | undefined, more = true; more; ) {
       const page: { entries: { key: string; version: number }[]; next: string | null } = await at

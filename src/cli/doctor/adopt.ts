@@ -22,7 +22,7 @@ export interface Install {
   readonly url: string | null;
 }
 
-export interface Places {
+export interface SearchPaths {
   readonly home: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly unitFolders: readonly string[];
@@ -38,7 +38,7 @@ const marks: Readonly<
   lotus: ['LOTUS_PATH', '.lotus', ''],
 };
 
-function folderOf(type: DaemonType, { home, env }: Places): string | null {
+function folderOf(type: DaemonType, { home, env }: SearchPaths): string | null {
   const [variable, name, mark] = marks[type];
   const folder = (variable === null ? undefined : env[variable]) ?? join(home, name);
   return existsSync(join(folder, mark)) ? folder : null;
@@ -103,7 +103,7 @@ async function unitsOf(type: DaemonType, folders: readonly string[]): Promise<st
   return found;
 }
 
-export async function findInstalls(places: Places): Promise<Install[]> {
+export async function findInstalls(places: SearchPaths): Promise<Install[]> {
   const installs: Install[] = [];
   for (const type of daemonTypes) {
     const folder = folderOf(type, places);

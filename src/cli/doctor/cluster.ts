@@ -157,7 +157,7 @@ export function findingsOf(
   ];
 }
 
-export async function lookAtCluster(client: Client): Promise<readonly Finding[]> {
+export async function checkCluster(client: Client): Promise<readonly Finding[]> {
   let page: Page;
   try {
     page = await client.call<Page>('GET', '/status');

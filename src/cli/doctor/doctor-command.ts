@@ -11,8 +11,8 @@ import { listeningPorts } from '../../daemons/port-table.ts';
 import type { Act } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { findInstalls, type Install, proposalOf } from './adopt.ts';
-import { lookAtCluster } from './cluster.ts';
-import { type Finding, lookAtMachine } from './machine.ts';
+import { checkCluster } from './cluster.ts';
+import { checkMachine, type Finding } from './machine.ts';
 
 const findingsText = (findings: readonly Finding[]): string =>
   tableOf(
@@ -71,11 +71,11 @@ export function addDoctorCommand(program: Command, act: Act): void {
         );
         while (!existsSync(folder)) folder = dirname(folder);
         const [machine, cluster] = await Promise.all([
-          lookAtMachine({
+          checkMachine({
             ...{ env: io.env, folder },
             listening: { tcp: listeningPorts(), udp: listeningPorts('udp') },
           }),
-          lookAtCluster(client),
+          checkCluster(client),
         ]);
         const findings = [...machine, ...cluster];
         const problems = findings.filter(({ state }) => state === 'problem').length;

@@ -119,7 +119,7 @@ async function portFinding(
   };
 }
 
-async function roomFinding(folder: string): Promise<Finding> {
+async function freeSpaceFinding(folder: string): Promise<Finding> {
   const { bavail, bsize } = await statfs(folder);
   const free = bavail * bsize;
   const what = 'room on the disk';
@@ -128,7 +128,7 @@ async function roomFinding(folder: string): Promise<Finding> {
   return { state: 'problem', what, detail, remedy: 'free some, or set data to another disk' };
 }
 
-export async function lookAtMachine(options: {
+export async function checkMachine(options: {
   readonly env: Env;
   readonly folder: string;
   readonly listening: Listening;
@@ -137,7 +137,7 @@ export async function lookAtMachine(options: {
   const node = process.versions.node;
   return Promise.all([
     { state: 'ok', what: 'Node', detail: node, remedy: null } as const,
-    roomFinding(folder),
+    freeSpaceFinding(folder),
     ...daemonTypes.map((type) => programFinding(type, env)),
     ...usualPorts.map((port) => portFinding(port, listening)),
   ]);

@@ -170,7 +170,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   function pump(): void {
     if (waiting.isEmpty()) return;
     const connected = links.connected();
-    for (const want of waiting.inTurn()) {
+    for (const want of waiting.exclusive()) {
       const peer = choose(want, connected);
       if (peer === null) continue;
       if (peer !== 'none') assign(want, peer);

@@ -21,7 +21,7 @@ import { promisify } from 'node:util';
 import { AgentError, systemCode } from '../../base/error.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import type { BlockKey } from '../cid-text.ts';
-import type { Lanes } from './semaphore.ts';
+import type { Semaphore } from './semaphore.ts';
 
 const fdatasync = promisify(fdatasyncCallback);
 const extension = '.data';
@@ -64,7 +64,7 @@ function writeTemporary(path: string, bytes: Uint8Array): number {
   }
 }
 
-export function createBlockFiles(deps: { lanes: Lanes }, options: { dir: string }): BlockFiles {
+export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: string }): BlockFiles {
   const folder = join(options.dir, 'blocks');
   const temporary = join(options.dir, 'tmp');
   const unsynced = new Set<string>();

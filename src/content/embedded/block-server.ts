@@ -11,7 +11,7 @@ import { AgentError } from '../../base/error.ts';
 import { blockKey } from '../cid-text.ts';
 import { sendBlocks, type WireBlock } from './block-sender.ts';
 import type { BlockStore } from './block-store.ts';
-import { createLanes, type Lanes } from './semaphore.ts';
+import { createSemaphore, type Semaphore } from './semaphore.ts';
 
 /** Small blocks go out together: each by itself would be answered by a message of its own. */
 const sliceBytes = 1024 * 1024;
@@ -22,7 +22,7 @@ const askerSlicesMax = 8;
 const owedMax = 4096;
 
 interface Asker {
-  readonly lanes: Lanes;
+  readonly lanes: Semaphore;
   owed: number;
 }
 
@@ -62,7 +62,11 @@ export function createBlockServer(deps: {
     if (slice.length > 0) yield slice;
   }
 
-  async function sendAll(peer: PeerId, named: readonly WireBlock[], lanes: Lanes): Promise<CID[]> {
+  async function sendAll(
+    peer: PeerId,
+    named: readonly WireBlock[],
+    lanes: Semaphore,
+  ): Promise<CID[]> {
     const missing: CID[] = [];
 
     async function read(slice: readonly WireBlock[]): Promise<WireBlock[]> {
@@ -92,7 +96,7 @@ export function createBlockServer(deps: {
 
   async function send(peer: PeerId, named: readonly WireBlock[]): Promise<CID[]> {
     const id = peer.toString();
-    const asker = askers.get(id) ?? { lanes: createLanes(askerSlicesMax), owed: 0 };
+    const asker = askers.get(id) ?? { lanes: createSemaphore(askerSlicesMax), owed: 0 };
     if (asker.owed + named.length > owedMax)
       throw new AgentError('overloaded', `${id} waits for ${asker.owed} blocks, max ${owedMax}`);
     askers.set(id, asker);

@@ -8,7 +8,7 @@ import { AgentError, systemCode } from '../../base/error.ts';
 import type { BlockKey } from '../cid-text.ts';
 import type { BlockFiles } from './block-files.ts';
 import type { ContentDb } from './content-db.ts';
-import { createStoreRoom, type RoomDeps, type RoomOptions } from './disk-quota.ts';
+import { createDiskQuota, type DiskQuotaDeps, type DiskQuotaOptions } from './disk-quota.ts';
 import type { Generation } from './generation.ts';
 
 const writingBytesMax = 8 * 1024 * 1024;
@@ -54,8 +54,8 @@ export function createBlockStore(
     db: ContentDb;
     files: BlockFiles;
     generation: Pick<Generation, 'raise'>;
-  } & Omit<RoomDeps, 'taken'>,
-  options: RoomOptions,
+  } & Omit<DiskQuotaDeps, 'taken'>,
+  options: DiskQuotaOptions,
 ): BlockStore {
   const { sql } = deps.db;
   const selectBlock = sql.prepare('SELECT bytes FROM blocks WHERE key = ?');
@@ -87,7 +87,7 @@ export function createBlockStore(
   const totals = { blocks: first.n, bytes: first.s };
 
   const taken = () => ({ bytes: totals.bytes + freshBytes, writingBytes });
-  const room = createStoreRoom({ ...deps, taken }, options);
+  const room = createDiskQuota({ ...deps, taken }, options);
 
   function bytesOf(key: BlockKey): number | null {
     const waiting = fresh.get(key);

@@ -76,7 +76,7 @@ export async function* carOf(
   await filled;
 }
 
-export interface CarFacts {
+export interface CarStats {
   /** Those that are whole in it. */
   readonly roots: readonly CidText[];
   readonly blocks: number;
@@ -111,7 +111,7 @@ function wholeOf(
 export async function readCar(
   source: AsyncIterable<Uint8Array>,
   keep: (key: BlockKey, bytes: Uint8Array) => Promise<void>,
-): Promise<CarFacts> {
+): Promise<CarStats> {
   const damaged = (what: string, cause?: unknown): AgentError =>
     new AgentError('damaged', `the blocks (CAR): ${what}`, { cause });
   const links = new Map<BlockKey, readonly BlockKey[]>();
@@ -143,7 +143,7 @@ export async function importCar(
   { store, table }: { readonly store: BlockStore; readonly table: PinTable },
   source: AsyncIterable<Uint8Array>,
   nowMs: number,
-): Promise<CarFacts> {
+): Promise<CarStats> {
   const holder = -1;
   const facts = await readCar(source, (key, bytes) => store.put(holder, key, bytes));
   await store.flush(holder);

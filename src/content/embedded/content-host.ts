@@ -18,10 +18,10 @@ import type { CID } from 'multiformats/cid';
 import { assert } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { addressSorter, dialOpts, dialTargets } from '../../mesh/pnet/dial-options.ts';
-import { createPorch } from '../../mesh/pnet/handshake-limiter.ts';
+import { createHandshakeLimiter } from '../../mesh/pnet/handshake-limiter.ts';
 import { quietNoise } from '../../mesh/pnet/noise.ts';
 import { type OwnAddresses, ownAddresses } from '../../mesh/pnet/own-addresses.ts';
-import { createNetworkGuard } from '../../mesh/pnet/protector.ts';
+import { createProtector } from '../../mesh/pnet/protector.ts';
 import { membersMax } from '../../wire/configuration.ts';
 import { createHandshakeWatch } from '../../wire/handshake-watch.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
@@ -109,19 +109,19 @@ interface BitswapInside {
 type BlockEvent = CustomEvent<{ sender: { toString(): string }; cid: CID; block: Uint8Array }>;
 type PresenceEvent = CustomEvent<{ sender: { toString(): string }; cid: CID; has: boolean }>;
 
-interface Door {
+interface InboundGate {
   readonly admission: Admission;
   readonly onRefused: (refused: RefusedPeer) => void;
 }
 
 async function createHost(
   options: HostOptions,
-  { admission, onRefused }: Door,
+  { admission, onRefused }: InboundGate,
 ): Promise<Libp2p<{ identify: Identify; ownAddresses: OwnAddresses }>> {
   const watch = createHandshakeWatch((address) =>
     onRefused({ code: 'handshake-failed', address, peer: null }),
   );
-  const porch = createPorch();
+  const handshakes = createHandshakeLimiter();
   return createLibp2p({
     start: false,
     privateKey: options.privateKey,
@@ -129,7 +129,7 @@ async function createHost(
     transports: [tcp({ dialOpts })],
     connectionEncrypters: [quietNoise()],
     streamMuxers: [yamux()],
-    connectionProtector: createNetworkGuard(options.networkKeys, { watch }),
+    connectionProtector: createProtector(options.networkKeys, { watch }),
     connectionManager: {
       maxConnections: connectionsMax,
       inboundConnectionThreshold: inboundPerSecondMax,
@@ -142,11 +142,11 @@ async function createHost(
     connectionGater: {
       denyDialMultiaddr: () => false,
       denyDialPeer: (peer) => !admission.has(peer.toString()),
-      denyInboundConnection: (connection) => !porch.admits(connection),
+      denyInboundConnection: (connection) => !handshakes.admits(connection),
       denyInboundEncryptedConnection: async (peer, connection) => {
         watch.passed(connection);
         if (await admission.admits(peer.toString())) {
-          porch.passed(connection);
+          handshakes.passed(connection);
           return false;
         }
         const address = connection.remoteAddr.toString();

@@ -15,7 +15,7 @@ import { createSameFolder, openStorage, type StorageDeps } from './content-stora
 import { listDag } from './dag.ts';
 import { createCollector, discardHolder } from './gc.ts';
 import { openHostKey } from './host-key.ts';
-import { adoptFound, releaseFound } from './orphan-blocks.ts';
+import { adoptOrphans, releaseOrphans } from './orphan-blocks.ts';
 import { createPinRunner } from './pin-runner.ts';
 import { statusOf } from './pin-table.ts';
 import { createPossession } from './possession.ts';
@@ -29,7 +29,7 @@ import {
   readCar,
   readFile,
 } from './unixfs-read.ts';
-import { createSoundBlocks } from './verified-blocks.ts';
+import { createVerifiedBlocks } from './verified-blocks.ts';
 import type { EmbeddedOptions } from './worker-protocol.ts';
 
 /** Who is silent is given up much sooner; on a slow line the blocks of other pins come first. */
@@ -82,7 +82,7 @@ export async function openContentService(
 ): Promise<ContentService> {
   const { db, files, store, table, generation, monoMs } = openStorage(deps, options);
   const checkFolder = createSameFolder(options.dir);
-  const found = await adoptFound({ db, store, files, generation, nowMs: Date.now() });
+  const found = await adoptOrphans({ db, store, files, generation, nowMs: Date.now() });
   const openedMs = monoMs();
   if (found > 0) deps.onFound(found);
   const { networkKey: given } = options;
@@ -100,7 +100,7 @@ export async function openContentService(
     deps.onPinChange(status);
     runner.kick(); // it is due again
   };
-  const sound = createSoundBlocks({ table, store, onLost });
+  const sound = createVerifiedBlocks({ table, store, onLost });
   const exchange = createBlockExchange({ host, monoMs, random: Math.random });
   const runner = createPinRunner(
     {
@@ -213,7 +213,7 @@ export async function openContentService(
     spared: readonly CidText[] = [],
   ): Promise<{ blocks: number; bytes: number }> {
     checkFolder();
-    releaseFound(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
+    releaseOrphans(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
     if (collecting === null) lastHolder -= 1;
     collecting ??= collector.collect(lastHolder, spared).finally(() => {
       collecting = null;

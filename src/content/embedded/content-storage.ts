@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
 import { createBlockFiles } from './block-files.ts';
 import { createBlockStore } from './block-store.ts';
-import { type CarFacts, importCar } from './car-file.ts';
+import { type CarStats, importCar } from './car-file.ts';
 import { openContentDb } from './content-db.ts';
 import { createGeneration } from './generation.ts';
 import { createPinTable } from './pin-table.ts';
-import { createLanes } from './semaphore.ts';
+import { createSemaphore } from './semaphore.ts';
 import type { EmbeddedOptions } from './worker-protocol.ts';
 
 const diskLanesMax = 2; // of libuv's four threads; the others are the consensus log's
@@ -50,7 +50,7 @@ export function openStorage(
   mkdirSync(options.dir, { recursive: true, mode: 0o700 });
   const { storeBytesMax = null } = options;
   const db = openContentDb(options.dir);
-  const lanes = createLanes(diskLanesMax);
+  const lanes = createSemaphore(diskLanesMax);
   const files = createBlockFiles({ lanes }, { dir: options.dir });
   const monoMs = (): number => performance.now();
   const diskFree = (): number => (deps.diskFree ?? statDiskFree)(options.dir);
@@ -82,7 +82,7 @@ export async function importBlocks(
   dir: string,
   source: AsyncIterable<Uint8Array>,
   nowMs: number,
-): Promise<CarFacts> {
+): Promise<CarStats> {
   const { db, store, table } = openStorage({}, { dir });
   try {
     return await importCar({ store, table }, source, nowMs);

@@ -11,7 +11,7 @@ import { type BlockExchange, blockBytesGuess, type FetchSession } from './block-
 import type { BlockStore } from './block-store.ts';
 import { type DagLink, linksOf } from './dag.ts';
 import { createStallGuard, type StallGuard } from './stall-guard.ts';
-import type { SoundBlocks } from './verified-blocks.ts';
+import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const underWayMax = 128;
 /** Bytes of blocks under way: a block that has come waits here for a disk slower than the line. */
@@ -26,7 +26,7 @@ export interface FetchProgress {
 
 export interface DagFetchDeps {
   readonly store: BlockStore;
-  readonly sound: SoundBlocks;
+  readonly sound: VerifiedBlocks;
   readonly exchange: BlockExchange;
 }
 

@@ -7,14 +7,14 @@ import { AgentError } from '../../base/error.ts';
 
 const recheckMs = 250;
 
-export interface RoomOptions {
+export interface DiskQuotaOptions {
   /** Bytes of the disk that stay free; asked as often as the disk is. */
   readonly reserveBytes: () => number;
   /** At most so many bytes of blocks; null: what the disk holds. */
   readonly storeBytesMax: number | null;
 }
 
-export interface RoomDeps {
+export interface DiskQuotaDeps {
   readonly monoMs: () => number;
   /** Free bytes of the disk, reserve included. */
   readonly diskFree: () => number;
@@ -22,7 +22,10 @@ export interface RoomDeps {
   readonly taken: () => { readonly bytes: number; readonly writingBytes: number };
 }
 
-export function createStoreRoom(deps: RoomDeps, { reserveBytes, storeBytesMax }: RoomOptions) {
+export function createDiskQuota(
+  deps: DiskQuotaDeps,
+  { reserveBytes, storeBytesMax }: DiskQuotaOptions,
+) {
   let disk = { bytes: 0, reservedBytes: 0, atMs: Number.NEGATIVE_INFINITY };
 
   function look() {

@@ -39,7 +39,7 @@ export interface Collector {
 export function createCollector(deps: GarbageDeps): Collector {
   const { table, store } = deps;
   /** Pins that came during a collection; null: there is none. */
-  let arrivals: CidText[] | null = null;
+  let importQueue: CidText[] | null = null;
 
   async function holdAll(cids: readonly CidText[], holder: number): Promise<void> {
     for (const cid of cids) {
@@ -49,10 +49,10 @@ export function createCollector(deps: GarbageDeps): Collector {
   }
 
   return {
-    arrived: (cids) => void arrivals?.push(...cids),
+    arrived: (cids) => void importQueue?.push(...cids),
     collect: async (holder, spared) => {
       const come: CidText[] = [...spared];
-      arrivals = come;
+      importQueue = come;
       try {
         for (let after: CidText | null = null; ; ) {
           const page: CidText[] = table.unfinished(after, pageLimit);
@@ -64,7 +64,7 @@ export function createCollector(deps: GarbageDeps): Collector {
           while (come.length > 0) await holdAll(come.splice(0), holder);
         });
       } finally {
-        arrivals = null;
+        importQueue = null;
         store.release(holder);
       }
     },

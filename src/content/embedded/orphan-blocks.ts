@@ -17,7 +17,7 @@ const unlistedMsMax: Ms = 7 * 86_400_000;
 /** A clock that is wrong at a start may say that a week is over: first the pins get their time. */
 const upMsMin: Ms = 3_600_000;
 
-export interface FoundDeps {
+export interface OrphanDeps {
   readonly db: ContentDb;
   readonly store: BlockStore;
   readonly files: BlockFiles;
@@ -26,7 +26,7 @@ export interface FoundDeps {
 }
 
 /** How many blocks were found, if the table is new or older than the files. */
-export async function adoptFound(deps: FoundDeps): Promise<number> {
+export async function adoptOrphans(deps: OrphanDeps): Promise<number> {
   const { db, store, files, generation } = deps;
   if (!generation.isBehind()) return 0;
   let found = 0;
@@ -46,7 +46,7 @@ function noteFound({ sql }: ContentDb, nowMs: Ms): void {
 }
 
 /** Lets go of the found blocks if no pin has wanted them for long; collections take them then. */
-export function releaseFound(db: ContentDb, { nowMs, upMs }: { nowMs: Ms; upMs: Ms }): void {
+export function releaseOrphans(db: ContentDb, { nowMs, upMs }: { nowMs: Ms; upMs: Ms }): void {
   const { sql } = db;
   const held = sql.prepare('SELECT 1 FROM holds WHERE holder = ? LIMIT 1').get(foundHolder);
   if (held === undefined) return;

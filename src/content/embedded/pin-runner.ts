@@ -14,8 +14,8 @@ import type { BlockStore } from './block-store.ts';
 import { listDag } from './dag.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
 import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
-import { createLanes } from './semaphore.ts';
-import type { SoundBlocks } from './verified-blocks.ts';
+import { createSemaphore } from './semaphore.ts';
+import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const lookupsMax = { fresh: 512, tried: 128 };
 const fetchesMax = { fresh: 6, tried: 2, large: 2 };
@@ -39,7 +39,7 @@ export interface PinRunnerOptions {
 export interface PinRunnerDeps {
   readonly table: PinTable;
   readonly store: BlockStore;
-  readonly sound: SoundBlocks;
+  readonly sound: VerifiedBlocks;
   readonly exchange: BlockExchange;
   readonly wallMs: () => Ms;
   readonly random: () => number;
@@ -81,9 +81,9 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   const claims = new Map<CidText, Promise<void>>();
   const running = { fresh: 0, tried: 0 };
   const fetchLanes = {
-    fresh: createLanes(fetchesMax.fresh),
-    tried: createLanes(fetchesMax.tried),
-    large: createLanes(fetchesMax.large),
+    fresh: createSemaphore(fetchesMax.fresh),
+    tried: createSemaphore(fetchesMax.tried),
+    large: createSemaphore(fetchesMax.large),
   };
   let large = 0;
   let timer: NodeJS.Timeout | null = null;

@@ -8,7 +8,7 @@ import { AgentError } from '../../base/error.ts';
 import { type BlockKey, blockKey, cidText, parseCid } from '../cid-text.ts';
 import { linksOf } from './dag.ts';
 import { type PinRow, statusOf } from './pin-table.ts';
-import type { SoundBlocks, SoundBlocksDeps } from './verified-blocks.ts';
+import type { VerifiedBlocks, VerifiedBlocksDeps } from './verified-blocks.ts';
 
 const nonceCharsMax = 1024;
 const defectsShownMax = 3;
@@ -23,8 +23,8 @@ interface Reread {
   readonly bytes: number;
 }
 
-export interface PossessionDeps extends SoundBlocksDeps {
-  readonly sound: SoundBlocks;
+export interface PossessionDeps extends VerifiedBlocksDeps {
+  readonly sound: VerifiedBlocks;
 }
 
 export function createPossession({ table, store, sound, onLost }: PossessionDeps): Possession {

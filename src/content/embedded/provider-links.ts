@@ -9,7 +9,7 @@ import { isPrivateIp } from '@libp2p/utils';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Provider } from '../api.ts';
-import { createLanes } from './semaphore.ts';
+import { createSemaphore } from './semaphore.ts';
 
 const providersMax = 1000;
 const dialsMax = 16;
@@ -67,7 +67,7 @@ function reachOf(addresses: readonly string[]): number {
 
 export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   const links = new Map<string, Link>();
-  const lanes = createLanes(dialsMax);
+  const lanes = createSemaphore(dialsMax);
 
   function set(providers: readonly Provider[]): boolean {
     if (providers.length > providersMax)

@@ -3,12 +3,12 @@
  * libuv's four threads serve the whole process, and the consensus log's fsync must always find one
  * free, so content uses half of them at most.
  */
-export interface Lanes {
+export interface Semaphore {
   /** Work that waits is given up when `signal` aborts; once begun, it ends by itself. */
   run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T>;
 }
 
-export function createLanes(widthMax: number): Lanes {
+export function createSemaphore(widthMax: number): Semaphore {
   const waiting: (() => void)[] = [];
   let running = 0;
 

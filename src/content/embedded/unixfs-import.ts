@@ -10,7 +10,7 @@ import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { blockKey } from '../cid-text.ts';
 import { entryNames } from '../entry-path.ts';
-import type { SoundBlocks } from './verified-blocks.ts';
+import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const filesAtOnceMax = 8;
 const blockWriteConcurrency = 6;
@@ -23,7 +23,7 @@ export interface ImportEntry {
 }
 
 export interface ImportDeps {
-  readonly sound: Pick<SoundBlocks, 'put'>;
+  readonly sound: Pick<VerifiedBlocks, 'put'>;
 }
 
 export interface Imported {

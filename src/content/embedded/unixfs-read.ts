@@ -16,7 +16,7 @@ import type { BlockStore } from './block-store.ts';
 import { type BlockLoader, carOf } from './car-file.ts';
 import { fileBytes, sizeOf } from './file-bytes.ts';
 import { createStallGuard } from './stall-guard.ts';
-import type { SoundBlocks } from './verified-blocks.ts';
+import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const nodeBytesMax = 8 * 1024 * 1024;
 const listingsMax = 1_000_000;
@@ -36,7 +36,7 @@ export interface FilePart {
 
 export interface ReadDeps {
   readonly store: BlockStore;
-  readonly sound: SoundBlocks;
+  readonly sound: VerifiedBlocks;
   readonly exchange: BlockExchange;
   /** What to call when a block has come, one for each wait: all reads share the line. */
   readonly waiting: Set<() => void>;

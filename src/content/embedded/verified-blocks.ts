@@ -12,7 +12,7 @@ import { type BlockKey, matchesKey } from '../cid-text.ts';
 import type { BlockStore } from './block-store.ts';
 import { type PinTable, statusOf } from './pin-table.ts';
 
-export interface SoundBlocks {
+export interface VerifiedBlocks {
   /** The block's bytes, or what is wrong with it; then it is forgotten, if that is proved. */
   look(key: BlockKey): Promise<Uint8Array | string>;
   /** The same for who can get it elsewhere: null when it is not here, or can't be used. */
@@ -21,7 +21,7 @@ export interface SoundBlocks {
   put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
 }
 
-export interface SoundBlocksDeps {
+export interface VerifiedBlocksDeps {
   readonly table: PinTable;
   readonly store: BlockStore;
   /** A pin lost a block and is queued again. */
@@ -43,7 +43,7 @@ function defectOf(thrown: unknown): Defect | null {
     : null;
 }
 
-export function createSoundBlocks({ table, store, onLost }: SoundBlocksDeps): SoundBlocks {
+export function createVerifiedBlocks({ table, store, onLost }: VerifiedBlocksDeps): VerifiedBlocks {
   const losing = new Map<BlockKey, Promise<Uint8Array | string>>();
 
   async function see(key: BlockKey): Promise<Uint8Array | Defect> {

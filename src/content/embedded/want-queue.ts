@@ -16,7 +16,7 @@ export interface WantQueue<W extends Queued> {
   take(want: W): void;
   isEmpty(): boolean;
   /** All of them, in the order in which they are to be asked for. */
-  inTurn(): W[];
+  exclusive(): W[];
 }
 
 export function createWantQueue<W extends Queued>(): WantQueue<W> {
@@ -37,7 +37,7 @@ export function createWantQueue<W extends Queued>(): WantQueue<W> {
       copies.delete(want);
     },
     isEmpty: () => reads.size + copies.size === 0,
-    inTurn: () => {
+    exclusive: () => {
       const [first, second] = (isTurnOfReads ? [reads, copies] : [copies, reads]).map((side) => [
         ...side,
       ]) as [W[], W[]];

@@ -13,7 +13,7 @@ import type { RefusedPeer } from './content-host.ts';
 import type { FilePart, Listing } from './unixfs-read.ts';
 
 /** The largest database in a folder, and what it needs so that it can be made anew at any time. */
-export interface DatabaseRoom {
+export interface DatabaseSpace {
   readonly dir: string;
   /** Bytes, whatever its size. */
   readonly leastBytes: number;
@@ -33,7 +33,7 @@ export interface EmbeddedOptions {
   /** Bytes of the disk that content leaves free. @default 256 MiB */
   readonly reserveBytes?: number;
   /** More stays free if this database needs it. */
-  readonly roomFor?: DatabaseRoom;
+  readonly roomFor?: DatabaseSpace;
   /** At most so many bytes of blocks; null: what the disk holds. @default null */
   readonly storeBytesMax?: number | null;
   /** A pin's attempt ends after this long without a block. @default 120_000 */

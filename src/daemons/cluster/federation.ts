@@ -84,7 +84,7 @@ function isAddress(text: string): boolean {
 type Told = Pick<FederationPeer, 'peerId' | 'addresses'>;
 
 /** Why ipfs-cluster would not start with what a member says of its daemon, or null. */
-export function daemonMistake({ peerId, addresses }: Told): string | null {
+export function daemonIssue({ peerId, addresses }: Told): string | null {
   if (!isPeerId(peerId)) return `peerId: got '${peerId}'. It takes a peer id in base58`;
   const wrong = addresses.find((address) => !isAddress(address));
   if (wrong === undefined) return null;

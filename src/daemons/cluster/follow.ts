@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tcpAddress } from '../../base/tcp-address.ts';
 import { copyDurably, writeDurably } from '../../system/durable-file.ts';
-import type { DaemonAdapter, Finding, Launch, Place } from '../api.ts';
+import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
@@ -28,7 +28,7 @@ import {
   ownSettings,
   removeStaleSocket,
 } from './home.ts';
-import { createPinLook } from './pin-probe.ts';
+import { createPinProbe } from './pin-probe.ts';
 import { askId, countsOf, ownPins, pingingPeers } from './rest.ts';
 import { rebroadcast } from './template.ts';
 
@@ -40,11 +40,12 @@ export interface ClusterFollowDeps {
 }
 
 /** The folder of one followed cluster, below the folder of them all. */
-const homeOf = (place: Pick<Place, 'folder'>, name: string): string => join(place.folder, name);
+const homeOf = (place: Pick<DaemonContext, 'folder'>, name: string): string =>
+  join(place.folder, name);
 const socketIn = (home: string): string => join(home, 'api-socket');
 
 /** Makes the folder with the daemon's own `init`; a changed source keeps identity and pins. */
-async function initialise(place: Place, name: string, url: string): Promise<string> {
+async function initialise(place: DaemonContext, name: string, url: string): Promise<string> {
   const home = homeOf(place, name);
   const service = join(home, 'service.json');
   await makeFollowHome(home, place.run);
@@ -63,7 +64,7 @@ async function initialise(place: Place, name: string, url: string): Promise<stri
 /** The cluster that this node's agent belongs to. */
 async function followOwn(
   { federation }: ClusterFollowDeps,
-  place: Place,
+  place: DaemonContext,
   signal: AbortSignal,
 ): Promise<{ name: string; peerId: string; env: Record<string, string> }> {
   const name = federationName;
@@ -84,7 +85,7 @@ async function followOwn(
 
 async function followForeign(
   { federation, foreignPeers }: ClusterFollowDeps,
-  place: Place,
+  place: DaemonContext,
   foreign: Foreign,
   signal: AbortSignal,
 ) {
@@ -97,15 +98,15 @@ async function followForeign(
 
 export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapter {
   const { federation, foreignPeers, swarmHost } = deps;
-  const pins = createPinLook(ownPins);
-  const wanted = createPinLook((_, ...how) => federation.expectedPins(...how));
+  const pins = createPinProbe(ownPins);
+  const wanted = createPinProbe((_, ...how) => federation.expectedPins(...how));
   let foreign: Foreign | null = null;
   let lastSynced: string | null = null;
 
-  const nameFor = (place: Pick<Place, 'options'>): string =>
+  const nameFor = (place: Pick<DaemonContext, 'options'>): string =>
     foreignCluster(place.options)?.clusterName ?? federationName;
 
-  async function prepare(place: Place, signal: AbortSignal): Promise<Launch> {
+  async function prepare(place: DaemonContext, signal: AbortSignal): Promise<Launch> {
     foreign = foreignCluster(place.options);
     const followed = foreign
       ? await followForeign(deps, place, foreign, signal)
@@ -140,7 +141,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
   async function check(
     client: DaemonClient,
     signal: AbortSignal,
-    place: Place | null,
+    place: DaemonContext | null,
   ): Promise<Finding> {
     const expected = place === null ? null : identityIn(homeOf(place, nameFor(place)));
     const id = await askId(client, expected, signal);

@@ -60,7 +60,7 @@ export const followSchema = z.strictObject({
 export type Foreign = z.infer<typeof followSchema>;
 
 /** What contradicts itself in `follow`, one sentence each. */
-export function followMistakes(at: string, follow: Foreign): string[] {
+export function followIssues(at: string, follow: Foreign): string[] {
   const { initUrl, bootstrapPeers, secretFile } = follow;
   if (initUrl === undefined && bootstrapPeers.length === 0)
     return [`${at}: give initUrl, or bootstrapPeers to start from and to trust`];

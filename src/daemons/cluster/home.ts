@@ -7,7 +7,7 @@ import { createConnection } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { tcpAddress } from '../../base/tcp-address.ts';
-import { type Endpoint, type Exit, outdated, type Place } from '../api.ts';
+import { type DaemonContext, type Endpoint, type Exit, outdated } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import { makeHome } from '../repo-init.ts';
 import type { Cause } from '../supervise/api.ts';
@@ -51,7 +51,7 @@ export const makeFollowHome = (folder: string, run: Run): Promise<void> =>
   });
 
 /** Multiaddr of the kubo that a cluster daemon works with. */
-export function kuboMultiaddr({ endpointOf }: Place): string {
+export function kuboMultiaddr({ endpointOf }: DaemonContext): string {
   const kubo = endpointOf('ipfs');
   if (kubo === null) throw new CauseError('bad-config', 'ipfs-cluster needs kubo: daemons.ipfs');
   const { hostname, port, protocol } = new URL(kubo.url);
@@ -70,7 +70,7 @@ export function kuboMultiaddr({ endpointOf }: Place): string {
  */
 export function kuboProblems(
   ipfs: { readonly id: string; readonly error: string },
-  place: Pick<Place, 'options' | 'peerIdOf'> | null,
+  place: Pick<DaemonContext, 'options' | 'peerIdOf'> | null,
 ): { code: string; text: string }[] {
   const isMeant = place?.options.settings?.[kuboSetting] !== undefined;
   const own = isMeant ? null : (place?.peerIdOf('ipfs') ?? null);
@@ -83,7 +83,7 @@ export function kuboProblems(
 }
 
 /** What an operator set by the daemon's own names (`CLUSTER_...`). */
-export function ownSettings({ options }: Place): Record<string, string> {
+export function ownSettings({ options }: DaemonContext): Record<string, string> {
   const entries = Object.entries(options.settings ?? {}).map(([name, value]) => {
     if (!/^CLUSTER_[A-Z0-9_]+$/.test(name))
       throw new CauseError('bad-config', `settings: ${name} is no CLUSTER_... setting`);
@@ -92,7 +92,7 @@ export function ownSettings({ options }: Place): Record<string, string> {
   return Object.fromEntries(entries);
 }
 
-export const apiOf = ({ ports }: Pick<Place, 'ports'>): Endpoint => ({
+export const apiOf = ({ ports }: Pick<DaemonContext, 'ports'>): Endpoint => ({
   url: `http://127.0.0.1:${ports.api}`,
   authorization: null,
   tls: null,

@@ -31,11 +31,11 @@ interface Listed<T> {
   readonly problems: { code: string; text: string }[];
 }
 
-export interface PinLook<T> {
+export interface PinProbe<T> {
   look(client: DaemonClient, own: string): Promise<Listed<T>>;
 }
 
-export function createPinLook<T>(ask: AskPins<T>): PinLook<T> {
+export function createPinProbe<T>(ask: AskPins<T>): PinProbe<T> {
   let known: { readonly own: string; readonly url: string; readonly pins: T } | null = null;
   let error: string | null = null;
   let listing: Promise<void> | null = null;

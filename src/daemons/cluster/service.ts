@@ -5,7 +5,7 @@
  */
 import { basename, join } from 'node:path';
 import { tcpAddress } from '../../base/tcp-address.ts';
-import type { DaemonAdapter, Finding, Launch, Place } from '../api.ts';
+import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
@@ -21,7 +21,7 @@ import {
   ownSettings,
   removeStaleSocket,
 } from './home.ts';
-import { createPinLook } from './pin-probe.ts';
+import { createPinProbe } from './pin-probe.ts';
 import { askId, countsOf, ownPins } from './rest.ts';
 import { metricTtl, rebroadcast } from './template.ts';
 
@@ -35,9 +35,9 @@ const socketIn = (folder: string): string => join(folder, 'api-socket');
 
 export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAdapter {
   const { federation, swarmHost } = deps;
-  const pins = createPinLook(ownPins);
+  const pins = createPinProbe(ownPins);
 
-  async function prepare(place: Place, signal: AbortSignal): Promise<Launch> {
+  async function prepare(place: DaemonContext, signal: AbortSignal): Promise<Launch> {
     const { folder, ports } = place;
     await removeStaleSocket(socketIn(folder));
     await makeServiceHome(folder, place.run);
@@ -74,7 +74,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
   async function check(
     client: DaemonClient,
     signal: AbortSignal,
-    place: Place | null,
+    place: DaemonContext | null,
   ): Promise<Finding> {
     const expected = place === null ? null : identityIn(place.folder);
     const id = await askId(client, expected, signal);

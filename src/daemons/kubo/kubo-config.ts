@@ -15,7 +15,7 @@ import { networkedAddresses } from '../../base/network-cards.ts';
 import { copyDurably, syncPath, writeDurably } from '../../system/durable-file.ts';
 import { firstIssues } from '../../wire/decode-checked.ts';
 import type { Role } from '../../wire/member.ts';
-import type { Place } from '../api.ts';
+import type { DaemonContext } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import { makeHome } from '../repo-init.ts';
 
@@ -175,7 +175,7 @@ function nested(path: string, value: Json): JsonObject {
 /** The config that this start wants: of its settings the later ones go over the earlier ones. */
 export function wantedConfig(
   current: KuboConfig,
-  place: Pick<Place, 'options' | 'ports'>,
+  place: Pick<DaemonContext, 'options' | 'ports'>,
   /** `diskBytes`: of the disk that holds the repo; 0 where it doesn't tell. */
   how: { readonly role: Role; readonly ours: boolean; readonly diskBytes: number },
 ): JsonObject {
@@ -221,7 +221,7 @@ async function keepCopy(folder: string): Promise<void> {
 }
 
 /** A command that writes the config; kubo leaves it open when that reaches the disk. */
-async function runSynced(place: Place, args: readonly string[], msMax?: Ms): Promise<void> {
+async function runSynced(place: DaemonContext, args: readonly string[], msMax?: Ms): Promise<void> {
   const { folder } = place;
   await place.run(args, { IPFS_PATH: folder }, msMax);
   for (const path of [join(folder, 'config'), folder]) await syncPath(path);
@@ -231,7 +231,7 @@ async function runSynced(place: Place, args: readonly string[], msMax?: Ms): Pro
  * After an upgrade kubo opens no repo of an earlier version, not even to change its config. The
  * kubo from before opens no migrated one, so in a person's repo that is the person's decision.
  */
-async function migrate(place: Place, ours: boolean): Promise<void> {
+async function migrate(place: DaemonContext, ours: boolean): Promise<void> {
   const { folder, binary } = place;
   const path = join(folder, 'version');
   const version = existsSync(path) ? Number(readFileSync(path, 'utf8')) : Number.NaN;
@@ -254,7 +254,7 @@ async function migrate(place: Place, ours: boolean): Promise<void> {
  * so what it holds without a pin may be cleaned up; in a person's repo nobody knows what it is for.
  */
 export async function prepareRepo(
-  place: Place,
+  place: DaemonContext,
   role: Role,
   signal: AbortSignal,
 ): Promise<{ readonly ours: boolean }> {

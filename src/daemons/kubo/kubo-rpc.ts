@@ -15,7 +15,7 @@ const pinSchema = z.object({ Cid: z.string(), Type: z.string() });
 const rpc = (name: string, signal: AbortSignal) =>
   ({ method: 'POST', path: `/api/v0/${name}`, signal }) as const;
 
-export interface KuboLook {
+export interface KuboProbe {
   readonly peerId: string;
   readonly version: string;
   /** null, here and below: this kubo doesn't tell, as it is set to count no bandwidth. */
@@ -35,7 +35,7 @@ async function orUntold<T>(answer: Promise<T>, signal: AbortSignal): Promise<T |
 }
 
 /** What is cheap enough for every look. Who answers with its identity is there. */
-export async function lookAt(client: DaemonClient, signal: AbortSignal): Promise<KuboLook> {
+export async function probeKubo(client: DaemonClient, signal: AbortSignal): Promise<KuboProbe> {
   const [id, peers, bandwidth] = await Promise.all([
     client.json(idSchema, rpc('id', signal)),
     orUntold(client.json(peersSchema, rpc('swarm/peers', signal)), signal),

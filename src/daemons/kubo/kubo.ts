@@ -6,14 +6,19 @@
 import { basename, join } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
 import type { Role } from '../../wire/member.ts';
-import { type DaemonAdapter, type Finding, outdatedEverywhere, type Place } from '../api.ts';
+import {
+  type DaemonAdapter,
+  type DaemonContext,
+  type Finding,
+  outdatedEverywhere,
+} from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { withDeadline } from '../deadline.ts';
 import { removeStale } from '../stale-locks.ts';
 import type { Cause } from '../supervise/api.ts';
 import { prepareRepo, readKuboConfig } from './kubo-config.ts';
-import { askToShutDown, type KuboLook, type KuboStock, lookAt, takeStock } from './kubo-rpc.ts';
+import { askToShutDown, type KuboProbe, type KuboStock, probeKubo, takeStock } from './kubo-rpc.ts';
 import { hasOldKey, setSwarmKey } from './swarm-key.ts';
 
 const stockEveryMs = 60_000;
@@ -61,7 +66,7 @@ function createStock() {
   };
 }
 
-function datastoreOf(place: Place | null): string | null {
+function datastoreOf(place: DaemonContext | null): string | null {
   const spec = place === null ? null : readKuboConfig(place.folder)?.Datastore.Spec;
   const text = JSON.stringify(spec ?? '');
   const found = ['pebbleds', 'badgerds', 'flatfs', 'levelds'].find((kind) => text.includes(kind));
@@ -69,7 +74,7 @@ function datastoreOf(place: Place | null): string | null {
 }
 
 function findingOf(
-  look: KuboLook,
+  look: KuboProbe,
   counted: { stock: KuboStock | null; error: string | null },
   fixed: Finding['facts'],
 ): Finding {
@@ -112,9 +117,10 @@ export interface KuboDeps {
 export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
   const stock = createStock();
   /** Read from the config once per place; it does not change while the daemon runs. */
-  let known: { place: Place; peerId: string | null; datastore: string | null } | null = null;
+  let known: { place: DaemonContext; peerId: string | null; datastore: string | null } | null =
+    null;
 
-  function knownOf(place: Place | null) {
+  function knownOf(place: DaemonContext | null) {
     if (place === null) return null;
     if (known?.place !== place)
       known = {
@@ -126,7 +132,9 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
   }
 
   /** A key file that can't be used says nothing about the kubo that runs: only its next start. */
-  async function keyProblem({ folder }: Place): Promise<Finding['problems'][number] | null> {
+  async function keyProblem({
+    folder,
+  }: DaemonContext): Promise<Finding['problems'][number] | null> {
     try {
       const key = await networkKey();
       if (key === null || !hasOldKey(folder, key)) return null;
@@ -143,9 +151,9 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
   async function check(
     client: DaemonClient,
     signal: AbortSignal,
-    place: Place | null,
+    place: DaemonContext | null,
   ): Promise<Finding> {
-    const look = await lookAt(client, signal);
+    const look = await probeKubo(client, signal);
     const own = knownOf(place);
     if (own !== null && own.peerId !== look.peerId)
       throw new Error(`${client.url} answers as ${look.peerId}, but our kubo is ${own.peerId}`);

@@ -17,10 +17,10 @@ const textIn = (file: string): string | null =>
 const hashOf = (key: string): string => hash('sha256', key, 'hex');
 
 /** `flock`: text of the flock's key file; `wanted`: this kubo shall be private. */
-export async function setSwarmKey(folder: string, flock: string, wanted: boolean): Promise<void> {
+export async function setSwarmKey(folder: string, cluster: string, wanted: boolean): Promise<void> {
   const file = join(folder, 'swarm.key');
   const note = join(folder, noteName);
-  const key = flock.trim();
+  const key = cluster.trim();
   const there = textIn(file);
   const written = textIn(note)?.split('\n') ?? [];
   const ours = there === null || written.includes(hashOf(there));
@@ -37,9 +37,9 @@ export async function setSwarmKey(folder: string, flock: string, wanted: boolean
   // Both are noted before the key changes: whichever a crash leaves there is known as ours.
   const hashes = [...new Set([there ?? key, key])].map(hashOf).join('\n');
   if (written.join('\n') !== hashes) await writeDurably(note, `${hashes}\n`);
-  if (there !== key) await writeDurably(file, flock);
+  if (there !== key) await writeDurably(file, cluster);
 }
 
 /** The flock's key has changed since this kubo read its own, which it does only when it starts. */
-export const hasOldKey = (folder: string, flock: string): boolean =>
-  textIn(join(folder, 'swarm.key')) !== flock.trim();
+export const hasOldKey = (folder: string, cluster: string): boolean =>
+  textIn(join(folder, 'swarm.key')) !== cluster.trim();

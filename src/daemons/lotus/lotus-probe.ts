@@ -99,7 +99,7 @@ export async function takeLotusStock(rpc: LotusRpc): Promise<LotusStock> {
   };
 }
 
-export interface LotusLook {
+export interface LotusProbe {
   readonly sync: SyncView;
   readonly height: number;
   readonly peers: number | null;
@@ -107,10 +107,10 @@ export interface LotusLook {
   readonly bytesOut: number | null;
 }
 
-export async function lookAtLotus(
+export async function probeLotus(
   rpc: LotusRpc,
   { blockDelayS, nowS }: { blockDelayS: number; nowS: number },
-): Promise<LotusLook> {
+): Promise<LotusProbe> {
   const [headAnswer, sync, node, forest, peers, bandwidth] = await Promise.all([
     rpc.need('Filecoin.ChainHead', [], headSchema.nullable()),
     rpc.ask('Filecoin.SyncState', [], syncSchema),
@@ -151,7 +151,7 @@ function balanceOf(wallets: readonly Wallet[] | null): string {
   return shown?.balance ?? 'no wallet';
 }
 
-export function lotusFinding(look: LotusLook, stock: LotusStock, apiAddress: string): Finding {
+export function lotusFinding(look: LotusProbe, stock: LotusStock, apiAddress: string): Finding {
   const { sync, height, peers } = look;
   const problems: { code: string; text: string }[] = [];
   if (peers === 0) problems.push({ code: 'no-peers', text: 'it has no peers' });

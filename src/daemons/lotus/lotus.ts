@@ -7,10 +7,10 @@ import { readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { systemCode } from '../../base/error.ts';
-import type { DaemonAdapter, Finding, Launch, Place } from '../api.ts';
+import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import type { Cause } from '../supervise/api.ts';
-import { type LotusStock, lookAtLotus, lotusFinding, takeLotusStock } from './lotus-probe.ts';
+import { type LotusStock, lotusFinding, probeLotus, takeLotusStock } from './lotus-probe.ts';
 import { createLotusRpc } from './lotus-rpc.ts';
 
 const stockEveryMs = 5000;
@@ -42,7 +42,7 @@ function settingsOf(settings: Readonly<Record<string, unknown>>) {
 }
 
 /** Ours is the file's whole content, so it has a name of its own and no person's is touched. */
-async function launchForest({ folder, ports, options }: Place): Promise<Launch> {
+async function launchForest({ folder, ports, options }: DaemonContext): Promise<Launch> {
   const { env, args, file } = settingsOf(options.settings ?? {});
   const client = file.get('client') ?? [];
   file.set('client', [`data_dir = ${JSON.stringify(join(folder, 'data'))}`, ...client]);
@@ -68,7 +68,7 @@ async function launchForest({ folder, ports, options }: Place): Promise<Launch> 
   return { args: [...ours, ...args], env };
 }
 
-async function launchLotus({ folder, ports, options }: Place): Promise<Launch> {
+async function launchLotus({ folder, ports, options }: DaemonContext): Promise<Launch> {
   const { env, args } = settingsOf(options.settings ?? {});
   await mkdir(folder, { recursive: true, mode: 0o700 });
   return {
@@ -101,7 +101,7 @@ export function createLotus(): DaemonAdapter {
     const isDue = performance.now() - stockMs >= stockEveryMs;
     const known = stock === null || isDue ? await takeLotusStock(rpc) : stock;
     const { blockDelayS } = known;
-    const look = await lookAtLotus(rpc, { blockDelayS, nowS: Math.floor(Date.now() / 1000) });
+    const look = await probeLotus(rpc, { blockDelayS, nowS: Math.floor(Date.now() / 1000) });
     // Only what was told by a node that answers is kept for the next looks.
     if (known !== stock) [stock, stockMs] = [known, performance.now()];
     return lotusFinding(look, known, `${client.url}/rpc/v1`);

@@ -20,7 +20,7 @@ export interface ActiveSync {
   readonly targetHeight: number | null;
 }
 
-export interface SyncLook {
+export interface SyncProbe {
   /** null: the head is not known yet. */
   readonly head: { readonly height: number; readonly timestampS: number } | null;
   /** null: the node has no such method. */
@@ -42,7 +42,7 @@ export interface SyncView {
   readonly epochsBehind: number | null;
 }
 
-export function syncViewOf(look: SyncLook): SyncView {
+export function syncViewOf(look: SyncProbe): SyncView {
   const { head, forestStatus } = look;
   if (head === null)
     return {

@@ -121,9 +121,9 @@ export type SuperviseAction =
   | { readonly type: 'start'; readonly reason: StartReason }
   | { readonly type: 'stop'; readonly pid: number; readonly reason: StopReason }
   /** What is worth an event; the sentence is made at the edge. */
-  | { readonly type: 'tell'; readonly fact: SuperviseFact };
+  | { readonly type: 'tell'; readonly fact: SupervisorReport };
 
-export type SuperviseFact =
+export type SupervisorReport =
   | { readonly type: 'daemon-adopted'; readonly pid: number }
   | { readonly type: 'daemon-starting'; readonly reason: StartReason }
   | { readonly type: 'daemon-ready'; readonly pid: number; readonly afterMs: Ms }

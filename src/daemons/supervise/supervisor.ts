@@ -15,10 +15,10 @@ import {
   type StopReason,
   type SuperviseAction,
   type SuperviseEvent,
-  type SuperviseFact,
   type SupervisePolicy,
   type SuperviseRecord,
   type Supervision,
+  type SupervisorReport,
 } from './api.ts';
 import * as phases from './phase.ts';
 import { createRetryBudget } from './retry-budget.ts';
@@ -46,7 +46,7 @@ export function createSupervisor(
   let alertSinceMs: Ms | null = null;
   let actions: SuperviseAction[] = [];
 
-  const tell = (fact: SuperviseFact): void => {
+  const tell = (fact: SupervisorReport): void => {
     actions.push({ type: 'tell', fact });
   };
   /** By the will of people, whatever it needs. */

@@ -37,7 +37,7 @@ export function isStalled(progress: Progress, nowMs: Ms): boolean {
   return nowMs - progress.movedMs >= stillMsMax[progress.phase];
 }
 
-export interface DaemonFacts {
+export interface DaemonStats {
   readonly type: string;
   readonly state:
     | 'stopped'
@@ -64,7 +64,7 @@ const byState = {
   stopping: 'daemon-stopped',
 } as const;
 
-export function daemonComponent(facts: DaemonFacts, nowMs: Ms): Component {
+export function daemonComponent(facts: DaemonStats, nowMs: Ms): Component {
   const findings: Finding[] = [];
   if (facts.state === 'running') {
     findings.push(...facts.findings);

@@ -32,7 +32,7 @@ export const goodForMs: Ms = 300_000;
 export const badForMs: Ms = 10_000;
 
 /** The next finding, from what this round brought. */
-export function judgeDialable(
+export function classifyDialable(
   before: Dialable,
   round: { readonly inbound: boolean; readonly answers: readonly DialBack[] },
 ): Dialable {

@@ -17,12 +17,12 @@ import {
 } from './accusations.ts';
 import { type DetectorRules, detectorRules, witnessWaitMs } from './detector-rules.ts';
 import type { Flaps } from './flaps.ts';
-import { createSelfDoubt, lagMsMin } from './local-health.ts';
+import { createLocalHealth, lagMsMin } from './local-health.ts';
 import { createProbes, type ProbeAction, type ProbeResult } from './probes.ts';
 import { type Member, type MemberState, newcomer, noteReturn } from './watched-member.ts';
 
 /** The part of a health record that the detector reads. */
-export interface HealthWord extends Beat {
+export interface HealthMessage extends Beat {
   readonly leaving: boolean;
   readonly accused: readonly Accusation[];
 }
@@ -61,7 +61,7 @@ export interface FailureDetector {
   heard(peer: PeerId, nowMs: Ms): void;
   result(result: ProbeResult, nowMs: Ms): void;
   /** `saidMs`: others may have relayed it for long. */
-  record(peer: PeerId, word: HealthWord, nowMs: Ms, saidMs?: Ms): void;
+  record(peer: PeerId, word: HealthMessage, nowMs: Ms, saidMs?: Ms): void;
   /** Does what is due and hands out what is to be done; called after every input but `heard`. */
   step(nowMs: Ms): DetectorAction[];
   nextWakeMs(): Ms;
@@ -85,7 +85,7 @@ export interface DetectorOptions {
 export function createFailureDetector(options: DetectorOptions): FailureDetector {
   const { self, prng, rules = detectorRules } = options;
   const members = new Map<PeerId, Member>();
-  const doubt = createSelfDoubt(options.nowMs);
+  const doubt = createLocalHealth(options.nowMs);
   const accusations = createAccusations();
   const probes = createProbes({ prng, rules, doubt, nowMs: options.nowMs });
   let actions: DetectorAction[] = [];
@@ -196,7 +196,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     actions.push({ type: 'say', above: Math.max(...against.map(({ beat }) => beat)) });
   }
 
-  function record(peer: PeerId, word: HealthWord, nowMs: Ms, saidMs = nowMs): void {
+  function record(peer: PeerId, word: HealthMessage, nowMs: Ms, saidMs = nowMs): void {
     const member = members.get(peer);
     if (member === undefined || !isOlder(member, word)) return;
     const restarted = word.incarnation > member.incarnation;

@@ -13,7 +13,7 @@ export const lagMsMin: Ms = 250;
 const lagMsPerStep: Ms = 500;
 const fadeMs: Ms = 2000;
 
-export interface SelfDoubt {
+export interface LocalHealth {
   level(): number;
   /** So many steps more. */
   grow(by: number, nowMs: Ms): void;
@@ -25,7 +25,7 @@ export interface SelfDoubt {
   stretch(ms: Ms): Ms;
 }
 
-export function createSelfDoubt(startMs: Ms): SelfDoubt {
+export function createLocalHealth(startMs: Ms): LocalHealth {
   let level = 0;
   let changedMs = startMs;
   const grow = (by: number, nowMs: Ms): void => {

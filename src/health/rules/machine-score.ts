@@ -11,7 +11,7 @@ const memoryHighPercent = 95;
 const diskLowShare = 0.05;
 const diskFullBytes = 256 * 1024 * 1024;
 
-export interface AgentFacts {
+export interface AgentStats {
   readonly storeWritable: boolean;
   /** 99th percentile of the event loop's lag since the last look. */
   readonly loopLagMs: Ms;
@@ -22,7 +22,7 @@ export interface AgentFacts {
   readonly identityClash: boolean;
 }
 
-export function agentComponent(facts: AgentFacts): Component {
+export function agentComponent(facts: AgentStats): Component {
   const findings: Finding[] = [];
   if (!facts.storeWritable)
     findings.push({ code: 'store-not-writable', detail: 'the log or catalog can not be written' });
@@ -36,13 +36,13 @@ export function agentComponent(facts: AgentFacts): Component {
   return componentOf('agent', findings, { weight: 3, critical: true });
 }
 
-export interface MachineFacts {
+export interface MachineStats {
   readonly memoryPercent: number;
   readonly diskPercent: number | null;
   readonly diskFreeBytes: number | null;
 }
 
-export function machineComponent(facts: MachineFacts): Component {
+export function machineComponent(facts: MachineStats): Component {
   const findings: Finding[] = [];
   const { diskFreeBytes, diskPercent, memoryPercent } = facts;
   const disk = `${diskFreeBytes} bytes are free where the data folder is`;

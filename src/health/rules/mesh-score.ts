@@ -11,7 +11,7 @@ const roundTripMsMax: Ms = 500;
 const gossipSilentMs: Ms = 60_000;
 const connectedShareMin = 0.5;
 
-export interface MeshFacts {
+export interface MeshStats {
   /** Members besides this node. */
   readonly members: number;
   /** Members whose address is known. */
@@ -35,7 +35,7 @@ function median(values: readonly number[]): number | null {
   return sorted[Math.floor(sorted.length / 2)] ?? null;
 }
 
-export function meshComponent(facts: MeshFacts): Component {
+export function meshComponent(facts: MeshStats): Component {
   const findings: Finding[] = [];
   const { members, discovered, wanted, connected, links } = facts;
   if (members > 0 && links === 0)

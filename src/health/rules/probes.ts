@@ -6,7 +6,7 @@
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
-import type { SelfDoubt } from './local-health.ts';
+import type { LocalHealth } from './local-health.ts';
 
 const helpersMax = 3;
 
@@ -79,7 +79,7 @@ interface Pending {
 export function createProbes(options: {
   prng: Prng;
   rules: ProbeRules;
-  doubt: SelfDoubt;
+  doubt: LocalHealth;
   nowMs: Ms;
 }): Probes {
   const { prng, rules, doubt } = options;

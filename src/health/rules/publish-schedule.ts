@@ -9,7 +9,7 @@
 
 import type { Ms } from '../../base/brand.ts';
 import { refill } from '../../base/token-bucket.ts';
-import { pushedMembersMax, sayAgainMs } from '../../wire/gossip-pace.ts';
+import { pushedMembersMax, republishIntervalMs } from '../../wire/gossip-pace.ts';
 import type { Grade } from './grade.ts';
 
 /** In a small cluster an unchanged record is said this often. */
@@ -26,10 +26,10 @@ const earlyWordsMax = 4;
 const wordsForGrades = 2;
 
 /** A record that has not changed is said again after this. */
-export const wordAgainMs = (members: number): Ms => sayAgainMs(sayEveryMs, members);
+export const republishMs = (members: number): Ms => republishIntervalMs(sayEveryMs, members);
 
 /** After this a record tells nothing of now: a node that runs would have said it again twice. */
-export const wordLastsMs = (members: number): Ms => 3 * wordAgainMs(members);
+export const recordLastsMs = (members: number): Ms => 3 * republishMs(members);
 
 /** What of the record decides when it is said. */
 export interface Judged {
@@ -37,14 +37,14 @@ export interface Judged {
   readonly grade: Grade | null;
 }
 
-export interface Saying {
+export interface PublishSchedule {
   /** Whether the record is to be said as it is now; asked every second. */
   due(now: Judged, members: number, nowMs: Ms): 'news' | 'again' | null;
   /** It is being said, for whatever reason: accusations don't ask whether they may. */
   said(now: Judged, members: number, nowMs: Ms): void;
 }
 
-export function createSaying(startMs: Ms): Saying {
+export function createPublishSchedule(startMs: Ms): PublishSchedule {
   let last: Judged | null = null;
   let lastMs = startMs;
   /** Since when the score is another one than was said. */
@@ -56,7 +56,7 @@ export function createSaying(startMs: Ms): Saying {
   return {
     due: ({ score, grade }, members, nowMs) => {
       if (last === null) return 'news';
-      const pauseMs = wordAgainMs(members);
+      const pauseMs = republishMs(members);
       const isTime = nowMs - lastMs >= pauseMs;
       const isCrowd = members > pushedMembersMax;
       // In a crowd only accusations and their answers are pushed to everybody.
@@ -74,7 +74,7 @@ export function createSaying(startMs: Ms): Saying {
       return lasted && words.left >= wordsForGrades + 1 ? change : null;
     },
     said: (now, members, nowMs) => {
-      const pauseMs = wordAgainMs(members);
+      const pauseMs = republishMs(members);
       refill(words, earlyWordsMax, pauseMs, nowMs);
       if (last !== null && nowMs - lastMs < pauseMs) words.left = Math.max(0, words.left - 1);
       last = { score: now.score, grade: now.grade };

@@ -11,14 +11,14 @@ export interface Held<R extends Beat> {
   readonly atMs: Ms;
 }
 
-export interface RecordBook<R extends Beat> {
+export interface RecordTable<R extends Beat> {
   setMembers(peers: readonly PeerId[]): void;
   /** False if it is no news, or of nobody that counts. */
   take(peer: PeerId, record: R, saidMs: Ms): boolean;
   of(peer: PeerId): Held<R> | null;
 }
 
-export function createRecordBook<R extends Beat>(): RecordBook<R> {
+export function createRecordTable<R extends Beat>(): RecordTable<R> {
   const held = new Map<PeerId, Held<R>>();
   let members = new Set<PeerId>();
   return {

@@ -4,7 +4,7 @@
  */
 import type { DaemonView } from '../../daemons/api.ts';
 import { asOf, isResponsive } from './backends.ts';
-import { type ApiDaemon, type DashboardDeps, nowText } from './names.ts';
+import { type ApiDaemon, type CompatDeps, nowText } from './names.ts';
 import { clusterOf } from './overview.ts';
 import type { ActionAnswer } from './schemas.ts';
 
@@ -86,7 +86,7 @@ async function act(daemon: ApiDaemon, action: DaemonAction, force: boolean) {
 }
 
 export async function daemonAction(
-  deps: DashboardDeps,
+  deps: CompatDeps,
   asked: { name: string; type: string; action: DaemonAction; force: boolean; autoHeal?: boolean },
 ): Promise<ActionAnswer> {
   const { name, type, action, force, autoHeal } = asked;
@@ -106,7 +106,7 @@ export async function daemonAction(
 }
 
 /** The mesh has no process: its restart redials, asks around and rejoins gossip. */
-export async function meshRestart(deps: DashboardDeps): Promise<ActionAnswer> {
+export async function meshRestart(deps: CompatDeps): Promise<ActionAnswer> {
   const done = await deps.healMesh('asked for');
   return {
     success: true,

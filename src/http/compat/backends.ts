@@ -4,7 +4,7 @@
  */
 import type { DaemonView } from '../../daemons/api.ts';
 import { gradeOf, healthyFrom } from '../../health/rules/grade.ts';
-import { type BackendName, type DashboardDeps, daemonOf } from './names.ts';
+import { type BackendName, type CompatDeps, daemonOf } from './names.ts';
 import type { Page } from './page.ts';
 import type { Backend } from './schemas.ts';
 import { silentInfo } from './unavailable-info.ts';
@@ -194,7 +194,7 @@ function embeddedBackend(page: Page, nowText: string): Backend {
   };
 }
 
-function libp2pBackend(deps: DashboardDeps, page: Page, nowText: string): Backend {
+function libp2pBackend(deps: CompatDeps, page: Page, nowText: string): Backend {
   const mesh = deps.mesh();
   const score = page.health.components.find(({ name }) => name === 'mesh')?.score ?? null;
   const healed = mesh?.lastHealAt ?? null;
@@ -247,7 +247,7 @@ function libp2pBackend(deps: DashboardDeps, page: Page, nowText: string): Backen
 
 export function backendOf(
   name: BackendName,
-  deps: DashboardDeps,
+  deps: CompatDeps,
   page: Page,
   nowText: string,
 ): Backend {

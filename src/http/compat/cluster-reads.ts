@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
-import { type DashboardDeps, nowText } from './names.ts';
+import { type CompatDeps, nowText } from './names.ts';
 
 /** A daemon that has not answered by then has failed this question. */
 const askMsMax: Ms = 5000;
@@ -53,7 +53,7 @@ async function atMost(ms: Ms, done: Promise<void>): Promise<void> {
   clearTimeout(timer);
 }
 
-export function createClusterReads(deps: DashboardDeps): ClusterReads {
+export function createClusterReads(deps: CompatDeps): ClusterReads {
   const lasts = new Map<string, Last<Told>>();
 
   async function read<T extends Told>(

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { type Route, route } from '../route.ts';
 import { createConfig, readConfig, updateConfig } from './cluster-config.ts';
 import { anything, type ClusterReads, typeOf, type Which, which } from './cluster-reads.ts';
-import type { DashboardDeps } from './names.ts';
+import type { CompatDeps } from './names.ts';
 import { enveloped } from './schemas.ts';
 
 const params = z.object({ which });
@@ -62,7 +62,7 @@ function createReadRoutes(reads: ClusterReads): Route[] {
   ];
 }
 
-function createSettings(deps: DashboardDeps): Route[] {
+function createSettings(deps: CompatDeps): Route[] {
   const viewOf = (name: Which) => deps.daemons.one(typeOf(name)).view();
   return [
     route({
@@ -147,6 +147,6 @@ function createSettings(deps: DashboardDeps): Route[] {
   ];
 }
 
-export function createClusterRoutes(deps: DashboardDeps, reads: ClusterReads): Route[] {
+export function createClusterRoutes(deps: CompatDeps, reads: ClusterReads): Route[] {
   return [...createReadRoutes(reads), ...createSettings(deps)];
 }

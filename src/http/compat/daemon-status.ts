@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { asAgentError } from '../../base/error.ts';
 import { type DaemonType, type DaemonView, daemonTypes } from '../../daemons/api.ts';
 import { isRequired } from '../../health/daemon-health.ts';
-import type { ApiDaemon, DashboardDeps } from './names.ts';
+import type { ApiDaemon, CompatDeps } from './names.ts';
 import type { DaemonStatus, DaemonStatusAnswer } from './schemas.ts';
 
 export interface StatusRequest {
@@ -55,7 +55,7 @@ async function lookAt(
 }
 
 async function outcomeOf(
-  deps: DashboardDeps,
+  deps: CompatDeps,
   type: DaemonType,
   request: StatusRequest,
   correlationId: string,
@@ -83,7 +83,7 @@ async function outcomeOf(
 }
 
 export async function daemonStatusOf(
-  deps: DashboardDeps,
+  deps: CompatDeps,
   request: StatusRequest,
 ): Promise<DaemonStatusAnswer> {
   const startedMs = performance.now();

@@ -1,5 +1,5 @@
 /** Log lines by backend: a daemon's own output, or the agent's events for what has no process. */
-import { type BackendName, type DashboardDeps, daemonOf } from './names.ts';
+import { type BackendName, type CompatDeps, daemonOf } from './names.ts';
 
 /** All that the agent has in memory: a page from the start would end before the newest. */
 const eventsMax = Number.MAX_SAFE_INTEGER;
@@ -32,7 +32,7 @@ const isAbout: Readonly<Record<'libp2p' | 'embedded', RegExp>> = {
   embedded: /^(pin|content|copy|block|store|repair|trim|challenge)/,
 };
 
-async function linesOf(deps: DashboardDeps, backend: BackendName, lines: number): Promise<Line[]> {
+async function linesOf(deps: CompatDeps, backend: BackendName, lines: number): Promise<Line[]> {
   if (backend === 'libp2p' || backend === 'embedded')
     return deps
       .events(0, eventsMax)
@@ -44,7 +44,7 @@ async function linesOf(deps: DashboardDeps, backend: BackendName, lines: number)
 }
 
 export async function logsOf(
-  deps: DashboardDeps,
+  deps: CompatDeps,
   backend: BackendName,
   { lines, level }: { lines: number; level?: string | undefined },
 ) {

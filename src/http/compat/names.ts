@@ -55,7 +55,7 @@ export interface ApiDaemon {
   readonly output: { tail(lines: number): Promise<{ readonly lines: readonly string[] }> } | null;
 }
 
-export interface DashboardDeps {
+export interface CompatDeps {
   readonly role: Role;
   status(): Promise<StatusPage>;
   resources(): Resources | null;

@@ -5,7 +5,7 @@
 import type { DaemonView } from '../../daemons/api.ts';
 import { holdersOf, listeningPorts } from '../../daemons/port-table.ts';
 import { asOf, backendOf, isResponsive, statusOf } from './backends.ts';
-import { type BackendName, backendNames, type DashboardDeps } from './names.ts';
+import { type BackendName, backendNames, type CompatDeps } from './names.ts';
 import { type Page, pageOf } from './page.ts';
 import type { Alert, Backend, Cluster, Overview } from './schemas.ts';
 
@@ -50,7 +50,7 @@ export function clusterOf(view: DaemonView): Cluster {
   };
 }
 
-export async function takeSnapshot(deps: DashboardDeps): Promise<Snapshot> {
+export async function takeSnapshot(deps: CompatDeps): Promise<Snapshot> {
   const page = pageOf(await deps.status());
   const at = new Date().toISOString();
   const backends = Object.fromEntries(
@@ -203,7 +203,7 @@ const section = (backend: Backend, names: readonly string[]) => ({
   last_check: backend.last_check,
 });
 
-export function realtimeOf(snapshot: Snapshot, deps: DashboardDeps): Record<string, unknown> {
+export function realtimeOf(snapshot: Snapshot, deps: CompatDeps): Record<string, unknown> {
   const { backends, at } = snapshot;
   const tally = tallyOf(backends);
   const used = deps.resources();

@@ -15,7 +15,7 @@ import {
   type BackendName,
   backendName,
   backendNames,
-  type DashboardDeps,
+  type CompatDeps,
   daemonName,
   daemonOf,
   nowText,
@@ -64,7 +64,7 @@ const statusBody = z.strictObject({
 });
 
 async function checkBackends(
-  deps: DashboardDeps,
+  deps: CompatDeps,
   asked: { name: BackendName | undefined; force: boolean; withMetrics: boolean },
 ) {
   const startedMs = performance.now();
@@ -91,7 +91,7 @@ async function checkBackends(
   return { success: true, data: asked.withMetrics ? { ...data, metrics } : data };
 }
 
-async function restartBackend(deps: DashboardDeps, name: BackendName) {
+async function restartBackend(deps: CompatDeps, name: BackendName) {
   if (name === 'libp2p') return meshRestart(deps);
   const type = daemonOf[name];
   if (type === null)
@@ -103,7 +103,7 @@ async function restartBackend(deps: DashboardDeps, name: BackendName) {
   return daemonAction(deps, { name, type, action: 'restart', force: false });
 }
 
-function createReads(deps: DashboardDeps): Route[] {
+function createReads(deps: CompatDeps): Route[] {
   return [
     route({
       method: 'GET',
@@ -192,7 +192,7 @@ function createReads(deps: DashboardDeps): Route[] {
   ];
 }
 
-function createActs(deps: DashboardDeps, reads: ClusterReads): Route[] {
+function createActs(deps: CompatDeps, reads: ClusterReads): Route[] {
   return [
     route({
       method: 'POST',
@@ -244,7 +244,7 @@ function createActs(deps: DashboardDeps, reads: ClusterReads): Route[] {
   ];
 }
 
-export function createDashboardRoutes(deps: DashboardDeps): Route[] {
+export function createCompatRoutes(deps: CompatDeps): Route[] {
   const reads = createClusterReads(deps);
   return [...createReads(deps), ...createActs(deps, reads), ...createClusterRoutes(deps, reads)];
 }

@@ -57,7 +57,7 @@ const safety = z.object({ safe: z.boolean(), reserved: z.boolean().optional(), r
 const account = z.record(z.string(), z.unknown());
 const done = z.object({ done: z.literal(true) });
 
-function leadRoutes(agent: Agent): Route[] {
+function leadershipRoutes(agent: Agent): Route[] {
   return [
     route({
       method: 'POST',
@@ -281,7 +281,7 @@ function stopRoutes(agent: Agent): Route[] {
 }
 
 export const createOperationRoutes = (agent: Agent): Route[] => [
-  ...leadRoutes(agent),
+  ...leadershipRoutes(agent),
   ...memberRoutes(agent),
   ...clusterRoutes(agent),
   ...stopRoutes(agent),

@@ -51,8 +51,8 @@ const wish = {
   /** Instead of it: the pin ends so long after now, whatever the caller's clock shows. */
   expiresInMs: z.int().min(1).max(expiresInMsMax).optional(),
 };
-const pinWish = z.strictObject(wish);
-type PinWish = z.infer<typeof pinWish>;
+const pinRequest = z.strictObject(wish);
+type PinRequestBody = z.infer<typeof pinRequest>;
 
 const pinReport = z.object({
   cid: z.string(),
@@ -110,7 +110,7 @@ interface End {
 }
 
 /** When a pin is to end, as a wish has it; what is over already is refused. */
-function endOf({ expiresAt, expiresInMs }: PinWish, clusterWallMs: () => Ms): End {
+function endOf({ expiresAt, expiresInMs }: PinRequestBody, clusterWallMs: () => Ms): End {
   if (expiresInMs !== undefined) {
     if (expiresAt === undefined)
       return { atMs: clusterWallMs() + expiresInMs, isSoon: expiresInMs < soonMs };
@@ -129,7 +129,7 @@ function endOf({ expiresAt, expiresInMs }: PinWish, clusterWallMs: () => Ms): En
 export function createPinRoutes(agent: Agent): Route[] {
   async function put(
     text: string,
-    wanted: PinWish,
+    wanted: PinRequestBody,
     query: z.infer<typeof countedQuery>,
     { request }: Exchange,
   ) {
@@ -196,7 +196,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       access: 'write',
       params: cidParams,
       query: countedQuery,
-      body: pinWish.nullish(),
+      body: pinRequest.nullish(),
       headers: { ...writeHeaders, 'If-None-Match': '* : it must not be pinned yet' },
       answers: { 200: { description: 'Committed and applied', schema: written } },
       handle: ({ params, query, body }, exchange) => put(params.cid, body ?? {}, query, exchange),

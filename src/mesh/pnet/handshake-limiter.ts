@@ -11,14 +11,14 @@ const handshakesMax = 128;
 export const hostOf = ({ remoteAddr }: Pick<MultiaddrConnection, 'remoteAddr'>): string =>
   `${remoteAddr}`.replace(/\/tcp\/\d+.*$/, '');
 
-export interface Porch {
+export interface HandshakeLimiter {
   /** Whether this connection may begin its handshake. */
   admits(connection: MultiaddrConnection): boolean;
   /** It is somebody's. */
   passed(connection: MultiaddrConnection): void;
 }
 
-export function createPorch(): Porch {
+export function createHandshakeLimiter(): HandshakeLimiter {
   const waiting = new Map<string, Set<MultiaddrConnection>>();
   function passed(connection: MultiaddrConnection): void {
     const host = hostOf(connection);

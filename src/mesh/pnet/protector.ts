@@ -37,7 +37,7 @@ type Bytes = ReturnType<typeof byteStream<SocketStream>>;
 
 const cipherOf = (nonce: Uint8Array, key: string) => xsalsa20(nonce, Buffer.from(key, 'hex'));
 
-export function createNetworkGuard(
+export function createProtector(
   keys: () => NetworkKeys,
   { traffic, watch }: Watched = {},
 ): () => ConnectionProtector {

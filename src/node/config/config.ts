@@ -11,7 +11,7 @@ import { AgentError } from '../../base/error.ts';
 import { daemonTypes } from '../../daemons/api.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { certificateFile } from '../datadir/file-names.ts';
-import { type Config, completeConfig, configSchema, crossFieldMistakes } from './schema.ts';
+import { type Config, completeConfig, configSchema, crossFieldIssues } from './schema.ts';
 import { parseConfigYaml } from './yaml.ts';
 
 export type { Config } from './schema.ts';
@@ -125,21 +125,21 @@ function defaults(): Record<string, unknown> {
   };
 }
 
-function readFile(file: string, mistakes: string[]): Record<string, unknown> {
+function readFile(file: string, issues: string[]): Record<string, unknown> {
   let text: string;
   try {
     text = readFileSync(file, 'utf8');
   } catch (cause) {
-    mistakes.push(`config file ${file} can't be read: ${(cause as Error).message}`);
+    issues.push(`config file ${file} can't be read: ${(cause as Error).message}`);
     return {};
   }
   try {
     const value = parseConfigYaml(text);
     if (value === null) return {};
     if (typeof value === 'object' && !Array.isArray(value)) return value as Record<string, unknown>;
-    mistakes.push(`config file ${file}: must be a mapping of names to values`);
+    issues.push(`config file ${file}: must be a mapping of names to values`);
   } catch (cause) {
-    mistakes.push(`config file ${file} is not YAML: ${(cause as Error).message.split('\n')[0]}`);
+    issues.push(`config file ${file} is not YAML: ${(cause as Error).message.split('\n')[0]}`);
   }
   return {};
 }
@@ -181,12 +181,12 @@ function freeze<T>(value: T): T {
 }
 
 /** `--start-daemon`: the named ones are managed, whatever else the file says about them. */
-function withManaged(daemons: unknown, named: unknown, mistakes: string[]): unknown {
+function withManaged(daemons: unknown, named: unknown, issues: string[]): unknown {
   const types = typedValue('list', named === true ? 'ipfs' : named) as readonly string[];
   for (const type of types)
     if (!daemonTypes.some((known) => known === type))
-      mistakes.push(`--start-daemon: got '${type}'. It takes ${daemonTypes.join(', ')}`);
-  if (typeof daemons !== 'object' || mistakes.length > 0) return daemons;
+      issues.push(`--start-daemon: got '${type}'. It takes ${daemonTypes.join(', ')}`);
+  if (typeof daemons !== 'object' || issues.length > 0) return daemons;
   const section: Record<string, unknown> = { ...daemons };
   for (const type of types)
     section[type] = { ...(section[type] as Record<string, unknown> | null), mode: 'managed' };
@@ -201,15 +201,15 @@ interface Merged {
   readonly values: Record<string, unknown>;
   /** Where each field comes from that somebody has given. */
   readonly origin: ReadonlyMap<string, string>;
-  readonly mistakes: string[];
+  readonly issues: string[];
 }
 
 function merge(sources: ConfigSources): Merged {
-  const mistakes: string[] = [];
+  const issues: string[] = [];
   const origin = new Map<string, string>();
   const values = defaults();
   if (sources.file !== null)
-    for (const [key, value] of Object.entries(readFile(sources.file, mistakes))) {
+    for (const [key, value] of Object.entries(readFile(sources.file, issues))) {
       // A section whose lines are all comments.
       if (value === null) continue;
       values[key] = value;
@@ -225,7 +225,7 @@ function merge(sources: ConfigSources): Merged {
   for (const [field, value] of Object.entries(sources.flags)) {
     if (value === undefined) continue;
     if (field === 'startDaemon') {
-      values.daemons = withManaged(values.daemons, value, mistakes);
+      values.daemons = withManaged(values.daemons, value, issues);
       continue;
     }
     const kind = fields[field];
@@ -234,12 +234,12 @@ function merge(sources: ConfigSources): Merged {
   }
   values.data = fromHome(values.data);
   // Any other value is a mistake that is told with the rest.
-  if (typeof values.data !== 'string') return { values, origin, mistakes };
+  if (typeof values.data !== 'string') return { values, origin, issues };
   const granted = sources.certified?.(values.data) ?? null;
   for (const [field, value] of Object.entries(granted ?? certifiedDefaults(values.data)))
     if (!origin.has(field)) values[field] = value;
   if (granted !== null && !origin.has('role')) origin.set('role', 'in the token');
-  return { values, origin, mistakes };
+  return { values, origin, issues };
 }
 
 /** What a folder without a certificate needs. */
@@ -254,16 +254,15 @@ export function uncertified(path: string): AgentError {
 
 /** The configuration of an agent; throws `bad-request` whose text lists every mistake. */
 export function loadConfig(sources: ConfigSources): Config {
-  const { values, origin, mistakes } = merge(sources);
+  const { values, origin, issues } = merge(sources);
   const parsed = configSchema.safeParse(values, { reportInput: true });
-  if (!parsed.success)
-    mistakes.push(...parsed.error.issues.map((issue) => issueText(issue, origin)));
+  if (!parsed.success) issues.push(...parsed.error.issues.map((issue) => issueText(issue, origin)));
   // Neither a person nor a certificate has said what this node is, and nothing else is wrong.
   const isBare = values.role === undefined && values.startCluster === false;
-  if (isBare && mistakes.length === 1) throw uncertified(resolve(String(values.data)));
+  if (isBare && issues.length === 1) throw uncertified(resolve(String(values.data)));
   const config = parsed.success ? completeConfig(parsed.data) : null;
-  if (config !== null) mistakes.push(...crossFieldMistakes(config, origin.has('role')));
-  if (config === null || mistakes.length > 0)
-    throw new AgentError('bad-request', `configuration:\n  ${mistakes.join('\n  ')}`);
+  if (config !== null) issues.push(...crossFieldIssues(config, origin.has('role')));
+  if (config === null || issues.length > 0)
+    throw new AgentError('bad-request', `configuration:\n  ${issues.join('\n  ')}`);
   return freeze({ ...config, data: resolve(config.data) });
 }

@@ -1,6 +1,6 @@
 /**
  * The agent's configuration: one schema for the file, the environment and the flags. Every field
- * carries its unit and its default; rules across fields are listed in `crossFieldMistakes`. Unknown
+ * carries its unit and its default; rules across fields are listed in `crossFieldIssues`. Unknown
  * keys are mistakes, so a typo never becomes a silent default.
  */
 import { z } from 'zod';
@@ -8,7 +8,7 @@ import type { Timing } from '../../consensus/api.ts';
 import { defaultTiming, validateTiming } from '../../consensus/timing.ts';
 import { daemonTypes } from '../../daemons/api.ts';
 import type { DaemonsConfig } from '../../daemons/options.ts';
-import { daemonMistakes, daemonsSchema } from '../../daemons/options.ts';
+import { daemonIssues, daemonsSchema } from '../../daemons/options.ts';
 import { roles } from '../../wire/member.ts';
 
 function range(what: string, min: number, max: number) {
@@ -181,29 +181,29 @@ export function completeConfig(raw: RawConfig): Config {
  * Rules that no single field shows; each mistake is one sentence that names the fields. A role that
  * was not given is the certificate's, which `role set` may have changed since the rest was written.
  */
-export function crossFieldMistakes(config: Config, roleIsGiven: boolean): string[] {
-  const mistakes: string[] = [];
+export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[] {
+  const issues: string[] = [];
   const { repairGraceMs: _, ...timing } = config.timing;
-  for (const mistake of validateTiming(timing)) mistakes.push(`timing: ${mistake}`);
+  for (const issue of validateTiming(timing)) issues.push(`timing: ${issue}`);
   if (roleIsGiven && config.rank > 0 && (config.role === 'leecher' || config.role === 'witness'))
-    mistakes.push(`rank ${config.rank}: a ${config.role} never leads, so a rank has no meaning`);
+    issues.push(`rank ${config.rank}: a ${config.role} never leads, so a rank has no meaning`);
   if (roleIsGiven && config.dialOutOnly && config.role !== 'leecher')
-    mistakes.push(
+    issues.push(
       `dialOutOnly: a ${config.role} may vote, and voters must be reachable; only a leecher may ` +
         'listen nowhere',
     );
   if (config.dialOutOnly && config.announce.length > 0)
-    mistakes.push('dialOutOnly: a node that listens nowhere has nothing to announce');
+    issues.push('dialOutOnly: a node that listens nowhere has nothing to announce');
   if (config.startCluster && config.peers.length === 0 && config.role !== 'master')
-    mistakes.push(
+    issues.push(
       'startCluster: without peers it makes a new cluster, which only a master can; role is ' +
         config.role,
     );
   if (config.httpPort !== 0 && config.httpPort === config.meshPort)
-    mistakes.push(`httpPort and meshPort are both ${config.httpPort}`);
+    issues.push(`httpPort and meshPort are both ${config.httpPort}`);
   for (const type of daemonTypes) {
     const options = config.daemons[type];
-    if (options !== undefined) mistakes.push(...daemonMistakes(type, options));
+    if (options !== undefined) issues.push(...daemonIssues(type, options));
   }
-  return mistakes;
+  return issues;
 }

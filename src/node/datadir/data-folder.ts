@@ -16,7 +16,7 @@ import { identityFile } from '../../mesh/identity.ts';
 import { diskError } from '../../store/disk.ts';
 import { writeDurably, writeDurablySync } from '../../system/durable-file.ts';
 import { makeFolder } from '../../system/make-folder.ts';
-import { createTurns } from '../../system/mutex.ts';
+import { createMutex } from '../../system/mutex.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
 import { certificateSchema } from '../../wire/member.ts';
 import { finishChange } from './atomic-swap.ts';
@@ -144,7 +144,10 @@ export function mayBegin(path: string, node: NodeFile | null): boolean {
 }
 
 /** What the last `join` from this folder asked for, if it came to nothing. */
-export function lastWish(path: string): { readonly nodeId?: string; readonly zone?: string } {
+export function lastJoinRequest(path: string): {
+  readonly nodeId?: string;
+  readonly zone?: string;
+} {
   const node = readNode(path);
   if (node === null || !mayBegin(path, node)) return {};
   const zone = node.state === 'joining' ? node.zone : null;
@@ -195,9 +198,9 @@ export function openDataFolder(path: string): DataFolder {
   try {
     finishChange(path);
     let node = readNode(path);
-    const inTurn = createTurns();
+    const exclusive = createMutex();
     const write = (next: (file: NodeFile | null) => NodeFile | null): Promise<void> =>
-      inTurn(async () => {
+      exclusive(async () => {
         const file = next(node);
         if (file === null) return;
         await writeDurably(join(path, 'node.json'), `${JSON.stringify(file, null, 1)}\n`);

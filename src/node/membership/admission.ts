@@ -9,8 +9,8 @@ import type { Mesh } from '../../mesh/api.ts';
 import { pause } from '../../system/deadline.ts';
 import type { Certificate } from '../../wire/member.ts';
 import { admittedSchema, decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
-import type { Trust } from '../trust/verifier.ts';
-import { hopeless, type Obstacle } from './join-blocker.ts';
+import type { Verifier } from '../trust/verifier.ts';
+import { hopeless, type JoinBlocker } from './join-blocker.ts';
 
 export const admitTimeoutMs: Ms = 5000;
 const retryMs: Ms = 100;
@@ -23,7 +23,7 @@ const renewalMsMax: Ms = 60_000;
 export interface AdmissionDeps {
   readonly config: { readonly data: string };
   readonly mesh: Pick<Mesh, 'peerId' | 'links' | 'request'>;
-  readonly trust: Pick<Trust, 'own'>;
+  readonly trust: Pick<Verifier, 'own'>;
   readonly clock: Clock;
   readonly cluster: () => { readonly epoch: EpochId | null };
   readonly leader: () => PeerId | null;
@@ -61,7 +61,7 @@ function finalError(error: AgentError, data: string): AgentError {
 /** Asks until the leader has made the record; returns it. */
 export async function askAdmission(
   deps: AdmissionDeps,
-  obstacle: Obstacle,
+  joinBlocker: JoinBlocker,
   signal: AbortSignal,
 ): Promise<Certificate> {
   const { mesh, trust, clock } = deps;
@@ -76,7 +76,7 @@ export async function askAdmission(
         const asked = { peerId: mesh.peerId, certificate, epoch, forwarded: false };
         const body = encodeNodeMessage(asked);
         const answer = await mesh.request(door, 'admit', body, { timeoutMs: admitTimeoutMs });
-        obstacle.over();
+        joinBlocker.over();
         return decodeNodeMessage('admitted', admittedSchema, answer).certificate;
       } catch (thrown) {
         const error = asAgentError(thrown);
@@ -84,7 +84,7 @@ export async function askAdmission(
           throw finalError(error, deps.config.data);
         last = error.message;
       }
-    obstacle.met('this node was not admitted', last);
+    joinBlocker.met('this node was not admitted', last);
     await pause(retryMs, signal);
   }
   throw new AgentError('stopped', `stopped before this node was admitted: ${last}`);

@@ -15,12 +15,12 @@ export const hopeless = new Set<ErrorCode>([
   ...(['certificate-expired', 'authority-retired', 'role-not-certified'] as const),
 ]);
 
-export interface ObstacleDeps {
+export interface JoinBlockerDeps {
   readonly clock: Clock;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-export interface Obstacle {
+export interface JoinBlocker {
   /** `why` a try came to nothing. */
   met(what: string, why: string): void;
   over(): void;
@@ -28,7 +28,7 @@ export interface Obstacle {
   why(): string | null;
 }
 
-export function createObstacle({ clock, onFailure }: ObstacleDeps): Obstacle {
+export function createJoinBlocker({ clock, onFailure }: JoinBlockerDeps): JoinBlocker {
   let newest: string | null = null;
   let quietSinceMs: Ms = 0;
   return {

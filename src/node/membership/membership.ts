@@ -11,7 +11,7 @@ import { tcpAddress } from '../../base/tcp-address.ts';
 import type { ConfigurationChange } from '../../consensus/api.ts';
 import type { Mesh } from '../../mesh/api.ts';
 import { pause } from '../../system/deadline.ts';
-import { createTurns } from '../../system/mutex.ts';
+import { createMutex } from '../../system/mutex.ts';
 import { version } from '../../system/version.ts';
 import type { Certificate } from '../../wire/member.ts';
 import {
@@ -25,10 +25,10 @@ import {
 } from '../../wire/node-message.ts';
 import type { Config } from '../config/config.ts';
 import type { Directory } from '../replica/peer-directory.ts';
-import type { Trust } from '../trust/verifier.ts';
+import type { Verifier } from '../trust/verifier.ts';
 import { admitTimeoutMs, askAdmission } from './admission.ts';
-import { createObstacle, hopeless } from './join-blocker.ts';
-import type { EntryPace } from './proposal-limiter.ts';
+import { createJoinBlocker, hopeless } from './join-blocker.ts';
+import type { ProposalLimiter } from './proposal-limiter.ts';
 
 const helloTimeoutMs = 3000;
 const retryMs = 100;
@@ -55,7 +55,7 @@ export interface MembershipDeps {
   readonly mesh: Mesh;
   readonly directory: Directory;
   readonly clock: Clock;
-  readonly trust: Trust;
+  readonly trust: Verifier;
   readonly cluster: () => Identified;
   readonly statusUrl: () => string | null;
   readonly leader: () => PeerId | null;
@@ -67,7 +67,7 @@ export interface MembershipDeps {
   /** Number and parent of this node's own epoch, from a member that knows them. */
   readonly learnEpoch: (hello: Hello) => void;
   readonly reconfigure: (change: ConfigurationChange, timeoutMs: Ms) => Promise<void>;
-  readonly pace: EntryPace;
+  readonly pace: ProposalLimiter;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -82,7 +82,7 @@ export interface Membership {
   /** Asks until the leader has made the record; returns it. */
   join(signal: AbortSignal): Promise<Certificate>;
   /** What `findCluster` or `join` met last while it is under way. */
-  obstacle(): string | null;
+  joinBlocker(): string | null;
 }
 
 /** `host:port` as a multiaddr; a multiaddr stays as it is. */
@@ -104,8 +104,8 @@ const encodesSame = (a: Certificate, b: Certificate): boolean =>
 
 export function createMembership(deps: MembershipDeps): Membership {
   const { config, mesh, directory, clock, trust } = deps;
-  const obstacle = createObstacle(deps);
-  const inTurn = createTurns();
+  const joinBlocker = createJoinBlocker(deps);
+  const exclusive = createMutex();
 
   function chainPart(): Pick<Hello, 'chain'> {
     const chain = trust.authorities.chain();
@@ -203,7 +203,8 @@ export function createMembership(deps: MembershipDeps): Membership {
     if (!admit.forwarded && admit.peerId !== from)
       throw new AgentError('forbidden', `${from} asks for ${admit.peerId}`);
     const member = await trust.learn(admit.peerId, admit.certificate);
-    if (deps.leads()) return encodeNodeMessage({ certificate: await inTurn(() => decide(member)) });
+    if (deps.leads())
+      return encodeNodeMessage({ certificate: await exclusive(() => decide(member)) });
     const leader = deps.leader();
     if (admit.forwarded || leader === null)
       throw new AgentError('not-leader', `${config.nodeId} knows no leader to admit a member`);
@@ -234,7 +235,7 @@ export function createMembership(deps: MembershipDeps): Membership {
             whys.push(`${peers[i]} is ${answer.value ? 'in no cluster yet' : 'this node itself'}`);
             continue;
           }
-          obstacle.over();
+          joinBlocker.over();
           const { epochNumber = 0, parentEpoch = null } = answer.value ?? {};
           return { clusterId, epoch, epochNumber, parentEpoch };
         }
@@ -244,7 +245,10 @@ export function createMembership(deps: MembershipDeps): Membership {
         if (hopeless.has(error.code)) refusals += 1;
         if (refusals >= refusalsMax) throw error;
       }
-      obstacle.met('no member was reached at the given peers', whys.slice(0, whysMax).join('; '));
+      joinBlocker.met(
+        'no member was reached at the given peers',
+        whys.slice(0, whysMax).join('; '),
+      );
       await pause(retryMs, signal);
     }
     throw new AgentError('stopped', 'stopped while looking for a cluster');
@@ -252,7 +256,7 @@ export function createMembership(deps: MembershipDeps): Membership {
 
   return {
     ...{ greet, onHello, onAdmit, findCluster },
-    join: (signal) => askAdmission(deps, obstacle, signal),
-    obstacle: obstacle.why,
+    join: (signal) => askAdmission(deps, joinBlocker, signal),
+    joinBlocker: joinBlocker.why,
   };
 }

@@ -20,22 +20,22 @@ import { snapshotStream } from '../replica/snapshot-sender.ts';
 import type { Snapshots } from '../replica/snapshot-transfer.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import type { Need, RequestHandler, RequestServer } from '../trust/api.ts';
-import type { ClashWatch } from '../trust/identity-clash.ts';
-import type { DoorLog } from '../trust/refusal-log.ts';
-import type { Trust } from '../trust/verifier.ts';
+import type { IdentityClashMonitor } from '../trust/identity-clash.ts';
+import type { RefusalLog } from '../trust/refusal-log.ts';
+import type { Verifier } from '../trust/verifier.ts';
 import type { Membership } from './membership.ts';
-import { createEntryPace, type EntryPace } from './proposal-limiter.ts';
+import { createProposalLimiter, type ProposalLimiter } from './proposal-limiter.ts';
 
 export interface PeerServiceDeps {
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly membership: () => Membership;
-  readonly trust: () => Trust;
+  readonly trust: () => Verifier;
   readonly directory: () => Directory;
   readonly leadership: () => Leadership | null;
   readonly snapshots: () => Snapshots | null;
-  readonly clashes: () => ClashWatch;
-  readonly doors: DoorLog;
+  readonly clashes: () => IdentityClashMonitor;
+  readonly refusalLog: RefusalLog;
   readonly post: (event: Event) => void;
   readonly event: (type: string, data: Record<string, unknown>) => void;
 }
@@ -52,7 +52,7 @@ export interface PeerWatcher {
 export interface PeerService extends RequestServer {
   readonly handlers: MeshHandlers;
   /** What the others may cause in the log by what they say of themselves. */
-  readonly pace: EntryPace;
+  readonly pace: ProposalLimiter;
   /** One watcher, for as long as the agent runs. */
   watch(watcher: PeerWatcher): void;
 }
@@ -207,7 +207,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
     }
   }
 
-  const pace = createEntryPace({
+  const pace = createProposalLimiter({
     clock,
     onHeldBack: (peer, what, isNews) => {
       metrics.count('entries_held_back');
@@ -228,9 +228,9 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
       onGossip,
       onClash: (clash) => deps.clashes().note(clash),
       onHandshakeFailed: (address) =>
-        deps.doors.refused({ host: 'mesh', code: 'handshake-failed', address, peer: null }),
+        deps.refusalLog.refused({ host: 'mesh', code: 'handshake-failed', address, peer: null }),
       onTurnedAway: (peer, address) =>
-        deps.doors.refused({ host: 'mesh', code: 'turned-away', address, peer }),
+        deps.refusalLog.refused({ host: 'mesh', code: 'turned-away', address, peer }),
       onLink: (peer, change) => {
         deps.post({ type: 'link', peer, change });
         if (change === 'opened') greet(peer);

@@ -14,13 +14,13 @@ const accountsMax = 4096;
 /** After these nobody knows whether there is an entry; any other refusal left none. */
 const unsure = new Set<ErrorCode>(['outcome-unknown', 'session-expired', 'timeout', 'internal']);
 
-export interface EntryPaceDeps {
+export interface ProposalLimiterDeps {
   readonly clock: Pick<Clock, 'now'>;
   /** An entry was held back; `isNews` until the peer has been quiet for a while. */
   readonly onHeldBack: (peer: PeerId, what: string, isNews: boolean) => void;
 }
 
-export interface EntryPace {
+export interface ProposalLimiter {
   /** Whether this peer may cause an entry now; if so, it counts. */
   take(peer: PeerId, what: string): boolean;
   /** Has an entry written for this peer, or throws `overloaded`. */
@@ -33,7 +33,7 @@ interface Account {
   told: boolean;
 }
 
-export function createEntryPace({ clock, onHeldBack }: EntryPaceDeps): EntryPace {
+export function createProposalLimiter({ clock, onHeldBack }: ProposalLimiterDeps): ProposalLimiter {
   const accounts = new Map<string, Account>();
 
   function accountOf(key: string, nowMs: Ms): Account {

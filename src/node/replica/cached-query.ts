@@ -20,7 +20,7 @@ function isShort(value: unknown): boolean {
 }
 
 /** Answers must be left as they are: the next one to ask may be given the same. */
-export function createSteadyQuery(
+export function createCachedQuery(
   catalog: Pick<CatalogStore, 'appliedIndex' | 'query'>,
 ): (name: string, args: unknown) => Promise<unknown> {
   const kept = new Map<string, Kept>();

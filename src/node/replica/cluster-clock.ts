@@ -57,13 +57,13 @@ export function clusterWallMs(clock: Clock, directory: Times): Ms {
   );
 }
 
-export interface ExpiryClockDeps {
+export interface ClusterClockDeps {
   readonly clock: Clock;
   readonly directory: Times;
   readonly event: (type: string, data: Record<string, unknown>) => void;
 }
 
-export function createExpiryClock({ clock, directory, event }: ExpiryClockDeps): () => Ms {
+export function createClusterClock({ clock, directory, event }: ClusterClockDeps): () => Ms {
   let apartSinceMs: Ms | null = null;
   let told = false;
 

@@ -5,7 +5,7 @@
  */
 import type { PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { Fact } from '../../consensus/api.ts';
+import type { ConsensusEvent } from '../../consensus/api.ts';
 import { machineMonoMs } from '../../system/system-clock.ts';
 import type { Command } from '../../wire/command.ts';
 import type { EventLog } from '../telemetry/event-log.ts';
@@ -17,7 +17,7 @@ const sameMax = 3;
 const sameMs = 600_000;
 const kindsMax = 256;
 
-export interface FactSinkDeps {
+export interface ConsensusEventSinkDeps {
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly events: EventLog;
@@ -43,7 +43,9 @@ function createRepeats(clock: Clock): (kind: readonly unknown[]) => boolean {
   };
 }
 
-export function createFactSink(deps: FactSinkDeps): (fact: Fact, directory: Directory) => void {
+export function createConsensusEventSink(
+  deps: ConsensusEventSinkDeps,
+): (fact: ConsensusEvent, directory: Directory) => void {
   const { clock, metrics, events } = deps;
   const isNews = createRepeats(clock);
 

@@ -41,14 +41,14 @@ export interface FailedStore {
 }
 
 /** How long to wait for the next look. One that finds the disk well is followed by a new start. */
-export function nextLookMs({ looks, starts, ranMs }: FailedStore): Ms {
+export function nextProbeMs({ looks, starts, ranMs }: FailedStore): Ms {
   const pauseMs = Math.min(lookMsMax, lookMsMin * 2 ** looks);
   const apartMs = starts === 0 ? 0 : Math.min(apartMsMax, apartMsMin * 2 ** (starts - 1));
   return Math.max(pauseMs, apartMs - ranMs);
 }
 
 /** What whoever runs the agent offers: a new start. */
-export interface StoreReturn {
+export interface DiskRecovery {
   /** New starts for this reason that led to this run. */
   readonly starts: number;
   /** Asks for the next one, once; `starts` counts it. */
@@ -57,9 +57,9 @@ export interface StoreReturn {
   readonly follows: () => boolean;
 }
 
-export interface StoreReturnDeps {
+export interface DiskRecoveryDeps {
   /** null: nobody could start the agent anew. */
-  readonly offer: StoreReturn | null;
+  readonly offer: DiskRecovery | null;
   /** On the disk of the log; the next start removes snapshots that are left in it. */
   readonly dir: string;
   readonly log: Pick<LogStore, 'lost'>;
@@ -68,7 +68,7 @@ export interface StoreReturnDeps {
   readonly takesWrites?: (dir: string) => Promise<boolean>;
 }
 
-export interface ReturnWatch {
+export interface RecoveryWatch {
   /** The store has failed. */
   failed(error: AgentError): void;
   stop(): Promise<void>;
@@ -96,7 +96,7 @@ export async function takesWrites(dir: string): Promise<boolean> {
   }
 }
 
-export function createReturnWatch(deps: StoreReturnDeps): ReturnWatch {
+export function createRecoveryWatch(deps: DiskRecoveryDeps): RecoveryWatch {
   const { offer, log } = deps;
   const probe = deps.takesWrites ?? takesWrites;
   const begunMs = performance.now();
@@ -104,7 +104,7 @@ export function createReturnWatch(deps: StoreReturnDeps): ReturnWatch {
   let looking: Promise<void> = Promise.resolve();
   let stopped = false;
 
-  async function look(from: StoreReturn, starts: number, looks: number): Promise<void> {
+  async function look(from: DiskRecovery, starts: number, looks: number): Promise<void> {
     const isWell = await probe(deps.dir);
     // After the probe, since whoever removes a folder makes room. Undefined: it can't be told now.
     const lost = await log.lost().catch(() => undefined);
@@ -115,12 +115,12 @@ export function createReturnWatch(deps: StoreReturnDeps): ReturnWatch {
     else if (!stopped) from.startAnew(starts + 1);
   }
 
-  function lookLater(from: StoreReturn, starts: number, looks: number): void {
+  function lookLater(from: DiskRecovery, starts: number, looks: number): void {
     if (stopped) return;
     const ranMs = performance.now() - begunMs;
     timer = setTimeout(() => {
       looking = look(from, starts, looks);
-    }, nextLookMs({ looks, starts, ranMs }));
+    }, nextProbeMs({ looks, starts, ranMs }));
   }
 
   return {

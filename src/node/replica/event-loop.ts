@@ -9,7 +9,14 @@
 import type { PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { AgentError } from '../../base/error.ts';
-import type { Consensus, Event, Fact, Outcome, ReadOutcome, Ready } from '../../consensus/api.ts';
+import type {
+  Consensus,
+  ConsensusEvent,
+  Event,
+  Outcome,
+  ReadOutcome,
+  Ready,
+} from '../../consensus/api.ts';
 import { encodeMessage, type Message } from '../../wire/consensus-message.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createStageTimings } from './stage-timings.ts';
@@ -25,7 +32,7 @@ export interface EventLoopDeps {
   readonly storage: StorageQueues;
   readonly metrics: AgentMetrics;
   readonly send: (to: PeerId, frame: Uint8Array) => boolean;
-  readonly onFact: (fact: Fact) => void;
+  readonly onFact: (fact: ConsensusEvent) => void;
   readonly onOutcome: (ref: number, outcome: Outcome) => void;
   readonly onRead: (ref: number, outcome: ReadOutcome) => void;
   readonly onOrder: (ref: number, answer: { execute: boolean; fence: number }) => void;

@@ -4,7 +4,7 @@
  */
 import type { Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { Fact, NodeState } from '../../consensus/api.ts';
+import type { ConsensusEvent, NodeState } from '../../consensus/api.ts';
 import type { Role } from '../../wire/member.ts';
 
 /** So long what can wait leaves a starting machine to the election. */
@@ -21,7 +21,7 @@ export interface LeaderView {
 
 export interface Leadership {
   view(): LeaderView;
-  fact(fact: Fact): void;
+  fact(fact: ConsensusEvent): void;
   /** A replica said that this node is no member, and no leader was heard since. */
   denied(): boolean;
   /** A frame came from this peer. */

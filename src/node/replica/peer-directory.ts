@@ -18,7 +18,7 @@ const addressesMax = 16;
 /** Of one content host, whoever names it; a dial takes no more than 25. */
 const contentAddressesMax = 24;
 
-export interface NodeFacts {
+export interface NodeInfo {
   readonly certificate: Certificate | null;
   readonly addresses: readonly string[];
   readonly statusUrl: string | null;
@@ -47,7 +47,7 @@ export interface Directory {
   isMember(peer: PeerId): boolean;
   /** The member record, or what a node that is no member said in its hello. */
   certificateOf(peer: PeerId): Certificate | null;
-  factsOf(peer: PeerId): NodeFacts;
+  factsOf(peer: PeerId): NodeInfo;
   nameOf(peer: PeerId): string;
   byName(name: string): Certificate | null;
   /** Members of the configuration, this node too; before there is one, whoever said hello. */

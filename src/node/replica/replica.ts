@@ -14,9 +14,9 @@ import type {
   ActingRight,
   ConfigurationChange,
   Consensus,
+  ConsensusEvent,
   Event,
-  Fact,
-  LocalFacts,
+  LocalConditions,
   Outcome,
   ReadOutcome,
   SnapshotMeta,
@@ -30,7 +30,7 @@ import type { MemberFile } from '../datadir/data-folder.ts';
 import type { Stores } from '../datadir/stores.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createCompaction } from './compaction.ts';
-import { createReturnWatch, type StoreReturn } from './disk-recovery.ts';
+import { createRecoveryWatch, type DiskRecovery } from './disk-recovery.ts';
 import { createEventLoop } from './event-loop.ts';
 import { createFolderWatch } from './folder-watch.ts';
 import { createProposer, type Proposer } from './proposer.ts';
@@ -50,7 +50,7 @@ const broken: ReadonlySet<string> = new Set(['corrupt', 'store-failed', 'identit
 /** Bytes of entries that stay for members that lag, however few entries that is. */
 const trailingBytesMax = 16 * 1024 * 1024;
 
-export interface RuntimeDeps {
+export interface ReplicaDeps {
   readonly config: Config;
   readonly clock: Clock;
   readonly pinWallMs: () => Ms;
@@ -60,15 +60,15 @@ export interface RuntimeDeps {
   readonly member: MemberFile;
   readonly certificate: Certificate;
   readonly incomingDir: string;
-  readonly storeReturn: StoreReturn | null;
-  readonly onFact: (fact: Fact) => void;
+  readonly storeReturn: DiskRecovery | null;
+  readonly onFact: (fact: ConsensusEvent) => void;
   /** The catalog has changed beyond the rows of the shared index. */
   readonly onChanged: () => void;
   readonly onFailure: (text: string, error: unknown) => void;
   readonly onFatal: (error: unknown) => void;
 }
 
-export interface Runtime {
+export interface Replica {
   readonly proposer: Proposer;
   readonly snapshots: Snapshots;
   readonly storage: StorageQueues;
@@ -88,7 +88,7 @@ export interface Runtime {
   reconfigure(change: ConfigurationChange, timeoutMs: Ms): Promise<void>;
   transfer(to: PeerId | null, timeoutMs: Ms): Promise<void>;
   /** What the agent knows of this node that bears on leading; takes effect at once. */
-  setStanding(standing: Standing): void;
+  setStanding(standing: MaintenanceFlags): void;
   /** Where the election reads this node's score. */
   setHealth(score: () => number | null): void;
   /** Whether nobody can dial this node, or nobody knows yet. */
@@ -97,7 +97,7 @@ export interface Runtime {
   loopLagMs(): Ms;
 }
 
-export type Standing = Pick<LocalFacts, 'draining' | 'paused' | 'trouble'>;
+export type MaintenanceFlags = Pick<LocalConditions, 'draining' | 'paused' | 'trouble'>;
 
 interface Waiting {
   readonly changes: Waiters<Outcome>;
@@ -115,7 +115,7 @@ function mustApply(outcome: Outcome): void {
     throw new AgentError('outcome-unknown', 'no answer came: it may have happened, or may yet');
 }
 
-function makeConsensus(deps: RuntimeDeps): Consensus {
+function makeConsensus(deps: ReplicaDeps): Consensus {
   const { config, clock, stores, member, certificate } = deps;
   const { restored } = stores.log;
   const fresh = restored.entries.length === 0 && restored.snapshot === null;
@@ -134,7 +134,7 @@ function makeConsensus(deps: RuntimeDeps): Consensus {
   });
 }
 
-export function createRuntime(deps: RuntimeDeps): Runtime {
+export function createReplica(deps: ReplicaDeps): Replica {
   const { clock, metrics, mesh, stores } = deps;
   const consensus = makeConsensus(deps);
   const waiting: Waiting = {
@@ -204,13 +204,13 @@ export function createRuntime(deps: RuntimeDeps): Runtime {
     onFailure: deps.onFailure,
   });
   const folderWatch = createFolderWatch({ storage, onFailure: deps.onFailure });
-  const returnWatch = createReturnWatch({
+  const returnWatch = createRecoveryWatch({
     ...{ offer: deps.storeReturn, dir: deps.incomingDir, log: stores.log },
     onFailure: deps.onFailure,
   });
   const deadline = (timeoutMs: Ms): Ms => clock.now().monoMs + timeoutMs;
   let stalls = 0;
-  let operation: Standing = { draining: false, paused: false, trouble: null };
+  let operation: MaintenanceFlags = { draining: false, paused: false, trouble: null };
   let factsTimer: NodeJS.Timeout | null = null;
 
   let health = (): number | null => null;

@@ -12,7 +12,7 @@ import type { Event, Ready, SnapshotMeta } from '../../consensus/api.ts';
 import type { Mesh } from '../../mesh/api.ts';
 import type { CatalogStore } from '../../store/api.ts';
 import { pause } from '../../system/deadline.ts';
-import { createTurns } from '../../system/mutex.ts';
+import { createMutex } from '../../system/mutex.ts';
 import { encode as encodeCbor } from '../../wire/cbor.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 
@@ -52,7 +52,7 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
     signal.addEventListener('abort', () => reject(signal.reason));
   });
   aborted.catch(() => undefined);
-  const inTurn = createTurns();
+  const exclusive = createMutex();
 
   async function dumpOne(): ReturnType<CatalogStore['snapshot']> {
     signal.throwIfAborted();
@@ -67,7 +67,7 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
 
   /** One after the other: each reads all of the catalog and writes it to the disk. */
   function dump(): ReturnType<CatalogStore['snapshot']> {
-    return Promise.race([inTurn(dumpOne), aborted]);
+    return Promise.race([exclusive(dumpOne), aborted]);
   }
 
   async function sendOne({ to, requestId, atLeast }: SnapshotWant): Promise<void> {

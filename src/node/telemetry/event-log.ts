@@ -7,7 +7,7 @@
 
 import type { EventStore } from '../../store/event-store.ts';
 import { within } from '../../system/deadline.ts';
-import { createForeignEvents } from './event-throttle.ts';
+import { createEventThrottle } from './event-throttle.ts';
 
 const ringMax = 2000;
 /** A busy disk takes seconds; one that takes longer hangs. */
@@ -36,7 +36,7 @@ export interface EventLog {
 
 export function createEventLog(
   wallMs: () => number,
-  isTold = createForeignEvents(() => performance.now()),
+  isTold = createEventThrottle(() => performance.now()),
 ): EventLog {
   let ring: AgentEvent[] = [];
   let store: Pick<EventStore, 'append' | 'nextSeq' | 'list'> | null = null;

@@ -29,7 +29,7 @@ function kindOf(type: string, data: Record<string, unknown>): string {
 }
 
 /** Answers whether an event is to be told. */
-export function createForeignEvents(
+export function createEventThrottle(
   nowMs: () => Ms,
 ): (type: string, data: Record<string, unknown>) => boolean {
   const told = new Map<string, { readonly atMs: Ms; readonly pauseMs: Ms }>();

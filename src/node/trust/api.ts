@@ -72,7 +72,7 @@ export interface Revoked {
 }
 
 /** Who may be what in the cluster; only masters hold the key that decides it. */
-export interface IdentityFace {
+export interface IdentityApi {
   createToken(asked: {
     role: Role;
     name: string | null;

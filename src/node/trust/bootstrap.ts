@@ -18,7 +18,12 @@ import {
   type NodeFile,
   openDataFolder,
 } from '../datadir/data-folder.ts';
-import { claimsFor, type PublicAuthority, signCertificate, writePapers } from './credentials.ts';
+import {
+  claimsFor,
+  type PublicAuthority,
+  signCertificate,
+  writeCredentials,
+} from './credentials.ts';
 import { networkKeyFile } from './network-key-ring.ts';
 import { generateAuthority } from './signatures.ts';
 
@@ -30,7 +35,7 @@ export interface NewMember {
   readonly workersMayLead: boolean;
 }
 
-export interface Founded {
+export interface Bootstrapped {
   readonly clusterId: ClusterId;
   readonly peerId: PeerId;
   readonly networkKey: string;
@@ -75,7 +80,7 @@ export async function makeAuthority(
   wallMs: number,
   /** The entries up to here come from another cluster; its revocations go on counting. */
   unsignedUntil = 0,
-): Promise<Pick<Founded, 'authority' | 'pair'>> {
+): Promise<Pick<Bootstrapped, 'authority' | 'pair'>> {
   const pair = await generateAuthority();
   const { x } = pair;
   const authority: PublicAuthority = {
@@ -87,30 +92,30 @@ export async function makeAuthority(
   };
   const claims = claimsFor(clusterId, { ...first, role: 'master' }, wallMs);
   const certificate = await signCertificate(pair, claims);
-  await writePapers(dir, { authority, certificate, secret: pair });
+  await writeCredentials(dir, { authority, certificate, secret: pair });
   return { authority, pair };
 }
 
 /** Makes a cluster whose first master has this folder. */
-export async function foundCluster(
+export async function bootstrapCluster(
   folder: DataFolder,
   first: Omit<NewMember, 'role'>,
   wallMs: number,
-): Promise<Founded> {
+): Promise<Bootstrapped> {
   const { name } = first;
   const clusterId = randomBytes(16).toString('hex');
   const epoch = randomBytes(16).toString('hex');
   const file: NodeFile = { version: 1, state: 'founding', name, clusterId, epoch };
   const peerId = await makeIdentity(folder, file);
   const networkKey = await loadNetworkKey(join(folder.path, networkKeyFile), { create: true });
-  const papers = await makeAuthority(folder.path, clusterId, { ...first, peerId }, wallMs);
-  return { clusterId, peerId, networkKey, ...papers };
+  const credentials = await makeAuthority(folder.path, clusterId, { ...first, peerId }, wallMs);
+  return { clusterId, peerId, networkKey, ...credentials };
 }
 
 /** Makes a certified member of the same cluster in another folder of this machine. */
 async function addMember(
   path: string,
-  founded: Founded,
+  founded: Bootstrapped,
   member: NewMember & { readonly peers: readonly string[] },
   wallMs: number,
 ): Promise<void> {
@@ -126,13 +131,13 @@ async function addMember(
       claimsFor(clusterId, { ...member, peerId }, wallMs),
     );
     const secret = member.role === 'master' ? pair : null;
-    await writePapers(path, { authority, certificate, secret });
+    await writeCredentials(path, { authority, certificate, secret });
   } finally {
     folder.release();
   }
 }
 
-export interface FlockFolder {
+export interface MemberFolder {
   readonly name: string;
   readonly role: Role;
   readonly data: string;
@@ -144,7 +149,10 @@ export interface FlockFolder {
  * Folders of a whole flock on this machine; the first is its founder, and all the others know where
  * it listens. Folders that hold a node are left as they are.
  */
-export async function foundFlock(plans: readonly FlockFolder[], wallMs: number): Promise<void> {
+export async function bootstrapMembers(
+  plans: readonly MemberFolder[],
+  wallMs: number,
+): Promise<void> {
   const [first, ...others] = plans;
   if (first === undefined || first.role !== 'master')
     throw new AgentError('bad-request', 'a flock begins with a master');
@@ -152,7 +160,7 @@ export async function foundFlock(plans: readonly FlockFolder[], wallMs: number):
   const folder = openDataFolder(first.data);
   try {
     if (!mayBegin(folder.path, folder.node())) return;
-    const founded = await foundCluster(folder, { ...common, name: first.name }, wallMs);
+    const founded = await bootstrapCluster(folder, { ...common, name: first.name }, wallMs);
     const peers = [first.mesh];
     for (const { name, role, data } of others)
       await addMember(data, founded, { ...common, name, role, peers }, wallMs);

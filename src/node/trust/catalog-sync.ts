@@ -4,34 +4,34 @@
  * look that failed is made up for; a catalog that doesn't move is left alone.
  */
 import type { LogIndex, Ms } from '../../base/brand.ts';
-import { createTurns } from '../../system/mutex.ts';
-import { createRounds } from '../../system/reconcile-loop.ts';
+import { createMutex } from '../../system/mutex.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 
 /** Applied entries are looked through at most this often. */
 const apartMs: Ms = 200;
 /** Nobody tells of a snapshot, or that what failed would work now. */
 const periodMs: Ms = 1000;
 
-export interface Looks {
+export interface CatalogSync {
   start(): void;
   /** No further ones; one that is under way may wait for hosts that are gone, so nobody waits. */
   stop(): void;
   /** Entries were applied: there may be something among them. */
-  poke(): void;
+  trigger(): void;
   /** Looks now, after those that were asked for before; throws when it fails. */
   now(): Promise<void>;
 }
 
-export interface LooksDeps {
+export interface CatalogSyncDeps {
   readonly appliedIndex: () => LogIndex;
   readonly look: () => Promise<void>;
   readonly onFailure: (error: unknown) => void;
 }
 
-export function createLooks(deps: LooksDeps): Looks {
+export function createCatalogSync(deps: CatalogSyncDeps): CatalogSync {
   /** Everything up to here was taken over. */
   let lookedTo: LogIndex = 0;
-  const inTurn = createTurns();
+  const exclusive = createMutex();
 
   async function look(): Promise<void> {
     const index = deps.appliedIndex();
@@ -43,10 +43,10 @@ export function createLooks(deps: LooksDeps): Looks {
 
   /** One after the other, in the order of what was applied. */
   function now(): Promise<void> {
-    return inTurn(look);
+    return exclusive(look);
   }
 
-  const rounds = createRounds({
+  const rounds = createReconcileLoop({
     ...{ periodMs, gatherMs: apartMs, apartMs, onFailure: deps.onFailure },
     run: async () => {
       if (deps.appliedIndex() !== lookedTo) await now();
@@ -56,7 +56,7 @@ export function createLooks(deps: LooksDeps): Looks {
   return {
     start: rounds.start,
     stop: () => void rounds.stop(),
-    poke: rounds.poke,
+    trigger: rounds.trigger,
     now,
   };
 }

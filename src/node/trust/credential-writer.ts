@@ -3,30 +3,30 @@
  * certificate is on the disk before the certificate: a node that is stopped right after it, or long
  * before its log has brought the proof, starts again.
  */
-import { createTurns } from '../../system/mutex.ts';
+import { createMutex } from '../../system/mutex.ts';
 import { type PublicAuthority, writeAuthority, writeCertificate } from './credentials.ts';
-import type { Authorities } from './trust-anchors.ts';
+import type { TrustAnchors } from './trust-anchors.ts';
 
-export interface KeptPapersDeps {
+export interface CredentialWriterDeps {
   readonly dir: string;
-  readonly authorities: Pick<Authorities, 'papers'>;
+  readonly authorities: Pick<TrustAnchors, 'credentials'>;
   /** What the folder holds so far. */
   readonly authority: PublicAuthority;
   /** Other keys count from here on, also after a restart without the log. */
   readonly onAuthority: () => void;
 }
 
-export interface KeptPapers {
+export interface CredentialWriter {
   /** What is known of the authority by now. */
   authority(): Promise<void>;
   certificate(text: string): Promise<void>;
 }
 
-export function createKeptPapers(deps: KeptPapersDeps): KeptPapers {
+export function createCredentialWriter(deps: CredentialWriterDeps): CredentialWriter {
   let written = deps.authority;
 
   async function keepAuthority(): Promise<void> {
-    const next = deps.authorities.papers();
+    const next = deps.authorities.credentials();
     if (JSON.stringify(next) === JSON.stringify(written)) return;
     await writeAuthority(deps.dir, next);
     const isOther = next.trusted.join() !== written.trusted.join();
@@ -35,12 +35,12 @@ export function createKeptPapers(deps: KeptPapersDeps): KeptPapers {
   }
 
   /** One after the other: the log and a renewal change the same files. */
-  const inTurn = createTurns();
+  const exclusive = createMutex();
 
   return {
-    authority: () => inTurn(keepAuthority),
+    authority: () => exclusive(keepAuthority),
     certificate: (text) =>
-      inTurn(async () => {
+      exclusive(async () => {
         await keepAuthority();
         await writeCertificate(deps.dir, text);
       }),

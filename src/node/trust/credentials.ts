@@ -77,7 +77,7 @@ function parsed<T>(path: string, schema: z.ZodType<T>, text: string): T {
 }
 
 /** What a data folder holds of the cluster's identity besides the node's own key. */
-export interface Papers {
+export interface Credentials {
   readonly authority: PublicAuthority;
   readonly certificate: string;
   /** On masters. */
@@ -87,7 +87,7 @@ export interface Papers {
 }
 
 /** null: the folder was never certified. */
-export async function readPapers(dir: string): Promise<Papers | null> {
+export async function readCredentials(dir: string): Promise<Credentials | null> {
   const names = [publicFile, certificateFile, secretFile, nextSecretFile];
   const [authority, certificate, secret, next] = await Promise.all(
     names.map((name) => readIfThere(join(dir, name))),
@@ -103,10 +103,13 @@ export async function readPapers(dir: string): Promise<Papers | null> {
 }
 
 /** The certificate last: a folder that has one has everything. */
-export async function writePapers(dir: string, papers: Omit<Papers, 'next'>): Promise<void> {
-  if (papers.secret !== null) await writeSecret(dir, papers.secret);
-  await writeAuthority(dir, papers.authority);
-  await writeCertificate(dir, papers.certificate);
+export async function writeCredentials(
+  dir: string,
+  credentials: Omit<Credentials, 'next'>,
+): Promise<void> {
+  if (credentials.secret !== null) await writeSecret(dir, credentials.secret);
+  await writeAuthority(dir, credentials.authority);
+  await writeCertificate(dir, credentials.certificate);
 }
 
 export const writeSecret = (dir: string, pair: AuthorityPair): Promise<void> =>

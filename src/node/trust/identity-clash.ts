@@ -50,7 +50,7 @@ export interface OwnClash {
   readonly stoppedVoting: boolean;
 }
 
-export interface ClashWatch {
+export interface IdentityClashMonitor {
   note(clash: Clash): void;
   own(): OwnClash | null;
   /** As far as this node saw: the key of that peer, or its own, runs twice now. */
@@ -65,7 +65,7 @@ export interface ClashWatch {
   onStopVoting(stop: () => void): void;
 }
 
-export interface ClashWatchDeps {
+export interface IdentityClashMonitorDeps {
   readonly dir: string;
   readonly clock: Clock;
   /** Whether this node's certificate lets it vote. */
@@ -81,7 +81,7 @@ interface Seen {
   provedMs: Ms;
 }
 
-export function createClashWatch(deps: ClashWatchDeps): ClashWatch {
+export function createIdentityClashMonitor(deps: IdentityClashMonitorDeps): IdentityClashMonitor {
   const { clock } = deps;
   const others = new Map<PeerId, Seen>();
   const words = new Map<PeerId, Ms>();

@@ -28,7 +28,7 @@ import {
 } from '../../wire/node-message.ts';
 import type { DataFolder } from '../datadir/data-folder.ts';
 import { makeIdentity } from './bootstrap.ts';
-import { keysOf, writePapers } from './credentials.ts';
+import { keysOf, writeCredentials } from './credentials.ts';
 import { networkKeyFile } from './network-key-ring.ts';
 import { createVerifier, kidOf, type Verifier } from './signatures.ts';
 import { followOffer } from './succession.ts';
@@ -44,7 +44,7 @@ export interface Joined {
   readonly peerId: PeerId;
 }
 
-export interface JoinWish {
+export interface JoinOptions {
   readonly name: string;
   readonly zone: string | null;
   readonly rank: number;
@@ -77,7 +77,7 @@ const helloOf = (clusterId: ClusterId): Hello => ({
   ...{ statusUrl: null, addresses: [], leader: null, members: [] },
 });
 
-interface Door {
+interface JoinSession {
   readonly mesh: Mesh;
   readonly token: JoinToken;
   /** Of the token's authority, and of what was proved to follow it. */
@@ -85,7 +85,7 @@ interface Door {
   readonly wallMs: () => Ms;
 }
 
-async function claimsIn(door: Door, peer: PeerId, text: string): Promise<Claims> {
+async function claimsIn(door: JoinSession, peer: PeerId, text: string): Promise<Claims> {
   const claims = decodeClaims((await door.verifier.verify('certificate', text)).payload);
   const { clusterId } = door.token;
   const refusal = refusalOf(claims, { peer, clusterId, wallMs: door.wallMs(), floor: 1 });
@@ -94,7 +94,7 @@ async function claimsIn(door: Door, peer: PeerId, text: string): Promise<Claims>
 }
 
 /** The token names the authority of its time; another one counts when it follows from that. */
-async function believe(door: Door, chain: readonly string[]): Promise<void> {
+async function believe(door: JoinSession, chain: readonly string[]): Promise<void> {
   const { clusterId, authority } = door.token;
   const { links, retired } = await followOffer(clusterId, [authority], chain);
   if (retired.has(authority))
@@ -107,7 +107,7 @@ async function believe(door: Door, chain: readonly string[]): Promise<void> {
 }
 
 /** Connects to a master of the token's cluster; anybody else is left again. */
-async function knock(door: Door, address: string): Promise<PeerId> {
+async function dialMaster(door: JoinSession, address: string): Promise<PeerId> {
   const { mesh, token } = door;
   const peer = await mesh.dial(address, { timeoutMs: dialTimeoutMs });
   const body = encodeNodeMessage(helloOf(token.clusterId));
@@ -121,13 +121,13 @@ async function knock(door: Door, address: string): Promise<PeerId> {
   throw new AgentError('role-not-certified', `${name} at ${address} is a ${role}, no master`);
 }
 
-async function enrol(door: Door, wish: JoinWish): Promise<Enrolled> {
+async function enrol(door: JoinSession, wish: JoinOptions): Promise<Enrolled> {
   const { id, secret } = door.token;
   const body = encodeEnrolment({ id, secret, ...wish });
   const failures: AgentError[] = [];
   for (const address of door.token.addresses)
     try {
-      const master = await knock(door, address);
+      const master = await dialMaster(door, address);
       const answer = await door.mesh.request(master, 'enrol', body, { timeoutMs: askTimeoutMs });
       return decodeNodeMessage('enrolled', enrolledSchema, answer);
     } catch (thrown) {
@@ -145,7 +145,7 @@ async function enrol(door: Door, wish: JoinWish): Promise<Enrolled> {
 export async function joinCluster(
   folder: DataFolder,
   text: string,
-  wish: JoinWish,
+  wish: JoinOptions,
   clock: Clock,
 ): Promise<Joined> {
   const token = decodeJoinToken(text);
@@ -163,14 +163,14 @@ export async function joinCluster(
   await mesh.start();
   try {
     const verifier = await createVerifier([token.authority]);
-    const door: Door = { mesh, token, verifier, wallMs: () => clock.wallMs() };
+    const door: JoinSession = { mesh, token, verifier, wallMs: () => clock.wallMs() };
     const enrolled = await enrol(door, wish);
     const { certificate, authority, peers } = enrolled;
     const { name, role, zone } = await claimsIn(door, peerId, certificate);
     const { clusterId } = token;
     await writeDurably(join(folder.path, networkKeyFile), networkKey);
     await folder.writeNode({ version: 1, state: 'enrolled', name, clusterId, peers });
-    await writePapers(folder.path, {
+    await writeCredentials(folder.path, {
       authority: { version: 1, clusterId, ...keysOf(enrolled) },
       certificate,
       secret: authority,

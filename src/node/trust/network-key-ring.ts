@@ -11,7 +11,7 @@ import { AgentError } from '../../base/error.ts';
 import type { NetworkKeyRecord } from '../../catalog/query-identity.ts';
 import { loadNetworkKey } from '../../mesh/network-key.ts';
 import { writeDurably } from '../../system/durable-file.ts';
-import { createTurns } from '../../system/mutex.ts';
+import { createMutex } from '../../system/mutex.ts';
 import { readStored } from '../../system/stored-file.ts';
 import {
   type NetworkKeys,
@@ -38,7 +38,7 @@ const ringSchema = z
 type Ring = z.infer<typeof ringSchema>;
 
 /** By fingerprint: what this node has in force. */
-export interface KeysTold {
+export interface KeysReport {
   readonly accepts: readonly string[];
   readonly sends: string;
   /** The configured file that the first key came from, or null. */
@@ -47,7 +47,7 @@ export interface KeysTold {
 
 export interface KeyRing {
   keys(): NetworkKeys;
-  told(): KeysTold;
+  told(): KeysReport;
   /** Called before a change is told; what it returns is waited for. */
   onChange(listener: (keys: NetworkKeys) => Promise<void> | void): void;
   /** Called once a change is in force. */
@@ -56,7 +56,7 @@ export interface KeyRing {
   adopt(records: readonly NetworkKeyRecord[], epoch: string): Promise<void>;
 }
 
-export interface KeyPlace {
+export interface KeySource {
   readonly dir: string;
   /** `networkKeyFile` of the configuration. */
   readonly file: string | null;
@@ -94,7 +94,7 @@ function refuseStale(ring: Ring, file: string, text: string): void {
   );
 }
 
-async function open({ dir, file }: KeyPlace): Promise<{ ring: Ring | null; keys: NetworkKeys }> {
+async function open({ dir, file }: KeySource): Promise<{ ring: Ring | null; keys: NetworkKeys }> {
   const ring = readRing(join(dir, ringFile));
   const path = file ?? join(dir, networkKeyFile);
   if (ring === null)
@@ -104,19 +104,19 @@ async function open({ dir, file }: KeyPlace): Promise<{ ring: Ring | null; keys:
 }
 
 /** The key that a node with this folder sends, as the text of a swarm key file; null: none yet. */
-export async function sendingKeyText({ dir, file }: KeyPlace): Promise<string | null> {
+export async function sendingKeyText({ dir, file }: KeySource): Promise<string | null> {
   const places = [join(dir, ringFile), file ?? join(dir, networkKeyFile)];
   if (!places.some((path) => existsSync(path))) return null;
   return swarmKeyText((await open({ dir, file })).keys.sending);
 }
 
-export async function openKeyRing(place: KeyPlace): Promise<KeyRing> {
+export async function openKeyRing(place: KeySource): Promise<KeyRing> {
   const { dir, file } = place;
   let { ring, keys } = await open(place);
   const listeners: ((keys: NetworkKeys) => Promise<void> | void)[] = [];
   const hearers: (() => void)[] = [];
-  const inTurn = createTurns();
-  const toldOf = ({ sending, accepted }: NetworkKeys): KeysTold => ({
+  const exclusive = createMutex();
+  const toldOf = ({ sending, accepted }: NetworkKeys): KeysReport => ({
     accepts: accepted.map(networkKeyFingerprint),
     sends: networkKeyFingerprint(sending),
     file,
@@ -164,6 +164,6 @@ export async function openKeyRing(place: KeyPlace): Promise<KeyRing> {
     told: () => told,
     onChange: (listener) => void listeners.push(listener),
     onTold: (listener) => void hearers.push(listener),
-    adopt: (records, epoch) => inTurn(() => change(records, epoch)),
+    adopt: (records, epoch) => exclusive(() => change(records, epoch)),
   };
 }

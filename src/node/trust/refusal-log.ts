@@ -12,28 +12,28 @@ import type { EngineEvent } from '../../content/embedded/embedded-engine.ts';
 const againMs: Ms = 60_000;
 const kindsMax = 256;
 
-export type DoorCode = 'handshake-failed' | 'not-a-member' | 'turned-away' | 'token-refused';
+export type RefusalCode = 'handshake-failed' | 'not-a-member' | 'turned-away' | 'token-refused';
 
-export interface DoorRefusal {
+export interface ConnectionRefusal {
   readonly host: 'mesh' | 'content';
-  readonly code: DoorCode;
+  readonly code: RefusalCode;
   readonly address: string;
   /** Whose key it showed; null: it never got that far. */
   readonly peer: string | null;
 }
 
-export interface DoorReport {
+export interface RefusalReport {
   readonly total: number;
-  readonly last: (DoorRefusal & { readonly at: string; readonly detail: string }) | null;
+  readonly last: (ConnectionRefusal & { readonly at: string; readonly detail: string }) | null;
 }
 
-export interface DoorLog {
+export interface RefusalLog {
   /** `count` of them, of which this is the last. */
-  refused(refusal: DoorRefusal, count?: number): void;
-  report(): DoorReport;
+  refused(refusal: ConnectionRefusal, count?: number): void;
+  report(): RefusalReport;
 }
 
-const details: Readonly<Record<DoorCode, string>> = {
+const details: Readonly<Record<RefusalCode, string>> = {
   'handshake-failed': 'it did not finish the handshake: another network key, or far too slow',
   'not-a-member': 'no certified member says that this content host is its own',
   'token-refused': 'it came with a wrong, used or expired join token',
@@ -43,15 +43,15 @@ const details: Readonly<Record<DoorCode, string>> = {
 /** Ports differ with each attempt. */
 export const withoutPort = (address: string): string => address.replace(/\/tcp\/\d+.*$/, '');
 
-export function createDoorLog(deps: {
+export function createRefusalLog(deps: {
   readonly clock: Clock;
   readonly count: (by: number) => void;
   readonly event: (type: string, data: Record<string, unknown>) => void;
-}): DoorLog {
+}): RefusalLog {
   const { clock } = deps;
   const toldMs = new Map<string, Ms>();
   let total = 0;
-  let last: DoorReport['last'] = null;
+  let last: RefusalReport['last'] = null;
   return {
     refused: (refusal, count = 1) => {
       total += count;
@@ -72,12 +72,12 @@ export function createDoorLog(deps: {
 
 /** What the content engine tells: whom it did not let in, and everything else as events. */
 export function engineEvents(
-  doors: DoorLog,
+  refusalLog: RefusalLog,
   event: (type: string, data: Record<string, unknown>) => void,
 ): (told: EngineEvent) => void {
   return (told) => {
     const { type, ...data } = told;
-    if ('last' in data) doors.refused({ host: 'content', ...data.last }, data.count);
+    if ('last' in data) refusalLog.refused({ host: 'content', ...data.last }, data.count);
     else event(type, data);
   };
 }

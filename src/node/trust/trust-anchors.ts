@@ -5,7 +5,7 @@
  */
 import { AgentError } from '../../base/error.ts';
 import type { LoggedStatement } from '../../catalog/query-identity.ts';
-import { createTurns } from '../../system/mutex.ts';
+import { createMutex } from '../../system/mutex.ts';
 import { offeredMax, type PublicAuthority } from './credentials.ts';
 import {
   acceptedKeys,
@@ -19,9 +19,9 @@ import {
 import { createVerifier, kidOf, type Verifier } from './signatures.ts';
 import { createFollower, type Followed, followOffer } from './succession.ts';
 
-export interface Authorities extends KeyOrder {
+export interface TrustAnchors extends KeyOrder {
   /** As the folder is to hold it. */
-  papers(): PublicAuthority;
+  credentials(): PublicAuthority;
   /** Those that count, oldest first. */
   accepted(): string[];
   /** What the log says; null: it was not looked at. */
@@ -37,7 +37,7 @@ export interface Authorities extends KeyOrder {
   onChanged(listener: () => void): void;
 }
 
-export async function openAuthorities(folder: PublicAuthority): Promise<Authorities> {
+export async function openTrustAnchors(folder: PublicAuthority): Promise<TrustAnchors> {
   const { chain: kept = [], ...known } = folder;
   const { clusterId } = known;
   const root = folder.root ?? folder.trusted[0] ?? '';
@@ -45,7 +45,7 @@ export async function openAuthorities(folder: PublicAuthority): Promise<Authorit
   /** Looked at since the log last changed; most peers show the same. */
   const shown = new Set<string>();
   let keys: KnownKeys = { root, logged: [], trusted: known.trusted, offered: new Map() };
-  let papers: PublicAuthority = known;
+  let credentials: PublicAuthority = known;
   let followed: Followed | null = null;
   let listener: () => void = () => undefined;
 
@@ -78,7 +78,7 @@ export async function openAuthorities(folder: PublicAuthority): Promise<Authorit
     followed = await follower.follow(statements);
     if (followed.chain.length !== before) shown.clear();
     keys = withLogged(keys, followed.keys);
-    if (logDecides(keys)) papers = { ...papers, root, trusted: [...keys.trusted] };
+    if (logDecides(keys)) credentials = { ...credentials, root, trusted: [...keys.trusted] };
     await refresh();
   }
 
@@ -94,21 +94,21 @@ export async function openAuthorities(folder: PublicAuthority): Promise<Authorit
   function withProofs(): PublicAuthority {
     const proofs = [...keys.offered.values()].map(({ text }) => text);
     const chain = [...new Set([...(followed?.chain ?? []), ...proofs])];
-    return chain.length === 0 ? papers : { ...papers, chain };
+    return chain.length === 0 ? credentials : { ...credentials, chain };
   }
 
   /** One after the other: both change what the next one builds on. */
-  const inTurn = createTurns();
+  const exclusive = createMutex();
 
   return {
-    papers: withProofs,
+    credentials: withProofs,
     ...keyOrder(() => keys, kidOf),
     accepted: () => acceptedKeys(keys),
     followed: () => followed,
     verifier: () => verifier,
     chain: () => followed?.chain ?? [],
-    follow: (statements) => inTurn(() => follow(statements)),
-    offer: (chain) => inTurn(() => offer(chain)),
+    follow: (statements) => exclusive(() => follow(statements)),
+    offer: (chain) => exclusive(() => offer(chain)),
     onChanged: (next) => {
       listener = next;
     },
@@ -116,7 +116,7 @@ export async function openAuthorities(folder: PublicAuthority): Promise<Authorit
 }
 
 /** Throws what refuses it. */
-export function mustLetIn(authorities: Authorities, by: string, what: string): void {
+export function mustLetIn(authorities: TrustAnchors, by: string, what: string): void {
   const refusal = authorities.entryRefusal(by);
   if (refusal !== null) throw new AgentError(refusal.code, `${what}: ${refusal.detail}`);
 }

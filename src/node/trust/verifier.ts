@@ -12,16 +12,16 @@ import type {
 } from '../../catalog/query-identity.ts';
 import { decodeClaims, generationMax, memberOf, type Refusal } from '../../wire/certificate.ts';
 import type { Certificate } from '../../wire/member.ts';
-import type { Papers } from './credentials.ts';
+import type { Credentials } from './credentials.ts';
 import {
-  createJudge,
+  type CertificatePolicy,
+  createCertificatePolicy,
   type Examined,
   type Issued,
-  type Judge,
   nothingShown,
   type Shown,
 } from './rules/certificate-policy.ts';
-import { type Authorities, openAuthorities } from './trust-anchors.ts';
+import { openTrustAnchors, type TrustAnchors } from './trust-anchors.ts';
 
 export interface LastRefusal {
   readonly atMs: Ms;
@@ -32,9 +32,10 @@ export interface LastRefusal {
   readonly detail: string;
 }
 
-export interface Trust extends Pick<Judge, 'own' | 'known' | 'isNewer' | 'issued' | 'judge'> {
+export interface Verifier
+  extends Pick<CertificatePolicy, 'own' | 'known' | 'isNewer' | 'issued' | 'judge'> {
   readonly clusterId: ClusterId;
-  readonly authorities: Authorities;
+  readonly authorities: TrustAnchors;
   /** Takes what the log brought; what is not signed by the authority counts for nothing. */
   setIssued(records: readonly CertificateRecord[]): Promise<void>;
   /** Takes a newer certificate of this node; throws when it is not one. */
@@ -60,10 +61,10 @@ export interface Trust extends Pick<Judge, 'own' | 'known' | 'isNewer' | 'issued
   refusals(): { readonly total: number; readonly last: LastRefusal | null };
 }
 
-export interface TrustDeps {
+export interface VerifierDeps {
   readonly self: PeerId;
   readonly clock: Clock;
-  readonly papers: Papers;
+  readonly credentials: Credentials;
   /** By the log, as far as this node has it. */
   readonly isMember: (peer: PeerId) => boolean;
   /** Told of every refusal; which of them become events is decided in `foreign-events.ts`. */
@@ -71,10 +72,10 @@ export interface TrustDeps {
 }
 
 /** Without a signature it counts in the part of a log that was written before there were any. */
-function floorsOf(authorities: Authorities, rows: readonly Revocation[]) {
+function floorsOf(authorities: TrustAnchors, rows: readonly Revocation[]) {
   const { floors: signed = new Map<PeerId, number>(), signedSince = null } =
     authorities.followed() ?? {};
-  const until = authorities.papers().unsignedUntil ?? signedSince ?? Number.POSITIVE_INFINITY;
+  const until = authorities.credentials().unsignedUntil ?? signedSince ?? Number.POSITIVE_INFINITY;
   const floors = new Map(signed);
   let ignored = 0;
   for (const { peer, floor, atIndex } of rows) {
@@ -86,17 +87,17 @@ function floorsOf(authorities: Authorities, rows: readonly Revocation[]) {
   return { floors, ignored };
 }
 
-export async function openTrust(deps: TrustDeps): Promise<Trust> {
-  const { self, clock, papers } = deps;
-  const { clusterId } = papers.authority;
-  const authorities = await openAuthorities(papers.authority);
+export async function openVerifier(deps: VerifierDeps): Promise<Verifier> {
+  const { self, clock, credentials } = deps;
+  const { clusterId } = credentials.authority;
+  const authorities = await openTrustAnchors(credentials.authority);
   const read = async (text: string): Promise<Shown> => {
     const { payload, by } = await authorities.verifier().verify('certificate', text);
     const claims = decodeClaims(payload);
     return { text, claims, member: memberOf(claims), by };
   };
-  const own = await read(papers.certificate);
-  const judge = createJudge({
+  const own = await read(credentials.certificate);
+  const judge = createCertificatePolicy({
     ...{ self, clusterId, own, keys: authorities },
     wallMs: () => clock.wallMs(),
     isMember: deps.isMember,

@@ -29,7 +29,7 @@ export interface BackupDeps {
 /** Whether a leader could be asked up to where everything is acknowledged. */
 async function caughtUp(deps: BackupDeps): Promise<boolean> {
   try {
-    await deps.node().runtime.read(readTimeoutMs);
+    await deps.node().replica.read(readTimeoutMs);
     return true;
   } catch (thrown) {
     const { code } = asAgentError(thrown);
@@ -42,7 +42,7 @@ async function caughtUp(deps: BackupDeps): Promise<boolean> {
 async function snapshotOf(node: Node) {
   for (let tries = 1; ; tries++) {
     const snapshot = await node.stores.catalog.snapshot();
-    const meta = node.runtime.snapshotMeta(snapshot.index);
+    const meta = node.replica.snapshotMeta(snapshot.index);
     if (meta !== null) return { path: snapshot.path, meta };
     await rm(snapshot.path, { force: true });
     if (tries === triesMax)

@@ -20,7 +20,7 @@ import { openStores, type Stores } from '../../node/datadir/stores.ts';
 import { clashFile } from '../../node/trust/identity-clash.ts';
 import { type Configuration, stateVersionKnown, stateVersionOf } from '../../wire/configuration.ts';
 import type { Certificate } from '../../wire/member.ts';
-import { installCatalog, reviveCatalog, seedLog } from './seed-log.ts';
+import { fixUpCatalog, installCatalog, seedLog } from './seed-log.ts';
 
 const batchEntriesMax = 512;
 
@@ -108,7 +108,7 @@ export async function forceNewEpoch(
     try {
       await applyAll(next);
       // Somebody may want the pause: `recover` tells of it before.
-      await reviveCatalog(next.catalog, { wallMs: options.wallMs, endsPause: false });
+      await fixUpCatalog(next.catalog, { wallMs: options.wallMs, endsPause: false });
     } finally {
       await next.close();
     }

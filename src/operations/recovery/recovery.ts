@@ -90,7 +90,7 @@ const copyWarning =
 
 async function makePlan(deps: RecoveryDeps): Promise<RecoveryPlan> {
   const node = deps.node();
-  const { configuration, lastIndex, commitIndex } = node.runtime.status();
+  const { configuration, lastIndex, commitIndex } = node.replica.status();
   const { members, voters, outgoing } = configuration;
   const all = new Set([...members.map(({ peerId }) => peerId), ...voters, ...(outgoing ?? [])]);
   const errors = new Map<PeerId, string | null>();

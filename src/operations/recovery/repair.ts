@@ -184,7 +184,7 @@ async function prepareFromBackup(folder: DataFolder, log: LogStore, file: string
 type Verdict = Pick<Repaired, 'damage' | 'done'>;
 
 /** Looks at the catalog and prepares another one where it is damaged. */
-async function judgeCatalog(
+async function checkCatalog(
   folder: DataFolder,
   log: LogStore,
   from: string | null,
@@ -242,7 +242,7 @@ export async function repair(options: RepairOptions): Promise<Repaired> {
     }
     let verdict: Verdict;
     try {
-      verdict = await judgeCatalog(folder, log, options.from);
+      verdict = await checkCatalog(folder, log, options.from);
     } finally {
       await log.close();
     }

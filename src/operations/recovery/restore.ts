@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { AgentError, systemCode } from '../../base/error.ts';
 import { legacyOfBackup } from '../../consensus/new-log.ts';
-import { type CarFacts, readCar } from '../../content/embedded/car-file.ts';
+import { type CarStats, readCar } from '../../content/embedded/car-file.ts';
 import { importBlocks } from '../../content/embedded/content-storage.ts';
 import { loadIdentity } from '../../mesh/identity.ts';
 import { loadNetworkKey } from '../../mesh/network-key.ts';
@@ -23,17 +23,17 @@ import { type ExtractedBackup, extractBackup } from '../../store/backup-file.ts'
 import { createDisk } from '../../store/disk.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { makeFolder } from '../../system/make-folder.ts';
-import { passing } from '../../system/temp-files.ts';
+import { withTempFiles } from '../../system/temp-files.ts';
 import {
-  type CatalogFacts,
+  type CatalogInfo,
   firstMaster,
+  fixUpCatalog,
   installCatalog,
   type PinsKept,
-  reviveCatalog,
   seedLog,
 } from './seed-log.ts';
 
-export interface BackupFacts {
+export interface BackupInfo {
   readonly createdAt: string;
   readonly clusterId: string;
   readonly epoch: string;
@@ -54,16 +54,16 @@ export interface BackupFacts {
 
 const missingShownMax = 100;
 
-function missingIn({ pins }: CatalogFacts, { roots }: CarFacts): readonly string[] {
+function missingIn({ pins }: CatalogInfo, { roots }: CarStats): readonly string[] {
   const whole = new Set(roots);
   return pins.filter((cid) => !whole.has(cid));
 }
 
-function factsOf(
+function backupInfoOf(
   { header }: ExtractedBackup,
-  catalog: CatalogFacts,
-  car: CarFacts | null,
-): BackupFacts {
+  catalog: CatalogInfo,
+  car: CarStats | null,
+): BackupInfo {
   const { createdAt, clusterId, epoch, epochNumber, meta, linearizable, node } = header;
   const missing = car && missingIn(catalog, car);
   return {
@@ -110,7 +110,7 @@ async function makeWorkFolder(file: string): Promise<string> {
 }
 
 export interface ReadBackup {
-  readonly facts: BackupFacts;
+  readonly facts: BackupInfo;
   /** Pins that it has all blocks of. */
   readonly whole: readonly string[];
   /** All the others; null: made without blocks. */
@@ -121,19 +121,19 @@ export interface ReadBackup {
 export async function readBackup(file: string): Promise<ReadBackup> {
   if (!existsSync(file)) throw new AgentError('not-found', `there is no file ${file}`);
   const dir = await makeWorkFolder(file);
-  return passing(dir, async () => {
+  return withTempFiles(dir, async () => {
     const { extracted, catalog } = await unpack(file, dir);
     const { blocksPath } = extracted;
     const car =
       blocksPath === null
         ? null
         : await readCar(createReadStream(blocksPath), async () => undefined);
-    const facts = factsOf(extracted, catalog, car);
+    const facts = backupInfoOf(extracted, catalog, car);
     return { facts, whole: car?.roots ?? [], missing: car && missingIn(catalog, car) };
   });
 }
 
-export const verifyBackup = async (file: string): Promise<BackupFacts> =>
+export const verifyBackup = async (file: string): Promise<BackupInfo> =>
   (await readBackup(file)).facts;
 
 const nodeFile = 'node.json';
@@ -158,7 +158,7 @@ async function mustBeEmpty(data: string): Promise<void> {
     );
 }
 
-export interface Restored extends BackupFacts {
+export interface Restored extends BackupInfo {
   readonly data: string;
   readonly name: string;
   readonly newClusterId: string;
@@ -172,7 +172,7 @@ async function takeBlocks(
   content: string,
   { blocksPath }: ExtractedBackup,
   wallMs: number,
-): Promise<CarFacts | null> {
+): Promise<CarStats | null> {
   if (blocksPath === null) return null;
   const facts = await importBlocks(content, createReadStream(blocksPath), wallMs);
   await rm(blocksPath);
@@ -205,7 +205,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   const dir = existsSync(data) ? join(data, draftName) : `${data}${draftName}`;
   await rm(dir, { recursive: true, force: true });
   makeFolder(dir, 0o700);
-  return passing(dir, () => restoreInto(dir, data, options));
+  return withTempFiles(dir, () => restoreInto(dir, data, options));
 }
 
 /** `node.json` comes last: without it no agent starts on what an interruption left. */
@@ -257,7 +257,7 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
   const pinsKept = await finish(dir, member, catalog, options.wallMs);
   await mustBeEmpty(data);
   await putInPlace(dir, data);
-  const facts = factsOf(extracted, catalog, car);
+  const facts = backupInfoOf(extracted, catalog, car);
   return { ...facts, data, name, newClusterId: clusterId, newEpoch: epoch, pinsKept };
 }
 
@@ -265,7 +265,7 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
 async function finish(
   dir: string,
   member: MemberFile,
-  catalog: CatalogFacts,
+  catalog: CatalogInfo,
   wallMs: number,
 ): Promise<PinsKept> {
   const stores = await openStores({
@@ -286,7 +286,7 @@ async function finish(
     if (stores.log.lastIndex() !== index + 1)
       throw new AgentError('internal', `the log in ${dir} ends at ${stores.log.lastIndex()}`);
     // Whoever paused the old cluster did not mean this one: it could let nobody vote.
-    return await reviveCatalog(stores.catalog, { wallMs, endsPause: true });
+    return await fixUpCatalog(stores.catalog, { wallMs, endsPause: true });
   } finally {
     await stores.close();
   }

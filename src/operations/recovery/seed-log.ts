@@ -54,7 +54,7 @@ export interface PinsKept {
 }
 
 /** What followed this state is lost: nothing is to be deleted because of what it still says. */
-export async function reviveCatalog(
+export async function fixUpCatalog(
   catalog: CatalogStore,
   { wallMs, endsPause }: { readonly wallMs: Ms; readonly endsPause: boolean },
 ): Promise<PinsKept> {
@@ -65,7 +65,7 @@ export async function reviveCatalog(
 }
 
 /** What a catalog folder holds, read back whole. */
-export interface CatalogFacts {
+export interface CatalogInfo {
   readonly index: LogIndex;
   readonly digest: string;
   readonly pins: readonly string[];
@@ -74,7 +74,7 @@ export interface CatalogFacts {
 const pageLimit = 500;
 
 /** Replaces the catalog in `dir` by a snapshot, or makes it of one, and reads it back. */
-export async function installCatalog(dir: string, snapshot: string): Promise<CatalogFacts> {
+export async function installCatalog(dir: string, snapshot: string): Promise<CatalogInfo> {
   // The log that it belongs to is elsewhere, or not made yet: it takes the installation as it is.
   let at: LogIndex = 0;
   const log = { startIndex: () => at, lastIndex: () => at };

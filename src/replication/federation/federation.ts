@@ -10,7 +10,7 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import {
-  daemonMistake,
+  daemonIssue,
   type Federation,
   type FederationPeer,
   type FederationView,
@@ -18,7 +18,7 @@ import {
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { Node } from '../../node/node.ts';
-import { createRounds } from '../../system/reconcile-loop.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import {
   type ClusterDaemon,
   clusterDaemonAnswerSchema,
@@ -27,8 +27,8 @@ import {
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
 import { createLaunchNotes, launchOf } from './launch-config.ts';
 import { createPinsets } from './pinsets.ts';
-import { createRestartTurns } from './restart-lock.ts';
-import { createRenewal } from './rolling-restart.ts';
+import { createRestartLock } from './restart-lock.ts';
+import { createRollingRestart } from './rolling-restart.ts';
 
 const roundMs: Ms = 2000;
 const lookAgainMs: Ms = 250;
@@ -85,8 +85,12 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   let record: FederationRecord | null = null;
   let own: ClusterDaemon | null = null;
   let stopped = false;
-  const turns = createRestartTurns(deps.node, deps.nowMs);
-  const renewal = createRenewal({ ...deps, turns, coolDownMs: deps.config.daemons.coolDownMs });
+  const turns = createRestartLock(deps.node, deps.nowMs);
+  const renewal = createRollingRestart({
+    ...deps,
+    turns,
+    coolDownMs: deps.config.daemons.coolDownMs,
+  });
 
   const joined = (): Node => {
     const node = deps.node();
@@ -117,18 +121,18 @@ export function createFederation(deps: FederationDeps): AgentFederation {
 
   /** The leader writes what a member says of its own daemon. */
   async function take(from: string, daemon: ClusterDaemon): Promise<boolean> {
-    const { runtime, directory, peers } = joined();
-    if (runtime.mayAct() === null) return false;
+    const { replica, directory, peers } = joined();
+    if (replica.mayAct() === null) return false;
     if (!directory.isMember(from))
       throw new AgentError('forbidden', `${from} is no member, so it has no cluster daemon`);
-    const mistake = daemonMistake(daemon);
-    if (mistake !== null) throw new AgentError('bad-request', mistake);
+    const issue = daemonIssue(daemon);
+    if (issue !== null) throw new AgentError('bad-request', issue);
     const { kind, peerId, addresses } = daemon;
     const known = (await read()).peers.find((peer) => peer.node === from);
     if (known !== undefined && sameDaemon(known, daemon)) return true;
     const command = { type: 'federation-peer.put', node: from, kind, peerId, addresses } as const;
     const result = await peers.pace.write(from, 'cluster-daemon', () =>
-      runtime.proposer.propose(command, { idempotency: null, timeoutMs: askMsMax }),
+      replica.proposer.propose(command, { idempotency: null, timeoutMs: askMsMax }),
     );
     if (!result.ok) throw new AgentError(result.code, result.detail);
     return true;
@@ -176,10 +180,10 @@ export function createFederation(deps: FederationDeps): AgentFederation {
 
   /** The secret is made once, by the first leader that is told of a daemon. */
   async function found(now: FederationRecord): Promise<void> {
-    const { runtime } = joined();
-    if (now.secret !== null || now.peers.length === 0 || runtime.mayAct() === null) return;
+    const { replica } = joined();
+    if (now.secret !== null || now.peers.length === 0 || replica.mayAct() === null) return;
     const secret = randomBytes(32).toString('hex');
-    await runtime.proposer.propose(
+    await replica.proposer.propose(
       { type: 'federation.found', secret },
       { idempotency: null, timeoutMs: askMsMax },
     );
@@ -207,7 +211,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     else if (address) renewal.want(type, 'the peers have other addresses');
   }
 
-  const rounds = createRounds({
+  const rounds = createReconcileLoop({
     periodMs: roundMs,
     gatherMs: 50,
     apartMs: 200,
@@ -267,7 +271,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
         } else {
           // New to the cluster: the others may be starting just now, too.
           othersUntilMs = deps.nowMs() + othersMsMax;
-          rounds.poke();
+          rounds.trigger();
         }
       }
       await wait(lookAgainMs, undefined, { signal });

@@ -9,7 +9,7 @@ import { pause } from '../../system/deadline.ts';
 const atOnceMax = 8;
 const waitMsMax: Ms = 2000;
 
-export interface Arrivals {
+export interface ImportQueue {
   /** Whether this one may begin now; asked in the order of CIDs. */
   isDue(cid: string): boolean;
   /** Resolves when it has ended, or after a moment; the work tells of its failure itself. */
@@ -20,7 +20,7 @@ export interface Arrivals {
   ended(): Promise<unknown>;
 }
 
-export function createArrivals(): Arrivals {
+export function createImportQueue(): ImportQueue {
   const underWay = new Map<string, Promise<void>>();
   /** The last one that began in this pass. */
   let last = '';

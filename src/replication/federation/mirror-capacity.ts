@@ -14,14 +14,14 @@ const reserveBytes = 1024 ** 3;
 const fetchMsUsual: Ms = 900_000;
 const underWayMax = 10_000;
 
-export interface MirrorRoomDeps {
+export interface MirrorCapacityDeps {
   readonly daemons: () => Daemons;
   /** On the disk of a node's data folder, as it said last; null: it has said nothing. */
   readonly bytesFreeOf: (node: PeerId) => number | null;
   readonly nowMs: () => Ms;
 }
 
-export type MirrorRoom = ReturnType<typeof createMirrorRoom>;
+export type MirrorCapacity = ReturnType<typeof createMirrorCapacity>;
 
 type Pin = Pick<Wanted, 'cid' | 'bytes'>;
 
@@ -31,7 +31,7 @@ interface UnderWay {
   readonly untilMs: Ms;
 }
 
-export function createMirrorRoom(deps: MirrorRoomDeps) {
+export function createMirrorCapacity(deps: MirrorCapacityDeps) {
   const underWay = new Map<string, UnderWay>();
   /** All that is under way to a node. */
   const coming = new Map<PeerId, number>();

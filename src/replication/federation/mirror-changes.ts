@@ -24,7 +24,7 @@ import { withDeadline } from '../../daemons/deadline.ts';
 import { hasBlock, importCar } from '../../daemons/kubo/import-car.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
-import type { MirrorRoom } from './mirror-capacity.ts';
+import type { MirrorCapacity } from './mirror-capacity.ts';
 import { mustForget, type Wanted, wantedOf } from './mirrored-pin.ts';
 
 const changeMsMax: Ms = 30_000;
@@ -42,7 +42,7 @@ export interface MirrorChangesDeps {
   readonly daemons: () => Daemons;
   readonly record: () => FederationRecord | null;
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
-  readonly room: Pick<MirrorRoom, 'lacking'>;
+  readonly room: Pick<MirrorCapacity, 'lacking'>;
   readonly wallMs: () => Ms;
   readonly event: (type: string, data: Record<string, unknown>) => void;
 }
@@ -60,7 +60,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   }
 
   const mayChange = async (node: Node): Promise<boolean> =>
-    !(await isPaused(node)) && !stop.aborted && node.runtime.mayAct() !== null;
+    !(await isPaused(node)) && !stop.aborted && node.replica.mayAct() !== null;
 
   const look = ({ client }: Target, cid: string): Promise<ClusterAllocation | null> =>
     ask((signal) => allocation(client, cid, signal));

@@ -13,12 +13,12 @@ import { allocations, type ClusterAllocation, isOurs } from '../../daemons/clust
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { withDeadline } from '../../daemons/deadline.ts';
 import type { Node } from '../../node/node.ts';
-import { createRounds } from '../../system/reconcile-loop.ts';
-import { createArrivals } from './import-queue.ts';
-import { createMirrorRoom, type MirrorRoomDeps } from './mirror-capacity.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { createImportQueue } from './import-queue.ts';
+import { createMirrorCapacity, type MirrorCapacityDeps } from './mirror-capacity.ts';
 import { createMirrorChanges, type MirrorChangesDeps, type Target } from './mirror-changes.ts';
 import { matches, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
-import { createRefills } from './reimport.ts';
+import { createReimports } from './reimport.ts';
 
 const roundMs: Ms = 3000;
 const listMsMax: Ms = 60_000;
@@ -28,7 +28,7 @@ const pageLimit = 500;
 const againMs: Ms = 8000;
 const triedMax = 10_000;
 
-export interface MirrorDeps extends Omit<MirrorChangesDeps, 'room'>, MirrorRoomDeps {
+export interface MirrorDeps extends Omit<MirrorChangesDeps, 'room'>, MirrorCapacityDeps {
   readonly node: () => Node | null;
   readonly hold: (pins: readonly ClusterAllocation[]) => void;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -48,7 +48,7 @@ const off: MirrorState = { state: 'off', code: null, detail: null, pins: 0, queu
 export interface Mirror {
   start(): void;
   stop(): Promise<void>;
-  poke(): void;
+  trigger(): void;
   state(): MirrorState;
 }
 
@@ -61,13 +61,13 @@ export function createMirror(deps: MirrorDeps): Mirror {
   let movedTo = '';
   const aborter = new AbortController();
   const stop = aborter.signal;
-  const room = createMirrorRoom(deps);
+  const room = createMirrorCapacity(deps);
   const change = createMirrorChanges({ ...deps, room }, stop);
-  const arrivals = createArrivals();
+  const importQueue = createImportQueue();
   const tell = (text: string) => (error: unknown) => {
     if (!stop.aborted) deps.onFailure(text, error);
   };
-  const refills = createRefills(change, {
+  const reimports = createReimports(change, {
     nowMs: deps.nowMs,
     onFailure: tell('blocks for a peer of ipfs-cluster were not brought anew'),
   });
@@ -106,7 +106,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
         .catch(tell('a pin did not get into ipfs-cluster'))
         .finally(() => room.arrived(wanted.cid));
     if (known !== undefined) await told(change.move(to, wanted, known));
-    else await arrivals.begin(wanted.cid, () => told(change.add(to, wanted.cid)));
+    else await importQueue.begin(wanted.cid, () => told(change.add(to, wanted.cid)));
     stop.throwIfAborted();
   }
 
@@ -138,13 +138,13 @@ export function createMirror(deps: MirrorDeps): Mirror {
         continue;
       }
       if (changes >= most || !mayTry(wanted.cid)) continue;
-      if (known === undefined ? !arrivals.isDue(wanted.cid) : wanted.cid <= movedTo) continue;
+      if (known === undefined ? !importQueue.isDue(wanted.cid) : wanted.cid <= movedTo) continue;
       if (known !== undefined) movedTo = wanted.cid;
       changes += 1;
       room.begin(wanted, takers);
       await put(to, wanted, known);
     }
-    arrivals.passed(changes < most);
+    importQueue.passed(changes < most);
     if (changes < most) movedTo = '';
     let removed = 0;
     for (const cid of leftover) {
@@ -153,10 +153,10 @@ export function createMirror(deps: MirrorDeps): Mirror {
       // others from being removed.
       if (await change.remove(to, cid)) removed += 1;
     }
-    if (changes + removed > 0) rounds.poke();
+    if (changes + removed > 0) rounds.trigger();
     if (paused)
       return { state: 'queued', code: 'paused', detail: 'the cluster is paused', pins, queued };
-    refills.poke(to);
+    reimports.trigger(to);
     if (full.size > 0) {
       const names = [...full].map((peer) => node.directory.nameOf(peer)).join(', ');
       const detail = `no room for a second copy on ${names}`;
@@ -169,7 +169,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const node = deps.node();
     const record = deps.record();
     if (node === null || record === null || record.peers.length === 0) return off;
-    if (node.runtime.mayAct() === null) return { ...off, state: 'following' };
+    if (node.replica.mayAct() === null) return { ...off, state: 'following' };
     const { value } = await node.stores.catalog.query('stats', {});
     const pins = (value as { counts: Record<string, number> }).counts.pins ?? 0;
     const waiting = { state: 'queued', pins, queued: pins } as const;
@@ -192,7 +192,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     }
   }
 
-  const rounds = createRounds({
+  const rounds = createReconcileLoop({
     periodMs: roundMs,
     gatherMs: 100,
     apartMs: 500,
@@ -211,10 +211,10 @@ export function createMirror(deps: MirrorDeps): Mirror {
 
   return {
     start: rounds.start,
-    poke: rounds.poke,
+    trigger: rounds.trigger,
     stop: async () => {
       aborter.abort();
-      await Promise.all([rounds.stop(), arrivals.ended(), refills.ended()]);
+      await Promise.all([rounds.stop(), importQueue.ended(), reimports.ended()]);
       await service?.client.close();
     },
     state: () => {

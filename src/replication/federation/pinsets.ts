@@ -27,7 +27,7 @@ export function createPinsets(deps: PinsetsDeps) {
   let held: { readonly pins: readonly ClusterAllocation[]; readonly atMs: Ms } | null = null;
 
   function answer(peerId: string, after: string | null): PinsetAnswer {
-    const acting = deps.node()?.runtime.mayAct() ?? null;
+    const acting = deps.node()?.replica.mayAct() ?? null;
     if (acting === null || held === null || performance.now() - held.atMs > freshMs) return unknown;
     const cids = held.pins
       .filter((pin) => isFor(pin, peerId) && (after === null || pin.cid > after))

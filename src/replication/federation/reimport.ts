@@ -10,16 +10,16 @@ import type { MirrorChanges, Target } from './mirror-changes.ts';
 /** Peers try by themselves every 12 minutes. */
 const everyMs: Ms = 300_000;
 
-export interface Refills {
+export interface Reimports {
   /** Begins a pass over them, one after the other, if it is time for one; nobody waits for it. */
-  poke(to: Target): void;
+  trigger(to: Target): void;
   ended(): Promise<void>;
 }
 
-export function createRefills(
+export function createReimports(
   change: Pick<MirrorChanges, 'failed' | 'refill'>,
   deps: { readonly nowMs: () => Ms; readonly onFailure: (error: unknown) => void },
-): Refills {
+): Reimports {
   let dueMs = Number.NEGATIVE_INFINITY;
   let running: Promise<void> | null = null;
 
@@ -28,7 +28,7 @@ export function createRefills(
   }
 
   return {
-    poke: (to) => {
+    trigger: (to) => {
       if (running !== null || deps.nowMs() < dueMs) return;
       running = pass(to)
         .catch(deps.onFailure)

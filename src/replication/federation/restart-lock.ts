@@ -8,13 +8,13 @@ import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Node } from '../../node/node.ts';
 import {
-  type RestartTurn,
+  type RestartLockRequest,
   restartTurnAnswerSchema,
   restartTurnSchema,
 } from '../../wire/federation-message.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
 
-type RestartStep = RestartTurn['step'];
+type RestartStep = RestartLockRequest['step'];
 
 /** Some rounds of a node under load. */
 const silentMsMax: Ms = 12_000;
@@ -22,7 +22,7 @@ const askMsMax: Ms = 3000;
 const request = 'restart-turn';
 
 /** What the leader of `term` answers to each step of a member. */
-export function createTurnKeeper(nowMs: () => Ms) {
+export function createLockKeeper(nowMs: () => Ms) {
   let has: { readonly peer: PeerId; readonly heardMs: Ms } | null = null;
   let reign = { term: -1, sinceMs: 0 };
   return (peer: PeerId, step: RestartStep, term: number): boolean => {
@@ -39,18 +39,18 @@ export function createTurnKeeper(nowMs: () => Ms) {
   };
 }
 
-export interface RestartTurns {
+export interface RestartLock {
   /** Tells the leader how far this node is; answers whether it has the turn. */
   tell(step: RestartStep): Promise<boolean>;
   /** Answers the other members while this node leads. */
   serve(): void;
 }
 
-export function createRestartTurns(node: () => Node | null, nowMs: () => Ms): RestartTurns {
-  const keeper = createTurnKeeper(nowMs);
+export function createRestartLock(node: () => Node | null, nowMs: () => Ms): RestartLock {
+  const keeper = createLockKeeper(nowMs);
 
   function judge(peer: PeerId, step: RestartStep): boolean {
-    const right = node()?.runtime.mayAct() ?? null;
+    const right = node()?.replica.mayAct() ?? null;
     return right !== null && keeper(peer, step, right.term);
   }
 

@@ -13,7 +13,7 @@ import {
   outdatedEverywhere,
 } from '../../daemons/api.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
-import type { RestartTurns } from './restart-lock.ts';
+import type { RestartLock } from './restart-lock.ts';
 
 const restartMsMax: Ms = 60_000;
 /** Longer than a daemon that was just started takes to find what it needs. */
@@ -21,9 +21,9 @@ const outdatedMsMax: Ms = 10_000;
 /** A daemon that does not come back holds up the other machines for so long. */
 const turnMsMax: Ms = 300_000;
 
-export interface RenewalDeps {
+export interface RollingRestartDeps {
   readonly daemons: () => Pick<Daemons, 'one' | 'views'>;
-  readonly turns: Pick<RestartTurns, 'tell'>;
+  readonly turns: Pick<RestartLock, 'tell'>;
   readonly nowMs: () => Ms;
   /** One that a new start did not help is not started again for this reason before. */
   readonly coolDownMs: Ms;
@@ -31,7 +31,7 @@ export interface RenewalDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-export interface Renewal {
+export interface RollingRestart {
   /** Has `what` been so for as long as `forMs`? */
   lasted(what: string, is: boolean, forMs: Ms): boolean;
   /** To be started again when this machine has its turn; said anew in every round. */
@@ -42,7 +42,7 @@ export interface Renewal {
   takeTurn(): Promise<void>;
 }
 
-export function createRenewal(deps: RenewalDeps): Renewal {
+export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
   const sinceMs = new Map<string, Ms>();
   /** Kinds whose restart is under way. */
   const restarting = new Set<DaemonType>();

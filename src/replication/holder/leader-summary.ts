@@ -6,13 +6,13 @@ import type { Ms } from '../../base/brand.ts';
 import { reportLastsMs } from '../leader/node-views.ts';
 import type { Summary } from '../leader/reconciler.ts';
 
-export interface ToldSummary {
+export interface LeaderSummary {
   /** null: it is forgotten, for somebody else leads. */
   note(summary: Summary | null): void;
   now(): Summary | null;
 }
 
-export function createToldSummary(nowMs: () => Ms, members: () => number): ToldSummary {
+export function createLeaderSummary(nowMs: () => Ms, members: () => number): LeaderSummary {
   let told: Summary | null = null;
   let toldMs: Ms = 0;
   return {

@@ -21,7 +21,7 @@
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { mayDrop, type PinRecord, type Tombstone } from '../../catalog/query-pins.ts';
 import type { ContentEngine, PinStatus } from '../../content/api.ts';
-import { createRounds } from '../../system/reconcile-loop.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { Adding } from '../add.ts';
 import { createPinChanges } from '../pin-changes.ts';
 import { differenceOf } from './list-difference.ts';
@@ -32,7 +32,7 @@ const pageLimit = 1000;
 /** Copies that one round looks at because something may be wrong with them. */
 const looksMax = 5000;
 
-export interface HoldingsDeps {
+export interface PinTrackerDeps {
   readonly self: PeerId;
   readonly engine: ContentEngine;
   readonly query: (name: string, args: unknown) => Promise<unknown>;
@@ -49,18 +49,18 @@ export interface HoldingsDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-export interface Holdings {
+export interface PinTracker {
   start(): void;
   stop(): Promise<void>;
   /** The catalog may have changed. */
-  poke(): void;
+  trigger(): void;
   /** The leader says now that these, and no others, have their verified copies elsewhere. */
   release(cids: readonly CidText[]): void;
   /** The engine began anew: what was under way in it may have left blocks. */
   restarted(): void;
 }
 
-export function createHoldings(deps: HoldingsDeps): Holdings {
+export function createPinTracker(deps: PinTrackerDeps): PinTracker {
   const { self, engine } = deps;
   const { active, added } = deps.adding;
   const changes = createPinChanges(deps);
@@ -79,7 +79,7 @@ export function createHoldings(deps: HoldingsDeps): Holdings {
   const recent = new Map<CidText, Ms>();
   let daily: NodeJS.Timeout | undefined;
   let running = false;
-  const rounds = createRounds({
+  const rounds = createReconcileLoop({
     periodMs: 5000,
     gatherMs: 20,
     apartMs: 200,
@@ -198,7 +198,7 @@ export function createHoldings(deps: HoldingsDeps): Holdings {
       open.delete(cid);
     }
     const goesOn = hurried && !deps.paused() && active() === 0;
-    if (open.size > 0 || changes.more() || goesOn) rounds.poke();
+    if (open.size > 0 || changes.more() || goesOn) rounds.trigger();
     return performance.now() - begunMs;
   }
 
@@ -254,18 +254,18 @@ export function createHoldings(deps: HoldingsDeps): Holdings {
       if (collectTimer !== null) clearTimeout(collectTimer);
       await rounds.stop();
     },
-    poke: rounds.poke,
+    trigger: rounds.trigger,
     release: (cids) => {
       if (open.size < looksMax) for (const cid of cids) if (!released.has(cid)) open.add(cid);
       released = new Set(cids);
-      if (cids.length > 0) rounds.poke();
+      if (cids.length > 0) rounds.trigger();
     },
     restarted: () => {
       // Calls that it lost left gaps anywhere: after this walk comes another one.
       hurried = true;
       postponed = true;
       collectLater();
-      rounds.poke();
+      rounds.trigger();
     },
   };
 }

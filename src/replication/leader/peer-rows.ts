@@ -9,7 +9,7 @@ import type { Directory } from '../../node/replica/peer-directory.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import {
   isWrittenByLeader,
-  type PeerFacts,
+  type PeerDetails,
   type PeerRow,
   planPeerLists,
 } from '../plan/peer-lists.ts';
@@ -60,7 +60,7 @@ export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
 }
 
 /** What is known of a member, or nothing while it has said nothing of itself. */
-function factsOf(directory: Directory, peer: PeerId): PeerFacts[] {
+function factsOf(directory: Directory, peer: PeerId): PeerDetails[] {
   const { certificate, addresses, statusUrl, version, content } = directory.factsOf(peer);
   if (certificate === null || version === null || addresses.length === 0) return [];
   return [

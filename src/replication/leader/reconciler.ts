@@ -14,7 +14,7 @@ import type { Command, CommandResult } from '../../wire/command.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { Order } from '../../wire/node-message.ts';
 import { type Action, commandOf } from '../plan/action.ts';
-import { placeOf } from '../plan/copy-state.ts';
+import { replicationStateOf } from '../plan/copy-state.ts';
 import { type CopyView, type NodeView, planRules } from '../plan/observed.ts';
 import type { RepairBudget } from '../plan/repair-budget.ts';
 import { createPlanRound, type Plan } from '../plan/replication.ts';
@@ -23,7 +23,7 @@ import { alivePeers, type HealthOf, nodeViews } from './node-views.ts';
 import { doubtedForMs, type Observed } from './observed.ts';
 import { createPlanScope, type PinPage } from './plan-scope.ts';
 import { createSurplus } from './surplus.ts';
-import { createPinPlaces } from './under-replicated.ts';
+import { createUnderReplicatedSet } from './under-replicated.ts';
 
 const proposalsParallelMax = 64;
 const proposeTimeoutMs = 5000;
@@ -41,7 +41,7 @@ export type Summary = {
   readonly failed: number;
 };
 
-export interface DriverDeps {
+export interface ReconcilerDeps {
   readonly observed: Observed;
   readonly challenges: Challenges;
   readonly budget: RepairBudget;
@@ -69,7 +69,7 @@ export interface DriverDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-export interface Driver {
+export interface Reconciler {
   /** One round, if this node acts; answers how long it planned, ms. */
   round(): Promise<Ms>;
   /** Something is new about copies of these. */
@@ -88,11 +88,11 @@ export interface Driver {
   reset(): void;
 }
 
-export function createDriver(deps: DriverDeps): Driver {
+export function createReconciler(deps: ReconcilerDeps): Reconciler {
   const { observed, metrics } = deps;
   const rules = { ...planRules, repairGraceMs: deps.repairGraceMs };
   const scope = createPlanScope(deps);
-  const places = createPinPlaces();
+  const places = createUnderReplicatedSet();
   const surplus = createSurplus();
   let summary: Summary | null = null;
   let plannedTerm: Term | null = null;
@@ -139,7 +139,7 @@ export function createDriver(deps: DriverDeps): Driver {
     let room = true;
     for await (const { pins, gone } of pages) {
       for (const standing of round.page(pins)) {
-        places.note(standing.pin.cid, placeOf(standing));
+        places.note(standing.pin.cid, replicationStateOf(standing));
         room = surplus.note(standing, alive) && room;
       }
       for (const cid of gone) {

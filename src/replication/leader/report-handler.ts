@@ -15,7 +15,7 @@ import type { Observed } from './observed.ts';
 const strangersMax = 20_000;
 const pageLimit = 1000;
 
-export interface ReportDeskDeps {
+export interface ReportHandlerDeps {
   readonly observed: Observed;
   readonly challenges: Pick<Challenges, 'ask'>;
   readonly query: (name: string, args: unknown) => Promise<unknown>;
@@ -26,12 +26,12 @@ export interface ReportDeskDeps {
   readonly onCopies: (cids: readonly CidText[]) => void;
 }
 
-export interface ReportDesk {
+export interface ReportHandler {
   /** `resend`: something between was missed, and the node has to tell everything. */
   take(from: PeerId, report: Report): Promise<{ resend: boolean }>;
 }
 
-export function createReportDesk(deps: ReportDeskDeps): ReportDesk {
+export function createReportHandler(deps: ReportHandlerDeps): ReportHandler {
   const { observed, query } = deps;
 
   async function forgetStrangers(peer: PeerId): Promise<void> {

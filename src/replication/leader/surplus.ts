@@ -7,12 +7,12 @@
 import type { CidText, PeerId } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { reportPinsMax } from '../../wire/node-message.ts';
-import type { Standing } from '../plan/copy-state.ts';
+import type { CopyStates } from '../plan/copy-state.ts';
 import type { CopyView } from '../plan/observed.ts';
 
 export interface Surplus {
   /** Notes or forgets the copies of this pin; false: there were more than fit. */
-  note(standing: Pick<Standing, 'pin' | 'reports'>, alive: ReadonlySet<PeerId>): boolean;
+  note(standing: Pick<CopyStates, 'pin' | 'reports'>, alive: ReadonlySet<PeerId>): boolean;
   forget(cid: CidText): void;
   /** What this peer may drop now. */
   of(

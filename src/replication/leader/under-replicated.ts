@@ -3,11 +3,11 @@
  * remembered: in a healthy cluster that is next to nothing, however many pins there are.
  */
 import type { CidText } from '../../base/brand.ts';
-import type { Place } from '../plan/copy-state.ts';
+import type { ReplicationState } from '../plan/copy-state.ts';
 
-export interface PinPlaces {
+export interface UnderReplicatedSet {
   /** null: it is no pin any more. */
-  note(cid: CidText, place: Place | null): void;
+  note(cid: CidText, place: ReplicationState | null): void;
   /** All pins will be noted now; once they are, nothing that was noted before counts. */
   begin(): void;
   end(): void;
@@ -19,7 +19,7 @@ class Unplaced {
   readonly short = new Set<CidText>();
 }
 
-export function createPinPlaces(): PinPlaces {
+export function createUnderReplicatedSet(): UnderReplicatedSet {
   let told = new Unplaced();
   let next: Unplaced | null = null;
   return {

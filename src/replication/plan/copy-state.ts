@@ -11,7 +11,7 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { LostCode, LostCopy } from './action.ts';
 import type { CopyView, NodeView, PlanRules } from './observed.ts';
 
-export interface Standing {
+export interface CopyStates {
   readonly pin: PinRecord;
   /** What is said of its copies, allocated or not. */
   readonly reports: readonly CopyView[];
@@ -32,9 +32,9 @@ export interface Standing {
 }
 
 /** `checking`: short, unless copies that are still to be asked have what they say. */
-export type Place = 'placed' | 'checking' | 'short';
+export type ReplicationState = 'placed' | 'checking' | 'short';
 
-export function placeOf({ pin, verified, unasked }: Standing): Place {
+export function replicationStateOf({ pin, verified, unasked }: CopyStates): ReplicationState {
   if (verified.length >= pin.min) return 'placed';
   return verified.length + unasked.length >= pin.min ? 'checking' : 'short';
 }
@@ -86,7 +86,7 @@ function isUnasked(node: NodeView | null, report: CopyView | null): boolean {
   return node?.state === 'alive' && report.state === 'pinned' && report.doubtedForMs === null;
 }
 
-export function standingOf(pin: PinRecord, input: Seen): Standing {
+export function copyStatesOf(pin: PinRecord, input: Seen): CopyStates {
   const lost: LostCopy[] = [];
   const copies = pin.allocation.peers.map((peer) => {
     const node = input.nodes.get(peer) ?? null;

@@ -1,12 +1,12 @@
 /** What nodes should be told or asked about a pin: it changes no allocation. */
 import type { CidText, PeerId } from '../../base/brand.ts';
 import type { Action } from './action.ts';
-import type { Standing } from './copy-state.ts';
+import type { CopyStates } from './copy-state.ts';
 import type { PlanRules } from './observed.ts';
 
 export type Hint = Extract<Action, { type: 'hurry' | 'challenge' }>;
 
-export function hintsOf(standing: Standing, rules: PlanRules): Hint[] {
+export function hintsOf(standing: CopyStates, rules: PlanRules): Hint[] {
   const { cid } = standing.pin;
   const hints: Hint[] = [];
   const dueMs = standing.verified.length > 1 ? rules.challengeAgeMs : rules.rereadAgeMs;

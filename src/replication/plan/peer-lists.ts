@@ -7,7 +7,7 @@ import type { LogIndex, PeerId } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import type { Role } from '../../wire/member.ts';
 
-export interface PeerFacts {
+export interface PeerDetails {
   readonly peer: PeerId;
   readonly name: string;
   readonly role: Role;
@@ -33,7 +33,7 @@ const tidy = (addresses: readonly string[]): string[] =>
   [...new Set(addresses)].sort().slice(0, addressesMax);
 
 /** The row of a peer, the same for the same facts. */
-export function peerValue(facts: PeerFacts): Record<string, unknown> {
+export function peerValue(facts: PeerDetails): Record<string, unknown> {
   return {
     name: facts.name,
     role: facts.role,
@@ -79,7 +79,7 @@ const byKey = ([a]: [string, unknown], [b]: [string, unknown]): number => (a < b
  */
 export function planPeerLists(input: {
   readonly rows: readonly PeerRow[];
-  readonly facts: readonly PeerFacts[];
+  readonly facts: readonly PeerDetails[];
   readonly members: ReadonlySet<PeerId>;
 }): SimpleCommand[] {
   const rows = new Map(input.rows.map((row) => [row.key, row]));

@@ -26,10 +26,10 @@ const healthShare = { healthy: 1, unknown: 1, degraded: 1 / 2, unhealthy: 1 / 16
  * for a node that is not well.
  */
 export function weightOf(node: NodeView): number {
-  return roomOf(node) * healthShare[node.health];
+  return freeSpaceOf(node) * healthShare[node.health];
 }
 
-function roomOf(node: NodeView): number {
+function freeSpaceOf(node: NodeView): number {
   if (node.bytesFree === null) return 1;
   const fourfolds = Math.floor(Math.log2(Math.max(1, node.bytesFree / gibibyte)) / 2);
   return 2 ** Math.min(classMax, fourfolds);

@@ -9,7 +9,7 @@ import type { Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Action, Shortfall } from './action.ts';
-import { isFailing, placeOf, type Standing, standingOf } from './copy-state.ts';
+import { type CopyStates, copyStatesOf, isFailing, replicationStateOf } from './copy-state.ts';
 import { type Hint, hintsOf } from './hints.ts';
 import {
   bytesUnknown,
@@ -63,7 +63,7 @@ export interface Plan {
 
 export interface PlanRound {
   /** Considers them, and answers how each of them stands. */
-  page(pins: readonly PinRecord[]): readonly Standing[];
+  page(pins: readonly PinRecord[]): readonly CopyStates[];
   finish(): Plan;
 }
 
@@ -75,8 +75,8 @@ export const planReplication = (
   return round.finish();
 };
 
-interface Wish {
-  readonly standing: Standing;
+interface DesiredCopies {
+  readonly standing: CopyStates;
   readonly code: 'below-min' | 'below-max' | 'zone';
   readonly count: number;
   readonly bytes: number;
@@ -90,7 +90,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
   const actions: Action[] = [];
   const shortfalls: Shortfall[] = [];
   const made = new Map<Action['type'], number>();
-  const wishes: Wish[] = [];
+  const wishes: DesiredCopies[] = [];
   const hints = {
     hurry: createSample<Hint>(rules.actionsMax, input.prng),
     challenge: createSample<Hint>(rules.actionsMax, input.prng),
@@ -116,7 +116,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
     actions.push(action);
   };
 
-  const request = ({ standing, count, bytes, code }: Wish): PlacementRequest => ({
+  const request = ({ standing, count, bytes, code }: DesiredCopies): PlacementRequest => ({
     cid: standing.pin.cid,
     bytes,
     count,
@@ -132,7 +132,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
     bytesPlanned,
   });
 
-  const place = (wish: Wish): readonly PeerId[] => {
+  const place = (wish: DesiredCopies): readonly PeerId[] => {
     const { standing, count, bytes } = wish;
     const { chosen, excluded } = placeCopies(request(wish));
     const isShort = chosen.length < count && wish.code !== 'zone';
@@ -145,7 +145,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
     return chosen;
   };
 
-  const consider = (standing: Standing): void => {
+  const consider = (standing: CopyStates): void => {
     const { pin } = standing;
     if (pin.expiresAtMs !== null && pin.expiresAtMs <= input.wallMs) {
       act({
@@ -163,7 +163,8 @@ export function createPlanRound(input: PlanInput): PlanRound {
       if (peers.length > 0) act(allocation(pin, peers));
       return;
     }
-    const wish = wishOf(standing, bytes) ?? zoneWishOf(standing, bytes, input.term, zoneCount);
+    const wish =
+      desiredCopiesOf(standing, bytes) ?? desiredZonesOf(standing, bytes, input.term, zoneCount);
     if (wish !== null && hasCandidate(request(wish))) {
       wishes.push(wish);
       if (wishes.length > rules.actionsMax * 4) repairsDeferred += dropLeastUrgent(wishes, rules);
@@ -177,7 +178,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
   return {
     page: (pins) =>
       pins.map((pin) => {
-        const standing = standingOf(pin, { nodes, reports: input.copiesOf(pin.cid), rules });
+        const standing = copyStatesOf(pin, { nodes, reports: input.copiesOf(pin.cid), rules });
         countPin(totals, standing);
         consider(standing);
         return standing;
@@ -209,7 +210,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
 const placesGiven = { 'not-a-member': true, role: true, draining: true };
 
 /** Copies to add: up to `min` if fewer are counted on; up to `max` if fewer were ever allocated. */
-function wishOf(standing: Standing, bytes: number): Wish | null {
+function desiredCopiesOf(standing: CopyStates, bytes: number): DesiredCopies | null {
   const { pin, counted, lost } = standing;
   if (counted.length < pin.min)
     return { standing, code: 'below-min', count: pin.min - counted.length, bytes };
@@ -221,14 +222,19 @@ function wishOf(standing: Standing, bytes: number): Wish | null {
 }
 
 /** One copy for a zone that has none: the trim then takes one of those that share another. */
-function zoneWishOf(standing: Standing, bytes: number, term: Term, zones: number): Wish | null {
+function desiredZonesOf(
+  standing: CopyStates,
+  bytes: number,
+  term: Term,
+  zones: number,
+): DesiredCopies | null {
   return wantsZone(standing, term, zones) ? { standing, code: 'zone', count: 1, bytes } : null;
 }
 
 const urgency = { 'below-min': 0, 'below-max': 1, zone: 2 };
 
 /** Repairs before top-ups, fewest copies first, then the small before the large. */
-function byUrgency(a: Wish, b: Wish): number {
+function byUrgency(a: DesiredCopies, b: DesiredCopies): number {
   return (
     urgency[a.code] - urgency[b.code] ||
     a.standing.verified.length - b.standing.verified.length ||
@@ -239,7 +245,7 @@ function byUrgency(a: Wish, b: Wish): number {
 }
 
 /** Keeps memory bounded over a million pins: the least urgent wishes wait for another round. */
-function dropLeastUrgent(wishes: Wish[], rules: PlanRules): number {
+function dropLeastUrgent(wishes: DesiredCopies[], rules: PlanRules): number {
   wishes.sort(byUrgency);
   return wishes.splice(rules.actionsMax).length;
 }
@@ -255,7 +261,7 @@ function allocation(pin: PinRecord, peers: readonly PeerId[]): Action {
 }
 
 function reallocation(
-  wish: Wish,
+  wish: DesiredCopies,
   added: readonly PeerId[],
 ): Extract<Action, { type: 'reallocate' }> {
   const { pin, counted, lost, strays } = wish.standing;
@@ -270,9 +276,9 @@ function reallocation(
   };
 }
 
-function countPin(totals: PlanTotals, standing: Standing): void {
+function countPin(totals: PlanTotals, standing: CopyStates): void {
   const { pin, verified, counted } = standing;
-  const place = placeOf(standing);
+  const place = replicationStateOf(standing);
   totals.pins++;
   totals.verifiedCopies += verified.length;
   if (place !== 'short') totals[place]++;

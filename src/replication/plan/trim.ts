@@ -5,7 +5,7 @@
  */
 import type { PeerId } from '../../base/brand.ts';
 import type { Action } from './action.ts';
-import type { Standing } from './copy-state.ts';
+import type { CopyStates } from './copy-state.ts';
 import { scoreOf } from './placement.ts';
 import { type Copy, hasFailedZone, isAwaited, zoneSize } from './zones.ts';
 
@@ -13,7 +13,7 @@ import { type Copy, hasFailedZone, isAwaited, zoneSize } from './zones.ts';
  * Copies outside the allocation (the node that added the content, or one that was trimmed while it
  * was away) may go once enough others are verified; asked once, until the allocation changes.
  */
-export function planRelease(standing: Standing): Extract<Action, { type: 'release' }> | null {
+export function planRelease(standing: CopyStates): Extract<Action, { type: 'release' }> | null {
   const { pin, strays, verified } = standing;
   const needed = Math.max(1, pin.min);
   if (strays.length === 0 || verified.length < needed) return null;
@@ -36,7 +36,7 @@ function keepRank(copy: Copy): number {
   return copy.worth === 'promised' ? 3 : 4;
 }
 
-export function planTrim(standing: Standing): Extract<Action, { type: 'trim' }> | null {
+export function planTrim(standing: CopyStates): Extract<Action, { type: 'trim' }> | null {
   const { pin, copies } = standing;
   const excess = copies.length - pin.max;
   if (excess <= 0) return null;

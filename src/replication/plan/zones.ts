@@ -3,10 +3,10 @@
  * again: first one is added where none is, then one of those that share a zone is trimmed.
  */
 import type { Term } from '../../base/brand.ts';
-import { isFailing, type Standing } from './copy-state.ts';
+import { type CopyStates, isFailing } from './copy-state.ts';
 import type { NodeView } from './observed.ts';
 
-export type Copy = Standing['copies'][number];
+export type Copy = CopyStates['copies'][number];
 
 /** Copies in the same zone as this one, itself among them. */
 export function zoneSize(copy: Copy, copies: readonly Copy[]): number {
@@ -17,7 +17,11 @@ export function zoneSize(copy: Copy, copies: readonly Copy[]): number {
  * Whether all copies are proved and some share a zone although there are more zones. Where the last
  * try came to nothing the pin rests for the term: who can't fetch it now could not the next time.
  */
-export function wantsZone({ pin, copies, verified }: Standing, term: Term, zones: number): boolean {
+export function wantsZone(
+  { pin, copies, verified }: CopyStates,
+  term: Term,
+  zones: number,
+): boolean {
   if (verified.length !== pin.max || copies.length !== pin.max) return false;
   const taken = new Set(copies.map(({ node }) => node?.zone)).size;
   const { reason, term: since } = pin.allocation;
@@ -25,7 +29,7 @@ export function wantsZone({ pin, copies, verified }: Standing, term: Term, zones
 }
 
 /** Nodes in zones that have no copy. */
-export function outside({ copies }: Standing, nodes: readonly NodeView[]): NodeView[] {
+export function outside({ copies }: CopyStates, nodes: readonly NodeView[]): NodeView[] {
   const taken = new Set(copies.map(({ node }) => node?.zone));
   return nodes.filter(({ zone }) => !taken.has(zone));
 }

@@ -1,6 +1,6 @@
 /** Directed scenarios of ballots that stay open while the voters change. */
 import type { Timing } from '../../consensus/api.ts';
-import { goodFacts } from '../../consensus/state.ts';
+import { goodConditions } from '../../consensus/state.ts';
 import type { SimNode } from '../sim-node.ts';
 import { stageTiming } from '../staged-world.ts';
 import type { World } from '../world.ts';
@@ -39,7 +39,7 @@ function grantAfterNewVoters(seed: number): boolean {
       startWith(world, number, [3000, 6000, 3050][number] ?? 6000);
     });
     for (const node of nodes) {
-      node.post({ type: 'local', facts: { ...goodFacts, paused: true } });
+      node.post({ type: 'local', facts: { ...goodConditions, paused: true } });
       if (node.number > 1) cutBothWays(world, 1, node.number, true);
     }
     let asked = false;

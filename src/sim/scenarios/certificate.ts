@@ -74,7 +74,7 @@ function ranOut(seed: number): boolean {
     for (const slot of masterSlots) world.end(slot, 'kill');
     run(world, lifeMs + 1000);
     const [a, b] = world.nodes.filter((node) => node.state() === 'running') as [SimNode, SimNode];
-    if (nodes.papersOf(a).judge(b.id).certificate !== null)
+    if (nodes.credentialsOf(a).judge(b.id).certificate !== null)
       broken(world, 'expired-counts', `${a.id} hears ${b.id}, whose certificate ran out`);
     for (const slot of masterSlots) world.start(slot);
     mustAgree(world, nodes);
@@ -95,7 +95,7 @@ function awayDuringRotation(seed: number): boolean {
     run(world, 1000);
     world.start(away.number);
     mustAgree(world, nodes);
-    return nodes.papersOf(away).own().by !== firstKey;
+    return nodes.credentialsOf(away).own().by !== firstKey;
   });
 }
 
@@ -124,13 +124,13 @@ function stolenSecret(seed: number): boolean {
     // By now everybody has looked into its log.
     run(world, 1000);
     world.start(thief.number);
-    const papers = nodes.papersOf(thief);
+    const credentials = nodes.credentialsOf(thief);
     const rights = claimsOf(thief.clusterId, inRole(member, 'master', true), 9);
     const forged = sign(firstKey, datedFrom(rights, nodes.wallMs(thief)));
-    papers.take({ certificate: forged, chain: [] });
-    if (papers.own().text !== forged) return false;
+    credentials.take({ certificate: forged, chain: [] });
+    if (credentials.own().text !== forged) return false;
     mustAgree(world, nodes);
-    return papers.own().member.role === member.role;
+    return credentials.own().member.role === member.role;
   });
 }
 

@@ -3,7 +3,7 @@
  * restarted one after the other, and one whose process stands still again and again.
  */
 import { present } from '../../base/assert.ts';
-import { votesWithout } from '../../consensus/voter-liveness.ts';
+import { quorumWithout } from '../../consensus/voter-liveness.ts';
 import { whyUnsafe } from '../../replication/plan/safety.ts';
 import { createDetectors } from '../detectors.ts';
 import { certificate } from '../roster.ts';
@@ -22,7 +22,7 @@ function maySafelyStop(world: World, { id: peer }: SimNode): boolean {
   if (leader === null) return false;
   const { leaseMs } = leader.timing;
   const now = { self: leader.id, leaseMs, nowMs: leader.now().monoMs };
-  return whyUnsafe({ ...votesWithout(peer, statusOf(leader), now), held: [] }).length === 0;
+  return whyUnsafe({ ...quorumWithout(peer, statusOf(leader), now), held: [] }).length === 0;
 }
 
 function restart(world: World, node: SimNode): void {

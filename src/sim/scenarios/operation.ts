@@ -4,8 +4,8 @@
  */
 import { present } from '../../base/assert.ts';
 import type { PeerId } from '../../base/brand.ts';
-import type { ConfigurationChange, LocalFacts, Timing } from '../../consensus/api.ts';
-import { goodFacts } from '../../consensus/state.ts';
+import type { ConfigurationChange, LocalConditions, Timing } from '../../consensus/api.ts';
+import { goodConditions } from '../../consensus/state.ts';
 import { decodeResult, encodeEnvelope, type SimpleCommand } from '../../wire/command.ts';
 import { SimFailure } from '../failure.ts';
 import { certificate } from '../roster.ts';
@@ -21,12 +21,12 @@ const quickTiming: Timing = {
 };
 const quick = { timing: quickTiming };
 
-function tell(node: SimNode, facts: Partial<LocalFacts>): void {
+function tell(node: SimNode, facts: Partial<LocalConditions>): void {
   node.troubled = true;
-  node.post({ type: 'local', facts: { ...goodFacts, ...facts } });
+  node.post({ type: 'local', facts: { ...goodConditions, ...facts } });
 }
 
-function tellAll(world: World, facts: Partial<LocalFacts>): void {
+function tellAll(world: World, facts: Partial<LocalConditions>): void {
   for (const node of world.nodes) tell(node, facts);
 }
 

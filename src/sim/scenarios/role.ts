@@ -42,7 +42,7 @@ function leecherInPlace(seed: number): boolean {
  * It learns of its new role from its own log, cut off from everybody who knows: its certificate has
  * not come yet, and it is the only one whose timeout runs.
  */
-function leecherWithOldPapers(seed: number): boolean {
+function leecherWithOldCertificate(seed: number): boolean {
   return withLeader(seed, masters(3), (world, leader) => {
     const [peer, other] = world.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
     askRole(world, leader, peer.id);
@@ -74,6 +74,6 @@ function leaderStays(seed: number): boolean {
 
 export const roleScenarios: readonly Scenario[] = [
   { name: 'a leecher by change of role is no voter', tell: leecherInPlace },
-  { name: 'a leecher with old papers does not campaign', tell: leecherWithOldPapers },
+  { name: 'a leecher with old papers does not campaign', tell: leecherWithOldCertificate },
   { name: 'a leader gives itself no role that never leads', tell: leaderStays },
 ];

@@ -4,11 +4,11 @@ import { classifyCluster } from '../../../src/daemons/cluster/home.ts';
 import * as cluster from '../../../src/daemons/cluster/rest.ts';
 import { hideCredentials } from '../../../src/daemons/credentials.ts';
 import { type DaemonClient, readAnswer } from '../../../src/daemons/daemon-client.ts';
-import { whyEnded } from '../../../src/daemons/exit-reason.ts';
+import { exitReason } from '../../../src/daemons/exit-reason.ts';
 import { createKubo } from '../../../src/daemons/kubo/kubo.ts';
-import { lookAt, takeStock } from '../../../src/daemons/kubo/kubo-rpc.ts';
+import { probeKubo, takeStock } from '../../../src/daemons/kubo/kubo-rpc.ts';
 import { createLotus } from '../../../src/daemons/lotus/lotus.ts';
-import { lookAtLotus, takeLotusStock } from '../../../src/daemons/lotus/lotus-probe.ts';
+import { probeLotus, takeLotusStock } from '../../../src/daemons/lotus/lotus-probe.ts';
 import { createLotusRpc } from '../../../src/daemons/lotus/lotus-rpc.ts';
 import { gpusOf } from '../../../src/health/gpu.ts';
 import type { Decode, Decoders } from './decoder.ts';
@@ -46,25 +46,28 @@ const adapters = [
 ];
 
 /** What a daemon printed before it ended. */
-async function readLastWords(bytes: Uint8Array): Promise<void> {
+async function readLastOutput(bytes: Uint8Array): Promise<void> {
   const lines = textOf(bytes).split('\n').map(hideCredentials);
   const output = {
     after: async () => ({ lines, cursor: '' }),
     tail: async () => ({ lines, cursor: '' }),
   };
   for (const adapter of adapters)
-    await whyEnded({ adapter, output, outputFrom: '', oomBefore: null }, { code: 1, signal: null });
+    await exitReason(
+      { adapter, output, outputFrom: '', oomBefore: null },
+      { code: 1, signal: null },
+    );
 }
 
 export const fromDaemons: Decoders = {
-  readLastWords,
+  readLastOutput,
   gpusOf: (bytes) => gpusOf(textOf(bytes)),
-  kuboId: answered(() => lookAt(client, signal)),
+  kuboId: answered(() => probeKubo(client, signal)),
   kuboStock: answered(() => takeStock(client, signal, 1)),
   clusterId: answered(() => cluster.askId(client, null, signal)),
   clusterPins: answered(() => cluster.ownPins(client, 'own', signal)),
   clusterAllocations: answered(() => cluster.allocations(client, signal)),
   clusterMetrics: answered(() => cluster.pingingPeers(client, signal)),
-  lotusHead: answered(() => lookAtLotus(rpc, { blockDelayS: 30, nowS: 1_800_000_000 })),
+  lotusHead: answered(() => probeLotus(rpc, { blockDelayS: 30, nowS: 1_800_000_000 })),
   lotusStock: answered(() => takeLotusStock(rpc)),
 };

@@ -15,10 +15,10 @@ import { isTooDeep } from '../../../src/http/json-body.ts';
 import { loadIdentity } from '../../../src/mesh/identity.ts';
 import { loadNetworkKey } from '../../../src/mesh/network-key.ts';
 import { loadConfig } from '../../../src/node/config/config.ts';
-import { lastWish } from '../../../src/node/datadir/data-folder.ts';
+import { lastJoinRequest } from '../../../src/node/datadir/data-folder.ts';
 import { createAddressBook } from '../../../src/node/membership/address-book.ts';
 import type { Directory } from '../../../src/node/replica/peer-directory.ts';
-import { readPapers } from '../../../src/node/trust/credentials.ts';
+import { readCredentials } from '../../../src/node/trust/credentials.ts';
 import { readClashMark } from '../../../src/node/trust/identity-clash.ts';
 import { sendingKeyText } from '../../../src/node/trust/network-key-ring.ts';
 import { createLaunchNotes } from '../../../src/replication/federation/launch-config.ts';
@@ -28,7 +28,7 @@ import { readLine } from '../../../src/store/event-line.ts';
 import { lockFolder } from '../../../src/store/folder-lock.ts';
 import { parseHardState } from '../../../src/store/hard-state.ts';
 import { batchHeadBytes, encodeBatch, readHead, readRecords } from '../../../src/store/record.ts';
-import { createTwin, openTwin } from '../../../src/store/redundant-file.ts';
+import { createRedundantFile, openRedundantFile } from '../../../src/store/redundant-file.ts';
 import { readSegmentHead, scanSegment } from '../../../src/store/segment.ts';
 import { readSnapshot } from '../../../src/store/snapshot-file.ts';
 import { parseStart } from '../../../src/store/start-position.ts';
@@ -75,8 +75,8 @@ const inTwin =
   (parse: (value: unknown) => unknown): Decode =>
   async (bytes) => {
     const place = { disk: new MemoryDisk(), dir: '/log', name: 'value' };
-    await createTwin(place, jsonOf(bytes));
-    await openTwin(place, parse);
+    await createRedundantFile(place, jsonOf(bytes));
+    await openRedundantFile(place, parse);
   };
 
 /** They need no file of their own. */
@@ -130,7 +130,7 @@ export function openFileDecoders(): { readonly decoders: Decoders; remove(): voi
       },
       loadConfig: inFile('config.yaml', config),
       readCertificateFile: inFile('certificate.jwt', (folder) => config(folder, null)),
-      readNodeFile: inFile('node.json', lastWish),
+      readNodeFile: inFile('node.json', lastJoinRequest),
       readAddressBook: inFile('addresses.json', (dir) => {
         const book = createAddressBook({ dir, own: () => [], onFailure: () => undefined });
         return book.start(directory as unknown as Directory);
@@ -138,9 +138,9 @@ export function openFileDecoders(): { readonly decoders: Decoders; remove(): voi
       readLaunchNote: inFile('daemons/kubo/federation.json', (folder) =>
         createLaunchNotes(folder).read('kubo'),
       ),
-      readPapers: inFile('authority.json', (folder) => {
+      readCredentials: inFile('authority.json', (folder) => {
         writeFileSync(join(folder, 'certificate.jwt'), 'a.b.c');
-        return readPapers(folder);
+        return readCredentials(folder);
       }),
       readClashMark: inFile('identity-clash.json', readClashMark),
       readKeyRing: inFile('network-keys.json', (dir) => sendingKeyText({ dir, file: null })),

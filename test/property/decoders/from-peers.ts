@@ -36,10 +36,10 @@ import { readIndexWrites } from '../../../src/wire/index-write.ts';
 import {
   decodeClashNotice,
   decodeInstanceQuestion,
-  decodeInstanceWord,
+  decodeInstanceStatement,
 } from '../../../src/wire/instance.ts';
 import { decodeJoinToken, tokenPrefix } from '../../../src/wire/join-token.ts';
-import { decodeMdns, encodeMdns, type MdnsWord, mdnsSaltBytes } from '../../../src/wire/mdns.ts';
+import { decodeMdns, encodeMdns, type MdnsMessage, mdnsSaltBytes } from '../../../src/wire/mdns.ts';
 import * as nodeMessages from '../../../src/wire/node-message.ts';
 import * as operationMessages from '../../../src/wire/operation-message.ts';
 import type { Decoders } from './decoder.ts';
@@ -84,7 +84,7 @@ const networkKey = '0'.repeat(64);
 /** The inside of a packet; whoever has the network key may seal what it likes. */
 function decodeMdnsText(text: Uint8Array): unknown {
   if (text.length > 4096) return null; // it would fit into no packet
-  const word = fromCbor('mDNS', text) as MdnsWord;
+  const word = fromCbor('mDNS', text) as MdnsMessage;
   const packet = encodeMdns(word, networkKey, new Uint8Array(mdnsSaltBytes));
   return decodeMdns(Buffer.from(packet), [networkKey]);
 }
@@ -95,7 +95,7 @@ export const fromPeers: Decoders = {
   ...{ decodeMessage, decodeConfiguration, decodeChange, decodeEnvelope, decodeResult },
   ...{ decodeCall, decodeFrames, decodeSnapshotHeader, decodeTokenBody, readIndexWrites },
   ...{ decodeSignedRecord, decodeDigest, decodeSummary, decodeDifference, decodeExchange },
-  ...{ decodeInstanceQuestion, decodeInstanceWord, decodeClashNotice, decodeClaims },
+  ...{ decodeInstanceQuestion, decodeInstanceStatement, decodeClashNotice, decodeClaims },
   memberGossipSchema: (bytes) => decodeGossip('members', bytes),
   healthGossipSchema: (bytes) => decodeGossip('health', bytes),
   ...Object.fromEntries(

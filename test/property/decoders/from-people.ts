@@ -8,7 +8,7 @@ import { fastWriteOf } from '../../../src/http/fast-index.ts';
 import { readFastHead } from '../../../src/http/fast-request.ts';
 import { contentCidOf } from '../../../src/http/fields.ts';
 import { isTooDeep, lossOf } from '../../../src/http/json-body.ts';
-import { createStatusPort } from '../../../src/http/server.ts';
+import { createHttpServer } from '../../../src/http/server.ts';
 import { readTar } from '../../../src/http/tar-folder.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
 import { decodeJoinToken } from '../../../src/wire/join-token.ts';
@@ -82,7 +82,7 @@ export function openRequestDecoder(): { readonly decoders: Decoders; close(): Pr
   const agent = createFakeAgent();
   agent.propose = async () => ({ ok: true, index: 1, version: 1, value: null });
   const bugs: unknown[] = [];
-  const port = createStatusPort(agent, {
+  const port = createHttpServer(agent, {
     ...{ host: '127.0.0.1', port: 0, names: [], version: '0' },
     onBug: (error) => bugs.push(error),
   });

@@ -32,7 +32,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'replication/federation/launch-config.ts': 'readLaunchNote',
   'node/replica/snapshot-transfer.ts': 'decodeSnapshotHeader',
   'system/stored-file.ts': 'readNodeFile',
-  'node/trust/credentials.ts': 'readPapers',
+  'node/trust/credentials.ts': 'readCredentials',
   'node/trust/identity-clash.ts': 'readClashMark',
   'node/trust/network-key-ring.ts': 'readKeyRing',
   'node/trust/succession.ts': 'followStatement',

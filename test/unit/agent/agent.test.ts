@@ -9,7 +9,7 @@ import { createPrng } from '../../../src/base/prng.ts';
 import { createManagedDaemon, type ManagedDaemon } from '../../../src/daemons/managed-daemon.ts';
 import { loadConfig } from '../../../src/node/config/config.ts';
 import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
-import { foundFlock } from '../../../src/node/trust/bootstrap.ts';
+import { bootstrapMembers } from '../../../src/node/trust/bootstrap.ts';
 import { createSystemClock } from '../../../src/system/system-clock.ts';
 import { needs } from '../../machine.ts';
 
@@ -151,7 +151,7 @@ async function lonelyConfig() {
     { name: 'm', role: 'master', data: join(dir, 'm'), mesh: '/ip4/127.0.0.1/tcp/9' },
     { name: 'w', role: 'worker', data: join(dir, 'w'), mesh: '/ip4/127.0.0.1/tcp/0' },
   ] as const;
-  await foundFlock(plans, Date.now());
+  await bootstrapMembers(plans, Date.now());
   const flags = { data: join(dir, 'w'), meshHost: '127.0.0.1', meshPort: 0, logLevel: 'silent' };
   return loadConfig({ file: null, env: {}, flags });
 }
@@ -184,7 +184,7 @@ async function startMaster() {
     { name: 'm', role: 'master', data: join(dir, 'm'), mesh: '/ip4/127.0.0.1/tcp/9' },
     { name: 'l', role: 'leecher', data: join(dir, 'l'), mesh: '/ip4/127.0.0.1/tcp/9' },
   ] as const;
-  await foundFlock(plans, Date.now());
+  await bootstrapMembers(plans, Date.now());
   const master = createAgent(configOf('m', []));
   agent = master;
   await master.start();

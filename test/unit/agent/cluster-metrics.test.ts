@@ -1,6 +1,6 @@
 /** What is alerted on stands in `/metrics`, and what is not known is no figure. */
 import { expect, test } from 'vitest';
-import { type FigureSources, tellClusterFigures } from '../../../src/agent/cluster-metrics.ts';
+import { type FigureSources, reportClusterMetrics } from '../../../src/agent/cluster-metrics.ts';
 import { createMetrics } from '../../../src/node/telemetry/metrics.ts';
 
 const states: Record<string, string> = { a: 'alive', b: 'alive', c: 'failed', d: 'left' };
@@ -35,7 +35,7 @@ function sourcesOf(now: { known: boolean; lost?: string; more?: number }) {
 
 async function figuresOf(sources: FigureSources): Promise<Record<string, number>> {
   const metrics = createMetrics();
-  tellClusterFigures(metrics, sources);
+  reportClusterMetrics(metrics, sources);
   const text = await metrics.registry.metrics();
   metrics.stop();
   const lines = [...text.matchAll(/^bellwether_(\S+) (\S+)$/gm)];

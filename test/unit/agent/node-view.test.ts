@@ -26,7 +26,7 @@ function viewOf(
       // What was noted when this leader was first known.
       view: () => ({ leader: 'b', term: 2, since: null, reason: null }),
     },
-    runtime: {
+    replica: {
       status: () => ({ configuration, state: 'follower', cannotLeadReason: null, ...status() }),
       staleMs: () => status().copyMs,
       mayAct: () => null,

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { clientOf, folderToken, tellError } from '../../../src/cli/connection.ts';
+import { clientOf, folderToken, reportError } from '../../../src/cli/connection.ts';
 import { needs } from '../../machine.ts';
 
 test.each([
@@ -67,7 +67,7 @@ test('a file of another user is told with its owner and what to do', () => {
     },
   };
   try {
-    expect(tellError(new AgentError('internal', 'no', { cause: denied }), io, false)).toBe(1);
+    expect(reportError(new AgentError('internal', 'no', { cause: denied }), io, false)).toBe(1);
     expect(err).toMatch(/^bellwether: no; \S+ belongs to user \d+, this is user \d+: .*chown -R/);
     expect(err).toContain(path);
   } finally {

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { createStatusPort } from '../../../src/http/server.ts';
+import { createHttpServer } from '../../../src/http/server.ts';
 import { loadConfig } from '../../../src/node/config/config.ts';
 import { createFakeAgent, token } from '../http/fake-agent.ts';
 
@@ -36,7 +36,7 @@ test('the health check asks the port that the environment names, with the token'
   const data = mkdtempSync(join(tmpdir(), 'bellwether-image-'));
   writeFileSync(join(data, 'http.token'), `${token}\n`);
   const options = { host: '0.0.0.0', port: 0, names: [], version: '0', onBug: () => undefined };
-  const port = createStatusPort(createFakeAgent(), options);
+  const port = createHttpServer(createFakeAgent(), options);
   const words = /^HEALTHCHECK .* CMD (\[.*\])$/m.exec(dockerfile)?.[1] ?? '[]';
   const [, ...args] = JSON.parse(words) as string[];
   const check = async (at: number) => {

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test, vi } from 'vitest';
 import { openDataFolder } from '../../../src/node/datadir/data-folder.ts';
-import { writePapers } from '../../../src/node/trust/credentials.ts';
+import { writeCredentials } from '../../../src/node/trust/credentials.ts';
 import { encodeJoinToken } from '../../../src/wire/join-token.ts';
 import { needs } from '../../machine.ts';
 import { certify, clusterId, pair } from '../node/credentials.ts';
@@ -56,7 +56,7 @@ test('the same join again uses no token and goes on as the first one did', async
   const authority = { version: 1 as const, clusterId, trusted: [pair.x] };
   // Its role has changed since: the token was one for a worker.
   const certificate = await certify('p1', { name: 'w1', role: 'leecher' });
-  await writePapers(data, { authority, certificate, secret: null });
+  await writeCredentials(data, { authority, certificate, secret: null });
 
   const only = again(token, '--no-start');
   expect([only.status, only.stdout]).toEqual([

@@ -20,20 +20,20 @@ import { exitCodeOf, exitCodes } from '../../../src/cli/exit-code.ts';
 import type { Io } from '../../../src/cli/io.ts';
 import { runProgram } from '../../../src/cli/program.ts';
 import { problemKinds } from '../../../src/http/problem.ts';
-import { createStatusPort, type StatusPort } from '../../../src/http/server.ts';
+import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
 import { runningView } from '../http/compat/fake-daemons.ts';
 import { createFakeAgent, type FakeAgent, token } from '../http/fake-agent.ts';
 import { lackingBackup, missingCid, sample } from '../operations/recovery/lacking-backup.ts';
 
 let agent: FakeAgent;
-let port: StatusPort;
+let port: HttpServer;
 let url: string;
 let folder: string;
 
 beforeEach(async () => {
   agent = createFakeAgent();
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
-  port = createStatusPort(agent, options);
+  port = createHttpServer(agent, options);
   url = `http://127.0.0.1:${(await port.listen()).port}`;
   folder = mkdtempSync(join(tmpdir(), 'bellwether-cli-'));
 });

@@ -1,14 +1,14 @@
 /** Each fact that speaks against a leader alone gives exactly its code, and makes one resign. */
 import { expect, test } from 'vitest';
-import type { LocalFacts } from '../../../src/consensus/api.ts';
-import { goodFacts } from '../../../src/consensus/state.ts';
+import type { LocalConditions } from '../../../src/consensus/api.ts';
+import { goodConditions } from '../../../src/consensus/state.ts';
 import { type Cluster, formed } from '../../scenario/cluster.ts';
 
 const timing = { holdMs: 1000, takeoverCooldownMs: 1000 };
-const tell = (cluster: Cluster, id: string, facts: Partial<LocalFacts>): void =>
-  cluster.step(cluster.node(id), { type: 'local', facts: { ...goodFacts, ...facts } });
+const tell = (cluster: Cluster, id: string, facts: Partial<LocalConditions>): void =>
+  cluster.step(cluster.node(id), { type: 'local', facts: { ...goodConditions, ...facts } });
 
-test.each<[string | null, Partial<LocalFacts>]>([
+test.each<[string | null, Partial<LocalConditions>]>([
   [null, { health: 60 }],
   ['unhealthy', { health: 59 }],
   ['draining', { draining: true }],
@@ -46,7 +46,7 @@ test('a leader whose daemons are down resigns; where all are down, one goes on a
 });
 
 test('where all keep coming and going a lost leader is replaced as fast as ever', () => {
-  const lostMs = (facts: Partial<LocalFacts>): number => {
+  const lostMs = (facts: Partial<LocalConditions>): number => {
     const cluster = formed({ a: 'master', b: 'worker', c: 'worker' }, { timing });
     for (const id of ['a', 'b', 'c']) tell(cluster, id, facts);
     cluster.run(3000);

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { defaultTiming } from '../../../src/consensus/timing.ts';
 import { formed } from '../../scenario/cluster.ts';
-import { candidateWith, grantOf, head, logOf, type OneCore } from './one-core.ts';
+import { candidateWith, grantOf, head, logOf, type SingleNode } from './one-core.ts';
 
 describe('an open ballot', () => {
   test('is counted by the voters that it was opened with, whatever the log learns', () => {
@@ -49,7 +49,7 @@ describe('the silence of a leader', () => {
   const beatMs = 1000;
 
   /** `a` follows `b`, of which it hears one heartbeat and, so much later, one append. */
-  function following(appendAfterMs: number): OneCore {
+  function following(appendAfterMs: number): SingleNode {
     const a = candidateWith(log, []);
     a.waitUntil(beatMs);
     a.hear('b', {

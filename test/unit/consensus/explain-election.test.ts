@@ -6,8 +6,8 @@ import { decode, encode } from 'cborg';
 import { describe, expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/prng.ts';
 import type { Ballot } from '../../../src/consensus/api.ts';
-import { accountOf, recount, whyNotIn } from '../../../src/consensus/explain-election.ts';
-import { goodFacts } from '../../../src/consensus/state.ts';
+import { recount, reportOf, whyNotIn } from '../../../src/consensus/explain-election.ts';
+import { goodConditions } from '../../../src/consensus/state.ts';
 import { ballotSchema } from '../../../src/wire/ballot-record.ts';
 import { formed } from '../../scenario/cluster.ts';
 
@@ -114,7 +114,7 @@ function ballotsOf(seed: number): Ballot[] {
     else if (kind === 1) cluster.isolate(id, prng.chance(0.7));
     else if (kind === 2) cluster.rejoin(id);
     else if (kind === 3 && running) {
-      const facts = { ...goodFacts, draining: prng.chance(0.5) };
+      const facts = { ...goodConditions, draining: prng.chance(0.5) };
       cluster.step(cluster.node(id), { type: 'local', facts });
     } else if (!running) cluster.start(id);
     cluster.run(prng.range(50, 3000));
@@ -127,7 +127,7 @@ test('over simulated elections the recount is what happened, and nobody is told 
   let losses = 0;
   for (let seed = 1; seed <= 120; seed++)
     for (const ballot of ballotsOf(seed)) {
-      const account = accountOf(ballot);
+      const account = reportOf(ballot);
       const what = `seed ${seed}: ${JSON.stringify(account)}`;
       expect(account.agrees, what).toBe(true);
       if (ballot.kind === 'vote') expect(account.recount === 'won', what).toBe(ballot.won);

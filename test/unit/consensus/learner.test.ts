@@ -1,6 +1,6 @@
 /** What a replica is told by others that only pull, and how long it believes them. */
 import { describe, expect, test } from 'vitest';
-import { goodFacts } from '../../../src/consensus/state.ts';
+import { goodConditions } from '../../../src/consensus/state.ts';
 import type { Message } from '../../../src/wire/consensus-message.ts';
 import { formed } from '../../scenario/cluster.ts';
 import { candidateWith, head, logOf } from './one-core.ts';
@@ -10,7 +10,7 @@ describe('a leader known by hearsay', () => {
     const ids = ['a', 'b', 'c', 'd', 'e'];
     const cluster = formed({ a: 'master', b: 'master', c: 'master', d: 'worker', e: 'worker' });
     for (const id of ids)
-      cluster.step(cluster.node(id), { type: 'local', facts: { ...goodFacts, paused: true } });
+      cluster.step(cluster.node(id), { type: 'local', facts: { ...goodConditions, paused: true } });
     const change = { type: 'voters', voters: ['a', 'b', 'c'] };
     cluster.ask('a', { type: 'reconfigure', change });
     cluster.run(3000);

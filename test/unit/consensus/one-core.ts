@@ -38,7 +38,7 @@ export function logOf(
   return log;
 }
 
-export interface OneCore {
+export interface SingleNode {
   /** What it says after it heard this in one turn, its writes durable. */
   hear(from: string, ...messages: Message[]): Ready;
   waitUntil(monoMs: number): Ready;
@@ -53,7 +53,7 @@ const vote = (term: number, log: readonly Entry[]) => {
 };
 
 /** `a` with this log of term 1, as the candidate of term 2; `granting` gave it their pre-votes. */
-export function candidateWith(entries: readonly Entry[], granting: readonly string[]): OneCore {
+export function candidateWith(entries: readonly Entry[], granting: readonly string[]): SingleNode {
   const core = createConsensus({
     ...{ id: 'a', certificate: certificateOf('a', 'master'), clusterId: 'c', epoch: 'e' },
     ...{ timing: defaultTiming, prng: createPrng(1), bootstrap: false },
@@ -70,7 +70,7 @@ export function candidateWith(entries: readonly Entry[], granting: readonly stri
     if (job) core.step({ monoMs, skippedMs: 0 }, { type: 'persisted', id: job.id });
     return ready;
   };
-  const one: OneCore = {
+  const one: SingleNode = {
     hear: (from, ...messages) => {
       for (const message of messages)
         core.step({ monoMs, skippedMs: 0 }, { type: 'message', from, certificate: null, message });

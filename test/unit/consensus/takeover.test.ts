@@ -1,6 +1,6 @@
 /** Take-over by rank: one measure of rank, and everything that stands against it. */
 import { describe, expect, test } from 'vitest';
-import { goodFacts } from '../../../src/consensus/state.ts';
+import { goodConditions } from '../../../src/consensus/state.ts';
 import { type Cluster, formed } from '../../scenario/cluster.ts';
 
 const timing = { holdMs: 1000, takeoverCooldownMs: 3000, voterGraceMs: 60_000 };
@@ -29,17 +29,17 @@ describe('take-over', () => {
   });
 
   test.each([
-    ['draining', { ...goodFacts, draining: true }],
-    ['unhealthy', { ...goodFacts, health: 59 }],
-    ['a store that cannot be written', { ...goodFacts, storeWritable: false }],
-    ['trouble of its own', { ...goodFacts, trouble: 'disk-full' }],
+    ['draining', { ...goodConditions, draining: true }],
+    ['unhealthy', { ...goodConditions, health: 59 }],
+    ['a store that cannot be written', { ...goodConditions, storeWritable: false }],
+    ['trouble of its own', { ...goodConditions, trouble: 'disk-full' }],
   ])('%s stands against it', (_, facts) => {
     const cluster = formed(three, { timing });
     cluster.step(cluster.node('b'), { type: 'local', facts });
     raise(cluster, 'b', 2500);
     cluster.run(6000);
     expect(cluster.leader()?.id).toBe('a');
-    const good = { ...goodFacts, health: 90 };
+    const good = { ...goodConditions, health: 90 };
     cluster.step(cluster.node('b'), { type: 'local', facts: good });
     cluster.run(900);
     expect(cluster.leader()?.id).toBe('a');
@@ -60,13 +60,13 @@ describe('take-over', () => {
     const cluster = formed({ ...three, d: 'worker', e: 'worker' }, { timing });
     for (const other of ['c', 'd', 'e']) cluster.cuts.add(`b>${other}`);
     const leader = cluster.node('a');
-    cluster.step(leader, { type: 'local', facts: { ...goodFacts, draining: true } });
+    cluster.step(leader, { type: 'local', facts: { ...goodConditions, draining: true } });
     cluster.run(500);
-    cluster.step(leader, { type: 'local', facts: goodFacts });
+    cluster.step(leader, { type: 'local', facts: goodConditions });
     cluster.cuts.clear();
     cluster.run(2000);
     expect(cluster.leader()?.id).toBe('a');
-    cluster.step(leader, { type: 'local', facts: { ...goodFacts, draining: true } });
+    cluster.step(leader, { type: 'local', facts: { ...goodConditions, draining: true } });
     cluster.run(500);
     expect(cluster.leader()?.id).toBe('b');
   });

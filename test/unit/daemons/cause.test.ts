@@ -1,12 +1,12 @@
 /** What is told of a daemon that ended: its last words without the noise around them, its cause. */
 import { expect, test } from 'vitest';
-import { causeInText, causeOfExit, lastWords } from '../../../src/daemons/cause.ts';
+import { causeInText, causeOfExit, lastOutput } from '../../../src/daemons/cause.ts';
 
 test('the last line counts, blank ones do not', () => {
-  expect(lastWords(['one', 'Error: it does not want to', '', ' '])).toBe(
+  expect(lastOutput(['one', 'Error: it does not want to', '', ' '])).toBe(
     'Error: it does not want to',
   );
-  expect(lastWords([])).toBeNull();
+  expect(lastOutput([])).toBeNull();
 });
 
 test('an error with its causes and stacks is told from the outermost to the innermost', () => {
@@ -19,14 +19,14 @@ test('an error with its causes and stacks is told from the outermost to the inne
     'runtime.goexit',
     '\truntime/asm_amd64.s:1771',
   ];
-  expect(lastWords(lines)).toBe(
+  expect(lastOutput(lines)).toBe(
     'reading the configurations in /x: cluster.listen_multiaddress is undefined',
   );
 });
 
 test('a log line before a stack is told alone', () => {
   const line = '2026-11-28T05:54:18.936Z\tERROR\tcluster\tshutting down';
-  expect(lastWords(['ready', line, 'main.run', '\tmain.go:7'])).toBe(line);
+  expect(lastOutput(['ready', line, 'main.run', '\tmain.go:7'])).toBe(line);
 });
 
 test.each([

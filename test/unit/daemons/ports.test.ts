@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { choosePorts, type PortWishes } from '../../../src/daemons/ports.ts';
+import { choosePorts, type PortRequests } from '../../../src/daemons/ports.ts';
 import { needs } from '../../machine.ts';
 
 const servers: Server[] = [];
@@ -26,7 +26,10 @@ async function free(): Promise<number> {
   return port;
 }
 
-const wishes = (wanted: Record<string, number>, more: Partial<PortWishes> = {}): PortWishes => ({
+const wishes = (
+  wanted: Record<string, number>,
+  more: Partial<PortRequests> = {},
+): PortRequests => ({
   title: 'kubo',
   wanted,
   last: null,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { daemonMistakes } from '../../../src/daemons/options.ts';
+import { daemonIssues } from '../../../src/daemons/options.ts';
 import { modeOfRole } from '../../../src/daemons/role-mode.ts';
 import type { Role } from '../../../src/wire/member.ts';
 
@@ -29,12 +29,12 @@ describe('which of the two of ipfs-cluster runs by role', () => {
   });
 
   test('it is refused where it means nothing', () => {
-    expect(daemonMistakes('ipfs', { mode: 'by-role' })).toEqual([
+    expect(daemonIssues('ipfs', { mode: 'by-role' })).toEqual([
       'daemons.ipfs.mode: by-role is for the two of ipfs-cluster. It takes managed, external, off',
     ]);
     const foreign = { clusterName: 'theirs', bootstrapPeers: ['10.0.0.7:9096'] };
-    const mistakes = daemonMistakes(follow, { mode: 'by-role', follow: foreign });
-    expect(mistakes.join()).toContain('with follow it takes managed');
-    expect(daemonMistakes(service, { mode: 'by-role' })).toEqual([]);
+    const issues = daemonIssues(follow, { mode: 'by-role', follow: foreign });
+    expect(issues.join()).toContain('with follow it takes managed');
+    expect(daemonIssues(service, { mode: 'by-role' })).toEqual([]);
   });
 });

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { type DaemonType, type DaemonView, daemonTypes } from '../../../src/daemons/api.ts';
 import { offView } from '../../../src/daemons/off-daemon.ts';
-import { createDaemonJudge, isRequired } from '../../../src/health/daemon-health.ts';
+import { createDaemonEvaluator, isRequired } from '../../../src/health/daemon-health.ts';
 import { daemonComponent } from '../../../src/health/rules/daemon-score.ts';
 
 const running = (type: DaemonType, more: Partial<DaemonView> = {}): DaemonView => ({
@@ -20,13 +20,17 @@ const finding = {
   facts: {},
   problems: [],
 };
-const scoreOf = (view: DaemonView, nowMs = 0, judge = createDaemonJudge()): number | undefined => {
+const scoreOf = (
+  view: DaemonView,
+  nowMs = 0,
+  judge = createDaemonEvaluator(),
+): number | undefined => {
   const [health] = judge.judge([view], 'master', nowMs);
   return health && daemonComponent(health.facts, nowMs).score;
 };
 
 test('what is off is not judged, what a person stopped is shown and not judged', () => {
-  const judge = createDaemonJudge();
+  const judge = createDaemonEvaluator();
   expect(judge.judge(daemonTypes.map(offView), 'master', 0)).toEqual([]);
   const stopped = running('ipfs', { desired: 'stopped', state: 'stopped' });
   expect(judge.judge([stopped], 'master', 0)).toMatchObject([{ judged: false }]);
@@ -46,14 +50,14 @@ test('stillness counts by the phase that the adapter names', () => {
     phase: string,
     height: string,
     ms: number,
-    judge: ReturnType<typeof createDaemonJudge>,
+    judge: ReturnType<typeof createDaemonEvaluator>,
   ) =>
     scoreOf(
       running('lotus', { finding: { ...finding, progress: height, facts: { phase } } }),
       ms,
       judge,
     );
-  const judge = createDaemonJudge();
+  const judge = createDaemonEvaluator();
   expect(at('following', '5', 0, judge)).toBe(100);
   expect(at('following', '5', 121_000, judge)).toBe(40);
   expect(at('following', '6', 122_000, judge)).toBe(100);

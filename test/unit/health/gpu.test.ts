@@ -3,7 +3,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { createGpuLook, gpusOf } from '../../../src/health/gpu.ts';
+import { createGpuProbe, gpusOf } from '../../../src/health/gpu.ts';
 
 const mebibyte = 1024 * 1024;
 const a100 = {
@@ -31,12 +31,12 @@ test('asks the program, and no more where there is none', async () => {
   const program = join(dir, 'nvidia-smi');
   writeFileSync(program, '#!/bin/sh\necho "NVIDIA A100-PCIE-40GB, 40960, 40000, 960"\n');
   chmodSync(program, 0o755);
-  const look = createGpuLook(program);
+  const look = createGpuProbe(program);
   expect(look.read()).toBeNull();
   await vi.waitFor(
     () => expect(look.read()).toEqual({ gpu_count: 1, gpu_devices: [a100] }),
     60_000,
   );
-  expect(createGpuLook(join(dir, 'absent')).read()).toBeNull();
+  expect(createGpuProbe(join(dir, 'absent')).read()).toBeNull();
   rmSync(dir, { recursive: true });
 });

@@ -1,13 +1,13 @@
 /** Words about the own health leave one by one, and news stays news. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createSpeaker } from '../../../src/health/publisher.ts';
+import { createPublisher } from '../../../src/health/publisher.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 function build(members = 5, doubt = 0) {
   const words: { atMs: number; again: boolean }[] = [];
-  const speaker = createSpeaker({
+  const publisher = createPublisher({
     nowMs: () => Date.now(),
     members: () => members,
     doubt: () => doubt,
@@ -17,16 +17,16 @@ function build(members = 5, doubt = 0) {
     },
   });
   const startMs = Date.now();
-  return { words, speaker };
+  return { words, publisher };
 }
 
 test('what is asked for within a moment is said once, as news if any of it was', () => {
-  const { words, speaker } = build();
-  speaker.soon(false);
-  speaker.soon();
+  const { words, publisher } = build();
+  publisher.soon(false);
+  publisher.soon();
   vi.advanceTimersByTime(10);
-  speaker.soon(false);
-  speaker.soon(false);
+  publisher.soon(false);
+  publisher.soon(false);
   vi.advanceTimersByTime(1000);
   expect(words).toEqual([
     { atMs: 0, again: false },
@@ -35,10 +35,10 @@ test('what is asked for within a moment is said once, as news if any of it was',
 });
 
 test('the last word is news, and nothing follows it', async () => {
-  const { words, speaker } = build();
-  speaker.soon(false);
-  await speaker.end();
-  speaker.soon();
+  const { words, publisher } = build();
+  publisher.soon(false);
+  await publisher.end();
+  publisher.soon();
   vi.advanceTimersByTime(1000);
   expect(words).toEqual([{ atMs: 0, again: false }]);
 });
@@ -49,9 +49,9 @@ test.each([
   [100, 0, 12],
   [100, 8, 4],
 ])('one of %i members with doubt %i that never stops asking', (members, doubt, most) => {
-  const { words, speaker } = build(members, doubt);
+  const { words, publisher } = build(members, doubt);
   for (let ms = 0; ms < 60_000; ms += 20) {
-    speaker.soon();
+    publisher.soon();
     vi.advanceTimersByTime(20);
   }
   // The first ones leave as soon as ever: a single death is told at once.

@@ -3,10 +3,10 @@ import { connect } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { createStatusPort, type StatusPort } from '../../../src/http/server.ts';
+import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
 import { createFakeAgent, token } from './fake-agent.ts';
 
-const opened: StatusPort[] = [];
+const opened: HttpServer[] = [];
 afterEach(async () => {
   vi.useRealTimers();
   for (const port of opened.splice(0)) await port.close();
@@ -17,7 +17,7 @@ async function open(host = '127.0.0.1') {
   const onBug = (error: unknown): void => {
     throw error;
   };
-  const port = createStatusPort(agent, { host, port: 0, names: [], version: '0', onBug });
+  const port = createHttpServer(agent, { host, port: 0, names: [], version: '0', onBug });
   opened.push(port);
   return { agent, at: (await port.listen()).port };
 }

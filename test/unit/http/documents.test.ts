@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { problemKinds } from '../../../src/http/problem.ts';
-import { createStatusPort } from '../../../src/http/server.ts';
+import { createHttpServer } from '../../../src/http/server.ts';
 import { createFakeAgent } from './fake-agent.ts';
 
 const text = readFileSync(new URL('../../../docs/status-api.md', import.meta.url), 'utf8');
 
 test('docs/status-api.md names every path', async () => {
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
-  const port = createStatusPort(createFakeAgent(), options);
+  const port = createHttpServer(createFakeAgent(), options);
   for (const { url } of port.routes) {
     const shown = url.startsWith('/api/dashboard/') ? '/api/dashboard/...' : url;
     expect(text, url).toContain(shown.replace('{*path}', '{path}'));

@@ -5,10 +5,10 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { readFastHead } from '../../../src/http/fast-request.ts';
-import { createStatusPort, type StatusPort } from '../../../src/http/server.ts';
+import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
 import { createFakeAgent, type FakeAgent, token } from './fake-agent.ts';
 
-const opened: StatusPort[] = [];
+const opened: HttpServer[] = [];
 afterEach(async () => {
   for (const port of opened.splice(0)) await port.close();
 });
@@ -17,7 +17,7 @@ async function open(role?: Parameters<typeof createFakeAgent>[0]) {
   const agent: FakeAgent = createFakeAgent(role);
   const bugs: unknown[] = [];
   const onBug = (error: unknown): void => void bugs.push(error);
-  const port = createStatusPort(agent, {
+  const port = createHttpServer(agent, {
     ...{ host: '127.0.0.1', port: 0, names: [], version: '0.0.0', onBug },
   });
   opened.push(port);
@@ -249,7 +249,7 @@ describe('connections', () => {
   test('who sends without reading is read no further', async () => {
     const agent = createFakeAgent();
     const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
-    const port = createStatusPort(agent, options);
+    const port = createHttpServer(agent, options);
     opened.push(port);
     let taken: () => void = () => undefined;
     const caller = Object.assign(

@@ -1,17 +1,17 @@
 /** Status ports of fake agents, closed after each test of the file that asks for them. */
 import { afterEach } from 'vitest';
-import { createStatusPort, type StatusPort } from '../../../src/http/server.ts';
+import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
 import { createFakeAgent } from './fake-agent.ts';
 
 export function openPorts() {
-  const open: StatusPort[] = [];
+  const open: HttpServer[] = [];
   afterEach(async () => {
     for (const port of open.splice(0)) await port.close();
   });
   return () => {
     const agent = createFakeAgent();
     const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
-    const port = createStatusPort(agent, options);
+    const port = createHttpServer(agent, options);
     open.push(port);
     return { agent, port };
   };

@@ -2,10 +2,10 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { AgentError, type ErrorCode } from '../../../src/base/error.ts';
 import { createAccess } from '../../../src/http/access.ts';
 import { problemKinds } from '../../../src/http/problem.ts';
-import { createStatusPort, type StatusPort } from '../../../src/http/server.ts';
+import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
 import { createFakeAgent, token } from './fake-agent.ts';
 
-const open: StatusPort[] = [];
+const open: HttpServer[] = [];
 afterEach(async () => {
   for (const port of open.splice(0)) await port.close();
 });
@@ -15,7 +15,7 @@ function portOf(
   options: { host?: string; names?: string[]; openProbes?: boolean } = {},
 ) {
   const bugs: unknown[] = [];
-  const port = createStatusPort(agent, {
+  const port = createHttpServer(agent, {
     ...{ host: '127.0.0.1', names: [], ...options },
     port: 0,
     version: '0.0.0-test',
@@ -484,7 +484,7 @@ test('metrics hold those of the agent and of the port', async () => {
 test('a port in use is named', async () => {
   const first = portOf().port;
   const { port } = await first.listen();
-  const second = createStatusPort(createFakeAgent(), {
+  const second = createHttpServer(createFakeAgent(), {
     host: '127.0.0.1',
     port,
     names: [],

@@ -30,7 +30,7 @@ export interface Node extends Heard {
   readonly handlers: MeshHandlers;
 }
 
-export interface Flock {
+export interface Cluster {
   node(overrides?: Partial<MeshHandlers>, options?: Partial<MeshOptions>): Promise<Node>;
   folder(): Promise<string>;
   stop(): Promise<void>;
@@ -38,7 +38,7 @@ export interface Flock {
 
 let seed = 1;
 
-export function createFlock(): Flock {
+export function createCluster(): Cluster {
   const nodes: Node[] = [];
   const folders: string[] = [];
   const folder = async (): Promise<string> => {

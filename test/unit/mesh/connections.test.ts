@@ -9,17 +9,17 @@ import { createHost, type Host } from '../../../src/mesh/host.ts';
 import { updateWindowLazily } from '../../../src/mesh/lazy-window.ts';
 import { encodeGossip } from '../../../src/wire/gossip.ts';
 import { onlyNetworkKey } from '../../../src/wire/network-key.ts';
-import { createFlock, type Flock, peerOf, testKey, until } from './cluster.ts';
+import { type Cluster, createCluster, peerOf, testKey, until } from './cluster.ts';
 import { loseNextConnect, onCard, silentAddresses, silentNetwork } from './network.ts';
 
-let flock: Flock;
+let cluster: Cluster;
 const hosts: Host[] = [];
 beforeEach(() => {
-  flock = createFlock();
+  cluster = createCluster();
 });
 afterEach(async () => {
   await Promise.all(hosts.splice(0).map((host) => host.stop()));
-  await flock.stop();
+  await cluster.stop();
 });
 
 /** A peer of the network that speaks none of our protocols. */
@@ -34,8 +34,8 @@ async function stranger(...listen: string[]): Promise<Host> {
 
 test('two nodes that dial each other at once end with a link and report it once', async () => {
   for (let round = 0; round < 5; round++) {
-    const a = await flock.node();
-    const b = await flock.node();
+    const a = await cluster.node();
+    const b = await cluster.node();
     const dial = (from: typeof a, to: typeof a) =>
       from.mesh.dial(to.mesh.addresses()[0] ?? '', { timeoutMs: 30_000 });
     await Promise.all([dial(a, b), dial(b, a)]);
@@ -50,7 +50,7 @@ test('two nodes that dial each other at once end with a link and report it once'
 });
 
 test('closing a surplus connection is not a closed link; closing the last one is', async () => {
-  const node = await flock.node();
+  const node = await cluster.node();
   const host = await stranger();
   const target = multiaddr(node.mesh.addresses()[0] ?? '');
   const first = await host.dial(target);
@@ -67,7 +67,7 @@ test('closing a surplus connection is not a closed link; closing the last one is
 test('200 connects and disconnects leave no connection, stream or line behind', {
   timeout: 300_000,
 }, async () => {
-  const node = await flock.node();
+  const node = await cluster.node();
   const host = await stranger();
   const target = multiaddr(node.mesh.addresses()[0] ?? '');
   for (let cycle = 0; cycle < 200; cycle++) {
@@ -81,7 +81,7 @@ test('200 connects and disconnects leave no connection, stream or line behind', 
 });
 
 test('garbage on our protocols ends the stream and nothing else', async () => {
-  const node = await flock.node();
+  const node = await cluster.node();
   const host = await stranger();
   const connection = await host.dial(multiaddr(node.mesh.addresses()[0] ?? ''));
   for (const protocol of ['frame', 'call', 'bytes']) {
@@ -104,7 +104,7 @@ test('garbage on our protocols ends the stream and nothing else', async () => {
 });
 
 test('gossip that is garbage, of an unknown topic or said before changes nothing', async () => {
-  const node = await flock.node();
+  const node = await cluster.node();
   const host = await stranger();
   const { pubsub } = host.services;
   const topic = '/bellwether/1/health';
@@ -152,7 +152,7 @@ test.each(['is stopped', 'is killed'])(
 );
 
 test('streams of the installed yamux can be spared their window updates', async () => {
-  const node = await flock.node();
+  const node = await cluster.node();
   const host = await stranger();
   const connection = await host.dial(multiaddr(node.mesh.addresses()[0] ?? ''));
   const stream = await connection.newStream('/bellwether/frame/1');
@@ -161,15 +161,15 @@ test('streams of the installed yamux can be spared their window updates', async 
 });
 
 test('a taken port is one clear error', async () => {
-  const node = await flock.node();
+  const node = await cluster.node();
   const [address = ''] = node.mesh.addresses();
   const listen = [address.replace(/\/p2p\/.*/, '')];
-  await expect(flock.node({}, { listen })).rejects.toMatchObject({ code: 'port-in-use' });
+  await expect(cluster.node({}, { listen })).rejects.toMatchObject({ code: 'port-in-use' });
 });
 
 test('another network key is told to both sides; a knock on the port is no attempt', async () => {
-  const node = await flock.node();
-  const other = await flock.node({}, { networkKey: '2e'.repeat(32) });
+  const node = await cluster.node();
+  const other = await cluster.node({}, { networkKey: '2e'.repeat(32) });
   const address = node.mesh.addresses()[0] ?? '';
   const port = Number(/tcp\/(\d+)/.exec(address)?.[1]);
   const knock = connect({ host: '127.0.0.1', port });
@@ -181,7 +181,7 @@ test('another network key is told to both sides; a knock on the port is no attem
   });
   await until(() => node.failed.length > 0);
   expect(node.failed).toEqual([expect.stringContaining('/ip4/127.0.0.1/tcp/')]);
-  const friend = await flock.node();
+  const friend = await cluster.node();
   await friend.mesh.dial(address, { timeoutMs: 30_000 });
   await friend.mesh.stop();
   await until(() => node.mesh.links().every(({ connected }) => !connected));
@@ -192,12 +192,12 @@ test('a public address on the network card is told to others; an announced one r
   const card = onCard('5.9.0.1');
   try {
     const listen = ['/ip4/0.0.0.0/tcp/0'];
-    const { mesh } = await flock.node({}, { listen });
+    const { mesh } = await cluster.node({}, { listen });
     expect(mesh.addresses()).toEqual([
       expect.stringMatching(`^/ip4/5\\.9\\.0\\.1/tcp/\\d+/p2p/${mesh.peerId}$`),
     ]);
     const announce = ['/dns4/a.example/tcp/4101'];
-    const { mesh: behindNat } = await flock.node({}, { listen, announce });
+    const { mesh: behindNat } = await cluster.node({}, { listen, announce });
     expect(behindNat.addresses()).toEqual([`${announce}/p2p/${behindNat.peerId}`]);
   } finally {
     card.mockRestore();
@@ -207,8 +207,8 @@ test('a public address on the network card is told to others; an announced one r
 test("silent addresses of a peer don't keep a dial from the one that answers", async () => {
   const network = silentNetwork();
   try {
-    const a = await flock.node();
-    const b = await flock.node();
+    const a = await cluster.node();
+    const b = await cluster.node();
     const known = peerOf(b);
     a.mesh.setPeers([peerOf(a), { ...known, addresses: [...silentAddresses, ...known.addresses] }]);
     await until(() => b.links.length > 0, 10_000);
@@ -218,7 +218,7 @@ test("silent addresses of a peer don't keep a dial from the one that answers", a
 });
 
 test('a lost request to connect is repeated, and taken for no other network key', async () => {
-  const [a, b] = [await flock.node(), await flock.node()];
+  const [a, b] = [await cluster.node(), await cluster.node()];
   const network = loseNextConnect();
   const found = a.mesh.dial(b.mesh.addresses()[0] ?? '', { timeoutMs: 30_000 });
   expect(await found.finally(() => network.mockRestore())).toBe(b.mesh.peerId);
@@ -227,7 +227,7 @@ test('a lost request to connect is repeated, and taken for no other network key'
 test('an address that stays silent is given up early: the others of a join token wait for it', async () => {
   const network = silentNetwork();
   try {
-    const { mesh } = await flock.node();
+    const { mesh } = await cluster.node();
     const dialled = mesh.dial(silentAddresses[0] ?? '', { timeoutMs: 8000 });
     await expect(dialled).rejects.toMatchObject({ code: 'unavailable' });
     expect(network).toHaveBeenCalledTimes(2);
@@ -237,8 +237,8 @@ test('an address that stays silent is given up early: the others of a join token
 });
 
 test('an address of another machine that is an own one here is not dialled', async () => {
-  const node = await flock.node();
-  const gone = await flock.node();
+  const node = await cluster.node();
+  const gone = await cluster.node();
   const known = peerOf(gone);
   await gone.mesh.stop();
   // Everybody listens on loopback, or a bridge of containers, by the same address.

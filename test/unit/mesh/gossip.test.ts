@@ -72,14 +72,14 @@ const health = (score: number): Uint8Array =>
 
 /** Records of `count` strangers, held by both. */
 async function tellBoth(a: Node, b: Node, count: number): Promise<Records[]> {
-  const speakers: Records[] = [];
+  const publishers: Records[] = [];
   for (let i = 0; i < count; i++) {
-    const speaker = recordsOf(await generateKeyPair('Ed25519'));
-    const said = await speaker.say('health', health(80));
+    const publisher = recordsOf(await generateKeyPair('Ed25519'));
+    const said = await publisher.say('health', health(80));
     for (const { records } of [a, b]) expect((await records.offer(said)).verdict).toBe('new');
-    speakers.push(speaker);
+    publishers.push(publisher);
   }
-  return speakers;
+  return publishers;
 }
 
 async function pair(knows?: (name: string) => boolean, aheadMs = 0): Promise<[Node, Node]> {
@@ -92,9 +92,9 @@ async function pair(knows?: (name: string) => boolean, aheadMs = 0): Promise<[No
 
 test('both sides get what the other has newer, in two requests', async () => {
   const [a, b] = await pair();
-  const speakers = await tellBoth(a, b, 20);
-  await a.records.offer((await speakers[3]?.say('health', health(70))) ?? new Uint8Array());
-  await b.records.offer((await speakers[9]?.say('health', health(60))) ?? new Uint8Array());
+  const publishers = await tellBoth(a, b, 20);
+  await a.records.offer((await publishers[3]?.say('health', health(70))) ?? new Uint8Array());
+  await b.records.offer((await publishers[9]?.say('health', health(60))) ?? new Uint8Array());
   await a.records.say('health', health(90));
   await a.gossiper.catchUp();
   expect(a.asked.map(({ name }) => name)).toEqual(['mesh.summary', 'mesh.sync']);

@@ -8,15 +8,15 @@ import type { Clash } from '../../../src/mesh/api.ts';
 import { createInstances, type Instances } from '../../../src/mesh/instances.ts';
 import {
   clashRequest,
-  decodeInstanceWord,
+  decodeInstanceStatement,
   encodeInstance,
   instanceRequest,
   provesClash,
 } from '../../../src/wire/instance.ts';
-import { acquaint, createFlock, type Flock, peerOf, until } from './cluster.ts';
+import { acquaint, type Cluster, createCluster, peerOf, until } from './cluster.ts';
 
-let flock: Flock | null = null;
-afterEach(() => flock?.stop());
+let cluster: Cluster | null = null;
+afterEach(() => cluster?.stop());
 
 interface Line {
   readonly to: Instances;
@@ -122,7 +122,7 @@ test('nobody is made to believe in a clash by words of another key or of another
   const [a, b, c] = [run(twin), run(twin), run(twin)];
   const liar = run(witness);
   const word = async (of: Instances, met: string | null) =>
-    decodeInstanceWord(await of.answer('x', instanceRequest, encodeInstance({ met })));
+    decodeInstanceStatement(await of.answer('x', instanceRequest, encodeInstance({ met })));
   for (const other of [
     await word(liar, a.id), // signed by the liar's own key
     await word(b, c.id), // names another run
@@ -161,17 +161,17 @@ test('only words that name each other overlap', () => {
 });
 
 test('a folder that was copied: all three hear of it over the network; a restart is silent', async () => {
-  flock = createFlock();
-  const [a, b] = [await flock.node(), await flock.node()];
+  cluster = createCluster();
+  const [a, b] = [await cluster.node(), await cluster.node()];
   await acquaint([a, b]);
   await a.mesh.stop();
   await until(() => b.mesh.links().every(({ connected }) => !connected));
-  const copy = await flock.folder();
+  const copy = await cluster.folder();
   await cp(a.dir, copy, { recursive: true });
-  const again = await flock.node({}, { dir: a.dir });
+  const again = await cluster.node({}, { dir: a.dir });
   again.mesh.setPeers([peerOf(again), peerOf(b)]);
   await until(() => again.mesh.links().every(({ connected }) => connected));
-  const twin = await flock.node({}, { dir: copy });
+  const twin = await cluster.node({}, { dir: copy });
   expect([again, b].flatMap(({ clashes }) => clashes)).toEqual([]);
   twin.mesh.setPeers([peerOf(twin), peerOf(b)]);
   const peer = a.mesh.peerId;

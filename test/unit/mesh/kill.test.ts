@@ -5,18 +5,18 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { encodeGossip } from '../../../src/wire/gossip.ts';
-import { createFlock, type Flock, type Node, peerOf, until } from './cluster.ts';
+import { type Cluster, createCluster, type Node, peerOf, until } from './cluster.ts';
 
 const program = fileURLToPath(new URL('./peer-process.ts', import.meta.url));
 
-let flock: Flock;
+let cluster: Cluster;
 const children: ChildProcess[] = [];
 beforeEach(() => {
-  flock = createFlock();
+  cluster = createCluster();
 });
 afterEach(async () => {
   for (const child of children.splice(0)) child.kill('SIGKILL');
-  await flock.stop();
+  await cluster.stop();
 });
 
 interface Peer {
@@ -51,8 +51,8 @@ const portOf = (peer: Peer): number => Number(/\/tcp\/(\d+)/.exec(peer.addresses
 
 /** Kills a linked peer; how long after that the second redial had failed. */
 async function noticedAfterMs(): Promise<number> {
-  const node = await flock.node();
-  const dir = await flock.folder();
+  const node = await cluster.node();
+  const dir = await cluster.folder();
   const peer = await spawnPeer(dir);
   meet(node, peer);
   await until(() => node.links.some(({ change }) => change === 'opened'));
@@ -87,8 +87,8 @@ test('a killed peer is reported closed, then two failed redials, within millisec
 test('a peer that comes back with the same key is linked and hears gossip again', {
   timeout: 300_000,
 }, async () => {
-  const node = await flock.node();
-  const dir = await flock.folder();
+  const node = await cluster.node();
+  const dir = await cluster.folder();
   let peer = await spawnPeer(dir);
   const port = portOf(peer);
   meet(node, peer);
@@ -114,8 +114,8 @@ test('a peer that comes back with the same key is linked and hears gossip again'
 test('killing peers while frames, requests and streams are under way leaks and crashes nothing', {
   timeout: 300_000,
 }, async () => {
-  const node = await flock.node();
-  const dir = await flock.folder();
+  const node = await cluster.node();
+  const dir = await cluster.folder();
   const chunk = Buffer.alloc(64 * 1024, 1);
   async function* endless() {
     for (;;) yield chunk;

@@ -4,21 +4,21 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { frameProtocol } from '../../../src/mesh/peer-streams.ts';
 import { decodeGossip, encodeGossip } from '../../../src/wire/gossip.ts';
-import { acquaint, createFlock, type Flock, peerOf, until } from './cluster.ts';
+import { acquaint, type Cluster, createCluster, peerOf, until } from './cluster.ts';
 
-let flock: Flock;
+let cluster: Cluster;
 beforeEach(() => {
-  flock = createFlock();
+  cluster = createCluster();
 });
-afterEach(() => flock.stop());
+afterEach(() => cluster.stop());
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 const text = (body: Uint8Array): string => Buffer.from(body).toString();
 
 describe('frames', () => {
   test('arrive in order, from the moment that the link is reported', async () => {
-    const a = await flock.node();
-    const b = await flock.node();
+    const a = await cluster.node();
+    const b = await cluster.node();
     await acquaint([a, b]);
     for (let i = 0; i < 1000; i++) expect(a.mesh.send(b.mesh.peerId, bytes(`f${i}`))).toBe(true);
     await until(() => b.frames.length === 1000);
@@ -29,8 +29,8 @@ describe('frames', () => {
   });
 
   test('make no layer below them tell what nobody listens to', async () => {
-    const a = await flock.node();
-    const b = await flock.node();
+    const a = await cluster.node();
+    const b = await cluster.node();
     await acquaint([a, b]);
     a.mesh.send(b.mesh.peerId, bytes('opens the stream'));
     await until(() => b.frames.length === 1);
@@ -54,8 +54,8 @@ describe('frames', () => {
 
   test('of a stranger are short: what it announces and never ends is kept here', async () => {
     const known = new Set<string>();
-    const a = await flock.node();
-    const b = await flock.node({ knows: (peer) => known.has(peer) });
+    const a = await cluster.node();
+    const b = await cluster.node({ knows: (peer) => known.has(peer) });
     await acquaint([a, b]);
     const [small, large] = [new Uint8Array(100_000), new Uint8Array(200_000)];
     const asked = (body: Uint8Array) =>
@@ -67,14 +67,14 @@ describe('frames', () => {
   });
 
   test('to a peer that is not connected are dropped and counted', async () => {
-    const a = await flock.node();
+    const a = await cluster.node();
     expect(a.mesh.send('12D3KooWnobody', bytes('x'))).toBe(false);
     expect(a.mesh.stats().frames_dropped_total).toBe(1);
   });
 
   test('larger than the stream window arrive whole', async () => {
-    const a = await flock.node();
-    const b = await flock.node();
+    const a = await cluster.node();
+    const b = await cluster.node();
     await acquaint([a, b]);
     const big = Buffer.alloc(3 * 1024 * 1024, 7);
     expect(a.mesh.send(b.mesh.peerId, big)).toBe(true);
@@ -87,8 +87,8 @@ describe('frames', () => {
 
 describe('requests', () => {
   test('carry bodies both ways and codes back', async () => {
-    const a = await flock.node();
-    const b = await flock.node({
+    const a = await cluster.node();
+    const b = await cluster.node({
       onRequest: async (from, name, body) => {
         if (name === 'no') throw new AgentError('not-leader', 'ask another');
         if (name === 'bug') throw new TypeError('oops');
@@ -104,8 +104,8 @@ describe('requests', () => {
   });
 
   test('time out, and fail at once when the link closes', async () => {
-    const a = await flock.node();
-    const b = await flock.node({ onRequest: () => new Promise(() => undefined) });
+    const a = await cluster.node();
+    const b = await cluster.node({ onRequest: () => new Promise(() => undefined) });
     await acquaint([a, b]);
     const ask = (timeoutMs: number) =>
       a.mesh.request(b.mesh.peerId, 'slow', bytes(''), { timeoutMs });
@@ -117,8 +117,8 @@ describe('requests', () => {
   });
 
   test('work between peers that know each other only by an address', async () => {
-    const a = await flock.node();
-    const b = await flock.node();
+    const a = await cluster.node();
+    const b = await cluster.node();
     const address = b.mesh.addresses()[0]?.replace(/\/p2p\/.*$/, '') ?? '';
     expect(await a.mesh.dial(address, { timeoutMs: 30_000 })).toBe(b.mesh.peerId);
     const echo = await a.mesh.request(b.mesh.peerId, 'hello', bytes('hi'), { timeoutMs: 30_000 });
@@ -128,7 +128,7 @@ describe('requests', () => {
   });
 
   test('a forwarder that takes connections for nobody is no other network', async () => {
-    const a = await flock.node();
+    const a = await cluster.node();
     const forwarder = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
     await once(forwarder, 'listening');
     const { port } = forwarder.address() as { port: number };
@@ -138,7 +138,7 @@ describe('requests', () => {
   });
 
   test('a node too busy to finish the handshake is no other network', async () => {
-    const a = await flock.node();
+    const a = await cluster.node();
     const taken: Socket[] = [];
     const busy = createServer((socket) => {
       taken.push(socket);
@@ -155,8 +155,8 @@ describe('requests', () => {
   });
 
   test('dialling says whether nobody is there, or another network, or oneself', async () => {
-    const a = await flock.node();
-    const other = await flock.node({}, { networkKey: '2e'.repeat(32) });
+    const a = await cluster.node();
+    const other = await cluster.node({}, { networkKey: '2e'.repeat(32) });
     const bare = (node: typeof a) => node.mesh.addresses()[0]?.replace(/\/p2p\/.*$/, '') ?? '';
     const dial = (address: string) => a.mesh.dial(address, { timeoutMs: 2000 });
     await expect(dial('/ip4/127.0.0.1/tcp/1')).rejects.toMatchObject({ code: 'unavailable' });
@@ -169,8 +169,8 @@ describe('requests', () => {
 describe('byte streams', () => {
   test('deliver header and bytes and wait for the taker', async () => {
     const taken = { header: '', bytes: 0, sum: 0 };
-    const a = await flock.node();
-    const b = await flock.node({
+    const a = await cluster.node();
+    const b = await cluster.node({
       onStream: async (_from, name, header, source) => {
         taken.header = `${name}:${text(header)}`;
         for await (const chunk of source) {
@@ -190,8 +190,8 @@ describe('byte streams', () => {
   });
 
   test('bring the code of a refusal back and end the source', async () => {
-    const a = await flock.node();
-    const b = await flock.node({
+    const a = await cluster.node();
+    const b = await cluster.node({
       onStream: async () => {
         throw new AgentError('disk-full', 'no room');
       },
@@ -212,8 +212,8 @@ describe('byte streams', () => {
   });
 
   test('left early by the taker are no success at the sender', async () => {
-    const a = await flock.node();
-    const b = await flock.node({
+    const a = await cluster.node();
+    const b = await cluster.node({
       onStream: async (_from, _name, _header, source) => {
         for await (const _ of source) break;
       },
@@ -229,8 +229,8 @@ describe('byte streams', () => {
 
   test('that break off are an error at the taker, never a short success', async () => {
     let outcome = 'none';
-    const a = await flock.node();
-    const b = await flock.node({
+    const a = await cluster.node();
+    const b = await cluster.node({
       onStream: async (_from, _name, _header, source) => {
         try {
           for await (const _ of source) outcome = 'started';
@@ -266,13 +266,13 @@ describe('gossip', () => {
     });
 
   test('a lone node publishes into the void and counts it', async () => {
-    const a = await flock.node();
+    const a = await cluster.node();
     await a.mesh.publish('members', member('a'));
     expect(a.mesh.stats().publish_no_peers_total).toBe(1);
   });
 
   test('reaches everybody, once, from whoever said it', async () => {
-    const nodes = [await flock.node(), await flock.node(), await flock.node()];
+    const nodes = [await cluster.node(), await cluster.node(), await cluster.node()];
     await acquaint(nodes);
     const [a, b, c] = nodes;
     if (!a || !b || !c) throw new Error('three nodes');
@@ -291,10 +291,10 @@ describe('gossip', () => {
   });
 
   test('said before anybody was there arrives by exchange, also through a third', async () => {
-    const a = await flock.node();
+    const a = await cluster.node();
     await a.mesh.publish('members', member('early'));
-    const b = await flock.node();
-    const c = await flock.node();
+    const b = await cluster.node();
+    const c = await cluster.node();
     await a.mesh.dial(b.mesh.addresses()[0] ?? '', { timeoutMs: 30_000 });
     await c.mesh.dial(b.mesh.addresses()[0] ?? '', { timeoutMs: 30_000 });
     await until(() => c.gossip.length === 1, 20_000);
@@ -303,8 +303,8 @@ describe('gossip', () => {
 });
 
 test('the links are listed with direction and round trip', async () => {
-  const a = await flock.node();
-  const b = await flock.node();
+  const a = await cluster.node();
+  const b = await cluster.node();
   a.mesh.setPeers([peerOf(a), peerOf(b)]);
   await until(() => a.mesh.links()[0]?.connected === true);
   await until(() => a.mesh.links()[0]?.rttMs !== null, 15_000);

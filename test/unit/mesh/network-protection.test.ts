@@ -1,12 +1,12 @@
 import { afterEach, expect, test } from 'vitest';
-import { acquaint, createFlock, until } from './cluster.ts';
+import { acquaint, createCluster, until } from './cluster.ts';
 
-const flock = createFlock();
-afterEach(() => flock.stop());
+const cluster = createCluster();
+afterEach(() => cluster.stop());
 
 test('large frames over many connections at once do not wear the cipher out', async () => {
   const nodes = [];
-  for (let i = 0; i < 5; i++) nodes.push(await flock.node());
+  for (let i = 0; i < 5; i++) nodes.push(await cluster.node());
   await acquaint(nodes);
   const [a, ...others] = nodes;
   const big = Buffer.alloc(4 * 1024 * 1024 - 1, 5);

@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { nextIncarnation } from '../../../src/mesh/identity.ts';
-import { createLaterRuns } from '../../../src/mesh/newer-incarnations.ts';
+import { createNewerIncarnations } from '../../../src/mesh/newer-incarnations.ts';
 
 function run(take: (atLeast: number) => Promise<number> = async (atLeast) => atLeast) {
   const time = { monoMs: 0 };
   const seen = { suspicions: 0 };
-  const runs = createLaterRuns({
+  const runs = createNewerIncarnations({
     incarnation: 100,
     take,
     monoMs: () => time.monoMs,

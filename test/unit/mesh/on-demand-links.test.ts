@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { createVisits } from '../../../src/mesh/on-demand-links.ts';
-import { createFlock, type Flock, peerOf, until } from './cluster.ts';
+import { createOnDemandLinks } from '../../../src/mesh/on-demand-links.ts';
+import { type Cluster, createCluster, peerOf, until } from './cluster.ts';
 
 describe('dialling on demand', () => {
   test('one dial at a time, and none soon after a failure', async () => {
     let nowMs = 0;
     let isLinked = false;
     const dials: (() => void)[] = [];
-    const visits = createVisits({
+    const visits = createOnDemandLinks({
       monoMs: () => nowMs,
       connected: () => isLinked,
       dial: () => new Promise((resolve) => dials.push(resolve)),
@@ -29,7 +29,7 @@ describe('dialling on demand', () => {
   });
 
   test('who waits is not kept longer than it wants', async () => {
-    const visits = createVisits({
+    const visits = createOnDemandLinks({
       ...{ monoMs: () => 0, connected: () => false },
       dial: () => new Promise(() => undefined),
     });
@@ -38,14 +38,14 @@ describe('dialling on demand', () => {
 });
 
 describe('on real meshes', () => {
-  let flock: Flock;
+  let cluster: Cluster;
   beforeEach(() => {
-    flock = createFlock();
+    cluster = createCluster();
   });
-  afterEach(() => flock.stop());
+  afterEach(() => cluster.stop());
 
   test('a member that nobody keeps a link to is asked, unless only links count', async () => {
-    const [voter, other] = await Promise.all([flock.node(), flock.node()]);
+    const [voter, other] = await Promise.all([cluster.node(), cluster.node()]);
     voter.mesh.setPeers([peerOf(voter), peerOf(other, false)]);
     const ask = (linkedOnly: boolean) =>
       voter.mesh.request(other.mesh.peerId, 'echo', new Uint8Array([7]), {
@@ -56,7 +56,7 @@ describe('on real meshes', () => {
   });
 
   test('a frame to a voter that this node keeps no link to brings the link about', async () => {
-    const nodes = await Promise.all(Array.from({ length: 8 }, () => flock.node()));
+    const nodes = await Promise.all(Array.from({ length: 8 }, () => cluster.node()));
     const [self, ...others] = nodes;
     if (self === undefined) throw new Error('no node');
     self.mesh.setPeers([peerOf(self, false), ...others.map((node) => peerOf(node))]);

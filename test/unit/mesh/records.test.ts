@@ -11,7 +11,7 @@ const health = (score: number): Uint8Array =>
 
 const refused = new Set<string>();
 
-async function speaker(options: { incarnation?: number; cluster?: string | null } = {}) {
+async function publisher(options: { incarnation?: number; cluster?: string | null } = {}) {
   const privateKey = await generateKeyPair('Ed25519');
   const self = peerIdFromPrivateKey(privateKey).toString();
   const time = { wallMs: 1_000_000_000, monoMs: 0 };
@@ -30,8 +30,8 @@ async function speaker(options: { incarnation?: number; cluster?: string | null 
 }
 
 test('a speaker whose word does not count is neither held nor, later, known', async () => {
-  const a = await speaker();
-  const b = await speaker();
+  const a = await publisher();
+  const b = await publisher();
   const said = await a.records.say('health', health(50));
   refused.add(a.self);
   expect((await b.records.offer(said)).verdict).toBe('refused');
@@ -41,8 +41,8 @@ test('a speaker whose word does not count is neither held nor, later, known', as
 });
 
 test('a relayed record is taken once and only when newer', async () => {
-  const a = await speaker();
-  const b = await speaker();
+  const a = await publisher();
+  const b = await publisher();
   const old = await a.records.say('health', health(50));
   const fresh = await a.records.say('health', health(90));
   expect((await b.records.offer(fresh)).verdict).toBe('new');
@@ -55,17 +55,17 @@ test('a relayed record is taken once and only when newer', async () => {
 });
 
 test('a record replayed an hour later changes nothing, not even in an empty store', async () => {
-  const a = await speaker();
+  const a = await publisher();
   const captured = await a.records.say('health', health(50));
-  const b = await speaker();
+  const b = await publisher();
   b.time.wallMs += recordAgeMsMax + 1;
   expect((await b.records.offer(captured)).verdict).toBe('stale');
   expect(b.records.size).toBe(0);
 });
 
 test('what two relays have counts, although the clock of its speaker is hours behind', async () => {
-  const a = await speaker();
-  const b = await speaker();
+  const a = await publisher();
+  const b = await publisher();
   a.time.wallMs -= 3 * recordAgeMsMax;
   const said = await a.records.say('health', health(50));
   const verdicts: string[] = [];
@@ -76,8 +76,8 @@ test('what two relays have counts, although the clock of its speaker is hours be
 });
 
 test('who left and is back with a clock that is hours behind is heard again', async () => {
-  const a = await speaker();
-  const b = await speaker();
+  const a = await publisher();
+  const b = await publisher();
   expect((await b.records.offer(await a.records.say('health', health(0)))).verdict).toBe('new');
   a.time.wallMs -= 4 * recordAgeMsMax;
   const back = a.restart(2);
@@ -85,9 +85,9 @@ test('who left and is back with a clock that is hours behind is heard again', as
 });
 
 test('a record of another cluster is refused; one from before the join is not', async () => {
-  const a = await speaker({ cluster: 'aa' });
-  const b = await speaker({ cluster: 'bb' });
-  const joiner = await speaker();
+  const a = await publisher({ cluster: 'aa' });
+  const b = await publisher({ cluster: 'bb' });
+  const joiner = await publisher();
   expect((await b.records.offer(await a.records.say('health', health(1)))).verdict).toBe(
     'other-cluster',
   );
@@ -97,8 +97,8 @@ test('a record of another cluster is refused; one from before the join is not', 
 });
 
 test('a changed byte anywhere is malformed or forged', async () => {
-  const a = await speaker();
-  const b = await speaker();
+  const a = await publisher();
+  const b = await publisher();
   const record = await a.records.say('health', health(50));
   for (let at = 0; at < record.length; at++) {
     const changed = Uint8Array.from(record);
@@ -110,9 +110,9 @@ test('a changed byte anywhere is malformed or forged', async () => {
 });
 
 test('nobody speaks for another, whoever signs', async () => {
-  const a = await speaker();
-  const mallory = await speaker();
-  const b = await speaker();
+  const a = await publisher();
+  const mallory = await publisher();
+  const b = await publisher();
   const own = decodeSignedRecord(await mallory.records.say('health', health(1)));
   const statement = encode({ v: 1, ...own.record, from: a.self });
   expect((await b.records.offer(encode([statement, own.signature]))).verdict).toBe('forged');
@@ -121,9 +121,9 @@ test('nobody speaks for another, whoever signs', async () => {
 });
 
 test('two stores agree after one exchange of digests', async () => {
-  const speakers = await Promise.all(Array.from({ length: 6 }, () => speaker()));
-  const [a, b] = [await speaker(), await speaker()];
-  for (const [i, one] of speakers.entries()) {
+  const publishers = await Promise.all(Array.from({ length: 6 }, () => publisher()));
+  const [a, b] = [await publisher(), await publisher()];
+  for (const [i, one] of publishers.entries()) {
     const first = await one.records.say('health', health(1));
     const second = await one.records.say('health', health(2));
     await a.records.offer(i % 2 ? first : second);
@@ -139,34 +139,34 @@ test('two stores agree after one exchange of digests', async () => {
 
 describe('records of members that left an hour ago', () => {
   async function oldStore() {
-    const old = await speaker();
+    const old = await publisher();
     for (let i = 0; i < 130; i++) {
-      const gone = await speaker();
+      const gone = await publisher();
       await old.records.offer(await gone.records.say('health', health(1)));
     }
     old.time.wallMs += 2 * recordAgeMsMax;
     old.time.monoMs += 2 * recordAgeMsMax;
-    const fresh = await speaker();
+    const fresh = await publisher();
     fresh.time.wallMs = old.time.wallMs;
     await old.records.offer(await fresh.records.say('health', health(90)));
-    const newcomer = await speaker();
+    const newcomer = await publisher();
     newcomer.time.wallMs = old.time.wallMs;
     return { old: old.records, fresh: fresh.self, newcomer: newcomer.records };
   }
-  const speakers = (records: Records) => records.digest().map(([, from]) => from);
+  const publishers = (records: Records) => records.digest().map(([, from]) => from);
 
   test('keep nobody from getting the others, whoever asks', async () => {
     const { old, fresh, newcomer } = await oldStore();
     expect(newcomer.missing(old.digest(), 128)).toEqual([['health', fresh]]);
     const offered = old.newerThan(newcomer.digest(), 128);
     for (const record of offered) await newcomer.offer(record);
-    expect(speakers(newcomer)).toEqual([fresh]);
+    expect(publishers(newcomer)).toEqual([fresh]);
     expect(offered).toHaveLength(1);
   });
 
   test('are told to who is heard again and must outbid its own last run', async () => {
-    const back = await speaker();
-    const other = await speaker();
+    const back = await publisher();
+    const other = await publisher();
     await other.records.offer(await back.restart(7).say('health', health(1)));
     other.time.monoMs += 2 * recordAgeMsMax;
     await back.records.say('health', health(2));
@@ -176,7 +176,7 @@ describe('records of members that left an hour ago', () => {
 });
 
 test('own records can be said again, and echoes of them are known', async () => {
-  const a = await speaker();
+  const a = await publisher();
   const said = await a.records.say('health', health(50));
   expect((await a.records.offer(said)).verdict).toBe('known');
   expect(a.records.own()).toHaveLength(1);

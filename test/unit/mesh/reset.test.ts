@@ -1,18 +1,18 @@
 /** Healthy peers whose connection is torn off: both sides redial, and nobody is taken for dead. */
 import { createServer, connect as dialTcp, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createFlock, type Flock, type Node, peerOf, until } from './cluster.ts';
+import { type Cluster, createCluster, type Node, peerOf, until } from './cluster.ts';
 
-let flock: Flock;
+let cluster: Cluster;
 let proxy: Server;
 const sockets = new Set<Socket>();
 beforeEach(() => {
-  flock = createFlock();
+  cluster = createCluster();
 });
 afterEach(async () => {
   for (const socket of sockets) socket.destroy();
   proxy.close();
-  await flock.stop();
+  await cluster.stop();
 });
 
 /** A TCP proxy before `node`; answers the address to dial instead. */
@@ -35,8 +35,8 @@ async function proxied(node: Node): Promise<string> {
 }
 
 test('a reset of a healthy link is closed and opened again, without a failed redial', async () => {
-  const a = await flock.node();
-  const b = await flock.node();
+  const a = await cluster.node();
+  const b = await cluster.node();
   const throughProxy = { ...peerOf(b), addresses: [await proxied(b)] };
   a.mesh.setPeers([peerOf(a), throughProxy]);
   b.mesh.setPeers([peerOf(b), { ...peerOf(a), addresses: [] }]);
@@ -62,8 +62,8 @@ test('a reset of a healthy link is closed and opened again, without a failed red
 });
 
 test('stopping with open links takes little time and says closed to the other side', async () => {
-  const a = await flock.node();
-  const b = await flock.node();
+  const a = await cluster.node();
+  const b = await cluster.node();
   const throughProxy = { ...peerOf(b), addresses: [await proxied(b)] };
   a.mesh.setPeers([peerOf(a), throughProxy]);
   await until(() => a.mesh.links()[0]?.connected === true);

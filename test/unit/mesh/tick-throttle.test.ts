@@ -1,6 +1,6 @@
 /** Work that came in one mass leaves the event loop to others between its pieces. */
 import { expect, test } from 'vitest';
-import { createOneATurn } from '../../../src/mesh/tick-throttle.ts';
+import { createTickThrottle } from '../../../src/mesh/tick-throttle.ts';
 
 test('every piece has a turn of the event loop of its own', async () => {
   let turn = 0;
@@ -8,7 +8,7 @@ test('every piece has a turn of the event loop of its own', async () => {
     turn += 1;
     counting = setImmediate(count);
   });
-  const queue = createOneATurn();
+  const queue = createTickThrottle();
   const pieces = Array.from({ length: 5 }, async () => {
     await queue.turn();
     return turn;

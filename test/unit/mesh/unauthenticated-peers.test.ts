@@ -7,33 +7,35 @@ import { expect, test } from 'vitest';
 import type { Host } from '../../../src/mesh/host.ts';
 import { createLinks } from '../../../src/mesh/links.ts';
 import {
-  overstaying,
-  strangersMax,
-  type Visitor,
+  expired,
+  type UnauthenticatedPeer,
+  unauthenticatedMax,
 } from '../../../src/mesh/unauthenticated-peers.ts';
 
-const visitor = (host: string, open: number, port = 4001): Visitor => ({
+const visitor = (host: string, open: number, port = 4001): UnauthenticatedPeer => ({
   remoteAddr: multiaddr(`/ip4/${host}/tcp/${port}`),
   timeline: { open },
 });
 
 test('whoever shows no certificate for 40 seconds is sent away, a machine that joins is not', () => {
   const [old, young] = [visitor('10.0.0.1', 0), visitor('10.0.0.2', 10_000)];
-  expect(overstaying([old, young], 40_000)).toEqual([]);
-  expect(overstaying([old, young], 40_001)).toEqual([old]);
+  expect(expired([old, young], 40_000)).toEqual([]);
+  expect(expired([old, young], 40_001)).toEqual([old]);
 });
 
 test('a crowd from one address gives way to itself, the oldest first, and to nobody else', () => {
   const single = visitor('10.0.0.2', 0);
-  const crowd = Array.from({ length: strangersMax + 2 }, (_, i) =>
+  const crowd = Array.from({ length: unauthenticatedMax + 2 }, (_, i) =>
     visitor('10.0.0.1', 1 + i, 2000 + i),
   );
-  expect(overstaying([single, ...crowd], 1000)).toEqual(crowd.slice(0, 3));
+  expect(expired([single, ...crowd], 1000)).toEqual(crowd.slice(0, 3));
 });
 
 test('where every stranger has an address of its own the oldest goes', () => {
-  const all = Array.from({ length: strangersMax + 1 }, (_, i) => visitor(`10.0.0.${i}`, 100 - i));
-  expect(overstaying(all, 1000)).toEqual([all.at(-1)]);
+  const all = Array.from({ length: unauthenticatedMax + 1 }, (_, i) =>
+    visitor(`10.0.0.${i}`, 100 - i),
+  );
+  expect(expired(all, 1000)).toEqual([all.at(-1)]);
 });
 
 /** Links over a host of which only the connections are there. */
@@ -70,13 +72,13 @@ function doorOf(members: readonly string[]) {
 test('without a certificate nobody fills the node; members find room, each for a few', () => {
   const { links, turnedAway, come } = doorOf(['m1', 'm2']);
   for (let i = 0; i < 600; i++) come(`stranger${i}`);
-  expect(links.all()).toHaveLength(strangersMax);
-  expect(turnedAway).toHaveLength(600 - strangersMax);
+  expect(links.all()).toHaveLength(unauthenticatedMax);
+  expect(turnedAway).toHaveLength(600 - unauthenticatedMax);
   come('m1');
   for (let i = 0; i < 600; i++) come('m2');
   expect(links.connected('m1')).toBe(true);
-  expect(links.state('m2')?.connections.length).toBeLessThanOrEqual(strangersMax + 8);
-  expect(links.all().length).toBeLessThanOrEqual(strangersMax + 8 + 1);
+  expect(links.state('m2')?.connections.length).toBeLessThanOrEqual(unauthenticatedMax + 8);
+  expect(links.all().length).toBeLessThanOrEqual(unauthenticatedMax + 8 + 1);
 });
 
 test('however many come and go, few are remembered, here and by libp2p', async () => {
@@ -91,6 +93,6 @@ test('however many come and go, few are remembered, here and by libp2p', async (
 
 test('whom this node dialled itself is never sent away', () => {
   const { links, come } = doorOf([]);
-  for (let i = 0; i < 2 * strangersMax; i++) come(`seed${i}`, 'outbound');
-  expect(links.all()).toHaveLength(2 * strangersMax);
+  for (let i = 0; i < 2 * unauthenticatedMax; i++) come(`seed${i}`, 'outbound');
+  expect(links.all()).toHaveLength(2 * unauthenticatedMax);
 });

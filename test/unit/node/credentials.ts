@@ -1,7 +1,7 @@
 /** One authority for the tests, and certificates by it or by a stranger. */
 import { claimsFor, signCertificate } from '../../../src/node/trust/credentials.ts';
 import { generateAuthority } from '../../../src/node/trust/signatures.ts';
-import { type LastRefusal, openTrust, type Trust } from '../../../src/node/trust/verifier.ts';
+import { type LastRefusal, openVerifier, type Verifier } from '../../../src/node/trust/verifier.ts';
 import type { Claims } from '../../../src/wire/certificate.ts';
 import type { Role } from '../../../src/wire/member.ts';
 
@@ -34,13 +34,13 @@ export async function trustOf(
     /** By the log; everybody unless told otherwise. */
     isMember?: (peer: string) => boolean;
   } = {},
-): Promise<Trust> {
+): Promise<Verifier> {
   const { wallMs = () => issuedMs, refusals = [], role = 'worker', unsignedUntil } = options;
   const { isMember = () => true } = options;
-  return openTrust({
+  return openVerifier({
     self,
     clock: { now: () => ({ monoMs: 5, skippedMs: 0 }), wallMs },
-    papers: {
+    credentials: {
       authority: { version: 1, clusterId, trusted: [pair.x], unsignedUntil },
       certificate: await certify(self, { role }),
       secret: null,

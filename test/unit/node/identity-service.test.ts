@@ -4,12 +4,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { createStanding, type StandingDeps } from '../../../src/node/identity-service.ts';
-import type { Runtime } from '../../../src/node/replica/replica.ts';
-import { readPapers, writeAuthority } from '../../../src/node/trust/credentials.ts';
+import {
+  createIdentityService,
+  type IdentityServiceDeps,
+} from '../../../src/node/identity-service.ts';
+import type { Replica } from '../../../src/node/replica/replica.ts';
+import { readCredentials, writeAuthority } from '../../../src/node/trust/credentials.ts';
 import { generateAuthority } from '../../../src/node/trust/signatures.ts';
 import { signSuccession } from '../../../src/node/trust/succession.ts';
-import { openTrust } from '../../../src/node/trust/verifier.ts';
+import { openVerifier } from '../../../src/node/trust/verifier.ts';
 import { certificateLifeMs } from '../../../src/wire/certificate.ts';
 import { type AuthorityPair, encodeEnrolment } from '../../../src/wire/enrolment.ts';
 import { certify, clusterId, issuedMs, pair, trustOf } from './credentials.ts';
@@ -37,18 +40,18 @@ afterEach(() => {
 async function comeBack(authority: AuthorityPair): Promise<string[]> {
   const done: string[] = [];
   const trust = await trustOf('w3', { wallMs: () => wallMs });
-  const papers = {
-    ...{ authority: trust.authorities.papers(), certificate: trust.own().text },
+  const credentials = {
+    ...{ authority: trust.authorities.credentials(), certificate: trust.own().text },
     ...{ secret: null, next: [] },
   };
-  await writeAuthority(dir, papers.authority);
+  await writeAuthority(dir, credentials.authority);
   if (authority !== pair) await trust.authorities.offer(chain);
   const shown = { role: 'master', by: authority, change: fresh } as const;
   await trust.learn('m4', await certify('m4', shown));
   const { promise, resolve } = Promise.withResolvers<void>();
   const nothing = (): void => undefined;
-  const standing = createStanding({
-    ...{ config: { workersMayLead: true }, dir, clock, trust, papers },
+  const standing = createIdentityService({
+    ...{ config: { workersMayLead: true }, dir, clock, trust, credentials },
     ...{ peers: { serve: nothing }, networkKeys: { onTold: nothing } },
     mesh: {
       peerId: 'w3',
@@ -71,8 +74,8 @@ async function comeBack(authority: AuthorityPair): Promise<string[]> {
       done.push(text);
       resolve();
     },
-  } as unknown as StandingDeps);
-  standing.start({} as Runtime);
+  } as unknown as IdentityServiceDeps);
+  standing.start({} as Replica);
   await promise;
   await standing.stop();
   return done;
@@ -84,10 +87,10 @@ test('a master that its log does not name yet certifies a node that was away', a
 
 test('stopped before its log has brought the new authority, it starts again', async () => {
   await comeBack(next);
-  const papers = await readPapers(dir);
-  if (papers === null) throw new Error('the folder holds no papers');
-  const trust = await openTrust({
-    ...{ self: 'w3', clock, papers, onRefused: () => undefined },
+  const credentials = await readCredentials(dir);
+  if (credentials === null) throw new Error('the folder holds no papers');
+  const trust = await openVerifier({
+    ...{ self: 'w3', clock, credentials, onRefused: () => undefined },
     isMember: () => true,
   });
   expect(trust.judge('w3').refusal).toBeNull();

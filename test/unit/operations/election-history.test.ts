@@ -38,7 +38,7 @@ test('why somebody leads is asked of the term in which it leads now', async () =
   const node = {
     // Noted when this leader was first known; it was elected again since.
     leadership: { view: () => ({ leader: 'a', term: 2 }) },
-    runtime: { status: () => ({ leader: 'a', term: 3 }) },
+    replica: { status: () => ({ leader: 'a', term: 3 }) },
     peers: { serve: () => undefined },
     stores: {
       catalog: {

@@ -1,7 +1,7 @@
 /** Trouble is a word for what is wrong, the disk before the engine, and null when nothing is. */
 import { tmpdir } from 'node:os';
 import { expect, test } from 'vitest';
-import { createTrouble } from '../../../src/operations/leader-impairment.ts';
+import { createImpairment } from '../../../src/operations/leader-impairment.ts';
 import { diskFreeBytesMin } from '../../../src/store/disk.ts';
 
 test.each([
@@ -11,7 +11,7 @@ test.each([
   [diskFreeBytesMin - 1, false, false, 'disk-full'],
   [0, true, true, 'disk-full'],
 ])('%d bytes free, content gone: %s, flaps: %s', async (free, gone, flaps, word) => {
-  const trouble = createTrouble({
+  const trouble = createImpairment({
     folder: '/nowhere',
     freeBytes: async () => free,
     contentGone: () => gone,
@@ -22,8 +22,8 @@ test.each([
 
 test('the disk of the folder is asked', async () => {
   const well = { contentGone: () => false, flaps: () => false };
-  const real = createTrouble({ folder: tmpdir(), ...well });
+  const real = createImpairment({ folder: tmpdir(), ...well });
   expect(['disk-full', null]).toContain(await real());
-  const none = createTrouble({ folder: '/does/not/exist', ...well });
+  const none = createImpairment({ folder: '/does/not/exist', ...well });
   await expect(none()).rejects.toThrow(/ENOENT/);
 });

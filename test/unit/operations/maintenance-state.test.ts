@@ -1,17 +1,17 @@
 /** The view of drains and pause follows the catalog, and tells the step machine only what changed. */
 import { expect, test } from 'vitest';
 import type { OperationRecords } from '../../../src/catalog/query-operations.ts';
-import type { Standing } from '../../../src/node/replica/replica.ts';
-import { createStanding } from '../../../src/operations/maintenance-state.ts';
+import type { MaintenanceFlags } from '../../../src/node/replica/replica.ts';
+import { createMaintenanceState } from '../../../src/operations/maintenance-state.ts';
 
 const by = { owner: 'ann', reason: '', sinceMs: 0 };
 
 function bench() {
-  const told: Standing[] = [];
+  const told: MaintenanceFlags[] = [];
   const none: OperationRecords = { drains: [], pause: null, stopping: null };
   const state = { records: none, wallMs: 1000, ownTurns: 0, rounds: 0 };
   const waiting: (() => void)[] = [];
-  const standing = createStanding({
+  const standing = createMaintenanceState({
     self: 'me',
     query: async () => state.records,
     wallMs: () => state.wallMs,
@@ -43,7 +43,7 @@ test('what changes is told once', async () => {
   const second = next();
   const pause = { ...by, expiresAtMs: 5000 };
   state.records = { drains: [{ peer: 'me', ...by }], pause, stopping: null };
-  standing.poke();
+  standing.trigger();
   await second;
   expect(told.at(-1)).toEqual({ draining: true, paused: true, trouble: null });
   expect([standing.isDraining('me'), standing.isDraining('you')]).toEqual([true, false]);
@@ -72,7 +72,7 @@ test('a turn to stop that this node has is told at every look, another one never
   const second = next();
   const pause = { ...by, expiresAtMs: null };
   state.records = { drains: [], pause, stopping: { peer: 'me', version: 8, forMs: 1000 } };
-  standing.poke();
+  standing.trigger();
   await second;
   await standing.stop();
   expect(state.ownTurns).toBeGreaterThan(0);

@@ -7,12 +7,12 @@ import type { Command } from '../../../src/wire/command.ts';
 import type { HealthGossip } from '../../../src/wire/health-record.ts';
 import { networkKeyFingerprint } from '../../../src/wire/network-key.ts';
 
-type Said = HealthGossip['networkKeys'];
+type Published = HealthGossip['networkKeys'];
 const [a, b] = ['a1'.repeat(32), 'b2'.repeat(32)] as [string, string];
 const [pa, pb] = [networkKeyFingerprint(a), networkKeyFingerprint(b)];
-const onA: Said = { accepts: [pa], sends: pa, file: null };
-const acceptsB: Said = { accepts: [pa, pb], sends: pa, file: null };
-const onB: Said = { accepts: [pa, pb], sends: pb, file: null };
+const onA: Published = { accepts: [pa], sends: pa, file: null };
+const acceptsB: Published = { accepts: [pa, pb], sends: pa, file: null };
+const onB: Published = { accepts: [pa, pb], sends: pb, file: null };
 const row = (key: string, state: NetworkKeyRecord['state']): NetworkKeyRecord => ({
   ...{ fingerprint: networkKeyFingerprint(key), key, cluster: 'c', state },
   ...{ atIndex: 1, sinceMs: 0, owner: 'ann' },
@@ -21,7 +21,7 @@ const row = (key: string, state: NetworkKeyRecord['state']): NetworkKeyRecord =>
 function setUp() {
   const world = {
     records: [] as NetworkKeyRecord[],
-    said: { m: onA, w: onA } as Record<string, Said>,
+    said: { m: onA, w: onA } as Record<string, Published>,
     states: { m: 'alive', w: 'alive' } as Record<string, MemberState>,
     decides: true,
   };

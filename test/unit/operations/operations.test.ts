@@ -14,7 +14,7 @@ function alone(votes: boolean, over: object = {}) {
     custody: { part: () => () => undefined, whyKept: async () => null },
     leadership: { view: () => ({ leader: null, term: 0 }), denied: () => false },
     peers: { serve: () => undefined },
-    runtime: { status: () => ({ commitIndex: 0 }), snapshotMeta: () => null },
+    replica: { status: () => ({ commitIndex: 0 }), snapshotMeta: () => null },
     stores: { catalog: { query: async () => ({ value: { count: state.allocated } }) } },
     ...over,
   } as unknown as Node;
@@ -61,7 +61,7 @@ test('who asked to leave has left only when a committed configuration is without
   let commitIndex = 0;
   const { left, operations } = alone(true, {
     directory: { configuration: () => log[Math.min(commitIndex + 1, 2)] },
-    runtime: {
+    replica: {
       status: () => ({ commitIndex }),
       snapshotMeta: (index: number) => ({ configuration: log[index] }),
     },
@@ -83,7 +83,7 @@ test('what relies on a draining node is unknown without a leader or a report', a
     leadership: { view: () => ({ leader: 'm1', term: 3 }) },
     directory: { byName: () => members[1] },
     peers: { serve: () => undefined },
-    runtime: {
+    replica: {
       mayAct: () => (acting ? {} : null),
       status: () => ({
         ...{ term: 3, progress: [], commitIndex: 0 },
@@ -119,7 +119,7 @@ function leaderOfThree() {
     leadership: { view: () => ({ leader: 'm1', term: 3 }) },
     directory: { configuration, nameOf: (peer: string) => peer },
     peers: { serve: (name: string, _need: string, serve: never) => served.set(name, serve) },
-    runtime: {
+    replica: {
       mayAct: () => ({}),
       snapshotMeta: () => ({ configuration: configuration() }),
       status: () => ({ term: 3, progress: [], commitIndex: 0, configuration: configuration() }),

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import type { Status } from '../../../src/consensus/api.ts';
 import type { Node } from '../../../src/node/node.ts';
 import {
+  createReservationClock,
   createSafety,
-  createTurnClock,
   type SafetyDeps,
 } from '../../../src/operations/safe-to-stop.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../../src/wire/node-message.ts';
@@ -13,7 +13,7 @@ import { paceOf } from '../node/membership/proposal-limiter.ts';
 
 test('a turn counts from when it was first seen, for its time and a grace', () => {
   let nowMs = 5000;
-  const turns = createTurnClock(() => nowMs, 100);
+  const turns = createReservationClock(() => nowMs, 100);
   const turn = { peer: 'p1', version: 7, forMs: 1000 };
   expect(turns.inForce(null)).toBeNull();
   expect(turns.inForce(turn)).toBe(turn);
@@ -24,7 +24,7 @@ test('a turn counts from when it was first seen, for its time and a grace', () =
   // A turn that replaces it begins anew, and so does every turn for another leader.
   const next = { ...turn, version: 9 };
   expect(turns.inForce(next)).toBe(next);
-  expect(createTurnClock(() => nowMs, 100).inForce(turn)).toBe(turn);
+  expect(createReservationClock(() => nowMs, 100).inForce(turn)).toBe(turn);
 });
 
 interface Cluster {
@@ -42,7 +42,7 @@ function leader({ voters, progress }: Cluster = { voters: ['m1'], progress: [] }
   const node = {
     self: 'm1',
     directory: { certificateOf: (peer: string) => members.find(({ peerId }) => peerId === peer) },
-    runtime: {
+    replica: {
       mayAct: () => ({}),
       status: () => ({
         ...{ term: 1, progress, commitIndex: 0 },

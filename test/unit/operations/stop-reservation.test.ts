@@ -1,20 +1,20 @@
 /** Who was told that it may stop keeps the turn; what is given back is one turn, never the next. */
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import type { StopTurn } from '../../../src/catalog/query-operations.ts';
-import { createOwnTurn } from '../../../src/operations/stop-reservation.ts';
+import type { StopReservationRow } from '../../../src/catalog/query-operations.ts';
+import { createStopReservation } from '../../../src/operations/stop-reservation.ts';
 
 const no = [{ code: 'quorum', detail: 'no' }];
 
 function bench() {
   const state = {
     nowMs: 1000,
-    turn: null as StopTurn | null,
+    turn: null as StopReservationRow | null,
     released: [] as number[],
     failures: 0,
     answers: true,
   };
-  const own = createOwnTurn({
+  const own = createStopReservation({
     self: 'me',
     nowMs: () => state.nowMs,
     turn: async () => state.turn,

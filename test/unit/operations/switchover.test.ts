@@ -25,7 +25,7 @@ function switchoverOf(word: object, transfer: (to: string) => Promise<void>) {
     leadership: { view: () => ({ leader }) },
     mesh: { request: async () => encodeNodeMessage({ ...fit, ...word }) },
     peers: { serve: () => undefined },
-    runtime: { transfer },
+    replica: { transfer },
   } as unknown as Node;
   return createSwitchover(node);
 }

@@ -2,14 +2,14 @@
 import { expect, test } from 'vitest';
 import { createObserved } from '../../../src/replication/leader/observed.ts';
 import { atRisk } from '../../../src/replication/plan/safety.ts';
-import { type HeldPinsDeps, holdingOf } from '../../../src/replication/stop-impact.ts';
+import { type StopImpactDeps, stopImpactOf } from '../../../src/replication/stop-impact.ts';
 import type { Role } from '../../../src/wire/member.ts';
 import { certificateOf } from '../../scenario/cluster.ts';
 import { pinStatus } from './fake-engine.ts';
 
 const term = 3;
 
-interface Flock {
+interface Cluster {
   readonly members: Readonly<Record<string, Role>>;
   /** Who holds the one pin, proved; the others that store are dead. */
   readonly holders: readonly string[];
@@ -22,8 +22,8 @@ interface Flock {
 }
 
 /** How many pins rely on `peer`. */
-async function relying(peer: string, flock: Flock) {
-  const { members, holders, min, draining = [], allocated = holders, reliesOn = [] } = flock;
+async function relying(peer: string, cluster: Cluster) {
+  const { members, holders, min, draining = [], allocated = holders, reliesOn = [] } = cluster;
   const observed = createObserved();
   for (const holder of holders) {
     observed.accept(
@@ -42,7 +42,7 @@ async function relying(peer: string, flock: Flock) {
     'allocations.count': { count: allocated.includes(peer) ? 1 : 0 },
     'pins.getMany': { pins: [{ cid: 'x', min, allocation: { peers: allocated, reliesOn } }] },
   };
-  const deps: HeldPinsDeps = {
+  const deps: StopImpactDeps = {
     observed,
     query: async (name) => answers[name],
     term: () => term,
@@ -52,14 +52,14 @@ async function relying(peer: string, flock: Flock) {
     leadsSinceMs: () => 0,
     isDraining: (one) => draining.includes(one),
   };
-  return atRisk((await holdingOf(peer, deps)).held ?? []).length;
+  return atRisk((await stopImpactOf(peer, deps)).held ?? []).length;
 }
 
 const pair = { a: 'master', b: 'master', w: 'witness' } as const;
 const demoted = { a: 'master', b: 'leecher' } as const;
 const three = { a: 'master', b: 'master', c: 'worker' } as const;
 
-test.each<[string, number, Flock]>([
+test.each<[string, number, Cluster]>([
   ['of two that hold all, either may go', 0, { members: pair, holders: ['a', 'b'], min: 2 }],
   ['the only copy is missed', 1, { members: pair, holders: ['b'], min: 1 }],
   ['a dead node could hold the second', 1, { members: three, holders: ['a', 'b'], min: 2 }],
@@ -89,4 +89,4 @@ test.each<[string, number, Flock]>([
     0,
     { members: demoted, holders: ['b'], min: 1, allocated: ['a'], reliesOn: ['a'] },
   ],
-])('%s', async (_, expected, flock) => expect(await relying('b', flock)).toBe(expected));
+])('%s', async (_, expected, cluster) => expect(await relying('b', cluster)).toBe(expected));

@@ -1,6 +1,6 @@
 /** Who answers a brief question, with a writer that says how much it has to do. */
 import { expect, test } from 'vitest';
-import { createBriefQuestions } from '../../../src/store/inline-queries.ts';
+import { createInlineQueries } from '../../../src/store/inline-queries.ts';
 
 const stats = { type: 'query', name: 'stats', args: {} } as const;
 
@@ -17,7 +17,7 @@ function writerThat(isBusy: () => boolean) {
 
 test('an idle writer answers a few at once, and no more', async () => {
   const idle = writerThat(() => false);
-  const brief = createBriefQuestions(idle, () => true);
+  const brief = createInlineQueries(idle, () => true);
   const answers = await Promise.all(Array.from({ length: 300 }, () => brief.ask(stats)));
   expect(answers.filter((answer) => answer === 'answer')).toHaveLength(4);
   expect(answers.filter((answer) => answer === null)).toHaveLength(296);
@@ -26,12 +26,12 @@ test('an idle writer answers a few at once, and no more', async () => {
 test('a busy one is waited for where no reader runs', async () => {
   let looks = 0;
   const soonFree = writerThat(() => ++looks < 4);
-  expect(await createBriefQuestions(soonFree, () => false).ask(stats)).toBe('answer');
+  expect(await createInlineQueries(soonFree, () => false).ask(stats)).toBe('answer');
   const busy = writerThat(() => true);
-  expect(await createBriefQuestions(busy, () => true).ask(stats)).toBe(null);
+  expect(await createInlineQueries(busy, () => true).ask(stats)).toBe(null);
 });
 
 test('one that stays busy, because its disk hangs, is not', async () => {
   const busy = writerThat(() => true);
-  expect(await createBriefQuestions(busy, () => false).ask(stats)).toBe(null);
+  expect(await createInlineQueries(busy, () => false).ask(stats)).toBe(null);
 });

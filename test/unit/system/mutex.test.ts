@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
-import { createTurns } from '../../../src/system/mutex.ts';
+import { createMutex } from '../../../src/system/mutex.ts';
 
 test('a piece of work begins when the one before is over, and each gets its own result', async () => {
-  const inTurn = createTurns();
+  const exclusive = createMutex();
   const steps: string[] = [];
   const first = Promise.withResolvers<number>();
-  const one = inTurn(() => {
+  const one = exclusive(() => {
     steps.push('one begins');
     return first.promise.finally(() => steps.push('one ends'));
   });
-  const two = inTurn(async () => {
+  const two = exclusive(async () => {
     steps.push('two');
     return 'second';
   });
@@ -21,9 +21,9 @@ test('a piece of work begins when the one before is over, and each gets its own 
 });
 
 test('a failure is told to whoever asked, and the next one begins all the same', async () => {
-  const inTurn = createTurns();
-  const failed = inTurn(() => Promise.reject(new Error('no')));
-  const next = inTurn(async () => 'done');
+  const exclusive = createMutex();
+  const failed = exclusive(() => Promise.reject(new Error('no')));
+  const next = exclusive(async () => 'done');
   await expect(failed).rejects.toThrow('no');
   expect(await next).toBe('done');
 });

@@ -6,7 +6,7 @@ import { rename } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { passing } from '../../../src/system/temp-files.ts';
+import { withTempFiles } from '../../../src/system/temp-files.ts';
 
 const source = new URL('../../../src/system/temp-files.ts', import.meta.url).href;
 let dir = '';
@@ -18,13 +18,13 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 test('nothing stays behind but what got another name', async () => {
   const draft = join(dir, 'draft');
-  const fails = passing(draft, async () => {
+  const fails = withTempFiles(draft, async () => {
     mkdirSync(join(draft, 'keys'), { recursive: true });
     throw new Error('no');
   });
   await expect(fails).rejects.toThrow('no');
   expect(readdirSync(dir)).toEqual([]);
-  await passing(draft, async () => {
+  await withTempFiles(draft, async () => {
     writeFileSync(draft, 'whole');
     await rename(draft, join(dir, 'made'));
   });

@@ -28,28 +28,28 @@ import type { Role } from '../../../wire/member.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
 import type { AgentMetrics } from '../../telemetry/metrics.ts';
-import type { IdentityFace, RequestServer, TokenMade, TokenReport } from '../api.ts';
+import type { IdentityApi, RequestServer, TokenMade, TokenReport } from '../api.ts';
 import { claimsFor, keysOf, renewed, signCertificate } from '../credentials.ts';
 import type { KeyRing } from '../network-key-ring.ts';
 import { nextClaims } from '../rules/renewal.ts';
 import { signStatement } from '../signatures.ts';
 import { mustLetIn } from '../trust-anchors.ts';
-import type { Trust } from '../verifier.ts';
-import { authorityRequest, keeperRequest, type Vault } from './key-store.ts';
-import { createNames } from './name-reservations.ts';
+import type { Verifier } from '../verifier.ts';
+import { authorityRequest, type CaKeyStore, keeperRequest } from './key-store.ts';
+import { createNameReservations } from './name-reservations.ts';
 import { createRevoke } from './revocation.ts';
 import { createRoles, type IssuedCertificates } from './roles.ts';
 import { createRotation, type RotationDeps } from './rotation.ts';
-import type { TokenDoor } from './token-check.ts';
+import type { TokenCheck } from './token-check.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
 const addressesMax = 8;
 const peersToldMax = 64;
 
 export interface EnrolmentDeps {
-  readonly trust: Trust;
+  readonly trust: Verifier;
   /** Holds the signing key where this node is a master. */
-  readonly vault: Vault;
+  readonly keyStore: CaKeyStore;
   readonly networkKeys: KeyRing;
   readonly workersMayLead: boolean;
   readonly directory: Directory;
@@ -67,7 +67,7 @@ export interface EnrolmentDeps {
   readonly issued: () => Promise<IssuedCertificates>;
   /** Returns when trust knows everything that was acknowledged before. */
   readonly catchUp: () => Promise<void>;
-  readonly tokenDoor: TokenDoor;
+  readonly tokenCheck: TokenCheck;
   readonly ask: RotationDeps['ask'];
   readonly linked: () => readonly PeerId[];
   readonly event: (type: string, data: Record<string, unknown>) => void;
@@ -82,14 +82,14 @@ function dialable(addresses: readonly string[]): string[] {
   return [...new Set(bare)].sort((a, b) => local(a) - local(b));
 }
 
-export function createEnrolment(deps: EnrolmentDeps): IdentityFace {
+export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
   const { trust, clock, directory, metrics } = deps;
-  const names = createNames(deps);
+  const names = createNameReservations(deps);
 
   const masters = () => directory.configuration().members.filter(({ role }) => role === 'master');
 
   function authority(): AuthorityPair {
-    const secret = deps.vault.secret();
+    const secret = deps.keyStore.secret();
     if (secret !== null) return secret;
     if (trust.own().member.role === 'master')
       throw new AgentError(
@@ -169,7 +169,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityFace {
     authority();
     const secretHash = hashOf(asked.secret);
     const use = { id: asked.id, hash: secretHash, peer: from };
-    await deps.tokenDoor.check(use);
+    await deps.tokenCheck.check(use);
     // Before the token is used up: it counts once.
     const wanted = (await nameIn(asked.id)) ?? asked.name;
     if (wanted !== null) {
@@ -199,7 +199,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityFace {
     deps.event('certificate-issued', { name, role, peer: from });
     return encodeEnrolment({
       certificate,
-      ...keysOf(trust.authorities.papers()),
+      ...keysOf(trust.authorities.credentials()),
       authority: newest.role === 'master' ? pair : null,
       peers: dialable([...deps.addresses(), ...addressesOf(null)]).slice(0, peersToldMax),
     });
@@ -216,7 +216,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityFace {
     } catch (thrown) {
       const error = asAgentError(thrown);
       metrics.count('tokens_refused');
-      deps.tokenDoor.refused(from, error);
+      deps.tokenCheck.refused(from, error);
       deps.event('token-refused', { peer: from, code: error.code, detail: error.message });
       throw thrown;
     }
@@ -259,7 +259,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityFace {
     ...{ workersMayLead: deps.workersMayLead, leader: deps.leader, issued: deps.issued },
     ...{ propose: deps.propose, reconfigure: deps.reconfigure, handOver: deps.handOver },
     members: () => directory.configuration().members,
-    custody: deps.vault,
+    custody: deps.keyStore,
     event: deps.event,
   });
 
@@ -269,13 +269,13 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityFace {
   }
 
   function onAuthority(from: PeerId): Uint8Array {
-    const answer = deps.vault.answer(from);
+    const answer = deps.keyStore.answer(from);
     deps.event('authority-given', { name: directory.nameOf(from), peer: from });
     return answer;
   }
 
   deps.peers.serve(authorityRequest, 'master', onAuthority);
-  deps.peers.serve(keeperRequest, 'member', deps.vault.vouch);
+  deps.peers.serve(keeperRequest, 'member', deps.keyStore.vouch);
   deps.peers.serve('enrol', 'nothing', onEnrol);
   deps.peers.serve('renew', 'nothing', onRenew);
   const revoke = createRevoke({
@@ -285,7 +285,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityFace {
   });
   const rotation = createRotation({
     ...{ trust, clock, applied, authority },
-    ...{ vault: deps.vault, directory, peers: deps.peers, event: deps.event },
+    ...{ keyStore: deps.keyStore, directory, peers: deps.peers, event: deps.event },
     ...{ catchUp: deps.catchUp, ask: deps.ask, linked: deps.linked },
     openTokens: async () => (await tokens()).filter(({ state }) => state === 'open').length,
   });

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import { AgentError, asAgentError } from '../../../base/error.ts';
 import type { Mesh } from '../../../mesh/api.ts';
-import { createTurns } from '../../../system/mutex.ts';
+import { createMutex } from '../../../system/mutex.ts';
 import {
   type AuthorityPair,
   authorityPairSchema,
@@ -27,7 +27,7 @@ import {
   writeSecret,
 } from '../credentials.ts';
 import { createVerifier, kidOf, signStatement } from '../signatures.ts';
-import type { Trust } from '../verifier.ts';
+import type { Verifier } from '../verifier.ts';
 
 const askTimeoutMs: Ms = 5000;
 /** Asked by a master for the secret; answered to masters alone. */
@@ -37,12 +37,12 @@ export const keeperRequest = 'authority-keeper';
 /** Masters whose refusals are told in one text. */
 const whysMax = 8;
 
-export interface VaultDeps {
+export interface CaKeyStoreDeps {
   readonly dir: string;
   readonly secret: AuthorityPair | null;
   /** Of successors that the log did not bring yet. */
   readonly next: readonly AuthorityPair[];
-  readonly trust: Trust;
+  readonly trust: Verifier;
   readonly mesh: Pick<Mesh, 'request'>;
   /** Other masters that could be asked, the nearest first. */
   readonly masters: () => readonly PeerId[];
@@ -50,7 +50,7 @@ export interface VaultDeps {
 }
 
 /** Who else has the key, before somebody goes who has it. */
-export interface KeyCustody {
+export interface CaKeyHolders {
   /** Why the key may be lost with this node; null: another master has it, or this one has none. */
   whyKept(): Promise<string | null>;
   /** Why it may be lost with that member; null: a master that stays has it. */
@@ -62,7 +62,7 @@ export interface KeyCustody {
   part(): () => void;
 }
 
-export interface Vault extends KeyCustody {
+export interface CaKeyStore extends CaKeyHolders {
   /** What this node signs with; null: it has not the newest authority's secret. */
   secret(): AuthorityPair | null;
   /** Makes the folder hold what this node's role asks for; throws when nobody could be asked. */
@@ -91,7 +91,7 @@ export async function mustBePair(pair: AuthorityPair, clusterId: string): Promis
   await mustProve(pair.x, proof);
 }
 
-export function createVault(deps: VaultDeps): Vault {
+export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
   const { trust, mesh } = deps;
   const path = join(deps.dir, secretFile);
   const nextPath = join(deps.dir, nextSecretFile);
@@ -217,13 +217,13 @@ export function createVault(deps: VaultDeps): Vault {
   }
 
   /** One after the other: both write the same files. */
-  const inTurn = createTurns();
+  const exclusive = createMutex();
 
   return {
     secret: current,
-    settle: () => inTurn(settle),
+    settle: () => exclusive(settle),
     hold: (pair) =>
-      inTurn(async () => {
+      exclusive(async () => {
         const kept = [...next.filter(({ x }) => x !== pair.x), pair].slice(-nextSecretsMax);
         await writeNextSecrets(deps.dir, kept);
         next = kept;

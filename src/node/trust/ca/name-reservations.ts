@@ -10,19 +10,19 @@ import type { Directory } from '../../replica/peer-directory.ts';
 
 const promisedMs: Ms = 60_000;
 
-export interface Names {
+export interface NameReservations {
   /** Throws `conflict` if the name belongs, or was promised, to another key; null: to any. */
   refuseTaken(name: string, peer: PeerId | null): void;
   promise(name: string, peer: PeerId): void;
 }
 
-export function createNames({
+export function createNameReservations({
   directory,
   clock,
 }: {
   readonly directory: Pick<Directory, 'byName' | 'configuration'>;
   readonly clock: Clock;
-}): Names {
+}): NameReservations {
   const promised = new Map<string, { readonly peer: PeerId; readonly atMs: Ms }>();
   return {
     refuseTaken: (name, peer) => {

@@ -16,8 +16,8 @@ import { renewed, signCertificate } from '../credentials.ts';
 import type { Shown } from '../rules/certificate-policy.ts';
 import { endsSoon, isOutdated } from '../rules/renewal.ts';
 import { kidOf } from '../signatures.ts';
-import type { Trust } from '../verifier.ts';
-import type { Vault } from './key-store.ts';
+import type { Verifier } from '../verifier.ts';
+import type { CaKeyStore } from './key-store.ts';
 
 const lookMs: Ms = 10 * 60_000;
 /**
@@ -32,8 +32,8 @@ const askTimeoutMs: Ms = 10_000;
 const clocksDiffer = 'certificate-expired';
 
 export interface RenewalDeps {
-  readonly trust: Trust;
-  readonly vault: Pick<Vault, 'secret' | 'settle'>;
+  readonly trust: Verifier;
+  readonly keyStore: Pick<CaKeyStore, 'secret' | 'settle'>;
   readonly mesh: Pick<Mesh, 'request'>;
   readonly clock: Clock;
   /** Masters that could be asked, the nearest first. */
@@ -48,7 +48,7 @@ export interface RenewalDeps {
 export interface Renewal {
   start(): void;
   /** Looks soon: this node was certified in another role, or the authority has a successor. */
-  poke(inMs?: Ms): void;
+  trigger(inMs?: Ms): void;
   stop(): Promise<void>;
 }
 
@@ -114,7 +114,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
   }
 
   async function next(): Promise<string> {
-    const secret = deps.vault.secret();
+    const secret = deps.keyStore.secret();
     if (secret === null) return ask();
     const sign = () => signCertificate(secret, renewed(trust.own().claims, clock.wallMs()));
     if (secret.x === authorities.newest()) return sign();
@@ -137,10 +137,10 @@ export function createRenewal(deps: RenewalDeps): Renewal {
 
   async function round(): Promise<void> {
     // First the certificate: a master whose own is of a retired authority gets no secret.
-    if (isDue() && deps.vault.secret() === null) await renew();
-    await deps.vault.settle();
+    if (isDue() && deps.keyStore.secret() === null) await renew();
+    await deps.keyStore.settle();
     // Whoever has no secret has asked already.
-    if (isDue() && deps.vault.secret() !== null) await renew();
+    if (isDue() && deps.keyStore.secret() !== null) await renew();
   }
 
   /** As long as no master that answers has what this node needs: ever more rarely. */
@@ -164,7 +164,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
       });
   }
 
-  function poke(inMs: Ms = 0): void {
+  function trigger(inMs: Ms = 0): void {
     if (stopped) return;
     // A look that is under way may have missed it.
     if (timer === null) again = true;
@@ -176,7 +176,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
 
   return {
     start: look,
-    poke,
+    trigger,
     stop: async () => {
       stopped = true;
       if (timer !== null) clearTimeout(timer);

@@ -14,14 +14,14 @@ import type { AuthorityPair } from '../../../wire/enrolment.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
 import type { Revoked } from '../api.ts';
 import { signRevocation } from '../succession.ts';
-import type { Trust } from '../verifier.ts';
+import type { Verifier } from '../verifier.ts';
 
 const reconfigureTimeoutMs: Ms = 10_000;
 /** Keys that are told to whoever has to choose among them. */
 const toldMax = 8;
 
 export interface RevokeDeps {
-  readonly trust: Pick<Trust, 'clusterId' | 'isRevoked'>;
+  readonly trust: Pick<Verifier, 'clusterId' | 'isRevoked'>;
   readonly clock: Clock;
   readonly directory: Pick<Directory, 'configuration' | 'isMember' | 'self'>;
   readonly leader: () => PeerId | null;

@@ -16,8 +16,8 @@ import type { Certificate, Role } from '../../../wire/member.ts';
 import type { RoleSet } from '../api.ts';
 import { claimsFor } from '../credentials.ts';
 import { inRole, whyNotRole } from '../rules/role-rules.ts';
-import type { Trust } from '../verifier.ts';
-import type { KeyCustody } from './key-store.ts';
+import type { Verifier } from '../verifier.ts';
+import type { CaKeyHolders } from './key-store.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
 /** Longer than a change of voters waits for its majority. */
@@ -32,7 +32,7 @@ export interface IssuedCertificates {
 }
 
 export interface RolesDeps {
-  readonly trust: Trust;
+  readonly trust: Verifier;
   readonly clock: Clock;
   readonly workersMayLead: boolean;
   /** Signs; throws `role-not-certified` where this node is no master. */
@@ -44,7 +44,7 @@ export interface RolesDeps {
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
   readonly reconfigure: (change: ConfigurationChange, timeoutMs: Ms) => Promise<void>;
   readonly handOver: () => Promise<void>;
-  readonly custody: KeyCustody;
+  readonly custody: CaKeyHolders;
   readonly event: (type: string, data: Record<string, unknown>) => void;
 }
 

@@ -20,17 +20,17 @@ import type { Directory } from '../../replica/peer-directory.ts';
 import type { AuthorityReport, AuthorityRetired, AuthorityRotated, RequestServer } from '../api.ts';
 import { generateAuthority, kidOf } from '../signatures.ts';
 import { signRetirement, signSuccession } from '../succession.ts';
-import type { Trust } from '../verifier.ts';
-import { mustBePair, type Vault } from './key-store.ts';
+import type { Verifier } from '../verifier.ts';
+import { type CaKeyStore, mustBePair } from './key-store.ts';
 
 /** From master to master: keep this secret until the log says that it follows. */
 const nextRequest = 'authority-next';
 const askTimeoutMs: Ms = 5000;
 
 export interface RotationDeps {
-  readonly trust: Trust;
+  readonly trust: Verifier;
   readonly clock: Clock;
-  readonly vault: Pick<Vault, 'hold' | 'settle'>;
+  readonly keyStore: Pick<CaKeyStore, 'hold' | 'settle'>;
   readonly directory: Pick<Directory, 'self' | 'nameOf' | 'configuration'>;
   readonly peers: RequestServer;
   /** The secret that signs; throws where this node has none. */
@@ -125,14 +125,14 @@ export function createRotation(deps: RotationDeps): Rotation {
   async function rotateAuthority(): Promise<AuthorityRotated> {
     await deps.catchUp();
     const from = deps.authority();
-    if (keys.papers().trusted.length >= trustedMax)
+    if (keys.credentials().trusted.length >= trustedMax)
       throw new AgentError(
         'conflict',
         `${trustedMax} authorities count at the same time; end the former ones first: authority ` +
           'retire',
       );
     const to = await generateAuthority();
-    await deps.vault.hold(to);
+    await deps.keyStore.hold(to);
     const { held: heldBy, waiting } = await giveToMasters(to);
     // Whatever was made until now is signed by a former key from here on.
     const tokensEnded = await deps.openTokens();
@@ -145,7 +145,7 @@ export function createRotation(deps: RotationDeps): Rotation {
         'conflict',
         `another master was first: the authority is ${kidOf(keys.signer())} now`,
       );
-    await deps.vault.settle();
+    await deps.keyStore.settle();
     const [fingerprint, was] = [kidOf(to.x), kidOf(from.x)];
     deps.event('authority-rotated', { authority: fingerprint, was });
     return { fingerprint, was, heldBy, waiting, tokensEnded };
@@ -154,7 +154,7 @@ export function createRotation(deps: RotationDeps): Rotation {
   async function retireAuthority(force: boolean): Promise<AuthorityRetired> {
     await deps.catchUp();
     const by = deps.authority();
-    const former = keys.papers().trusted.filter((x) => x !== by.x);
+    const former = keys.credentials().trusted.filter((x) => x !== by.x);
     if (former.length === 0)
       throw new AgentError(
         'conflict',
@@ -185,7 +185,7 @@ export function createRotation(deps: RotationDeps): Rotation {
       throw new AgentError('role-not-certified', `${name} is a ${role} and holds no secret`);
     const next = decodeNodeMessage('authority', authorityPairSchema, body);
     await mustBePair(next, trust.clusterId);
-    await deps.vault.hold(next);
+    await deps.keyStore.hold(next);
     deps.event('authority-held', { authority: kidOf(next.x), from: directory.nameOf(from) });
     return new Uint8Array(0);
   });

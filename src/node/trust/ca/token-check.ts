@@ -8,7 +8,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { AgentError } from '../../../base/error.ts';
 import type { TokenQuestion } from '../../../catalog/query-identity.ts';
 import { clockToleranceMs, type Refusal } from '../../../wire/certificate.ts';
-import { type DoorLog, withoutPort } from '../refusal-log.ts';
+import { type RefusalLog, withoutPort } from '../refusal-log.ts';
 
 /** Wrong ones of one address within `crowdMs`. */
 const wrongMax = 5;
@@ -21,16 +21,16 @@ export interface TokenUse {
   readonly peer: PeerId;
 }
 
-export interface TokenDoor {
+export interface TokenCheck {
   /** Throws where the log would refuse this use; what only the log knows it may still refuse. */
   check(use: TokenUse): Promise<void>;
   /** This machine was refused, here or by the log. */
   refused(peer: PeerId, error: AgentError): void;
 }
 
-export interface TokenDoorDeps {
+export interface TokenCheckDeps {
   readonly clock: Clock;
-  readonly doors: DoorLog;
+  readonly refusalLog: RefusalLog;
   /** By the catalog of this node. */
   readonly refusal: (question: TokenQuestion) => Promise<Refusal | null>;
   /** Returns when everything that was acknowledged before is applied here. */
@@ -39,7 +39,7 @@ export interface TokenDoorDeps {
   readonly addressOf: (peer: PeerId) => string | null;
 }
 
-export function createTokenDoor(deps: TokenDoorDeps): TokenDoor {
+export function createTokenCheck(deps: TokenCheckDeps): TokenCheck {
   const { clock } = deps;
   const wrong = new Map<string, { count: number; readonly sinceMs: Ms }>();
   const placeOf = (peer: PeerId): string => withoutPort(deps.addressOf(peer) ?? peer);
@@ -68,7 +68,12 @@ export function createTokenDoor(deps: TokenDoorDeps): TokenDoor {
     refused: (peer, { code }) => {
       if (!code.startsWith('token-')) return;
       const address = deps.addressOf(peer);
-      deps.doors.refused({ host: 'mesh', code: 'token-refused', address: address ?? peer, peer });
+      deps.refusalLog.refused({
+        host: 'mesh',
+        code: 'token-refused',
+        address: address ?? peer,
+        peer,
+      });
       const place = placeOf(peer);
       const count = wrongOf(place) + 1;
       if (!wrong.has(place) && wrong.size >= addressesMax) wrong.clear();

@@ -37,7 +37,7 @@ export type Verdict =
   | { readonly certificate: Certificate; readonly refusal: null }
   | { readonly certificate: null; readonly refusal: Refusal };
 
-export interface JudgeDeps {
+export interface CertificatePolicyDeps {
   readonly self: PeerId;
   readonly clusterId: ClusterId;
   readonly wallMs: () => Ms;
@@ -47,7 +47,7 @@ export interface JudgeDeps {
   readonly own: Shown;
 }
 
-export interface Judge {
+export interface CertificatePolicy {
   own(): Shown;
   /** Takes a newer certificate of this node; throws when it is not one. */
   setOwn(next: Shown): void;
@@ -82,7 +82,7 @@ export const nothingShown: Refusal = {
   detail: 'this peer has shown no certificate',
 };
 
-export function createJudge(deps: JudgeDeps): Judge {
+export function createCertificatePolicy(deps: CertificatePolicyDeps): CertificatePolicy {
   const { self, clusterId, wallMs, keys } = deps;
   const shown = new Map<PeerId, Shown>();
   let issued = new Map<PeerId, Shown>();

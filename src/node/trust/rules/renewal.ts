@@ -2,7 +2,7 @@
 import type { Ms } from '../../../base/brand.ts';
 import { type Claims, claimsOf, renewBeforeMs } from '../../../wire/certificate.ts';
 import type { Certificate } from '../../../wire/member.ts';
-import type { Examined, Judge } from './certificate-policy.ts';
+import type { CertificatePolicy, Examined } from './certificate-policy.ts';
 import type { KeyOrder } from './known-keys.ts';
 
 export const endsSoon = ({ exp }: Claims, wallMs: Ms): boolean =>
@@ -10,7 +10,7 @@ export const endsSoon = ({ exp }: Claims, wallMs: Ms): boolean =>
 
 /** The authority that signed this node's certificate has a successor, or ended. */
 export function isOutdated(
-  judge: Pick<Judge, 'own' | 'judge'>,
+  judge: Pick<CertificatePolicy, 'own' | 'judge'>,
   keys: Pick<KeyOrder, 'place' | 'newest'>,
 ): boolean {
   const { claims, by } = judge.own();

@@ -8,7 +8,7 @@ import { text as readText } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { afterEach, describe, expect, test } from 'vitest';
 import { type Client, createClient } from '../../../../src/cli/client/client.ts';
-import type { Patience } from '../../../../src/cli/client/liveness-watchdog.ts';
+import type { LivenessTimeouts } from '../../../../src/cli/client/liveness-watchdog.ts';
 
 const ends: (() => Promise<unknown> | unknown)[] = [];
 afterEach(async () => {
@@ -18,7 +18,7 @@ afterEach(async () => {
 /** Only for agents that never answer: a busy machine must not make a living one look silent. */
 const short = { lookEveryMs: 20, livezMs: 200 };
 
-async function clientOf(server: Server, patience?: Patience): Promise<Client> {
+async function clientOf(server: Server, patience?: LivenessTimeouts): Promise<Client> {
   const sockets = new Set<Socket>();
   server.on('connection', (socket: Socket) => sockets.add(socket));
   server.listen(0, '127.0.0.1');

@@ -1,14 +1,14 @@
 /** `authority ls`, `rotate` and `retire` as a person sees them, over a real port. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { runProgram } from '../../../../src/cli/program.ts';
-import { createStatusPort, type StatusPort } from '../../../../src/http/server.ts';
+import { createHttpServer, type HttpServer } from '../../../../src/http/server.ts';
 import { createFakeAgent, token } from '../../http/fake-agent.ts';
 
-let port: StatusPort;
+let port: HttpServer;
 let url = '';
 beforeEach(async () => {
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
-  port = createStatusPort(createFakeAgent(), options);
+  port = createHttpServer(createFakeAgent(), options);
   url = `http://127.0.0.1:${(await port.listen()).port}`;
 });
 afterEach(() => port.close());

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { partsOf } from '../../../../src/cli/demo/content.ts';
-import { lockDemo, preparePlace } from '../../../../src/cli/demo/workspace.ts';
+import { lockDemo, prepareWorkspace } from '../../../../src/cli/demo/workspace.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -36,7 +36,7 @@ const five = ['leecher-1', 'master-1', 'master-2', 'worker-1', 'worker-2'];
 const files = [...five, ...five.map((name) => `${name}.yaml`)].sort();
 
 test('a place has ten different ports, five certified folders and the timing; it leaves only what is kept', async () => {
-  const place = await preparePlace({ keep: null, bytes: 1, usualPorts: false, daemons: false });
+  const place = await prepareWorkspace({ keep: null, bytes: 1, usualPorts: false, daemons: false });
   const ports = place.plans.flatMap(({ httpPort, meshPort }) => [httpPort, meshPort]);
   expect(new Set(ports).size).toBe(10);
   expect(readdirSync(place.folder).sort()).toEqual(files);
@@ -45,7 +45,7 @@ test('a place has ten different ports, five certified folders and the timing; it
   place.leave();
   expect(existsSync(place.folder)).toBe(false);
   const keep = join(folder, 'kept');
-  const kept = await preparePlace({ keep, bytes: 1, usualPorts: false, daemons: false });
+  const kept = await prepareWorkspace({ keep, bytes: 1, usualPorts: false, daemons: false });
   kept.leave();
   expect(readdirSync(keep).sort()).toEqual(files);
 });
@@ -53,7 +53,7 @@ test('a place has ten different ports, five certified folders and the timing; it
 test('without room on the disk it says how much is wanted, and leaves nothing', async () => {
   const before = readdirSync(tmpdir()).filter((name) => name.startsWith('bellwether-demo-'));
   const wish = { keep: null, bytes: 1e18, usualPorts: false, daemons: false };
-  await expect(preparePlace(wish)).rejects.toThrow(/not enough room in .*3000.0 PB wanted/);
+  await expect(prepareWorkspace(wish)).rejects.toThrow(/not enough room in .*3000.0 PB wanted/);
   const after = readdirSync(tmpdir()).filter((name) => name.startsWith('bellwether-demo-'));
   expect(after.filter((name) => !before.includes(name))).toEqual([]);
 });
@@ -61,9 +61,9 @@ test('without room on the disk it says how much is wanted, and leaves nothing', 
 test('a folder that cannot be made is named', async () => {
   const keep = join(folder, 'file/below');
   writeFileSync(join(folder, 'file'), '');
-  await expect(preparePlace({ keep, bytes: 1, usualPorts: false, daemons: false })).rejects.toThrow(
-    'file',
-  );
+  await expect(
+    prepareWorkspace({ keep, bytes: 1, usualPorts: false, daemons: false }),
+  ).rejects.toThrow('file');
 });
 
 test('a small folder becomes a pin per entry, a large one a single pin', async () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import { createClient } from '../../../../src/cli/client/client.ts';
-import { findingsOf, lookAtCluster, type Page } from '../../../../src/cli/doctor/cluster.ts';
+import { checkCluster, findingsOf, type Page } from '../../../../src/cli/doctor/cluster.ts';
 
 const fine: Page = {
   node: { name: 'm1' },
@@ -73,9 +73,9 @@ test('what ends a degraded mode depends on its reason', () => {
 
 test('no agent is missing; one that refuses or hangs is a problem', async () => {
   const nobody = createClient('http://127.0.0.1:1', null);
-  expect(await lookAtCluster(nobody)).toMatchObject([{ state: 'missing', what: 'agent' }]);
+  expect(await checkCluster(nobody)).toMatchObject([{ state: 'missing', what: 'agent' }]);
   const call = () => Promise.reject(new AgentError('unavailable', 'the agent has not joined'));
-  expect(await lookAtCluster({ ...nobody, call })).toMatchObject([
+  expect(await checkCluster({ ...nobody, call })).toMatchObject([
     { state: 'problem', what: 'agent', detail: 'the agent has not joined' },
   ]);
   await nobody.close();

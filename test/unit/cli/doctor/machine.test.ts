@@ -6,7 +6,7 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type Listening, lookAtMachine, usualPorts } from '../../../../src/cli/doctor/machine.ts';
+import { checkMachine, type Listening, usualPorts } from '../../../../src/cli/doctor/machine.ts';
 import { listeningPorts } from '../../../../src/daemons/port-table.ts';
 import { needs } from '../../../machine.ts';
 
@@ -26,7 +26,7 @@ const program = (name: string, text: string): void => {
   chmodSync(join(folder, name), 0o755);
 };
 const look = (listening: Listening = { tcp: new Set(), udp: new Set() }) =>
-  lookAtMachine({ env: { BELLWETHER_DAEMONS_DIR: folder, PATH: '' }, folder, listening });
+  checkMachine({ env: { BELLWETHER_DAEMONS_DIR: folder, PATH: '' }, folder, listening });
 
 test('programs with their versions, missing ones with what gets them, broken ones as problems', async () => {
   program('ipfs', 'echo "ipfs version 0.39.0"');

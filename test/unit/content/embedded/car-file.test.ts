@@ -11,7 +11,7 @@ import { present } from '../../../../src/base/assert.ts';
 import { blockKey, cidText } from '../../../../src/content/cid-text.ts';
 import { type BlockLoader, carOf, readCar } from '../../../../src/content/embedded/car-file.ts';
 import { importBlocks, openStorage } from '../../../../src/content/embedded/content-storage.ts';
-import { createSoundBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
+import { createVerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
 
 let dir = '';
 beforeEach(() => {
@@ -49,7 +49,7 @@ async function* car(roots: readonly Block[], blocks: readonly Block[]): AsyncGen
 
 function openSound() {
   const { db, store, table } = openStorage({}, { dir });
-  const sound = createSoundBlocks({ table, store, onLost: () => undefined });
+  const sound = createVerifiedBlocks({ table, store, onLost: () => undefined });
   return { db, table, sound };
 }
 

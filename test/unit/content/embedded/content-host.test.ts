@@ -20,9 +20,9 @@ import { encodeGossip } from '../../../../src/wire/gossip.ts';
 import { onlyNetworkKey } from '../../../../src/wire/network-key.ts';
 import { bytesOf, entriesOf, readAll } from '../../../conformance/content.ts';
 import { onCard, silentAddresses, silentNetwork } from '../../mesh/network.ts';
-import { createEnginePlace, type EnginePlace, meet, whenAll } from './engine-fixture.ts';
+import { createEnginePlace, type EngineFixture, meet, whenAll } from './engine-fixture.ts';
 
-let place: EnginePlace;
+let place: EngineFixture;
 beforeEach(async () => {
   place = await createEnginePlace();
 });

@@ -14,8 +14,8 @@ import { type ContentDb, openContentDb } from '../../../../src/content/embedded/
 import { listDag } from '../../../../src/content/embedded/dag.ts';
 import { fetchDag } from '../../../../src/content/embedded/dag-fetch.ts';
 import { createPinTable } from '../../../../src/content/embedded/pin-table.ts';
-import { createLanes } from '../../../../src/content/embedded/semaphore.ts';
-import { createSoundBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
+import { createSemaphore } from '../../../../src/content/embedded/semaphore.ts';
+import { createVerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
 
 let dir: string;
 let db: ContentDb;
@@ -56,7 +56,7 @@ async function makeDag(leaves: number, claims = 100) {
 
 /** `unreadable`: blocks whose sectors the disk fails to read, until they are written anew. */
 function openStore(unreadable = new Set<string>(), diskFree = () => 1e9) {
-  const made = createBlockFiles({ lanes: createLanes(2) }, { dir });
+  const made = createBlockFiles({ lanes: createSemaphore(2) }, { dir });
   const files: typeof made = {
     ...made,
     read: async (key, bytes) => {
@@ -73,7 +73,7 @@ function openStore(unreadable = new Set<string>(), diskFree = () => 1e9) {
   const store = createBlockStore(deps, { reserveBytes: () => 0, storeBytesMax: null });
   opened.push(store);
   const table = createPinTable(db);
-  return { store, table, sound: createSoundBlocks({ table, store, onLost: () => undefined }) };
+  return { store, table, sound: createVerifiedBlocks({ table, store, onLost: () => undefined }) };
 }
 
 type Fetch = (cid: CID) => Promise<Uint8Array>;

@@ -29,13 +29,13 @@ import { until } from '../../mesh/cluster.ts';
 import {
   createEnginePlace,
   distinctBlocks,
-  type EnginePlace,
+  type EngineFixture,
   meet,
   whenAll,
 } from './engine-fixture.ts';
 
 const noProgress = (): void => undefined;
-let place: EnginePlace;
+let place: EngineFixture;
 beforeEach(async () => {
   place = await createEnginePlace();
 });

@@ -52,7 +52,7 @@ export interface SmallDisk {
   readonly diskFree?: (dir: string) => number;
 }
 
-export interface EnginePlace {
+export interface EngineFixture {
   /** `events`: filled from the start on, also of an engine that does not come up. */
   open(
     name: string,
@@ -105,7 +105,7 @@ function engineOf(
   };
 }
 
-export async function createEnginePlace(): Promise<EnginePlace> {
+export async function createEnginePlace(): Promise<EngineFixture> {
   const base = await mkdtemp(join(tmpdir(), 'bellwether-content-'));
   const opened = new Set<Open>();
 

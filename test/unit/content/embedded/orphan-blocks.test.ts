@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { openStorage } from '../../../../src/content/embedded/content-storage.ts';
 import { collectGarbage } from '../../../../src/content/embedded/gc.ts';
-import { adoptFound, releaseFound } from '../../../../src/content/embedded/orphan-blocks.ts';
+import { adoptOrphans, releaseOrphans } from '../../../../src/content/embedded/orphan-blocks.ts';
 
 const day = 86_400_000;
 const key = 'BCIQFOUND';
@@ -15,7 +15,7 @@ beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), 'bellwether-found-'));
   storage = openStorage({ diskFree: () => 1e12 }, { dir });
   await storage.files.write(key, Buffer.from('block'));
-  expect(await adoptFound({ ...storage, nowMs: 10 * day })).toBe(1);
+  expect(await adoptOrphans({ ...storage, nowMs: 10 * day })).toBe(1);
 });
 afterEach(() => {
   storage.db.close();
@@ -23,7 +23,7 @@ afterEach(() => {
 });
 
 async function collectAt(nowMs: number, upMs = day): Promise<number> {
-  releaseFound(storage.db, { nowMs, upMs });
+  releaseOrphans(storage.db, { nowMs, upMs });
   return (await collectGarbage(storage)).blocks;
 }
 

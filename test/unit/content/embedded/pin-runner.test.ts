@@ -16,7 +16,7 @@ import {
   type PinRunnerDeps,
 } from '../../../../src/content/embedded/pin-runner.ts';
 import { createPinTable } from '../../../../src/content/embedded/pin-table.ts';
-import type { SoundBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
+import type { VerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 import { until } from '../../mesh/cluster.ts';
 
@@ -38,7 +38,7 @@ function openRunner(exchange: Partial<BlockExchange>, deps: Partial<PinRunnerDep
     {
       table: createPinTable(db),
       store: { has: () => false } as unknown as BlockStore,
-      sound: {} as SoundBlocks,
+      sound: {} as VerifiedBlocks,
       exchange: exchange as BlockExchange,
       wallMs: Date.now,
       random: () => 0.5,
@@ -121,7 +121,7 @@ test.each([
     },
     {
       store: store as unknown as BlockStore,
-      sound: { put: async () => undefined } as unknown as SoundBlocks,
+      sound: { put: async () => undefined } as unknown as VerifiedBlocks,
       onChange: ({ cid, state }) => states.set(cid, state),
     },
   );

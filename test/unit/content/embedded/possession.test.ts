@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { BlockStore } from '../../../../src/content/embedded/block-store.ts';
 import type { PinTable } from '../../../../src/content/embedded/pin-table.ts';
 import { createPossession } from '../../../../src/content/embedded/possession.ts';
-import type { SoundBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
+import type { VerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
 import { nobodysCid } from '../../../conformance/content.ts';
 
 test('whoever asks while a copy is read waits for that reading and starts no other', async () => {
@@ -13,7 +13,7 @@ test('whoever asks while a copy is read waits for that reading and starts no oth
     store: {} as BlockStore,
     sound: {
       look: () => new Promise((resolve) => reads.push(resolve)),
-    } as Partial<SoundBlocks> as SoundBlocks,
+    } as Partial<VerifiedBlocks> as VerifiedBlocks,
     onLost: () => undefined,
   });
   const cid = nobodysCid(1);

@@ -7,7 +7,7 @@ import type { BlockExchange } from '../../../../src/content/embedded/block-excha
 import type { BlockStore } from '../../../../src/content/embedded/block-store.ts';
 import { type ImportEntry, importUnixfs } from '../../../../src/content/embedded/unixfs-import.ts';
 import { listTree } from '../../../../src/content/embedded/unixfs-read.ts';
-import type { SoundBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
+import type { VerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
 
 async function* one(text: string): AsyncGenerator<Uint8Array> {
   yield Buffer.from(text);
@@ -26,7 +26,7 @@ async function stored(paths: readonly string[]) {
   const sound = {
     put: async (_: number, key: BlockKey, block: Uint8Array) => void blocks.set(key, block),
     read: async (key: BlockKey) => blocks.get(key) ?? null,
-  } as unknown as SoundBlocks;
+  } as unknown as VerifiedBlocks;
   const { root } = await importUnixfs({ sound }, -1, entriesOf(paths), () => undefined);
   const bytesOf = (key: BlockKey): number | null => blocks.get(key)?.length ?? null;
   const store = { has: () => true, bytesOf } as unknown as BlockStore;

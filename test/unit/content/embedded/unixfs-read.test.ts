@@ -9,7 +9,7 @@ import { type BlockKey, blockKey, cidText } from '../../../../src/content/cid-te
 import type { BlockExchange } from '../../../../src/content/embedded/block-exchange.ts';
 import type { BlockStore } from '../../../../src/content/embedded/block-store.ts';
 import { readFile } from '../../../../src/content/embedded/unixfs-read.ts';
-import type { SoundBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
+import type { VerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
 import { bytesOf, readAll } from '../../../conformance/content.ts';
 
 /**
@@ -42,7 +42,7 @@ async function openFile(lineMs: number | null = null) {
       reads.push(key);
       return lineMs === null ? (blocks.get(key) ?? null) : null;
     },
-  } as SoundBlocks;
+  } as VerifiedBlocks;
   let line = Promise.resolve();
   const exchange = {
     lookup: async () => ({ peers: new Set<string>() }),

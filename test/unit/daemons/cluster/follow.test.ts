@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { Place } from '../../../../src/daemons/api.ts';
+import type { DaemonContext } from '../../../../src/daemons/api.ts';
 import type { Federation } from '../../../../src/daemons/cluster/federation.ts';
 import { createClusterFollowAdapter } from '../../../../src/daemons/cluster/follow.ts';
 
@@ -52,7 +52,7 @@ function open(templateUrl: string, { swarmHost = '127.0.0.1', isFull = false } =
     foreignPeers: { resolve: async () => [], addresses: () => [], silent: () => [] },
     ...{ swarmHost, wallMs: () => 0 },
   });
-  const place: Place = {
+  const place: DaemonContext = {
     ...{ options: {}, folder, binary: 'ipfs-cluster-follow', ports: { api: 9097, cluster: 9196 } },
     endpointOf: () => ({ url: 'http://127.0.0.1:5001', authorization: null, tls: null }),
     peerIdOf: () => null,

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import {
   bootstrapAddress,
-  followMistakes,
+  followIssues,
   followSchema,
   peerIdOf,
 } from '../../../../src/daemons/cluster/foreign.ts';
@@ -52,8 +52,8 @@ test('the configuration names the field and what is wrong', () => {
 
 test('something to start from, and one source of the secret', () => {
   const follow = { clusterName: 'theirs', bootstrapPeers: [] };
-  expect(followMistakes('f', follow)).toHaveLength(1);
+  expect(followIssues('f', follow)).toHaveLength(1);
   const initUrl = 'http://theirs.example/service.json';
-  expect(followMistakes('f', { ...follow, initUrl })).toEqual([]);
-  expect(followMistakes('f', { ...follow, initUrl, secretFile: '/s' })).toHaveLength(1);
+  expect(followIssues('f', { ...follow, initUrl })).toEqual([]);
+  expect(followIssues('f', { ...follow, initUrl, secretFile: '/s' })).toHaveLength(1);
 });

@@ -1,6 +1,6 @@
 /** Which lists of pins are waited for: one that goes on, however long it takes, and no silent one. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createPinLook } from '../../../../src/daemons/cluster/pin-probe.ts';
+import { createPinProbe } from '../../../../src/daemons/cluster/pin-probe.ts';
 import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
 
 beforeEach(() => vi.useFakeTimers());
@@ -10,7 +10,7 @@ const client = createDaemonClient({ url: 'http://127.0.0.1:1', authorization: nu
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 test('a long list is taken whole as long as it goes on', async () => {
-  const pins = createPinLook(async (_client, _own, _signal, onPart) => {
+  const pins = createPinProbe(async (_client, _own, _signal, onPart) => {
     for (let part = 0; part < 10; part++) {
       await pause(30_000);
       onPart();
@@ -25,7 +25,7 @@ test('a long list is taken whole as long as it goes on', async () => {
 
 test('one that says nothing is given up within a minute, and asked for again', async () => {
   const signals: AbortSignal[] = [];
-  const pins = createPinLook((_client, _own, signal) => {
+  const pins = createPinProbe((_client, _own, signal) => {
     signals.push(signal);
     return new Promise<string>(() => undefined);
   });

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { Place } from '../../../../src/daemons/api.ts';
+import type { DaemonContext } from '../../../../src/daemons/api.ts';
 import type { Federation } from '../../../../src/daemons/cluster/federation.ts';
 import { createClusterServiceAdapter } from '../../../../src/daemons/cluster/service.ts';
 import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
@@ -34,10 +34,10 @@ async function init(_: readonly string[], env: Readonly<Record<string, string>>)
   return '';
 }
 
-function prepare(run: Place['run'] = init, swarmHost = '0.0.0.0') {
+function prepare(run: DaemonContext['run'] = init, swarmHost = '0.0.0.0') {
   const announce = async () => ({ secret: 'f00d', peers: [] });
   const federation = { peerName: 'a', announce } as unknown as Federation;
-  const place: Place = {
+  const place: DaemonContext = {
     ...{ options: {}, folder: join(parent, 'home'), binary: 'ipfs-cluster-service', run },
     ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 },
     endpointOf: () => ({ url: 'http://127.0.0.1:5001', authorization: null, tls: null }),
@@ -55,7 +55,7 @@ test.each([
 });
 
 test('after an init that broke off the next one makes the folder', async () => {
-  const onFullDisk: Place['run'] = async (_, { IPFS_CLUSTER_PATH: home = '' }) => {
+  const onFullDisk: DaemonContext['run'] = async (_, { IPFS_CLUSTER_PATH: home = '' }) => {
     mkdirSync(home, { recursive: true });
     writeFileSync(join(home, 'service.json'), '');
     throw new Error('no space left on device');

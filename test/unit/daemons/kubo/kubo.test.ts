@@ -9,7 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { Place } from '../../../../src/daemons/api.ts';
+import type { DaemonContext } from '../../../../src/daemons/api.ts';
 import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
 import { createKubo } from '../../../../src/daemons/kubo/kubo.ts';
 import { takeStock } from '../../../../src/daemons/kubo/kubo-rpc.ts';
@@ -52,7 +52,7 @@ afterEach(async () => {
   rmSync(join(folder, '..'), { recursive: true });
 });
 
-const placeWith = (options: Place['options'] = {}): Place => ({
+const placeWith = (options: DaemonContext['options'] = {}): DaemonContext => ({
   ...{ options, folder, binary: 'ipfs' },
   ports: { rpc: 5001, gateway: 8080, swarm: 4001 },
   endpointOf: () => null,
@@ -79,7 +79,7 @@ test("only a repo that the agent made is cleaned up, never a person's", async ()
 
 test('after an init that broke off the next one makes the repo, and it is ours', async () => {
   const place = placeWith();
-  const run: Place['run'] = async (...command) => {
+  const run: DaemonContext['run'] = async (...command) => {
     await place.run(...command);
     throw new Error('no space left on device');
   };
@@ -110,7 +110,7 @@ test('after an upgrade of kubo only a repo that the agent made is migrated, befo
   const asked: string[] = [];
   const place = placeWith();
   const version = join(folder, 'version');
-  const upgraded: Place = {
+  const upgraded: DaemonContext = {
     ...place,
     run: async (args, env, msMax) => {
       asked.push(args.slice(0, 2).join(' '));
@@ -140,7 +140,7 @@ test('after an upgrade of kubo only a repo that the agent made is migrated, befo
   asked.length = 0;
   writeFileSync(join(folder, 'made-by-bellwether'), '');
   const aborter = new AbortController();
-  const run: Place['run'] = (args, ...rest) => {
+  const run: DaemonContext['run'] = (args, ...rest) => {
     if (args[0] === 'repo') aborter.abort();
     return upgraded.run(args, ...rest);
   };
@@ -170,7 +170,7 @@ test('kubo talks to others in the networks of this machine, and to no other priv
   const [home, vpn, other] = ['192.168.0.0/ipcidr/16', '10.0.0.0/ipcidr/8', '172.16.0.0/ipcidr/12'];
   const filters = [home, vpn, other].map((range) => `/ip4/${range}`);
   const cards = onCards({ eth0: ['192.168.1.5/24'], docker0: ['172.17.0.1/16'] });
-  const listsAfter = async (options: Place['options'] = {}) => {
+  const listsAfter = async (options: DaemonContext['options'] = {}) => {
     await kubo().prepare(placeWith(options), soon());
     const { Swarm, Addresses } = JSON.parse(readFileSync(join(folder, 'config'), 'utf8'));
     return [Swarm.AddrFilters, Addresses.NoAnnounce];

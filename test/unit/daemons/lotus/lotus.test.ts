@@ -8,7 +8,7 @@ import type { Finding } from '../../../../src/daemons/api.ts';
 import { createDaemonClient, type DaemonClient } from '../../../../src/daemons/daemon-client.ts';
 import { createLotus } from '../../../../src/daemons/lotus/lotus.ts';
 import { offView } from '../../../../src/daemons/off-daemon.ts';
-import { createDaemonJudge } from '../../../../src/health/daemon-health.ts';
+import { createDaemonEvaluator } from '../../../../src/health/daemon-health.ts';
 import { daemonComponent } from '../../../../src/health/rules/daemon-score.ts';
 import {
   type Answering,
@@ -70,7 +70,7 @@ const synced = {
   'Filecoin.NodeStatus': { result: { SyncStatus: { Epoch: 2850123, Behind: 0 } } },
 };
 const scoreAfter = (findings: [Finding, atMs: number][]): number => {
-  const judge = createDaemonJudge();
+  const judge = createDaemonEvaluator();
   let score = 0;
   for (const [finding, atMs] of findings) {
     const view = { ...offView('lotus'), mode: 'managed', desired: 'started', state: 'running' };

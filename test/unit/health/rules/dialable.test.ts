@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import {
+  classifyDialable,
   type Dialable,
   type DialBack,
   dialableOf,
-  judgeDialable,
   unknownDialable,
 } from '../../../../src/health/rules/dialable.ts';
 
@@ -24,7 +24,7 @@ test.each<[string, Dialable, boolean, DialBack[], Dialable]>([
   ['silence changes nothing', good, false, [silent('a')], good],
   ['nor a bad finding', bad, false, [silent('b')], bad],
 ])('%s', (_, before, inbound, answers, after) => {
-  expect(judgeDialable(before, { inbound, answers })).toEqual(after);
+  expect(classifyDialable(before, { inbound, answers })).toEqual(after);
 });
 
 test('the record names a few of them', () => {

@@ -6,19 +6,19 @@ import {
   createFailureDetector,
   type DetectorAction,
 } from '../../../../src/health/rules/failure-detector.ts';
-import { createVirtualFlock } from '../../../virtual-cluster/virtual-cluster.ts';
+import { createVirtualCluster } from '../../../virtual-cluster/virtual-cluster.ts';
 
 const seeds = Array.from({ length: 12 }, (_, i) => i + 1);
 const namesOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`);
 
 describe('a calm flock', () => {
   test.each(seeds)('nobody is blamed (seed %i)', (seed) => {
-    const flock = createVirtualFlock({ seed, count: 12 });
-    flock.runUntil(60_000);
-    expect(flock.changes.filter(({ to }) => to === 'failed' || to === 'suspect')).toEqual([]);
+    const cluster = createVirtualCluster({ seed, count: 12 });
+    cluster.runUntil(60_000);
+    expect(cluster.changes.filter(({ to }) => to === 'failed' || to === 'suspect')).toEqual([]);
     for (const by of namesOf(12))
       for (const peer of namesOf(12))
-        if (by !== peer) expect(flock.stateOf(by, peer)).toBe('alive');
+        if (by !== peer) expect(cluster.stateOf(by, peer)).toBe('alive');
   });
 });
 
@@ -26,42 +26,43 @@ describe('a node whose loop stands still for 2 s, again and again', () => {
   // Awake for a second, or only for a moment: then even the answers of helpers come late.
   describe.each([1000, 60])('awake for %i ms between', (awakeMs) => {
     test.each(seeds)('blames nobody else among 20 (seed %i)', (seed) => {
-      const flock = createVirtualFlock({ seed, count: 20, loss: 0.1 });
-      flock.runUntil(5000);
+      const cluster = createVirtualCluster({ seed, count: 20, loss: 0.1 });
+      cluster.runUntil(5000);
       for (let round = 0; round < 20; round++) {
-        flock.stall('n7', 2000);
-        flock.runUntil(flock.nowMs() + 2000 + awakeMs);
+        cluster.stall('n7', 2000);
+        cluster.runUntil(cluster.nowMs() + 2000 + awakeMs);
       }
-      flock.runUntil(flock.nowMs() + 20_000);
-      const blamed = flock.changes.filter(({ to }) => to === 'suspect' || to === 'failed');
+      cluster.runUntil(cluster.nowMs() + 20_000);
+      const blamed = cluster.changes.filter(({ to }) => to === 'suspect' || to === 'failed');
       expect(blamed.filter(({ peer }) => peer !== 'n7')).toEqual([]);
       // Whoever stands still for 97 % of the time may well be called failed by others.
       if (awakeMs === 1000) expect(blamed.filter(({ to }) => to === 'failed')).toEqual([]);
-      for (const by of namesOf(20)) if (by !== 'n7') expect(flock.stateOf(by, 'n7')).toBe('alive');
+      for (const by of namesOf(20))
+        if (by !== 'n7') expect(cluster.stateOf(by, 'n7')).toBe('alive');
     });
   });
 
   test.each(seeds)('two at the same time blame nobody else either (seed %i)', (seed) => {
-    const flock = createVirtualFlock({ seed, count: 6, loss: 0.1 });
-    flock.runUntil(5000);
+    const cluster = createVirtualCluster({ seed, count: 6, loss: 0.1 });
+    cluster.runUntil(5000);
     for (let round = 0; round < 20; round++) {
-      flock.stall('n1', 2000);
-      flock.stall('n4', 1500 + 50 * round);
-      flock.runUntil(flock.nowMs() + 3000);
+      cluster.stall('n1', 2000);
+      cluster.stall('n4', 1500 + 50 * round);
+      cluster.runUntil(cluster.nowMs() + 3000);
     }
-    const failed = flock.changes.filter(({ to }) => to === 'failed');
+    const failed = cluster.changes.filter(({ to }) => to === 'failed');
     expect(failed.filter(({ peer }) => peer !== 'n1' && peer !== 'n4')).toEqual([]);
   });
 
   test('it doubts itself, and no longer once its loop turns', () => {
-    const flock = createVirtualFlock({ seed: 5, count: 5 });
-    flock.runUntil(5000);
-    flock.stall('n1', 2000);
-    flock.runUntil(7001);
-    expect(flock.doubtOf('n1')).toBeGreaterThanOrEqual(2);
-    expect(flock.doubtOf('n2')).toBe(0);
-    flock.runUntil(30_000);
-    expect(flock.doubtOf('n1')).toBe(0);
+    const cluster = createVirtualCluster({ seed: 5, count: 5 });
+    cluster.runUntil(5000);
+    cluster.stall('n1', 2000);
+    cluster.runUntil(7001);
+    expect(cluster.doubtOf('n1')).toBeGreaterThanOrEqual(2);
+    expect(cluster.doubtOf('n2')).toBe(0);
+    cluster.runUntil(30_000);
+    expect(cluster.doubtOf('n1')).toBe(0);
   });
 });
 
@@ -73,147 +74,147 @@ describe('a killed node', () => {
   };
   describe.each(Object.entries(shapes))('%s', (_, linked) => {
     test.each(seeds)('is failed everywhere within 5 s (seed %i)', (seed) => {
-      const flock = createVirtualFlock({ seed, count: 20, linked });
-      flock.runUntil(10_000);
-      flock.kill('n3');
-      flock.runUntil(15_000);
+      const cluster = createVirtualCluster({ seed, count: 20, linked });
+      cluster.runUntil(10_000);
+      cluster.kill('n3');
+      cluster.runUntil(15_000);
       const others = namesOf(20).filter((name) => name !== 'n3');
-      expect(others.map((by) => flock.stateOf(by, 'n3'))).toEqual(others.map(() => 'failed'));
+      expect(others.map((by) => cluster.stateOf(by, 'n3'))).toEqual(others.map(() => 'failed'));
       expect(
-        flock.changes.filter(({ peer, to, atMs }) => peer !== 'n3' && to !== 'alive' && atMs > 0),
+        cluster.changes.filter(({ peer, to, atMs }) => peer !== 'n3' && to !== 'alive' && atMs > 0),
       ).toEqual([]);
     });
   });
 
   describe.each([3, 5, 20])('seen by one of %i that stood still just before', (count) => {
     test.each(seeds)('is failed there, too, within 5 s: others settle it (seed %i)', (seed) => {
-      const flock = createVirtualFlock({ seed, count });
-      flock.runUntil(10_000);
-      flock.stall('n1', 4000);
-      flock.runUntil(14_100);
-      expect(flock.doubtOf('n1')).toBeGreaterThanOrEqual(6);
-      flock.kill('n2');
-      flock.runUntil(19_100);
+      const cluster = createVirtualCluster({ seed, count });
+      cluster.runUntil(10_000);
+      cluster.stall('n1', 4000);
+      cluster.runUntil(14_100);
+      expect(cluster.doubtOf('n1')).toBeGreaterThanOrEqual(6);
+      cluster.kill('n2');
+      cluster.runUntil(19_100);
       const others = namesOf(count).filter((name) => name !== 'n2');
-      expect(others.map((by) => flock.stateOf(by, 'n2'))).toEqual(others.map(() => 'failed'));
+      expect(others.map((by) => cluster.stateOf(by, 'n2'))).toEqual(others.map(() => 'failed'));
       // Whoever stands still for four seconds may well be called failed by others meanwhile.
-      const failed = flock.changes.filter(({ to }) => to === 'failed').map(({ peer }) => peer);
+      const failed = cluster.changes.filter(({ to }) => to === 'failed').map(({ peer }) => peer);
       expect(failed.filter((peer) => peer !== 'n1' && peer !== 'n2')).toEqual([]);
     });
 
     test.each(seeds)('or while it stood still, within 5 s of its waking (seed %i)', (seed) => {
-      const flock = createVirtualFlock({ seed, count });
-      flock.runUntil(10_000);
-      flock.stall('n1', 4000);
-      flock.runUntil(11_000);
-      flock.kill('n2');
-      flock.runUntil(19_000);
-      expect(flock.stateOf('n1', 'n2')).toBe('failed');
-      const said = flock.changes.filter(({ by, to }) => by === 'n1' && to !== 'alive');
+      const cluster = createVirtualCluster({ seed, count });
+      cluster.runUntil(10_000);
+      cluster.stall('n1', 4000);
+      cluster.runUntil(11_000);
+      cluster.kill('n2');
+      cluster.runUntil(19_000);
+      expect(cluster.stateOf('n1', 'n2')).toBe('failed');
+      const said = cluster.changes.filter(({ by, to }) => by === 'n1' && to !== 'alive');
       expect(new Set(said.map(({ peer }) => peer))).toEqual(new Set(['n2']));
     });
   });
 
   test.each(seeds)('of two nodes, the other one says so within 5 s (seed %i)', (seed) => {
-    const flock = createVirtualFlock({ seed, count: 2 });
-    flock.runUntil(10_000);
-    flock.kill('n1');
-    flock.runUntil(15_000);
-    expect(flock.stateOf('n0', 'n1')).toBe('failed');
+    const cluster = createVirtualCluster({ seed, count: 2 });
+    cluster.runUntil(10_000);
+    cluster.kill('n1');
+    cluster.runUntil(15_000);
+    expect(cluster.stateOf('n0', 'n1')).toBe('failed');
   });
 
   test('a machine that falls silent with its links open is failed, too', () => {
-    const flock = createVirtualFlock({ seed: 3, count: 6 });
-    flock.runUntil(10_000);
-    flock.cut('n2');
-    flock.runUntil(22_000);
-    for (const by of namesOf(6)) if (by !== 'n2') expect(flock.stateOf(by, 'n2')).toBe('failed');
+    const cluster = createVirtualCluster({ seed: 3, count: 6 });
+    cluster.runUntil(10_000);
+    cluster.cut('n2');
+    cluster.runUntil(22_000);
+    for (const by of namesOf(6)) if (by !== 'n2') expect(cluster.stateOf(by, 'n2')).toBe('failed');
   });
 });
 
 test.each([1, 2, 3])('of 100 that lose a link with it few ask and say so (seed %i)', (seed) => {
-  const flock = createVirtualFlock({ seed, count: 100, repeatMs: 200_000 });
-  flock.runUntil(5000);
-  const calm = flock.questions();
-  flock.runUntil(10_000);
-  const before = flock.words();
-  const asked = flock.questions();
-  flock.kill('n3');
-  flock.runUntil(15_000);
+  const cluster = createVirtualCluster({ seed, count: 100, repeatMs: 200_000 });
+  cluster.runUntil(5000);
+  const calm = cluster.questions();
+  cluster.runUntil(10_000);
+  const before = cluster.words();
+  const asked = cluster.questions();
+  cluster.kill('n3');
+  cluster.runUntil(15_000);
   const others = namesOf(100).filter((name) => name !== 'n3');
-  expect(others.filter((by) => flock.stateOf(by, 'n3') !== 'failed')).toEqual([]);
-  expect(flock.words() - before).toBeLessThan(12);
+  expect(others.filter((by) => cluster.stateOf(by, 'n3') !== 'failed')).toEqual([]);
+  expect(cluster.words() - before).toBeLessThan(12);
   const usual = asked - calm;
-  expect(flock.questions() - asked).toBeLessThan(usual + 60);
+  expect(cluster.questions() - asked).toBeLessThan(usual + 60);
 });
 
 test.each([6, 20])('among %i a witness that was not needed looks again now and then', (count) => {
-  const flock = createVirtualFlock({ seed: 2, count });
-  flock.runUntil(10_000);
-  flock.kill('n3');
-  flock.runUntil(20_000);
-  const before = flock.steps();
-  flock.runUntil(30_000);
-  expect((flock.steps() - before) / count).toBeLessThan(10 * 20);
+  const cluster = createVirtualCluster({ seed: 2, count });
+  cluster.runUntil(10_000);
+  cluster.kill('n3');
+  cluster.runUntil(20_000);
+  const before = cluster.steps();
+  cluster.runUntil(30_000);
+  expect((cluster.steps() - before) / count).toBeLessThan(10 * 20);
 });
 
 test('a node that says that it leaves is left, and nobody calls it failed', () => {
-  const flock = createVirtualFlock({ seed: 9, count: 5 });
-  flock.runUntil(5000);
-  flock.leave('n4');
-  flock.runUntil(30_000);
-  for (const by of namesOf(4)) expect(flock.stateOf(by, 'n4')).toBe('left');
-  expect(flock.changes.filter(({ to }) => to === 'failed')).toEqual([]);
+  const cluster = createVirtualCluster({ seed: 9, count: 5 });
+  cluster.runUntil(5000);
+  cluster.leave('n4');
+  cluster.runUntil(30_000);
+  for (const by of namesOf(4)) expect(cluster.stateOf(by, 'n4')).toBe('left');
+  expect(cluster.changes.filter(({ to }) => to === 'failed')).toEqual([]);
 });
 
 describe('a node that comes and goes', () => {
-  type Flock = ReturnType<typeof createVirtualFlock>;
+  type Cluster = ReturnType<typeof createVirtualCluster>;
 
   /** Runs for half a minute in which the node is away for so long. */
-  const restart = (flock: Flock, name: string, awayMs: number): void => {
-    flock.kill(name);
-    flock.runUntil(flock.nowMs() + awayMs);
-    flock.start(name);
-    flock.runUntil(flock.nowMs() + 30_000 - awayMs);
+  const restart = (cluster: Cluster, name: string, awayMs: number): void => {
+    cluster.kill(name);
+    cluster.runUntil(cluster.nowMs() + awayMs);
+    cluster.start(name);
+    cluster.runUntil(cluster.nowMs() + 30_000 - awayMs);
   };
-  const seenBy = (flock: Flock, names: readonly string[]): string[][] =>
-    names.map((name) => flock.flappersOf(name));
+  const seenBy = (cluster: Cluster, names: readonly string[]): string[][] =>
+    names.map((name) => cluster.flappersOf(name));
 
   describe.each([2, 3, 12])('among %i', (count) => {
     const others = namesOf(count).filter((name) => name !== 'n1');
 
     test.each([2000, 12_000])('restarts every 30 s: all others see it (%i ms away)', (awayMs) => {
-      const flock = createVirtualFlock({ seed: 6, count });
-      flock.runUntil(10_000);
-      for (let i = 0; i < 4; i++) restart(flock, 'n1', awayMs);
-      expect(seenBy(flock, others)).toEqual(others.map(() => []));
-      for (let i = 0; i < 2; i++) restart(flock, 'n1', awayMs);
-      expect(seenBy(flock, others)).toEqual(others.map(() => ['n1']));
-      flock.runUntil(flock.nowMs() + 600_000);
-      expect(seenBy(flock, others)).toEqual(others.map(() => []));
+      const cluster = createVirtualCluster({ seed: 6, count });
+      cluster.runUntil(10_000);
+      for (let i = 0; i < 4; i++) restart(cluster, 'n1', awayMs);
+      expect(seenBy(cluster, others)).toEqual(others.map(() => []));
+      for (let i = 0; i < 2; i++) restart(cluster, 'n1', awayMs);
+      expect(seenBy(cluster, others)).toEqual(others.map(() => ['n1']));
+      cluster.runUntil(cluster.nowMs() + 600_000);
+      expect(seenBy(cluster, others)).toEqual(others.map(() => []));
     });
   });
 
   test.each(seeds)('loses its link every minute: it flaps, nobody else (seed %i)', (seed) => {
-    const flock = createVirtualFlock({ seed, count: 3 + (seed % 4) });
-    flock.runUntil(10_000);
+    const cluster = createVirtualCluster({ seed, count: 3 + (seed % 4) });
+    cluster.runUntil(10_000);
     for (let i = 0; i < 6; i++) {
-      flock.cut('n1');
-      flock.runUntil(flock.nowMs() + 30_000);
-      flock.heal('n1');
-      flock.runUntil(flock.nowMs() + 30_000);
+      cluster.cut('n1');
+      cluster.runUntil(cluster.nowMs() + 30_000);
+      cluster.heal('n1');
+      cluster.runUntil(cluster.nowMs() + 30_000);
     }
-    expect(flock.flappersOf('n0')).toEqual(['n1']);
-    expect(flock.flappersOf('n2')).toEqual(['n1']);
+    expect(cluster.flappersOf('n0')).toEqual(['n1']);
+    expect(cluster.flappersOf('n2')).toEqual(['n1']);
     // To it all others came and went, and nobody else said so.
-    expect(flock.flappersOf('n1')).toEqual([]);
+    expect(cluster.flappersOf('n1')).toEqual([]);
   });
 
   test('all restart one after the other, three times: nobody flaps', () => {
-    const flock = createVirtualFlock({ seed: 8, count: 5 });
-    flock.runUntil(10_000);
-    for (let i = 0; i < 3; i++) for (const name of namesOf(5)) restart(flock, name, 10_000);
-    expect(seenBy(flock, namesOf(5))).toEqual(namesOf(5).map(() => []));
+    const cluster = createVirtualCluster({ seed: 8, count: 5 });
+    cluster.runUntil(10_000);
+    for (let i = 0; i < 3; i++) for (const name of namesOf(5)) restart(cluster, name, 10_000);
+    expect(seenBy(cluster, namesOf(5))).toEqual(namesOf(5).map(() => []));
   });
 });
 

@@ -1,10 +1,10 @@
 /** News of a grade at once, points of a score now and then, the rest rarely; less often in a crowd. */
 import { expect, test } from 'vitest';
 import {
-  createSaying,
+  createPublishSchedule,
   type Judged,
-  type Saying,
-  wordLastsMs,
+  type PublishSchedule,
+  recordLastsMs,
 } from '../../../../src/health/rules/publish-schedule.ts';
 
 const healthy: Judged = { score: 90, grade: 'healthy' };
@@ -12,14 +12,14 @@ const degraded: Judged = { score: 80, grade: 'degraded' };
 const less: Judged = { score: 85, grade: 'healthy' };
 
 /** One that has said `healthy` at 0. */
-function spoken(members: number): Saying {
-  const saying = createSaying(0);
+function spoken(members: number): PublishSchedule {
+  const saying = createPublishSchedule(0);
   saying.said(healthy, members, 0);
   return saying;
 }
 
 test('the first word is due whatever it is', () => {
-  expect(createSaying(0).due({ score: null, grade: null }, 5, 0)).toBe('news');
+  expect(createPublishSchedule(0).due({ score: null, grade: null }, 5, 0)).toBe('news');
 });
 
 test.each([
@@ -94,5 +94,5 @@ test('another grade that came too early is said with the next word that the node
 });
 
 test('a word lasts for three of its turns, however large the cluster', () => {
-  expect([1, 5, 100].map(wordLastsMs)).toEqual([30_000, 30_000, 600_000]);
+  expect([1, 5, 100].map(recordLastsMs)).toEqual([30_000, 30_000, 600_000]);
 });

@@ -1,7 +1,7 @@
 /** Merging gossiped records: whatever order they come in, the newest word of each member stands. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { createRecordBook } from '../../../../src/health/rules/record-table.ts';
+import { createRecordTable } from '../../../../src/health/rules/record-table.ts';
 
 const record = fc.record({
   peer: fc.constantFrom('a', 'b', 'stranger'),
@@ -12,7 +12,7 @@ const record = fc.record({
 test('in any order, with repeats, every member ends with its newest record', () => {
   fc.assert(
     fc.property(fc.array(record, { maxLength: 40 }), (records) => {
-      const book = createRecordBook<{ incarnation: number; beat: number }>();
+      const book = createRecordTable<{ incarnation: number; beat: number }>();
       book.setMembers(['a', 'b']);
       for (const [i, { peer, ...rest }] of records.entries()) book.take(peer, rest, i);
       for (const peer of ['a', 'b']) {
@@ -28,7 +28,7 @@ test('in any order, with repeats, every member ends with its newest record', () 
 });
 
 test('who is no member any more is forgotten', () => {
-  const book = createRecordBook<{ incarnation: number; beat: number }>();
+  const book = createRecordTable<{ incarnation: number; beat: number }>();
   book.setMembers(['a']);
   expect(book.take('a', { incarnation: 1, beat: 1 }, 5)).toBe(true);
   expect(book.take('a', { incarnation: 1, beat: 1 }, 6)).toBe(false);

@@ -1,9 +1,9 @@
 /** Scores: each reason alone costs exactly its deduction, and no score ever leaves 0..100. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type DaemonFacts, daemonComponent } from '../../../../src/health/rules/daemon-score.ts';
+import { type DaemonStats, daemonComponent } from '../../../../src/health/rules/daemon-score.ts';
 import { agentComponent, machineComponent } from '../../../../src/health/rules/machine-score.ts';
-import { type MeshFacts, meshComponent } from '../../../../src/health/rules/mesh-score.ts';
+import { type MeshStats, meshComponent } from '../../../../src/health/rules/mesh-score.ts';
 import {
   type Component,
   componentOf,
@@ -19,7 +19,7 @@ const fineAgent = {
   identityClash: false,
 };
 const fineMachine = { memoryPercent: 50, diskPercent: 50, diskFreeBytes: 1e12 };
-const fineMesh: MeshFacts = {
+const fineMesh: MeshStats = {
   members: 4,
   discovered: 4,
   wanted: 4,
@@ -30,7 +30,7 @@ const fineMesh: MeshFacts = {
   upForMs: 100_000,
   oneSided: [],
 };
-const fineDaemon: DaemonFacts = {
+const fineDaemon: DaemonStats = {
   type: 'ipfs',
   state: 'running',
   detail: '',

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createStatusPort } from '../../../../src/http/server.ts';
+import { createHttpServer } from '../../../../src/http/server.ts';
 import { createFakeAgent, type FakeAgent, token } from '../fake-agent.ts';
 import { runningView, stopped } from './fake-daemons.ts';
 
@@ -37,7 +37,7 @@ beforeEach(() => {
   const onBug = (error: unknown): void => {
     throw error;
   };
-  ({ server } = createStatusPort(agent, { ...options, onBug }));
+  ({ server } = createHttpServer(agent, { ...options, onBug }));
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 

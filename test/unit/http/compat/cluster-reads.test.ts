@@ -7,12 +7,12 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createClusterReads } from '../../../../src/http/compat/cluster-reads.ts';
-import type { DashboardDeps } from '../../../../src/http/compat/names.ts';
+import type { CompatDeps } from '../../../../src/http/compat/names.ts';
 import { createFakeDaemons, runningView, stopped } from './fake-daemons.ts';
 
 let open: ServerResponse[];
 let answer: string | null;
-let deps: DashboardDeps;
+let deps: CompatDeps;
 let daemons: ReturnType<typeof createFakeDaemons>;
 let close: () => Promise<unknown>;
 
@@ -29,7 +29,7 @@ beforeEach(async () => {
   const service = daemons.one('ipfs_cluster_service');
   service.set(runningView('ipfs_cluster_service'));
   service.endpoint = () => ({ url, authorization: null, tls: null });
-  deps = { daemons } as unknown as DashboardDeps;
+  deps = { daemons } as unknown as CompatDeps;
   close = async () => {
     server.closeAllConnections();
     await once(server.close(), 'close');

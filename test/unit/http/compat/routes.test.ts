@@ -17,7 +17,7 @@ import {
   overview,
   realtime,
 } from '../../../../src/http/compat/schemas.ts';
-import { createStatusPort } from '../../../../src/http/server.ts';
+import { createHttpServer } from '../../../../src/http/server.ts';
 import { createFakeAgent, type FakeAgent, token } from '../fake-agent.ts';
 import {
   type createFakeDaemons,
@@ -34,7 +34,7 @@ let daemons: ReturnType<typeof createFakeDaemons>;
 beforeEach(() => {
   agent = createFakeAgent();
   daemons = agent.fakeDaemons;
-  ({ server } = createStatusPort(agent, {
+  ({ server } = createHttpServer(agent, {
     host: '127.0.0.1',
     port: 0,
     names: [],

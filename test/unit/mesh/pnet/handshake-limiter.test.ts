@@ -2,7 +2,7 @@
 import type { MultiaddrConnection } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import { expect, test } from 'vitest';
-import { createPorch } from '../../../../src/mesh/pnet/handshake-limiter.ts';
+import { createHandshakeLimiter } from '../../../../src/mesh/pnet/handshake-limiter.ts';
 
 let port = 1000;
 function from(host: string): MultiaddrConnection {
@@ -12,13 +12,13 @@ function from(host: string): MultiaddrConnection {
 }
 
 test('an address full of connections that say nothing keeps no other address out', () => {
-  const porch = createPorch();
+  const handshakes = createHandshakeLimiter();
   const silent = Array.from({ length: 500 }, () => from('10.0.0.1'));
-  const waiting = silent.filter(porch.admits);
+  const waiting = silent.filter(handshakes.admits);
   expect(waiting).toHaveLength(128);
-  expect(porch.admits(from('10.0.0.2'))).toBe(true);
+  expect(handshakes.admits(from('10.0.0.2'))).toBe(true);
   const [first, second] = waiting;
   first?.dispatchEvent(new Event('close'));
-  if (second !== undefined) porch.passed(second);
-  expect([1, 2, 3].map(() => porch.admits(from('10.0.0.1')))).toEqual([true, true, false]);
+  if (second !== undefined) handshakes.passed(second);
+  expect([1, 2, 3].map(() => handshakes.admits(from('10.0.0.1')))).toEqual([true, true, false]);
 });

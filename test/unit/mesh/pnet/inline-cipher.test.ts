@@ -8,7 +8,7 @@ import { tcp } from '@libp2p/tcp';
 import { multiaddr } from '@multiformats/multiaddr';
 import { afterEach, expect, test } from 'vitest';
 import { createPrng } from '../../../../src/base/prng.ts';
-import { createNetworkGuard } from '../../../../src/mesh/pnet/protector.ts';
+import { createProtector } from '../../../../src/mesh/pnet/protector.ts';
 
 const key = 'a1'.repeat(32);
 const firstWords = Buffer.from('\x13/multistream/1.0.0\n', 'latin1');
@@ -30,7 +30,7 @@ interface Pair {
 
 /** Both ends of one connection; the listener has read what every dialler begins with. */
 async function connect(): Promise<Pair> {
-  const guard = createNetworkGuard(() => ({ sending: key, accepted: [key] }))();
+  const guard = createProtector(() => ({ sending: key, accepted: [key] }))();
   const protect = async (connection: MultiaddrConnection): Promise<MultiaddrConnection> => {
     ends.push(() => connection.abort(new Error('the test is over')));
     // No second stream on top of it.

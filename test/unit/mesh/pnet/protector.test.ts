@@ -15,7 +15,7 @@ import { createLibp2p, type Libp2p } from 'libp2p';
 import { afterEach, describe, expect, test } from 'vitest';
 import xsalsa20 from 'xsalsa20';
 import {
-  createNetworkGuard,
+  createProtector,
   type Traffic,
   type Watched,
 } from '../../../../src/mesh/pnet/protector.ts';
@@ -76,7 +76,7 @@ async function make(
 }
 
 const guarded = (keys: () => NetworkKeys, patienceMs?: number): Promise<Made> =>
-  make((watched) => createNetworkGuard(keys, watched), patienceMs);
+  make((watched) => createProtector(keys, watched), patienceMs);
 const ring = (sending: string, ...others: string[]): NetworkKeys => ({
   sending,
   accepted: [...others, sending],

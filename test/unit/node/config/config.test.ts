@@ -21,7 +21,7 @@ const load = (flags: Record<string, unknown>, env: Record<string, string> = {}, 
   return loadConfig({ file, env, flags });
 };
 
-function mistakesOf(run: () => unknown): string {
+function issuesOf(run: () => unknown): string {
   try {
     run();
   } catch (error) {
@@ -60,7 +60,7 @@ describe('sources', () => {
       BELLWETHER_MESH_PORT: 'udp://[::1]:9',
     };
     expect(load({ role: 'worker' }, link)).toMatchObject({ httpPort: 9099, meshPort: 4101 });
-    expect(mistakesOf(() => load({ role: 'worker', httpPort: 'tcp://10.0.0.7:80' }))).toMatch(
+    expect(issuesOf(() => load({ role: 'worker', httpPort: 'tcp://10.0.0.7:80' }))).toMatch(
       /httpPort \(on the command line\)/,
     );
   });
@@ -115,7 +115,7 @@ describe('sources', () => {
     const data = join(dir, 'nobody');
     expect(() => load({ data })).toThrow(`${data} holds no certificate. To join a cluster, run`);
     const absent = { file: join(dir, 'absent.yaml'), env: {}, flags: { data } };
-    expect(mistakesOf(() => loadConfig(absent))).toMatch(/absent.yaml can't be read/);
+    expect(issuesOf(() => loadConfig(absent))).toMatch(/absent.yaml can't be read/);
     expect(load({ data, role: 'worker' }).role).toBe('worker');
     expect(loadConfig({ ...absent, file: null, certified: () => ({ role: 'witness' }) }).role).toBe(
       'witness',
@@ -132,7 +132,7 @@ describe('sources', () => {
 
 describe('mistakes', () => {
   test('all are listed at once, each with its field and where it came from', () => {
-    const text = mistakesOf(() =>
+    const text = issuesOf(() =>
       load({ role: 'boss', httpPort: '99999' }, { BELLWETHER_RANK: 'high' }, 'zone: 7\nzonee: x\n'),
     );
     expect(text).toMatch(/role \(on the command line\): must be one of master, worker/);
@@ -150,7 +150,7 @@ describe('mistakes', () => {
     [{ electionMsMax: 560 }, /electionMsMin \(560\) must be less than electionMsMax \(560\)/],
     [{ electionMsMax: 300 }, /electionMsMin \(560\) must be less than electionMsMax \(300\)/],
   ])('timing %o is refused', (timing, expected) => {
-    expect(mistakesOf(() => load({ role: 'worker', timing }))).toMatch(expected);
+    expect(issuesOf(() => load({ role: 'worker', timing }))).toMatch(expected);
   });
 
   test('a role that was changed in place makes no mistake of what stood in the file before', () => {
@@ -162,7 +162,7 @@ describe('mistakes', () => {
     expect(load({ data, rank: 5 })).toMatchObject({ role: 'leecher', rank: 5 });
     // A token's role is new to the machine that joins by it.
     const joining = { file: null, env: {}, flags: { data, rank: 5 }, certified: () => ({ role }) };
-    expect(mistakesOf(() => loadConfig(joining))).toMatch(/rank 5: a leecher never leads/);
+    expect(issuesOf(() => loadConfig(joining))).toMatch(/rank 5: a leecher never leads/);
   });
 
   test('the longest election timeout follows the shortest where only that is given', () => {
@@ -181,7 +181,7 @@ describe('mistakes', () => {
     [{ role: 'worker', dialOutOnly: true }, /dialOutOnly: a worker may vote/],
     [{ role: 'worker', startCluster: true }, /only a master can; role is worker/],
   ])('settings that disagree on who may lead are refused: %o', (flags, expected) => {
-    expect(mistakesOf(() => load(flags))).toMatch(expected);
+    expect(issuesOf(() => load(flags))).toMatch(expected);
   });
 
   test.each([
@@ -197,22 +197,22 @@ describe('mistakes', () => {
     [{ role: 'worker', meshPort: 'x' }, /meshPort .*must be a port, 0 to 65535; got "x"/],
     [{ role: 'worker', startDaemon: 'kubo' }, /--start-daemon: got 'kubo'. It takes ipfs, /],
   ])('%o is refused', (flags, expected) => {
-    expect(mistakesOf(() => load(flags))).toMatch(expected);
+    expect(issuesOf(() => load(flags))).toMatch(expected);
   });
 
   test('a file that is not there, not YAML, or no mapping', () => {
     const flags = { role: 'worker' };
-    expect(
-      mistakesOf(() => loadConfig({ file: join(dir, 'absent.yaml'), env: {}, flags })),
-    ).toMatch(/absent.yaml can't be read/);
-    expect(mistakesOf(() => load(flags, {}, 'a: [1'))).toMatch(/is not YAML/);
-    expect(mistakesOf(() => load(flags, {}, `a: ${'[{'.repeat(17)}`))).toMatch(/32 brackets/);
+    expect(issuesOf(() => loadConfig({ file: join(dir, 'absent.yaml'), env: {}, flags }))).toMatch(
+      /absent.yaml can't be read/,
+    );
+    expect(issuesOf(() => load(flags, {}, 'a: [1'))).toMatch(/is not YAML/);
+    expect(issuesOf(() => load(flags, {}, `a: ${'[{'.repeat(17)}`))).toMatch(/32 brackets/);
     expect(load(flags, {}, `# ${'['.repeat(40)}\nzone: a`).zone).toBe('a');
-    expect(mistakesOf(() => load(flags, {}, '- a\n'))).toMatch(/must be a mapping/);
+    expect(issuesOf(() => load(flags, {}, '- a\n'))).toMatch(/must be a mapping/);
   });
 
   test('a tag that means nothing here is not passed over', () => {
-    const mistakes = mistakesOf(() => load({ role: 'worker' }, {}, 'zone: !secret my-zone\n'));
-    expect(mistakes).toMatch(/Unresolved tag: !secret at line 1, column 7/);
+    const issues = issuesOf(() => load({ role: 'worker' }, {}, 'zone: !secret my-zone\n'));
+    expect(issues).toMatch(/Unresolved tag: !secret at line 1, column 7/);
   });
 });

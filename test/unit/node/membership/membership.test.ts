@@ -263,7 +263,7 @@ describe('looking for a cluster', () => {
     const search = membership.findCluster(['old:1', 'self:1'], stop.signal);
     const why = 'nobody answers at /dns/old/tcp/1: ENOTFOUND; self:1 is this node itself';
     expect(await failed.promise).toBe(`no member was reached at the given peers: ${why}`);
-    expect(membership.obstacle()).toBe(why);
+    expect(membership.joinBlocker()).toBe(why);
     stop.abort();
     await expect(search).rejects.toMatchObject({ code: 'stopped' });
   });

@@ -7,8 +7,8 @@ import type { Directory } from '../../../../src/node/replica/peer-directory.ts';
 import { snapshotStream } from '../../../../src/node/replica/snapshot-sender.ts';
 import type { Snapshots } from '../../../../src/node/replica/snapshot-transfer.ts';
 import type { AgentMetrics } from '../../../../src/node/telemetry/metrics.ts';
-import type { ClashWatch } from '../../../../src/node/trust/identity-clash.ts';
-import type { DoorLog, DoorRefusal } from '../../../../src/node/trust/refusal-log.ts';
+import type { IdentityClashMonitor } from '../../../../src/node/trust/identity-clash.ts';
+import type { ConnectionRefusal, RefusalLog } from '../../../../src/node/trust/refusal-log.ts';
 import type { LastRefusal } from '../../../../src/node/trust/verifier.ts';
 import { encodeMessage, type Message } from '../../../../src/wire/consensus-message.ts';
 import { encodeGossip } from '../../../../src/wire/gossip.ts';
@@ -38,7 +38,7 @@ async function setUp(roles: Readonly<Record<string, Role>>) {
   const refusals: LastRefusal[] = [];
   const greeted: string[] = [];
   const received: string[] = [];
-  const doors: DoorRefusal[] = [];
+  const refusalLog: ConnectionRefusal[] = [];
   const clashing = new Set<string>();
   const clashWords: unknown[] = [];
   const wallTimes: number[][] = [];
@@ -80,15 +80,17 @@ async function setUp(roles: Readonly<Record<string, Role>>) {
       ({
         clashes: (peer: string) => clashing.has(peer),
         noteWord: (...said: unknown[]) => clashWords.push(said),
-      }) as unknown as ClashWatch,
-    doors: { refused: (one: DoorRefusal) => doors.push(one) } as unknown as DoorLog,
+      }) as unknown as IdentityClashMonitor,
+    refusalLog: {
+      refused: (one: ConnectionRefusal) => refusalLog.push(one),
+    } as unknown as RefusalLog,
     post: (event) => events.push(event),
     event: () => undefined,
   });
   const pass = (ms: number): void => {
     monoMs += ms;
   };
-  const seen = { counts, events, refusals, greeted, received, doors, wallTimes };
+  const seen = { counts, events, refusals, greeted, received, refusalLog, wallTimes };
   return { service, ...seen, clashing, clashWords, pass, trust };
 }
 

@@ -1,10 +1,10 @@
 /** The pace of log entries by a clock that the test moves. */
-import { createEntryPace } from '../../../../src/node/membership/proposal-limiter.ts';
+import { createProposalLimiter } from '../../../../src/node/membership/proposal-limiter.ts';
 
 export function paceOf() {
   const held: string[] = [];
   let monoMs = 5;
-  const pace = createEntryPace({
+  const pace = createProposalLimiter({
     clock: { now: () => ({ monoMs, skippedMs: 0 }) },
     onHeldBack: (peer, what, isNews) => held.push(`${what} ${peer}${isNews ? ' news' : ''}`),
   });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createSteadyQuery } from '../../../../src/node/replica/cached-query.ts';
+import { createCachedQuery } from '../../../../src/node/replica/cached-query.ts';
 
 function catalogOf(rows: number) {
   let index = 1;
@@ -19,7 +19,7 @@ function catalogOf(rows: number) {
 
 test('the same question is asked again only when the catalog has moved', async () => {
   const catalog = catalogOf(1);
-  const query = createSteadyQuery(catalog);
+  const query = createCachedQuery(catalog);
   expect(await query('pins.list', { after: null })).toEqual({ pins: [1] });
   expect(await query('pins.list', { after: null })).toEqual({ pins: [1] });
   expect(catalog.asked).toHaveLength(1);
@@ -31,13 +31,13 @@ test('the same question is asked again only when the catalog has moved', async (
 
 test('long answers are not kept, and few are', async () => {
   const long = catalogOf(1000);
-  const query = createSteadyQuery(long);
+  const query = createCachedQuery(long);
   await query('pins.list', {});
   await query('pins.list', {});
   expect(long.asked).toHaveLength(2);
 
   const short = catalogOf(0);
-  const many = createSteadyQuery(short);
+  const many = createCachedQuery(short);
   for (let round = 0; round < 2; round++)
     for (let cid = 0; cid < 20; cid++) await many('pins.get', { cid });
   expect(short.asked).toHaveLength(40);
@@ -45,7 +45,7 @@ test('long answers are not kept, and few are', async () => {
 
 test('null is an answer like another', async () => {
   let asked = 0;
-  const query = createSteadyQuery({
+  const query = createCachedQuery({
     appliedIndex: () => 7,
     query: async () => {
       asked += 1;

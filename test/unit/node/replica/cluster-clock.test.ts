@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import {
   clusterWallMs,
-  createExpiryClock,
+  createClusterClock,
   entryWallMs,
 } from '../../../../src/node/replica/cluster-clock.ts';
 import { createDirectory } from '../../../../src/node/replica/peer-directory.ts';
@@ -27,7 +27,7 @@ function setUp(ahead: readonly (number | null)[]) {
     wallMs: () => trueMs + time.monoMs - 5000 + (ahead[0] ?? 0),
   };
   const event = (type: string, data: Record<string, unknown>) => told.push({ type, ...data });
-  const wallMs = createExpiryClock({ clock, directory, event });
+  const wallMs = createClusterClock({ clock, directory, event });
   const aheadOf = (ms: number): number => ms - trueMs - (time.monoMs - 5000);
   return {
     ...{ time, told, aheadMs: () => aheadOf(wallMs()) },

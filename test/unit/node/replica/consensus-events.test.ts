@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { createFactSink } from '../../../../src/node/replica/consensus-events.ts';
+import { createConsensusEventSink } from '../../../../src/node/replica/consensus-events.ts';
 import type { Directory } from '../../../../src/node/replica/peer-directory.ts';
 import type { EventLog } from '../../../../src/node/telemetry/event-log.ts';
 import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';
@@ -13,7 +13,7 @@ function historyOf(cluster: Cluster, id: string) {
   const node = cluster.node(id);
   const told: { readonly type: string; readonly data: Record<string, unknown> }[] = [];
   const append: EventLog['append'] = (type, data) => void told.push({ type, data });
-  const sink = createFactSink({
+  const sink = createConsensusEventSink({
     clock: { now: () => cluster.now(node), wallMs: () => 0 },
     metrics,
     events: { append } as EventLog,

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import {
-  createReturnWatch,
+  createRecoveryWatch,
   mayPass,
-  nextLookMs,
+  nextProbeMs,
   startsInRow,
   takesWrites,
 } from '../../../../src/node/replica/disk-recovery.ts';
@@ -46,14 +46,14 @@ test.each([
 });
 
 test('looks are ever further apart, and so are new starts that did not help', () => {
-  const looks = [0, 1, 2, 3, 4, 50].map((n) => nextLookMs({ looks: n, starts: 0, ranMs: 0 }));
+  const looks = [0, 1, 2, 3, 4, 50].map((n) => nextProbeMs({ looks: n, starts: 0, ranMs: 0 }));
   expect(looks).toEqual([5000, 10_000, 20_000, 40_000, minute, minute]);
   // The store fails again a minute after such a start.
   const after = [1, 2, 3, 4, 5, 50].map((starts) =>
-    nextLookMs({ looks: 0, starts, ranMs: minute }),
+    nextProbeMs({ looks: 0, starts, ranMs: minute }),
   );
   expect(after.map((ms) => ms / minute)).toEqual([4, 9, 19, 39, 59, 59]);
-  expect(nextLookMs({ looks: 0, starts: 1, ranMs: 6 * minute })).toBe(5000);
+  expect(nextProbeMs({ looks: 0, starts: 1, ranMs: 6 * minute })).toBe(5000);
   // One that wrote for an hour did help.
   expect([59 * minute, 60 * minute].map((ranMs) => startsInRow(3, ranMs))).toEqual([3, 0]);
 });
@@ -80,7 +80,7 @@ function setUp(starts = 0) {
   const disk = { isWell: false, lost: null as string | null };
   const told: string[] = [];
   let looks = 0;
-  const watch = createReturnWatch({
+  const watch = createRecoveryWatch({
     offer: { starts, startAnew: (count) => told.push(`start ${count}`), follows: () => true },
     ...{ dir: '/nowhere', log: { lost: async () => disk.lost } },
     onFailure: (text) => told.push(text),

@@ -1,13 +1,13 @@
 /** Strangers don't fill the history of events, however they try. */
 import { expect, test } from 'vitest';
 import { createEventLog } from '../../../../src/node/telemetry/event-log.ts';
-import { createForeignEvents } from '../../../../src/node/telemetry/event-throttle.ts';
+import { createEventThrottle } from '../../../../src/node/telemetry/event-throttle.ts';
 
 const dayMs = 86_400_000;
 
 function bench() {
   const state = { nowMs: 0 };
-  return { state, isTold: createForeignEvents(() => state.nowMs) };
+  return { state, isTold: createEventThrottle(() => state.nowMs) };
 }
 
 test('the same refusal is told at once and then ever more rarely; after an hour it is news', () => {

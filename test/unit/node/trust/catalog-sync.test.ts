@@ -1,6 +1,6 @@
 /** The catalog is looked through until the last look covers all that it holds, and not beyond. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createLooks } from '../../../../src/node/trust/catalog-sync.ts';
+import { createCatalogSync } from '../../../../src/node/trust/catalog-sync.ts';
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -11,7 +11,7 @@ afterEach(() => {
 
 function bench() {
   const state = { applied: 0, fails: false, looks: 0, failures: 0 };
-  const looks = createLooks({
+  const looks = createCatalogSync({
     appliedIndex: () => state.applied,
     look: async () => {
       state.looks += 1;
@@ -59,7 +59,7 @@ test('entries are looked at soon, many of them together, and none after the end'
   await vi.advanceTimersByTimeAsync(500);
   for (let i = 1; i <= 100; i++) {
     state.applied = i;
-    looks.poke();
+    looks.trigger();
     await vi.advanceTimersByTimeAsync(10);
   }
   await vi.advanceTimersByTimeAsync(300);
@@ -68,7 +68,7 @@ test('entries are looked at soon, many of them together, and none after the end'
   looks.stop();
   const { looks: before } = state;
   state.applied = 200;
-  looks.poke();
+  looks.trigger();
   await vi.advanceTimersByTimeAsync(5000);
   expect(state.looks).toBe(before);
 });

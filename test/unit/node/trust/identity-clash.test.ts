@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
   clashFile,
-  createClashWatch,
+  createIdentityClashMonitor,
   readClashMark,
 } from '../../../../src/node/trust/identity-clash.ts';
 import { until } from '../../mesh/cluster.ts';
@@ -20,7 +20,7 @@ function setUp(votes: boolean) {
   let monoMs = 1000;
   const events: Record<string, unknown>[] = [];
   const failures: unknown[] = [];
-  const watch = createClashWatch({
+  const watch = createIdentityClashMonitor({
     dir,
     clock: { now: () => ({ monoMs, skippedMs: 0 }), wallMs: () => monoMs },
     votes: () => votes,

@@ -10,17 +10,17 @@ import { loadConfig } from '../../../../src/node/config/config.ts';
 import {
   certifiedAs,
   type DataFolder,
-  lastWish,
+  lastJoinRequest,
   openDataFolder,
 } from '../../../../src/node/datadir/data-folder.ts';
 import { foundsCluster, planStart } from '../../../../src/node/start-plan.ts';
-import { foundCluster } from '../../../../src/node/trust/bootstrap.ts';
-import { readPapers } from '../../../../src/node/trust/credentials.ts';
+import { bootstrapCluster } from '../../../../src/node/trust/bootstrap.ts';
+import { readCredentials } from '../../../../src/node/trust/credentials.ts';
 import { joinCluster } from '../../../../src/node/trust/join-client.ts';
 import { encodeEnrolment } from '../../../../src/wire/enrolment.ts';
 import { encodeJoinToken } from '../../../../src/wire/join-token.ts';
 import { encodeNodeMessage, nodeProtocol } from '../../../../src/wire/node-message.ts';
-import { clock, createFlock, testKey } from '../../mesh/cluster.ts';
+import { clock, createCluster, testKey } from '../../mesh/cluster.ts';
 import { certify, clusterId, issuedMs, pair } from '../credentials.ts';
 
 const { crash } = vi.hoisted(() => ({ crash: { writesLeft: Infinity } }));
@@ -65,7 +65,7 @@ async function killEverywhere(work: Work, next: Work): Promise<void> {
   while (await killedAfter(writes, join(dir, String(writes)), work)) {
     const folder = openDataFolder(join(dir, String(writes)));
     await next(folder);
-    expect(await readPapers(folder.path)).not.toBeNull();
+    expect(await readCredentials(folder.path)).not.toBeNull();
     folder.release();
     writes += 1;
   }
@@ -80,7 +80,7 @@ const wish = { name: 'n1', zone: 'attic', rank: 0 };
 
 test('a first start that is killed makes its cluster when it is started again', async () => {
   const found: Work = (folder) =>
-    foundCluster(folder, { ...wish, workersMayLead: true }, Date.now());
+    bootstrapCluster(folder, { ...wish, workersMayLead: true }, Date.now());
   await killEverywhere(found, async (folder) => {
     const config = configOf(folder, 'master');
     expect(foundsCluster(config, folder)).toBe(!existsSync(join(folder.path, 'certificate.jwt')));
@@ -91,9 +91,9 @@ test('a first start that is killed makes its cluster when it is started again', 
 });
 
 test('a join that is killed is complete, or done again by the same token', async () => {
-  const flock = createFlock();
+  const cluster = createCluster();
   try {
-    const master = await flock.node(
+    const master = await cluster.node(
       {
         onRequest: async (from, name) => {
           if (name === 'hello')
@@ -119,11 +119,11 @@ test('a join that is killed is complete, or done again by the same token', async
     await killEverywhere(joined, async (folder) => {
       const isComplete = existsSync(join(folder.path, 'certificate.jwt'));
       expect(certifiedAs(folder.path, clusterId)).toBe(isComplete ? 'n1' : null);
-      if (folder.node() !== null) expect(lastWish(folder.path).nodeId).toBe('n1');
+      if (folder.node() !== null) expect(lastJoinRequest(folder.path).nodeId).toBe('n1');
       if (!isComplete) await joined(folder);
       expect(planStart(configOf(folder, 'worker'), folder).type).toBe('join');
     });
   } finally {
-    await flock.stop();
+    await cluster.stop();
   }
 });

@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import {
-  lastWish,
+  lastJoinRequest,
   type MemberFile,
   openDataFolder,
 } from '../../../../src/node/datadir/data-folder.ts';
-import { foundCluster } from '../../../../src/node/trust/bootstrap.ts';
+import { bootstrapCluster } from '../../../../src/node/trust/bootstrap.ts';
 import { joinCluster } from '../../../../src/node/trust/join-client.ts';
 import { createSystemClock } from '../../../../src/system/system-clock.ts';
 import { encodeJoinToken } from '../../../../src/wire/join-token.ts';
@@ -24,12 +24,12 @@ const token = encodeJoinToken({
 test('a failed join keeps name and zone for the next try', async () => {
   const path = mkdtempSync(join(tmpdir(), 'bellwether-joining-'));
   try {
-    expect(lastWish(path)).toEqual({});
+    expect(lastJoinRequest(path)).toEqual({});
     const folder = openDataFolder(path);
     const wish = { name: 'w1', zone: 'attic', rank: 0 };
     await expect(joinCluster(folder, token, wish, createSystemClock())).rejects.toThrow();
     folder.release();
-    expect(lastWish(path)).toEqual({ nodeId: 'w1', zone: 'attic' });
+    expect(lastJoinRequest(path)).toEqual({ nodeId: 'w1', zone: 'attic' });
   } finally {
     rmSync(path, { recursive: true, force: true });
   }
@@ -45,7 +45,7 @@ test('a folder that holds a node is not joined with, nor started where that is n
         () => 'joined',
         ({ message }: Error) => message,
       );
-    const founded = await foundCluster(folder, { ...wish, workersMayLead: true }, Date.now());
+    const founded = await bootstrapCluster(folder, { ...wish, workersMayLead: true }, Date.now());
     expect(await refusal()).toMatch(/holds the node m2 already; it made a cluster of its own/);
     expect(await refusal()).not.toContain('bellwether agent');
     const member: MemberFile = {

@@ -4,7 +4,7 @@ import type { LoggedStatement } from '../../../../src/catalog/query-identity.ts'
 import type { PublicAuthority } from '../../../../src/node/trust/credentials.ts';
 import { generateAuthority } from '../../../../src/node/trust/signatures.ts';
 import { signRetirement, signSuccession } from '../../../../src/node/trust/succession.ts';
-import { openAuthorities } from '../../../../src/node/trust/trust-anchors.ts';
+import { openTrustAnchors } from '../../../../src/node/trust/trust-anchors.ts';
 import { pair as a, certify, clusterId, issuedMs, stranger } from '../credentials.ts';
 
 const [b, c] = [await generateAuthority(), await generateAuthority()];
@@ -24,7 +24,7 @@ const folder = (...trusted: string[]): PublicAuthority => ({
 });
 
 test('the log decides, and the folder is to hold what counts', async () => {
-  const keys = await openAuthorities(folder(a.x));
+  const keys = await openTrustAnchors(folder(a.x));
   let changes = 0;
   keys.onChanged(() => {
     changes += 1;
@@ -38,7 +38,7 @@ test('the log decides, and the folder is to hold what counts', async () => {
   ] as const) {
     await keys.follow(log.slice(0, n));
     expect(keys.accepted()).toEqual(accepted);
-    expect(keys.papers().trusted).toEqual(accepted);
+    expect(keys.credentials().trusted).toEqual(accepted);
     expect(keys.signer()).toBe(accepted.at(-1));
     expect(changes).toBe(n);
   }
@@ -48,7 +48,7 @@ test('the log decides, and the folder is to hold what counts', async () => {
 });
 
 test('a log that is read from its beginning takes nothing from a folder that knows more', async () => {
-  const keys = await openAuthorities(folder(b.x, c.x));
+  const keys = await openTrustAnchors(folder(b.x, c.x));
   for (const n of [0, 1, 2]) {
     await keys.follow(log.slice(0, n));
     expect([keys.accepted(), keys.signer()]).toEqual([[b.x, c.x], c.x]);
@@ -59,7 +59,7 @@ test('a log that is read from its beginning takes nothing from a folder that kno
 });
 
 test('what a peer proves counts until the log brings it, and signs nothing here', async () => {
-  const keys = await openAuthorities(folder(a.x));
+  const keys = await openTrustAnchors(folder(a.x));
   let changes = 0;
   keys.onChanged(() => {
     changes += 1;
@@ -69,13 +69,13 @@ test('what a peer proves counts until the log brings it, and signs nothing here'
   expect(keys.accepted()).toEqual([a.x]);
   await keys.offer(chain);
   expect([keys.accepted(), keys.newest()]).toEqual([[a.x, b.x, c.x], c.x]);
-  expect([keys.signer(), keys.papers().trusted]).toEqual([a.x, [a.x]]);
+  expect([keys.signer(), keys.credentials().trusted]).toEqual([a.x, [a.x]]);
   await keys.follow(log);
   expect([keys.accepted(), keys.signer(), changes]).toEqual([[b.x, c.x], c.x, 2]);
 });
 
 test('the log that brings what was proved before changes who signs, and that is told', async () => {
-  const keys = await openAuthorities(folder(a.x));
+  const keys = await openTrustAnchors(folder(a.x));
   await keys.offer(chain.slice(0, 1));
   let changes = 0;
   keys.onChanged(() => {
@@ -86,16 +86,16 @@ test('the log that brings what was proved before changes who signs, and that is 
 });
 
 test('the next start knows what a peer proved, and whose keys ended: certificates may be of them', async () => {
-  const keys = await openAuthorities(folder(a.x));
+  const keys = await openTrustAnchors(folder(a.x));
   await keys.offer(chain.slice(0, 1));
-  const proved = await openAuthorities(keys.papers());
+  const proved = await openTrustAnchors(keys.credentials());
   expect([proved.accepted(), proved.signer()]).toEqual([[a.x, b.x], a.x]);
   await proved.follow(log);
-  expect(proved.papers().trusted).toEqual([b.x, c.x]);
+  expect(proved.credentials().trusted).toEqual([b.x, c.x]);
 
   const ended = await signRetirement(clusterId, c, [b.x], issuedMs);
   await proved.follow([...log, { kind: 'retirement', statement: ended, atIndex: 40 }]);
-  const last = await openAuthorities(proved.papers());
+  const last = await openTrustAnchors(proved.credentials());
   expect(last.accepted()).toEqual([c.x]);
   expect(last.refusal(b.x)).toMatchObject({ code: 'authority-retired' });
   const { by } = await last.verifier().verify('certificate', await certify('n', { by: b }));
@@ -103,7 +103,7 @@ test('the next start knows what a peer proved, and whose keys ended: certificate
 });
 
 test('a false successor counts no longer than until the log names the true one', async () => {
-  const keys = await openAuthorities(folder(a.x));
+  const keys = await openTrustAnchors(folder(a.x));
   const forged = await link(a, stranger);
   await keys.offer([forged]);
   await keys.follow(log.slice(0, 1));
@@ -115,15 +115,15 @@ test('a false successor counts no longer than until the log names the true one',
 });
 
 test('a false successor by a stolen key falls with it, and comes too late afterwards', async () => {
-  const keys = await openAuthorities(folder(a.x));
+  const keys = await openTrustAnchors(folder(a.x));
   const forged = await link(a, stranger);
   await keys.offer([forged]);
   expect(keys.accepted()).toEqual([a.x, stranger.x]);
   await keys.follow(log);
   expect(keys.accepted()).toEqual([b.x, c.x]);
   expect(keys.refusal(stranger.x)).toMatchObject({ code: 'authority-retired' });
-  expect(keys.papers().chain).toEqual(chain);
-  const fresh = await openAuthorities(folder(b.x));
+  expect(keys.credentials().chain).toEqual(chain);
+  const fresh = await openTrustAnchors(folder(b.x));
   await fresh.follow(log);
   await fresh.offer([forged]);
   expect(fresh.place(stranger.x)).toBe(-1);

@@ -20,7 +20,7 @@ function recoveryOf(
     member: { epochNumber: 2, epoch: 'e' },
     certificate: () => ({ name: 'a', role: 'master', votes: true, leads: true }),
     directory: { nameOf: (peer: string) => peer },
-    runtime: {
+    replica: {
       status: () => ({
         configuration: { members, voters, outgoing: null },
         ...{ lastIndex: 9, commitIndex: 8 },

@@ -140,7 +140,7 @@ test('a wrong name is refused before anything is made', async () => {
 test('a backup that nobody waits for any more leaves no snapshot', async () => {
   const path = join(dir, '1.snapshot');
   const node = {
-    runtime: { read: async () => undefined, snapshotMeta: () => ({}) },
+    replica: { read: async () => undefined, snapshotMeta: () => ({}) },
     stores: {
       catalog: {
         snapshot: async () => {

@@ -48,7 +48,7 @@ export function createLeadingNode(answers: Record<string, Answer> = {}): Leading
   const node = {
     self: 'a',
     stores: { catalog: { query } },
-    runtime: { mayAct: () => ({}), proposer: { propose } },
+    replica: { mayAct: () => ({}), proposer: { propose } },
     leadership: { view: () => ({ leader: 'a' }) },
     directory: {
       configuration: () => ({ members }),

@@ -1,13 +1,13 @@
 /** Which pins have room for their copies in kubo. */
 import { expect, test } from 'vitest';
 import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import { createMirrorRoom } from '../../../../src/replication/federation/mirror-capacity.ts';
+import { createMirrorCapacity } from '../../../../src/replication/federation/mirror-capacity.ts';
 
 const gigabyte = 1e9;
 
 function open(free: Record<string, number>, folder: string | null = null) {
   const time = { ms: 0 };
-  const room = createMirrorRoom({
+  const room = createMirrorCapacity({
     bytesFreeOf: (peer) => free[peer] ?? null,
     daemons: () => ({ one: () => ({ view: () => ({ folder }) }) }) as unknown as Daemons,
     nowMs: () => time.ms,

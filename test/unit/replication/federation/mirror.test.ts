@@ -179,7 +179,7 @@ test('blocks of a pin that the service refuses go into kubo once', async () => {
   for (const times of [1, 2, 3]) {
     await expect.poll(() => failures.length, { timeout: 60_000 }).toBe(times);
     passed.ms += 10_000;
-    mirror.poke();
+    mirror.trigger();
   }
   refusing.pins = false;
   await expect.poll(() => told, { timeout: 60_000 }).toContain('cluster-pin');

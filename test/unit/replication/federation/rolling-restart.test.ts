@@ -1,16 +1,16 @@
 /** When a daemon that runs with what no longer holds is started again, and on how many machines. */
 import { expect, test } from 'vitest';
 import type { Daemons } from '../../../../src/daemons/local-daemons.ts';
-import { createTurnKeeper } from '../../../../src/replication/federation/restart-lock.ts';
-import { createRenewal } from '../../../../src/replication/federation/rolling-restart.ts';
+import { createLockKeeper } from '../../../../src/replication/federation/restart-lock.ts';
+import { createRollingRestart } from '../../../../src/replication/federation/rolling-restart.ts';
 
 const outdated = { code: 'outdated', text: 'another kubo' };
 const everywhere = { code: 'outdated-everywhere', text: 'another key' };
 
-type Tell = Parameters<typeof createRenewal>[0]['turns']['tell'];
+type Report = Parameters<typeof createRollingRestart>[0]['turns']['tell'];
 
 /** One machine with a kubo that needs `startMs` to come back, which then has no problem any more. */
-function machine(nowMs: () => number, tell: Tell, startMs = 0) {
+function machine(nowMs: () => number, tell: Report, startMs = 0) {
   const kubo = { held: null as string | null, problems: [outdated], lasts: true };
   const restarts: number[] = [];
   const state = () => (nowMs() - (restarts.at(-1) ?? -1e9) < startMs ? 'starting' : 'running');
@@ -22,7 +22,7 @@ function machine(nowMs: () => number, tell: Tell, startMs = 0) {
     restarts.push(nowMs());
     if (!kubo.lasts) kubo.problems = [];
   };
-  const renewal = createRenewal({
+  const renewal = createRollingRestart({
     daemons: () =>
       ({ one: () => ({ view, ask }), views: () => [view()] }) as unknown as Pick<
         Daemons,
@@ -83,10 +83,10 @@ test('a pause holds it back, and its end does not lose it', async () => {
   expect(restarts).toEqual([42_000]);
 });
 
-function flock(count: number, startMs: number) {
+function cluster(count: number, startMs: number) {
   const now = { ms: 0, term: 3 };
   const nowMs = () => now.ms;
-  let keeper = createTurnKeeper(nowMs);
+  let keeper = createLockKeeper(nowMs);
   const machines = Array.from({ length: count }, (_, i) =>
     machine(nowMs, async (step) => keeper(`peer-${i}`, step, now.term), startMs),
   );
@@ -102,21 +102,21 @@ function flock(count: number, startMs: number) {
   return {
     ...{ machines, until, restarted, awayMax: () => awayMax, now },
     newLeader: () => {
-      keeper = createTurnKeeper(nowMs);
+      keeper = createLockKeeper(nowMs);
       now.term += 1;
     },
   };
 }
 
 test('what changed on all machines restarts one after another, each once', async () => {
-  const { machines, until, restarted, awayMax } = flock(7, 20_000);
+  const { machines, until, restarted, awayMax } = cluster(7, 20_000);
   await until(() => restarted() === 7);
   expect(machines.map(({ restarts }) => restarts.length)).toEqual(Array(7).fill(1));
   expect(awayMax()).toBe(1);
 });
 
 test('a new leader gives no second turn while a machine that has one is at it', async () => {
-  const { until, restarted, awayMax, newLeader } = flock(4, 40_000);
+  const { until, restarted, awayMax, newLeader } = cluster(4, 40_000);
   for (let i = 1; i <= 4; i++) {
     await until(() => restarted() === i);
     newLeader();
@@ -125,13 +125,13 @@ test('a new leader gives no second turn while a machine that has one is at it', 
 });
 
 test('who has the turn and goes silent, or does not come back, holds up the others for a while', async () => {
-  const silent = flock(3, 20_000);
+  const silent = cluster(3, 20_000);
   await silent.until(() => silent.restarted() === 1);
   const first = silent.machines.find(({ restarts }) => restarts.length > 0);
   Object.assign(first ?? {}, { round: async () => undefined });
   await silent.until(() => silent.restarted() === 3);
   expect(silent.restarted()).toBe(3);
-  const broken = flock(2, 1e8);
+  const broken = cluster(2, 1e8);
   await broken.until(() => broken.restarted() === 2);
   expect(broken.restarted()).toBe(2);
   expect(broken.now.ms).toBeGreaterThan(300_000);

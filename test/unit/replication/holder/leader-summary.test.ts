@@ -1,13 +1,13 @@
 /** The figures of all pins on a node that doesn't lead are those of the leader, or none. */
 import { expect, test } from 'vitest';
-import { createToldSummary } from '../../../../src/replication/holder/leader-summary.ts';
+import { createLeaderSummary } from '../../../../src/replication/holder/leader-summary.ts';
 
 const summary = { pins: 4, underReplicated: 1, overReplicated: 0, fetching: 0, failed: 0 };
 
 test('what the leader told counts while reports reach it, in a large cluster for longer', () => {
   let nowMs = 5000;
   let members = 5;
-  const told = createToldSummary(
+  const told = createLeaderSummary(
     () => nowMs,
     () => members,
   );

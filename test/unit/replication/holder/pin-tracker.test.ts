@@ -1,11 +1,14 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import { createHoldings, type Holdings } from '../../../../src/replication/holder/pin-tracker.ts';
+import {
+  createPinTracker,
+  type PinTracker,
+} from '../../../../src/replication/holder/pin-tracker.ts';
 import { createAddedCopies } from '../../../../src/replication/uncommitted-adds.ts';
 import { createFakeEngine } from '../fake-engine.ts';
 
-let running: Holdings | null = null;
+let running: PinTracker | null = null;
 afterEach(async () => {
   vi.useRealTimers();
   await running?.stop();
@@ -55,7 +58,7 @@ function setUp(catalog: Catalog) {
   const told: string[] = [];
   const failures: unknown[] = [];
   let rounds = 0;
-  const holdings = createHoldings({
+  const pinTracker = createPinTracker({
     self: 'me',
     engine,
     paused: () => catalog.paused ?? false,
@@ -103,33 +106,33 @@ function setUp(catalog: Catalog) {
     onForgotten: (cid, reason) => forgotten.push(`${cid} ${reason}`),
     onFailure: (_text, error) => failures.push(error),
   });
-  running = holdings;
+  running = pinTracker;
   const afterRounds = async (count: number) => {
     const until = rounds + count;
     await vi.waitFor(
       () => {
-        holdings.poke();
+        pinTracker.trigger();
         expect(rounds).toBeGreaterThanOrEqual(until);
       },
       { timeout: 60_000, interval: 20 },
     );
   };
   const seen = { forgotten, told, failures };
-  return { engine, added, holdings, ...seen, afterRounds, rounds: () => rounds };
+  return { engine, added, pinTracker, ...seen, afterRounds, rounds: () => rounds };
 }
 
 test('what the catalog allocates here is pinned', async () => {
-  const { engine, holdings, afterRounds } = setUp({
+  const { engine, pinTracker, afterRounds } = setUp({
     pins: [pin('a', ['me', 'b'])],
     tombstones: [],
   });
-  holdings.start();
+  pinTracker.start();
   await afterRounds(2);
   expect(engine.asked).toEqual(['pin a']);
 });
 
 test('one that the engine refuses keeps no other from being held', async () => {
-  const { engine, holdings, failures, afterRounds } = setUp({
+  const { engine, pinTracker, failures, afterRounds } = setUp({
     pins: [pin('a', ['me']), pin('b', ['me']), pin('c', ['me'])],
     tombstones: [],
   });
@@ -138,7 +141,7 @@ test('one that the engine refuses keeps no other from being held', async () => {
     if (cid === 'a') throw new AgentError('bad-request', 'another codec');
     take(cid);
   };
-  holdings.start();
+  pinTracker.start();
   await afterRounds(2);
   expect(engine.asked).toEqual(['pin b', 'pin c']);
   expect(failures).toContainEqual(expect.objectContaining({ code: 'bad-request' }));
@@ -149,11 +152,11 @@ describe('of many pins', () => {
 
   test('each round looks at a part, and all are looked at in the end', async () => {
     const pins = many.map((cid) => pin(cid, ['me', 'b']));
-    const { engine, holdings, forgotten, afterRounds, rounds } = setUp({
+    const { engine, pinTracker, forgotten, afterRounds, rounds } = setUp({
       ...{ pins, tombstones: ['pin99999'] },
     });
     for (const cid of [...many.slice(0, -1), 'pin99999']) engine.set(cid, 'pinned');
-    holdings.start();
+    pinTracker.start();
     await vi.waitFor(() => expect(forgotten).toEqual(['pin99999 removed']), 60_000);
     expect(engine.asked).toContain(`pin ${many.at(-1)}`);
     await afterRounds(2);
@@ -163,14 +166,14 @@ describe('of many pins', () => {
 
   test('one that has changed is looked at in the next round', async () => {
     const catalog: Catalog = { pins: many.map((cid) => pin(cid, ['me', 'b'])), tombstones: [] };
-    const { engine, holdings, afterRounds, rounds } = setUp(catalog);
+    const { engine, pinTracker, afterRounds, rounds } = setUp(catalog);
     for (const cid of many) engine.set(cid, 'pinned');
-    holdings.start();
+    pinTracker.start();
     await afterRounds(6);
     const before = rounds();
     catalog.pins.push(pin('pin99999', ['me']));
     catalog.changed = ['pin99999'];
-    holdings.poke();
+    pinTracker.trigger();
     await vi.waitFor(() => expect(engine.asked).toContain('pin pin99999'), 60_000);
     expect(rounds()).toBeLessThanOrEqual(before + 2);
   });
@@ -178,9 +181,9 @@ describe('of many pins', () => {
 
 test('a copy that was here before its pin is told again: the leader may have forgotten it', async () => {
   const catalog: Catalog = { pins: [], tombstones: [] };
-  const { engine, holdings, told, afterRounds } = setUp(catalog);
+  const { engine, pinTracker, told, afterRounds } = setUp(catalog);
   engine.set('a', 'pinned');
-  holdings.start();
+  pinTracker.start();
   await afterRounds(2);
   expect(told).toEqual([]);
   catalog.pins.push(pin('a', ['me']));
@@ -190,18 +193,18 @@ test('a copy that was here before its pin is told again: the leader may have for
 });
 
 test('a removed pin is forgotten, because of its tombstone', async () => {
-  const { engine, holdings, forgotten, afterRounds } = setUp({ pins: [], tombstones: ['a'] });
+  const { engine, pinTracker, forgotten, afterRounds } = setUp({ pins: [], tombstones: ['a'] });
   engine.set('a', 'pinned');
-  holdings.start();
+  pinTracker.start();
   await afterRounds(2);
   expect(forgotten).toEqual(['a removed']);
 });
 
 test('the last copy of what was removed and pinned again stays, whatever went before it', async () => {
   const catalog: Catalog = { pins: [], tombstones: ['old'] };
-  const { engine, holdings, forgotten, afterRounds } = setUp(catalog);
+  const { engine, pinTracker, forgotten, afterRounds } = setUp(catalog);
   engine.set('old', 'pinned');
-  holdings.start();
+  pinTracker.start();
   await afterRounds(2);
   expect(forgotten).toEqual(['old removed']);
   // After a cut the log comes in parts: the removal is applied, the new pin is still to come.
@@ -215,9 +218,9 @@ test('the last copy of what was removed and pinned again stays, whatever went be
 
 test('without a leader a copy stays, and goes once there is one', async () => {
   const catalog: Catalog = { pins: [], tombstones: ['old'] };
-  const { engine, holdings, forgotten, failures, afterRounds } = setUp(catalog);
+  const { engine, pinTracker, forgotten, failures, afterRounds } = setUp(catalog);
   engine.set('old', 'pinned');
-  holdings.start();
+  pinTracker.start();
   await afterRounds(2);
   catalog.leaderless = true;
   engine.set('a', 'pinned');
@@ -231,10 +234,10 @@ test('without a leader a copy stays, and goes once there is one', async () => {
 });
 
 test('absence alone forgets nothing', async () => {
-  const { engine, holdings, forgotten, afterRounds } = setUp({ pins: [], tombstones: [] });
+  const { engine, pinTracker, forgotten, afterRounds } = setUp({ pins: [], tombstones: [] });
   engine.set('a', 'pinned');
-  holdings.start();
-  holdings.release(['a']);
+  pinTracker.start();
+  pinTracker.release(['a']);
   await afterRounds(3);
   expect(forgotten).toEqual([]);
   expect(engine.statuses.has('a')).toBe(true);
@@ -242,13 +245,13 @@ test('absence alone forgets nothing', async () => {
 
 test('a surplus copy waits for an allocation that names what it relies on', async () => {
   const catalog = { pins: [pin('a', [])], tombstones: [] };
-  const { engine, holdings, forgotten, afterRounds } = setUp(catalog);
+  const { engine, pinTracker, forgotten, afterRounds } = setUp(catalog);
   engine.set('a', 'pinned');
-  holdings.start();
+  pinTracker.start();
   await afterRounds(2);
   expect(forgotten).toEqual([]);
   catalog.pins = [pin('a', ['b', 'c'])];
-  holdings.release(['a']);
+  pinTracker.release(['a']);
   await afterRounds(2);
   expect(forgotten).toEqual([]);
   catalog.pins = [pin('a', ['b', 'c'], ['b', 'c'])];
@@ -257,22 +260,22 @@ test('a surplus copy waits for an allocation that names what it relies on', asyn
 });
 
 test('the word of the leader alone forgets nothing that is allocated here', async () => {
-  const { engine, holdings, forgotten, afterRounds } = setUp({
+  const { engine, pinTracker, forgotten, afterRounds } = setUp({
     pins: [pin('a', ['me', 'b'])],
     tombstones: [],
   });
   engine.set('a', 'pinned');
-  holdings.start();
-  holdings.release(['a']);
+  pinTracker.start();
+  pinTracker.release(['a']);
   await afterRounds(3);
   expect(forgotten).toEqual([]);
 });
 
 test('an old tombstone takes nothing while an add is under way', async () => {
   const catalog = { pins: [], tombstones: ['a'], adding: 1 };
-  const { engine, holdings, forgotten, afterRounds } = setUp(catalog);
+  const { engine, pinTracker, forgotten, afterRounds } = setUp(catalog);
   engine.set('a', 'pinned');
-  holdings.start();
+  pinTracker.start();
   await afterRounds(2);
   expect(forgotten).toEqual([]);
   catalog.adding = 0;
@@ -283,7 +286,7 @@ test('an old tombstone takes nothing while an add is under way', async () => {
 describe('an added copy', () => {
   test('is not taken by an older removal, whether its pin was committed or nobody knows', async () => {
     const catalog: Catalog = { pins: [], tombstones: ['acked', 'unknown', 'old', 'again'] };
-    const { engine, added, holdings, forgotten, afterRounds } = setUp(catalog);
+    const { engine, added, pinTracker, forgotten, afterRounds } = setUp(catalog);
     for (const cid of catalog.tombstones) engine.set(cid, 'pinned');
     added.begin('acked', 3);
     added.committed('acked', removedIndex + 1);
@@ -293,7 +296,7 @@ describe('an added copy', () => {
       added.begin('again', 3);
       added.committed('again', index);
     }
-    holdings.start();
+    pinTracker.start();
     await afterRounds(3);
     expect(forgotten).toEqual(['old removed']);
     expect([...engine.statuses.keys()]).toEqual(['acked', 'unknown', 'again']);
@@ -301,7 +304,7 @@ describe('an added copy', () => {
 
   test('goes by a removal that came later', async () => {
     const catalog: Catalog = { pins: [], tombstones: ['acked'] };
-    const { engine, added, holdings, forgotten, afterRounds } = setUp(catalog);
+    const { engine, added, pinTracker, forgotten, afterRounds } = setUp(catalog);
     engine.set('acked', 'pinned');
     added.begin('acked', 3);
     added.committed('acked', removedIndex - 1);
@@ -309,7 +312,7 @@ describe('an added copy', () => {
     engine.set('unknown', 'pinned');
     added.begin('unknown', 4);
     catalog.pins = [pin('unknown', [])];
-    holdings.start();
+    pinTracker.start();
     await afterRounds(2);
     catalog.pins = [];
     catalog.tombstones.push('unknown');
@@ -318,7 +321,7 @@ describe('an added copy', () => {
   });
 
   test('goes when its pin was refused, and not if another add relies on it', async () => {
-    const { engine, added, holdings, forgotten, afterRounds } = setUp({
+    const { engine, added, pinTracker, forgotten, afterRounds } = setUp({
       ...{ pins: [pin('there', [])], tombstones: [] },
     });
     for (const cid of ['refused', 'again', 'late', 'there']) {
@@ -327,16 +330,16 @@ describe('an added copy', () => {
       if (cid === 'again') added.begin(cid, 4);
       added.refused(cid, copy, cid === 'late' ? 10 : 5); // this catalog is at 9
     }
-    holdings.start();
+    pinTracker.start();
     await afterRounds(3);
     expect(forgotten).toEqual(['refused refused']);
   });
 
   test('of a refused pin stays when somebody else has pinned it meanwhile', async () => {
     const catalog: Catalog = { pins: [], tombstones: ['old'] };
-    const { engine, added, holdings, forgotten, afterRounds } = setUp(catalog);
+    const { engine, added, pinTracker, forgotten, afterRounds } = setUp(catalog);
     engine.set('old', 'pinned');
-    holdings.start();
+    pinTracker.start();
     await afterRounds(2);
     catalog.late = { pins: [pin('a', ['me'])] };
     const copy = added.begin('a', 9);
@@ -348,11 +351,11 @@ describe('an added copy', () => {
 
   test('of an earlier start is not taken before the catalog has caught up', async () => {
     const late = { pins: [pin('a', ['me'])], tombstones: [] };
-    const { engine, holdings, forgotten, afterRounds } = setUp({
+    const { engine, pinTracker, forgotten, afterRounds } = setUp({
       ...{ pins: [], tombstones: ['a'], late },
     });
     engine.set('a', 'pinned');
-    holdings.start();
+    pinTracker.start();
     await afterRounds(3);
     expect(forgotten).toEqual([]);
   });
@@ -361,12 +364,12 @@ describe('an added copy', () => {
 test('the word of a leader counts until its next one', async () => {
   const catalog: Catalog = { pins: [pin('a', ['b', 'c'], ['b', 'c'])], tombstones: [] };
   catalog.paused = true;
-  const { engine, holdings, forgotten, afterRounds } = setUp(catalog);
+  const { engine, pinTracker, forgotten, afterRounds } = setUp(catalog);
   engine.set('a', 'pinned');
-  holdings.start();
-  holdings.release(['a']);
+  pinTracker.start();
+  pinTracker.release(['a']);
   await afterRounds(2);
-  holdings.release([]); // the others are gone meanwhile
+  pinTracker.release([]); // the others are gone meanwhile
   catalog.paused = false;
   await afterRounds(2);
   expect(forgotten).toEqual([]);
@@ -377,7 +380,7 @@ describe('blocks of no pin', () => {
     vi.useFakeTimers();
     const made = setUp(catalog);
     const collect = vi.spyOn(made.engine, 'collectGarbage');
-    made.holdings.start();
+    made.pinTracker.start();
     return { ...made, collect };
   }
 

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import type { Node } from '../../../../src/node/node.ts';
 import { updatePeerRows } from '../../../../src/replication/leader/peer-rows.ts';
-import { type PeerFacts, peerValue } from '../../../../src/replication/plan/peer-lists.ts';
+import { type PeerDetails, peerValue } from '../../../../src/replication/plan/peer-lists.ts';
 import type { Command, CommandResult } from '../../../../src/wire/command.ts';
 import { paceOf } from '../../node/membership/proposal-limiter.ts';
 
 const peer = (letter: string): string => `12D3KooW${letter.repeat(44)}`;
 const written = (id: string): Record<string, unknown> => {
-  const facts: PeerFacts = {
+  const facts: PeerDetails = {
     ...{ peer: id, name: 'w', role: 'worker', zone: 'a', addresses: [], statusUrl: null },
     ...{ contentPeer: null, contentAddresses: [], version: '0.1.0' },
   };

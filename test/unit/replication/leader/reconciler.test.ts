@@ -9,7 +9,10 @@ import { createPrng } from '../../../../src/base/prng.ts';
 import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';
 import type { Challenges } from '../../../../src/replication/leader/challenges.ts';
 import { createObserved } from '../../../../src/replication/leader/observed.ts';
-import { createDriver, type DriverDeps } from '../../../../src/replication/leader/reconciler.ts';
+import {
+  createReconciler,
+  type ReconcilerDeps,
+} from '../../../../src/replication/leader/reconciler.ts';
 import { createRepairBudget } from '../../../../src/replication/plan/repair-budget.ts';
 import type { Command } from '../../../../src/wire/command.ts';
 import type { Certificate } from '../../../../src/wire/member.ts';
@@ -53,16 +56,16 @@ const reportOf = (bytesFree: number) => ({
 
 /** A catalog of these pins, in one page. */
 const catalogOf =
-  (pins: readonly unknown[]): DriverDeps['query'] =>
+  (pins: readonly unknown[]): ReconcilerDeps['query'] =>
   async (name) =>
     name === 'stats' ? { counts: { pins: pins.length } } : { pins, next: null };
 
-function setUp(change: Partial<DriverDeps>) {
+function setUp(change: Partial<ReconcilerDeps>) {
   const proposed: Command[] = [];
   const orders: string[] = [];
   const observed = createObserved();
   observed.accept('p1', reportOf(1e12), 1000);
-  const driver = createDriver({
+  const driver = createReconciler({
     observed,
     challenges: { ask: () => orders.push('challenge') } as unknown as Challenges,
     budget: createRepairBudget({ bytesPerSecond: 1e9, burstSeconds: 1 }),
@@ -227,7 +230,7 @@ describe('of many pins', () => {
   const cidAt = (i: number): string => `pin${String(i).padStart(5, '0')}`;
 
   /** A catalog of 3000 pins at rest, all proved; it counts what it hands out. */
-  async function many(change: Partial<DriverDeps> = {}) {
+  async function many(change: Partial<ReconcilerDeps> = {}) {
     const pins = new Map(
       Array.from({ length: 3000 }, (_, i) => [cidAt(i), { ...pin, cid: cidAt(i), allocation }]),
     );
@@ -235,7 +238,7 @@ describe('of many pins', () => {
     let nowMs = 1000;
     let read = 0;
     let breaks = 0;
-    const query: DriverDeps['query'] = async (name, args) => {
+    const query: ReconcilerDeps['query'] = async (name, args) => {
       const { after, limit, cids } = args as { after: string; limit: number; cids: string[] };
       if (name === 'stats') return { counts: { pins: pins.size } };
       if (name === 'pins.changed') {

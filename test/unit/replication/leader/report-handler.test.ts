@@ -1,7 +1,7 @@
 /** How much the leader remembers of what a node says that it holds. */
 import { expect, test } from 'vitest';
 import { createObserved } from '../../../../src/replication/leader/observed.ts';
-import { createReportDesk } from '../../../../src/replication/leader/report-handler.ts';
+import { createReportHandler } from '../../../../src/replication/leader/report-handler.ts';
 import {
   decodeNodeMessage,
   encodeNodeMessage,
@@ -18,7 +18,7 @@ function open(pins: readonly string[]) {
     stats: () => ({ counts: { pins: pins.length } }),
     'pins.getMany': ({ cids }) => ({ pins: cids.map((cid) => (pins.includes(cid) ? {} : null)) }),
   };
-  const desk = createReportDesk({
+  const pendingProposals = createReportHandler({
     observed,
     challenges: { ask: (cid) => void asked.add(cid) },
     query: async (name, args) => answers[name]?.(args as { cids: string[] }),
@@ -27,7 +27,7 @@ function open(pins: readonly string[]) {
   let seq = 0;
   const say = (cids: readonly string[], change: Partial<Report> = {}) => {
     seq += 1;
-    return desk.take('a', {
+    return pendingProposals.take('a', {
       ...{ epoch: '0'.repeat(32), incarnation: 1, seq, full: seq === 1, more: true, gone: [] },
       pins: cids.map((cid) => pinStatus(cid)),
       usage: { bytesStored: 1, bytesFree: 1, blocks: 1 },

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import {
-  type PeerFacts,
+  type PeerDetails,
   peerValue,
   planPeerLists,
 } from '../../../../src/replication/plan/peer-lists.ts';
 
-const facts = (extra: Partial<PeerFacts> = {}): PeerFacts => ({
+const facts = (extra: Partial<PeerDetails> = {}): PeerDetails => ({
   peer: 'p1',
   name: 'worker-1',
   role: 'worker',

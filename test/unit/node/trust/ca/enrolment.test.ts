@@ -9,7 +9,7 @@ import type { PeerService } from '../../../../../src/node/membership/peer-servic
 import type { Directory } from '../../../../../src/node/replica/peer-directory.ts';
 import type { AgentMetrics } from '../../../../../src/node/telemetry/metrics.ts';
 import { createEnrolment, type EnrolmentDeps } from '../../../../../src/node/trust/ca/enrolment.ts';
-import type { Vault } from '../../../../../src/node/trust/ca/key-store.ts';
+import type { CaKeyStore } from '../../../../../src/node/trust/ca/key-store.ts';
 import type { KeyRing } from '../../../../../src/node/trust/network-key-ring.ts';
 import { signSuccession } from '../../../../../src/node/trust/succession.ts';
 import { decodeStatement, grantSchema } from '../../../../../src/wire/certificate.ts';
@@ -37,7 +37,7 @@ async function setUp() {
   const face = createEnrolment({
     ...{ trust, workersMayLead: true, event: () => undefined, addresses: () => ['/ip4/10.0.0.1'] },
     clock: { now: () => ({ monoMs: 5, skippedMs: 0 }), wallMs: () => issuedMs },
-    vault: { secret: () => pair } as unknown as Vault,
+    keyStore: { secret: () => pair } as unknown as CaKeyStore,
     networkKeys: { keys: () => ({ sending: 'ab'.repeat(32) }) } as unknown as KeyRing,
     metrics: { count: () => undefined } as unknown as AgentMetrics,
     directory: {
@@ -49,7 +49,7 @@ async function setUp() {
       pace: paceOf().pace,
       serve: (name: string, _: string, answer: Answer) => answers.set(name, answer),
     } as unknown as PeerService,
-    tokenDoor: {
+    tokenCheck: {
       check: async ({ id, hash }) => {
         const signed = await trust.authorities.verifier().verify('grant', grant);
         const known = decodeStatement('grant', grantSchema, signed.payload);
@@ -133,7 +133,7 @@ test('who is no master names those that are: their ports have the same address e
   const members = ['m1', 'm2'].map((name) => ({ name, peerId: name, role: 'master' }));
   const face = createEnrolment({
     trust: await trustOf('w1'),
-    vault: { secret: () => null } as unknown as Vault,
+    keyStore: { secret: () => null } as unknown as CaKeyStore,
     catchUp: async () => undefined,
     peers: { serve: () => undefined } as unknown as PeerService,
     directory: {

@@ -6,11 +6,11 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { AgentError } from '../../../../../src/base/error.ts';
 import {
   authorityRequest,
-  createVault,
+  type CaKeyStore,
+  createCaKeyStore,
   mustBePair,
-  type Vault,
 } from '../../../../../src/node/trust/ca/key-store.ts';
-import { readPapers, writePapers } from '../../../../../src/node/trust/credentials.ts';
+import { readCredentials, writeCredentials } from '../../../../../src/node/trust/credentials.ts';
 import { generateAuthority, signStatement } from '../../../../../src/node/trust/signatures.ts';
 import { signSuccession } from '../../../../../src/node/trust/succession.ts';
 import { type AuthorityPair, encodeEnrolment } from '../../../../../src/wire/enrolment.ts';
@@ -44,13 +44,13 @@ async function setUp(role: Role, secret: AuthorityPair | null) {
   const trust = await trustOf('self', { role });
   const authority = { version: 1 as const, clusterId, trusted: [pair.x] };
   const certificate = await certify('self', { role });
-  await writePapers(dir, { authority, certificate, secret });
+  await writeCredentials(dir, { authority, certificate, secret });
   const answers = new Map<string, AuthorityPair>();
   const open = async () => {
-    const papers = await readPapers(dir);
-    if (papers === null) throw new Error('no papers');
-    return createVault({
-      ...{ dir, trust, secret: papers.secret, next: papers.next },
+    const credentials = await readCredentials(dir);
+    if (credentials === null) throw new Error('no papers');
+    return createCaKeyStore({
+      ...{ dir, trust, secret: credentials.secret, next: credentials.next },
       mesh: {
         request: async (to, name) => {
           const answer = answers.get(to);
@@ -67,112 +67,112 @@ async function setUp(role: Role, secret: AuthorityPair | null) {
 
 test('a master asks until one gives what signs; a key of somebody else is not taken', async () => {
   const { answers, open } = await setUp('master', null);
-  const vault = await open();
-  await expect(vault.settle()).rejects.toMatchObject({ code: 'unavailable' });
+  const keyStore = await open();
+  await expect(keyStore.settle()).rejects.toMatchObject({ code: 'unavailable' });
   answers.set('m1', stranger).set('m2', { ...pair, d: stranger.d });
-  await expect(vault.settle()).rejects.toMatchObject({ code: 'unavailable' });
-  expect([vault.secret(), (await readPapers(dir))?.secret]).toEqual([null, null]);
-  expect(() => vault.answer('m1')).toThrow('not the secret');
+  await expect(keyStore.settle()).rejects.toMatchObject({ code: 'unavailable' });
+  expect([keyStore.secret(), (await readCredentials(dir))?.secret]).toEqual([null, null]);
+  expect(() => keyStore.answer('m1')).toThrow('not the secret');
   // Nothing is lost with a node that has none.
-  expect(await vault.whyKept()).toBeNull();
+  expect(await keyStore.whyKept()).toBeNull();
   answers.set('m3', pair);
-  await vault.settle();
-  expect([vault.secret(), (await readPapers(dir))?.secret]).toEqual([pair, pair]);
-  expect(vault.answer('m1')).toEqual(encodeEnrolment(pair));
+  await keyStore.settle();
+  expect([keyStore.secret(), (await readCredentials(dir))?.secret]).toEqual([pair, pair]);
+  expect(keyStore.answer('m1')).toEqual(encodeEnrolment(pair));
 });
 
 test('the secret is given to masters of the log alone, whatever their certificate says', async () => {
-  const vault = await (await setUp('master', pair)).open();
-  expect(() => vault.answer('forgotten')).toThrow('by the log forgotten is no master');
-  expect(vault.answer('m2')).toEqual(encodeEnrolment(pair));
+  const keyStore = await (await setUp('master', pair)).open();
+  expect(() => keyStore.answer('forgotten')).toThrow('by the log forgotten is no master');
+  expect(keyStore.answer('m2')).toEqual(encodeEnrolment(pair));
 });
 
 test('a successor waits for the log, over a restart too, and then signs alone', async () => {
   const { trust, open } = await setUp('master', pair);
   await (await open()).hold(stranger);
   await (await open()).hold(next);
-  const vault = await open();
-  expect(vault.secret()).toEqual(pair);
+  const keyStore = await open();
+  expect(keyStore.secret()).toEqual(pair);
   await trust.follow(await logged(next), []);
   // At once, before it is settled on the disk.
-  expect(vault.secret()).toEqual(next);
-  await vault.settle();
-  expect(await readPapers(dir)).toMatchObject({ secret: next, next: [] });
+  expect(keyStore.secret()).toEqual(next);
+  await keyStore.settle();
+  expect(await readCredentials(dir)).toMatchObject({ secret: next, next: [] });
   expect((await open()).secret()).toEqual(next);
 });
 
 test('a successor of the successor is kept: whoever made it may be gone when it counts', async () => {
   const { trust, open } = await setUp('master', pair);
-  const vault = await open();
-  for (const waiting of [stranger, next, third]) await vault.hold(waiting);
+  const keyStore = await open();
+  for (const waiting of [stranger, next, third]) await keyStore.hold(waiting);
   await trust.follow(await logged(next), []);
-  await vault.settle();
-  expect(await readPapers(dir)).toMatchObject({ secret: next, next: [third] });
+  await keyStore.settle();
+  expect(await readCredentials(dir)).toMatchObject({ secret: next, next: [third] });
   const both = [...(await logged(next)), ...(await logged(third, next))];
   await trust.follow(both, []);
-  await vault.settle();
-  expect(await readPapers(dir)).toMatchObject({ secret: third, next: [] });
+  await keyStore.settle();
+  expect(await readCredentials(dir)).toMatchObject({ secret: third, next: [] });
 });
 
 test('without the newest secret a master signs nothing, and a newer one than the log is kept', async () => {
   const { trust, answers, open } = await setUp('master', pair);
-  const vault = await open();
+  const keyStore = await open();
   await trust.follow(await logged(next), []);
-  expect(vault.secret()).toBeNull();
+  expect(keyStore.secret()).toBeNull();
   answers.set('m1', pair).set('m2', next);
-  await vault.settle();
-  expect(vault.secret()).toEqual(next);
+  await keyStore.settle();
+  expect(keyStore.secret()).toEqual(next);
   // Another log, read up to before that key: it is not given up for an older one.
   await trust.follow([], []);
   const ahead = await setUp('master', next);
   ahead.answers.set('m1', pair);
   const kept = await ahead.open();
   await kept.settle();
-  expect([kept.secret(), (await readPapers(dir))?.secret]).toEqual([null, next]);
+  expect([kept.secret(), (await readCredentials(dir))?.secret]).toEqual([null, next]);
 });
 
 test('whoever is no master has none, of a successor neither, once a master shows the same', async () => {
   const { answers, open } = await setUp('worker', pair);
   await (await open()).hold(next);
-  const vault = await open();
+  const keyStore = await open();
   // Whoever made a worker of it has left, or was made one by it at the same time.
-  await expect(vault.settle()).rejects.toThrow('role set self master');
-  expect(await readPapers(dir)).toMatchObject({ secret: pair, next: [next] });
-  await expect(vault.vouch()).rejects.toThrow('about to give the key up');
+  await expect(keyStore.settle()).rejects.toThrow('role set self master');
+  expect(await readCredentials(dir)).toMatchObject({ secret: pair, next: [next] });
+  await expect(keyStore.vouch()).rejects.toThrow('about to give the key up');
   answers.set('m1', pair);
-  await vault.settle();
-  expect(vault.secret()).toBeNull();
-  expect(await readPapers(dir)).toMatchObject({ secret: null, next: [] });
+  await keyStore.settle();
+  expect(keyStore.secret()).toBeNull();
+  expect(await readCredentials(dir)).toMatchObject({ secret: null, next: [] });
   expect(existsSync(join(dir, 'authority.next.key'))).toBe(false);
 });
 
 test('a master may give its key up once another one shows that it has the same', async () => {
   const { answers, open } = await setUp('master', pair);
-  const vault = await open();
+  const keyStore = await open();
   // Members by the records, all of them: away, without the key yet, and with an older one.
-  expect(await vault.whyKept()).toContain('m3 is away');
+  expect(await keyStore.whyKept()).toContain('m3 is away');
   answers.set('m2', stranger);
-  expect(await vault.whyKept()).toContain('the last that has the authority key');
+  expect(await keyStore.whyKept()).toContain('the last that has the authority key');
   answers.set('m3', pair);
-  expect(await vault.whyKept()).toBeNull();
-  expect(vault.secret()).toEqual(pair);
+  expect(await keyStore.whyKept()).toBeNull();
+  expect(keyStore.secret()).toEqual(pair);
 });
 
 test('of two masters that leave at the same time neither counts on the other', async () => {
-  const vaults = new Map<string, Vault>();
+  const keyStores = new Map<string, CaKeyStore>();
   for (const name of ['m1', 'm2'])
-    vaults.set(
+    keyStores.set(
       name,
-      createVault({
+      createCaKeyStore({
         ...{ dir, secret: pair, next: [], event: () => undefined },
         trust: await trustOf(name, { role: 'master' }),
         mesh: {
-          request: async (to) => (await vaults.get(to)?.vouch()) ?? new Uint8Array(0),
+          request: async (to) => (await keyStores.get(to)?.vouch()) ?? new Uint8Array(0),
         },
         masters: () => ['m1', 'm2'].filter((other) => other !== name),
       }),
     );
-  const [m1, m2] = [...vaults.values()] as [Vault, Vault];
+  const [m1, m2] = [...keyStores.values()] as [CaKeyStore, CaKeyStore];
   const stays = m1.part();
   m2.part();
   const whys = await Promise.all([m1.whyKept(), m2.whyKept()]);
@@ -185,11 +185,11 @@ test('of two masters that leave at the same time neither counts on the other', a
 
 test('a member that is gone takes the key along unless a master that stays has it', async () => {
   const worker = await setUp('worker', null);
-  const vault = await worker.open();
-  expect(await vault.whyLost('w1')).toBeNull();
+  const keyStore = await worker.open();
+  expect(await keyStore.whyLost('w1')).toBeNull();
   worker.answers.set('m1', pair).set('m2', stranger);
-  expect(await vault.whyLost('m1')).toMatch(/the last that has the authority key.*m3 is away/);
-  expect(await vault.whyLost('m2')).toBeNull();
+  expect(await keyStore.whyLost('m1')).toMatch(/the last that has the authority key.*m3 is away/);
+  expect(await keyStore.whyLost('m2')).toBeNull();
   const master = await (await setUp('master', pair)).open();
   expect(await master.whyLost('m1')).toBeNull();
   master.part();

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import type { Directory } from '../../../../../src/node/replica/peer-directory.ts';
-import { createNames } from '../../../../../src/node/trust/ca/name-reservations.ts';
+import { createNameReservations } from '../../../../../src/node/trust/ca/name-reservations.ts';
 
 test('of two machines with one host name that join at once the second is told before its token is used', () => {
   let monoMs = 0;
   const departed: { peerId: string }[] = [];
-  const names = createNames({
+  const names = createNameReservations({
     directory: {
       byName: (name: string) => (name === 'm1' ? { peerId: 'p1' } : null),
       configuration: () => ({ departed }),

@@ -5,7 +5,7 @@ import { createRenewal, type Renewal } from '../../../../../src/node/trust/ca/re
 import { claimsFor, signCertificate } from '../../../../../src/node/trust/credentials.ts';
 import { generateAuthority } from '../../../../../src/node/trust/signatures.ts';
 import { signRetirement, signSuccession } from '../../../../../src/node/trust/succession.ts';
-import type { Trust } from '../../../../../src/node/trust/verifier.ts';
+import type { Verifier } from '../../../../../src/node/trust/verifier.ts';
 import { certificateLifeMs } from '../../../../../src/wire/certificate.ts';
 import { type AuthorityPair, encodeEnrolment } from '../../../../../src/wire/enrolment.ts';
 import { certify, clusterId, issuedMs, pair, trustOf } from '../../credentials.ts';
@@ -26,14 +26,14 @@ interface World {
   readonly aheadMs?: Readonly<Record<string, number>>;
 }
 
-function renewalOf(trust: Trust, secret: AuthorityPair | null, world: World = {}) {
+function renewalOf(trust: Verifier, secret: AuthorityPair | null, world: World = {}) {
   const { wallMs = () => issuedMs, masters = { m1: null, m2: next }, aheadMs = {} } = world;
   const { monoMs = () => 5 } = world;
   const done: string[] = [];
   const { promise, resolve } = Promise.withResolvers<void>();
   const renewal = createRenewal({
     trust,
-    vault: {
+    keyStore: {
       secret: () => secret,
       settle: async () => {
         done.push('settled');
@@ -86,7 +86,7 @@ async function pausesOf(renewal: Renewal, looks: number, onPause = (_ms: number)
 }
 
 /** Looks once; what it did, in order. */
-async function look(trust: Trust, secret: AuthorityPair | null, world: World = {}) {
+async function look(trust: Verifier, secret: AuthorityPair | null, world: World = {}) {
   const { renewal, done, promise } = renewalOf(trust, secret, world);
   renewal.start();
   // A look that renews nothing ends with the settling.

@@ -40,7 +40,7 @@ async function setUp(
   const rotation = createRotation({
     trust,
     clock: { now: () => ({ monoMs: 5, skippedMs: 0 }), wallMs: () => issuedMs },
-    vault: {
+    keyStore: {
       settle: async () => undefined,
       hold: async (next) => void made.push(next),
     },

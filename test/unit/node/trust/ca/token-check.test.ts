@@ -1,8 +1,8 @@
 /** Join tokens that somebody guesses cost the cluster nothing; those that count always pass. */
 import { expect, test } from 'vitest';
 import { asAgentError } from '../../../../../src/base/error.ts';
-import { createTokenDoor } from '../../../../../src/node/trust/ca/token-check.ts';
-import type { DoorRefusal } from '../../../../../src/node/trust/refusal-log.ts';
+import { createTokenCheck } from '../../../../../src/node/trust/ca/token-check.ts';
+import type { ConnectionRefusal } from '../../../../../src/node/trust/refusal-log.ts';
 import type { Refusal } from '../../../../../src/wire/certificate.ts';
 
 const wrong: Refusal = { code: 'token-wrong', detail: 'this cluster knows no such join token' };
@@ -11,12 +11,12 @@ function setUp() {
   const known = new Set<string>();
   /** Made on another master, and not applied here yet. */
   const onTheWay = new Set<string>();
-  const refusals: DoorRefusal[] = [];
+  const refusals: ConnectionRefusal[] = [];
   const asked = { catalog: 0, others: 0 };
   let monoMs = 0;
-  const door = createTokenDoor({
+  const door = createTokenCheck({
     clock: { now: () => ({ monoMs, skippedMs: 0 }), wallMs: () => 0 },
-    doors: {
+    refusalLog: {
       refused: (one) => refusals.push(one),
       report: () => ({ total: refusals.length, last: null }),
     },
