@@ -51,14 +51,12 @@ const say = (said: AgentMessage): void => void process.send?.(said);
 
 async function start({ name, role, data, port, seed }: Planned): Promise<void> {
   const flags = {
-    ...{
-      role,
-      nodeId: name,
-      data,
-      meshHost: '127.0.0.1',
-      meshPort: port,
-      logLevel: process.env.SCALE_LOG ?? 'silent',
-    },
+    role,
+    nodeId: name,
+    data,
+    meshHost: '127.0.0.1',
+    meshPort: port,
+    logLevel: process.env.SCALE_LOG ?? 'silent',
     ...(seed === null ? { startCluster: true } : { peers: [seed] }),
   };
   const agent = createAgent(loadConfig({ file: null, env: {}, flags }), {

@@ -31,7 +31,9 @@ async function startOurs(say) {
     process.kill(old.pid(), name);
   };
   return {
-    ...{ coldMs: electionMs, end, signal },
+    coldMs: electionMs,
+    end,
+    signal,
     leader: () => settledLeader(started),
     writer: (old, run) => createHttpWriter(other(old).statusUrl, agentWrite(other(old), run)),
     handOver: (old) =>
@@ -61,7 +63,9 @@ async function startTheirs(timing) {
   const other = (old) => members.find((member) => member !== old);
   const cold = createHttpWriter(members[0].url, etcdWrite('cold'));
   return {
-    ...{ end, leader: settled, handOver: (old) => etcd.handOver(old, other(old)) },
+    end,
+    leader: settled,
+    handOver: (old) => etcd.handOver(old, other(old)),
     coldMs: await firstWriteMs(startedMs, cold),
     writer: (old, run) => createHttpWriter(other(old).url, etcdWrite(run)),
     signal: (old, name) => old.signal(name),

@@ -20,8 +20,12 @@ const docker = async (...args) => (await run('docker', args)).stdout.trim();
 
 async function nodeOf(name, i) {
   const id = await docker(
-    ...['ps', '-aq', '--filter', `label=com.docker.compose.project=${project}`],
-    ...['--filter', `label=com.docker.compose.service=${name}`],
+    'ps',
+    '-aq',
+    '--filter',
+    `label=com.docker.compose.project=${project}`,
+    '--filter',
+    `label=com.docker.compose.service=${name}`,
   );
   const token = await docker('exec', id, 'cat', '/data/http.token');
   const statusUrl = `http://127.0.0.1:${firstPort + i}`;

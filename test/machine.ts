@@ -12,12 +12,22 @@ const asRoot = process.getuid?.() === 0 ? [] : ['--user', '--map-root-user'];
 
 /** The command line that runs another one among mounts of its own, as root or made root for it. */
 export const withMounts: readonly string[] = [
-  ...['unshare', ...asRoot, '--mount', '--propagation', 'private'],
+  'unshare',
+  ...asRoot,
+  '--mount',
+  '--propagation',
+  'private',
 ];
 
 /** The same for a network of its own. All that it starts ends with it. */
 export const withNetwork: readonly string[] = [
-  ...['unshare', ...asRoot, '--net', '--pid', '--fork', '--kill-child', '--mount-proc'],
+  'unshare',
+  ...asRoot,
+  '--net',
+  '--pid',
+  '--fork',
+  '--kill-child',
+  '--mount-proc',
 ];
 
 function succeeds([file = '', ...args]: readonly string[]): boolean {

@@ -44,12 +44,26 @@ export async function startEtcd({ heartbeatMs = 100, electionMs = 1000 } = {}) {
   const members = names.map((name, i) => {
     const url = `http://127.0.0.1:${ports[i]}`;
     const settings = [
-      ...['--name', name, '--data-dir', join(folder, name)],
-      ...['--listen-client-urls', url, '--advertise-client-urls', url],
-      ...['--listen-peer-urls', peerUrl(i), '--initial-advertise-peer-urls', peerUrl(i)],
-      ...['--initial-cluster', cluster],
-      ...['--heartbeat-interval', String(heartbeatMs), '--election-timeout', String(electionMs)],
-      ...['--log-level', 'error'],
+      '--name',
+      name,
+      '--data-dir',
+      join(folder, name),
+      '--listen-client-urls',
+      url,
+      '--advertise-client-urls',
+      url,
+      '--listen-peer-urls',
+      peerUrl(i),
+      '--initial-advertise-peer-urls',
+      peerUrl(i),
+      '--initial-cluster',
+      cluster,
+      '--heartbeat-interval',
+      String(heartbeatMs),
+      '--election-timeout',
+      String(electionMs),
+      '--log-level',
+      'error',
     ];
     let child = null;
     return {

@@ -100,8 +100,15 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     (options.onFatal ?? endProcess)(error);
   };
   const daemons = createDaemonServices({
-    ...{ config, clock, event, onFailure, folder, health: () => health },
-    ...{ node: () => node, statusUrl: () => statusUrl, car: (cid) => content().car(cid) },
+    config,
+    clock,
+    event,
+    onFailure,
+    folder,
+    health: () => health,
+    node: () => node,
+    statusUrl: () => statusUrl,
+    car: (cid) => content().car(cid),
   });
 
   const running = (): Node => {
@@ -124,7 +131,12 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       .catch((error: unknown) => onFailure(`${command.type} was not committed`, error));
   };
   const starter = createNodeStarter({
-    ...{ config, folder, clock, metrics, storeReturn, event },
+    config,
+    folder,
+    clock,
+    metrics,
+    storeReturn,
+    event,
     statusUrl: () => statusUrl,
     onRefused: ({ peer, name, what, code, detail }) =>
       event('peer-refused', { peer, name, what, code, detail: detail.slice(0, 300) }),
@@ -134,7 +146,8 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       replication?.onApplied();
       maintenance?.standing.trigger();
     },
-    ...{ onFailure, onFatal },
+    onFailure,
+    onFatal,
   });
 
   const say = (): void => {
@@ -157,24 +170,44 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     const [started] = await Promise.all(begun);
     node = started;
     health = startHealth({
-      ...{ node: started, clock, metrics, dataFolder: folder.path, event, onFailure },
+      node: started,
+      clock,
+      metrics,
+      dataFolder: folder.path,
+      event,
+      onFailure,
       contentUp: () =>
         started.certificate().role === 'witness' || (replication?.provider() ?? null) !== null,
       daemons: daemons.views,
-      ...{ bootstrapPeers: config.peers.length, dialOutOnly: config.dialOutOnly },
+      bootstrapPeers: config.peers.length,
+      dialOutOnly: config.dialOutOnly,
     });
     view = createNodeView(started, {
-      ...{ config, clock, metrics, startedAtMs, health },
+      config,
+      clock,
+      metrics,
+      startedAtMs,
+      health,
       statusUrl: () => statusUrl,
       replication: () => replication?.summary() ?? null,
-      ...{ daemons: daemons.views, federation: daemons.page },
+      daemons: daemons.views,
+      federation: daemons.page,
       holdsContent: () => (replication?.provider() ?? null) !== null,
       standing: () => maintenance?.standing ?? null,
     });
     maintenance = createMaintenance({
-      ...{ node: started, config, clock, folder, health, event, onFailure, need: content },
-      ...{ replication: () => replication, leader: () => seen().leader() },
-      ...{ suspend: daemons.suspend, events: events.newest },
+      node: started,
+      config,
+      clock,
+      folder,
+      health,
+      event,
+      onFailure,
+      need: content,
+      replication: () => replication,
+      leader: () => seen().leader(),
+      suspend: daemons.suspend,
+      events: events.newest,
       onLeft: () => options.onLeft?.(),
     });
     const { standing } = maintenance;
@@ -217,14 +250,20 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     watch: HealthWatch,
   ): Replication {
     const made = createReplication({
-      ...{ node: started, config, folder, clock, metrics, event },
+      node: started,
+      config,
+      folder,
+      clock,
+      metrics,
+      event,
       incarnation: started.mesh.incarnation,
       health: watch,
       paused: () => standing.pause() !== null,
       isDraining: standing.isDraining,
       onEngine: engineEvents(started.refusalLog, event),
       trace: (text, data) => logger.debug(data, text),
-      ...{ onProvider: () => say(), onFailure },
+      onProvider: () => say(),
+      onFailure,
     });
     contentStarting = made
       .start()
@@ -264,7 +303,8 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       statusUrl = url;
       say();
     },
-    ...{ status: () => seen().status(), clusterWallMs: () => seen().clusterWallMs() },
+    status: () => seen().status(),
+    clusterWallMs: () => seen().clusterWallMs(),
     readiness: () => (view === null || stopping !== null ? notJoined : view.readiness()),
     leader: () =>
       view === null || stopping !== null
@@ -289,7 +329,9 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       if (maintenance === null) throw new AgentError('unavailable', 'the agent has not joined');
       return maintenance.operations;
     },
-    ...{ events: events.after, eventsSince: events.since, nextEvent: events.nextSeq },
+    events: events.after,
+    eventsSince: events.since,
+    nextEvent: events.nextSeq,
     onEvent: events.onNumbered,
     daemons,
     resources: () => health?.resources() ?? null,
@@ -297,7 +339,11 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     healMesh: async (why) => seen().healMesh(why),
     metrics: () => metrics.registry.metrics(),
     recovery: createRecovery({
-      ...{ node: running, view: seen, blocks: content, clock, onFailure },
+      node: running,
+      view: seen,
+      blocks: content,
+      clock,
+      onFailure,
       onNewEpoch: options.onNewEpoch ?? null,
     }),
   };

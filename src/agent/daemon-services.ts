@@ -73,18 +73,24 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const nowMs = (): number => clock.now().monoMs;
   const federation = createFederation({
     ...common,
-    ...{ config, nowMs, dataFolder: deps.folder.path },
+    config,
+    nowMs,
+    dataFolder: deps.folder.path,
     daemons: () => daemons,
     templateUrl: () => templateUrlOf(deps.statusUrl(), deps.folder.token),
   });
   const foreignPeers = createForeignPeers(askPeerId);
   const daemons = createDaemons({
-    ...{ config, clock, dataFolder: deps.folder.path },
-    ...{ event: deps.event, onFailure: deps.onFailure },
+    config,
+    clock,
+    dataFolder: deps.folder.path,
+    event: deps.event,
+    onFailure: deps.onFailure,
     adapters: {
       role: config.role,
       swarmHost: config.meshHost,
-      ...{ federation, foreignPeers },
+      federation,
+      foreignPeers,
       networkKey: () => sendingKeyText({ dir: deps.folder.path, file: config.networkKeyFile }),
       wallMs: () => clock.wallMs(),
     },

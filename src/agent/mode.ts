@@ -35,7 +35,10 @@ export type Mode =
 
 /** For these reasons a node takes nothing in any more before a new start. */
 const still: readonly (DegradedReason | null)[] = [
-  ...(['store-failed', 'corrupt', 'identity-clash', 'version'] as const),
+  'store-failed',
+  'corrupt',
+  'identity-clash',
+  'version',
 ];
 export const standsStill = ({ degradedReason }: Mode): boolean => still.includes(degradedReason);
 

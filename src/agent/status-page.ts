@@ -210,7 +210,11 @@ function trustPart(input: StatusInput): Record<string, unknown> {
 function departedRows(directory: Directory): Record<string, unknown>[] {
   const { departed = [] } = directory.configuration();
   return departed.map(({ name, peerId, role, how, atMs, by }) => ({
-    ...{ name, peerId, role, state: how, by: by === '' ? null : by },
+    name,
+    peerId,
+    role,
+    state: how,
+    by: by === '' ? null : by,
     since: atMs > 0 ? new Date(atMs).toISOString() : null,
   }));
 }

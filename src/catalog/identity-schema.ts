@@ -54,9 +54,7 @@ export const identitySpecs = {
   tokens: {
     name: 'tokens',
     key: ['id'],
-    columns: [
-      ...['id', 'hash', 'grant_text', 'expires_at_ms', 'made_index', 'used_by', 'used_at_ms'],
-    ],
+    columns: ['id', 'hash', 'grant_text', 'expires_at_ms', 'made_index', 'used_by', 'used_at_ms'],
   },
   revocations: {
     name: 'revocations',

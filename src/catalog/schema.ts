@@ -122,9 +122,23 @@ export const specs = {
     name: 'pins',
     key: ['cid'],
     columns: [
-      ...['cid', 'name', 'bytes', 'blocks', 'copies_min', 'copies_max', 'labels', 'expires_at_ms'],
-      ...['version', 'created_index', 'created_at_ms', 'peers', 'copies', 'allocation_version'],
-      ...['relies_on', 'allocation_term', 'allocation_reason'],
+      'cid',
+      'name',
+      'bytes',
+      'blocks',
+      'copies_min',
+      'copies_max',
+      'labels',
+      'expires_at_ms',
+      'version',
+      'created_index',
+      'created_at_ms',
+      'peers',
+      'copies',
+      'allocation_version',
+      'relies_on',
+      'allocation_term',
+      'allocation_reason',
     ],
   },
   tombstones: {
@@ -234,8 +248,14 @@ CREATE INDEX pins_by_change ON pins (max(version, allocation_version), cid);
 
 /** In order, never changed once released: a catalog of version n has taken the first n. */
 const steps: readonly string[] = [
-  ...[firstTables, operationTables, identityTables, federationTables],
-  ...[certificateTables, networkKeyTables, statementTables, changeIndex],
+  firstTables,
+  operationTables,
+  identityTables,
+  federationTables,
+  certificateTables,
+  networkKeyTables,
+  statementTables,
+  changeIndex,
 ];
 export const schemaVersion = steps.length;
 

@@ -81,7 +81,9 @@ export function reportOf(ballot: Ballot): ElectionReport {
     .filter((peer) => peer !== candidate)
     .map((peer) => ({ peer, term, winner: candidate, code: whyNotIn(ballot, peer, true) }));
   return {
-    ...{ ballot, others, recount: again },
+    ballot,
+    others,
+    recount: again,
     agrees: ballot.won ? again === 'won' : again !== 'won' || ballot.heldBack,
     granted: ballot.answers.flatMap(({ from, granted }) => (granted ? [from] : [])),
     refused: ballot.answers.flatMap(({ from, granted, code }) =>

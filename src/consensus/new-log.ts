@@ -44,7 +44,9 @@ export function legacyOfLog(old: Pick<Restored, 'entries' | 'snapshot' | 'hardSt
 
 /** Nobody of the old cluster belongs to the new one. */
 export const legacyOfBackup = (after: LogOrigin, first: Certificate): Legacy => ({
-  ...{ after, termMin: 0, leaseMsLongest: 0 },
+  after,
+  termMin: 0,
+  leaseMsLongest: 0,
   configuration: { ...emptyConfiguration, members: [first] },
 });
 

@@ -98,8 +98,16 @@ export function startTransfer(
   // Who takes over by rank has asked by itself, and has its pledges.
   const prepared = reason === 'takeover';
   lead.handover = {
-    ...{ to, startedMs, untilMs: startedMs + prepareMsMax, reason, end: core.log.lastIndex },
-    ...{ asks: prepared, prepared, closed: false, sentMs: null, waiting },
+    to,
+    startedMs,
+    untilMs: startedMs + prepareMsMax,
+    reason,
+    end: core.log.lastIndex,
+    asks: prepared,
+    prepared,
+    closed: false,
+    sentMs: null,
+    waiting,
   };
   if (!prepared) heartbeatTo(core, lead, to, true);
   driveTransfer(core, lead);

@@ -9,7 +9,10 @@ export const behindMax = 1024;
 
 /** With any of these a voter acknowledges and grants nothing, by its own word. */
 const voteless: ReadonlySet<string> = new Set([
-  ...['corrupt', 'identity-clash', 'store-failed', 'store-not-writable'],
+  'corrupt',
+  'identity-clash',
+  'store-failed',
+  'store-not-writable',
 ]);
 
 /** By this word of its own a voter takes part in no decision, although it answers heartbeats. */
@@ -50,7 +53,11 @@ export function quorumWithout(
     (one) => one.cannotLead === null && one.peer !== peer && voters.includes(one.peer),
   );
   return {
-    ...{ peer, voters, outgoing, leads: peer === self, heirs: heirs.length },
+    peer,
+    voters,
+    outgoing,
+    leads: peer === self,
+    heirs: heirs.length,
     isMember: isMember(configuration, peer),
     sound: new Set([self, ...sound.map((one) => one.peer)]),
   };

@@ -50,7 +50,10 @@ export function createDaemonContext(parts: DaemonContextParts): DaemonContext {
   return {
     options,
     folder: homeOf(options, runFolder),
-    ...{ binary, ports, endpointOf, peerIdOf },
+    binary,
+    ports,
+    endpointOf,
+    peerIdOf,
     run: (args, env, msMax = runMsUsual) => runToEnd(binary, args, env, msMax),
   };
 }

@@ -83,7 +83,9 @@ export function limitsOf(
       unenforced.push(`cpus ${cpus}: it gets ${whole} whole; a part of one is not enforced`);
   }
   return {
-    ...{ env, processors, unenforced },
+    env,
+    processors,
+    unenforced,
     dataKib: memoryBytes === undefined ? null : Math.floor(memoryBytes / 1024),
     files: files ?? null,
   };

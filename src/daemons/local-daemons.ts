@@ -69,7 +69,9 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
     const adapter = adapterFor(type, mode, deps.adapters);
     if (adapter === null || mode === 'off') return createOffDaemon(type, adapter);
     const common = {
-      ...{ adapter, options, clock },
+      adapter,
+      options,
+      clock,
       checkMs: config.daemons.checkMs,
       tell: deps.event,
       onFailure: deps.onFailure,

@@ -84,7 +84,9 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     nowMs: startedMs,
   });
   const prober = createProber({
-    ...{ node, clock, detector },
+    node,
+    clock,
+    detector,
     onSay: (above) => {
       beat = Math.max(beat, above);
       publisher.soon();
@@ -292,7 +294,8 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     flaps: (forMs) => {
       flapsUntilMs = nowMs() + forMs;
     },
-    ...{ score: () => own?.score ?? null, resources: () => resources },
+    score: () => own?.score ?? null,
+    resources: () => resources,
     meshReport: () =>
       meshReportOf(meshFacts(), mesh, { bootstrapPeers: deps.bootstrapPeers, lastHealAt }),
     healMesh,

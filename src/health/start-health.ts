@@ -73,7 +73,9 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
   const { node, clock, event, onFailure, contentUp, bootstrapPeers } = deps;
   const judge = createDaemonEvaluator();
   const dialBack = createDialBack({
-    ...{ node, clock, dialOutOnly: deps.dialOutOnly },
+    node,
+    clock,
+    dialOutOnly: deps.dialOutOnly,
     onFound: ({ dialable, notBy }) => {
       node.replica.setUndialable(dialable !== true);
       const by = notBy.map((peer) => node.directory.nameOf(peer));

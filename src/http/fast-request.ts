@@ -36,8 +36,15 @@ interface Headers {
 }
 /** Every header that leaves the meaning of a write as it is. */
 const known: ReadonlySet<string> = new Set<keyof Headers>([
-  ...(['host', 'authorization', 'content-type', 'content-length', 'user-agent'] as const),
-  ...(['accept', 'accept-encoding', 'accept-language', 'connection'] as const),
+  'host',
+  'authorization',
+  'content-type',
+  'content-length',
+  'user-agent',
+  'accept',
+  'accept-encoding',
+  'accept-language',
+  'connection',
 ]);
 
 /** Headers by lower-case name; null: one is not known, comes twice or is not plain. */

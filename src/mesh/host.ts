@@ -47,8 +47,15 @@ const gossipHeartbeatMs = 1000;
  * to others: what is lost comes with the next exchange (gossip.ts).
  */
 export const gossipDegree = {
-  ...{ D: 4, Dlo: 3, Dhi: 6, Dscore: 2, Dout: 1 },
-  ...{ floodPublish: false, Dlazy: 1, gossipFactor: 0, mcacheGossip: 1 },
+  D: 4,
+  Dlo: 3,
+  Dhi: 6,
+  Dscore: 2,
+  Dout: 1,
+  floodPublish: false,
+  Dlazy: 1,
+  gossipFactor: 0,
+  mcacheGossip: 1,
 };
 
 export type HostServices = {

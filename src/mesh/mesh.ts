@@ -68,7 +68,8 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
   const self = identity.peerId;
   const traffic = { sent: 0, received: 0 };
   const host = await createHost({
-    ...{ traffic, privateKey: identity.privateKey },
+    traffic,
+    privateKey: identity.privateKey,
     listen: options.listen,
     announce: options.announce ?? [],
     networkKeys: keysOf(options.networkKey),
@@ -86,14 +87,21 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     take: (atLeast) => nextIncarnation(options.dir, atLeast),
     // Whoever is linked to both can prove that two machines have this key.
     onSuspicion: () => choose(false),
-    ...{ monoMs, log: deps.log },
+    monoMs,
+    log: deps.log,
   });
   const links = createLinks({
-    ...{ host, monoMs, handlers, onChange: linkChanged },
+    host,
+    monoMs,
+    handlers,
+    onChange: linkChanged,
     onSurplus: (peer) => void instances.examine(peer),
   });
   const instances = createInstances<Connection>({
-    ...{ self, privateKey: identity.privateKey, monoMs, log: deps.log },
+    self,
+    privateKey: identity.privateKey,
+    monoMs,
+    log: deps.log,
     connections: links.open,
     addressOf: (connection) => connection.remoteAddr.toString(),
     ask: askOverConnection,
@@ -108,14 +116,16 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     onFailed: (peer) => handlers.onLink(peer, 'redial-failed'),
   });
   const visits = createOnDemandLinks({
-    ...{ monoMs, connected: links.connected },
+    monoMs,
+    connected: links.connected,
     dial: (peer) => dial(peer, false),
   });
   const records = createRecords({
     self,
     privateKey: identity.privateKey,
     incarnation: laterRuns.incarnation,
-    ...{ cluster, monoMs },
+    cluster,
+    monoMs,
     wallMs: () => clock.wallMs(),
     mayGossip: handlers.mayGossip,
   });
@@ -135,7 +145,11 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     },
   });
   const upkeep = createUpkeep({
-    ...{ host, links, self, monoMs, asker: (peer) => linesTo(peer).asker },
+    host,
+    links,
+    self,
+    monoMs,
+    asker: (peer) => linesTo(peer).asker,
     onRound: (linked) => {
       links.sendAway();
       instances.round(linked);
@@ -188,7 +202,8 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
 
   function choose(refresh: boolean): void {
     neighbours = chooseNeighbours({
-      ...{ self, everyVoter: laterRuns.suspected() },
+      self,
+      everyVoter: laterRuns.suspected(),
       peers: [...peers.values()],
       last: neighbours,
       refresh,

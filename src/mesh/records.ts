@@ -95,7 +95,11 @@ export function createRecords(deps: RecordsDeps): Records {
   }
 
   return {
-    ...{ summary, digest, newerThan, missing, pick },
+    summary,
+    digest,
+    newerThan,
+    missing,
+    pick,
     async say(topic, body) {
       seq += 1;
       const record: GossipRecord = {

@@ -80,7 +80,9 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
   const { trust, credentials, mesh, directory, stores, clock, event, onFailure } = deps;
   let renewal: Renewal | null = null;
   const kept = createCredentialWriter({
-    ...{ dir: deps.dir, authorities: trust.authorities, authority: credentials.authority },
+    dir: deps.dir,
+    authorities: trust.authorities,
+    authority: credentials.authority,
     onAuthority: () => event('authority-changed', { authority: kidOf(trust.authorities.signer()) }),
   });
 
@@ -108,7 +110,11 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
   });
   const { secret, next } = credentials;
   const keyStore = createCaKeyStore({
-    ...{ trust, mesh, secret, next, masters },
+    trust,
+    mesh,
+    secret,
+    next,
+    masters,
     dir: deps.dir,
     event,
   });
@@ -178,7 +184,11 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
 
   function startRenewal(): void {
     renewal = createRenewal({
-      ...{ trust, mesh, clock, keyStore, onFailure },
+      trust,
+      mesh,
+      clock,
+      keyStore,
+      onFailure,
       masters: certifiers,
       write: kept.certificate,
       onRenewed: tell,
@@ -196,7 +206,13 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
       looks.start();
       const { networkKeys, metrics, peers } = deps;
       return createEnrolment({
-        ...{ trust, networkKeys, directory, clock, peers, metrics, event },
+        trust,
+        networkKeys,
+        directory,
+        clock,
+        peers,
+        metrics,
+        event,
         keyStore,
         workersMayLead: deps.config.workersMayLead,
         addresses: () => mesh.addresses(),
@@ -206,7 +222,8 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
         reconfigure: (change, timeoutMs) => replica.reconfigure(change, timeoutMs),
         handOver: () => replica.transfer(null, handOverTimeoutMs),
         tokenCheck: createTokenCheck({
-          ...{ clock, refusalLog: deps.refusalLog },
+          clock,
+          refusalLog: deps.refusalLog,
           refusal: async (question) => {
             const gone = whyGone(directory.configuration(), question.peer);
             if (gone !== null)

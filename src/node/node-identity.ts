@@ -84,7 +84,10 @@ export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
   );
   const { onRefused } = deps;
   const trust = await openVerifier({
-    ...{ self: mesh.peerId, clock, credentials, onRefused },
+    self: mesh.peerId,
+    clock,
+    credentials,
+    onRefused,
     isMember: (peer) => countsAsMember(peer, directory.configuration().members, folder.node()),
   });
   checkRole(config.nodeId, trust.own().member.role, config.role);
@@ -92,8 +95,19 @@ export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
   const leadership = createLeadership(mesh.peerId, clock);
   const { statusUrl, strayed, returned, learnEpoch, reconfigure, pace, onFailure } = deps;
   const membership = createMembership({
-    ...{ config, mesh, directory, clock, trust, cluster },
-    ...{ statusUrl, strayed, returned, learnEpoch, reconfigure, pace, onFailure },
+    config,
+    mesh,
+    directory,
+    clock,
+    trust,
+    cluster,
+    statusUrl,
+    strayed,
+    returned,
+    learnEpoch,
+    reconfigure,
+    pace,
+    onFailure,
     leader: () => leadership.view().leader,
     leads: () => leadership.view().state === 'leader',
   });

@@ -108,12 +108,16 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     return value;
   };
   const clashes = createIdentityClashMonitor({
-    ...{ dir: folder.path, clock, event: deps.event, onFailure: deps.onFailure },
+    dir: folder.path,
+    clock,
+    event: deps.event,
+    onFailure: deps.onFailure,
     votes: () => identity?.trust.own().member.votes ?? false,
     nameOf: (peer) => identity?.directory.nameOf(peer) ?? peer,
   });
   const refusalLog = createRefusalLog({
-    ...{ clock, event: deps.event },
+    clock,
+    event: deps.event,
     count: (by) => deps.metrics.count('connections_refused', by),
   });
   const peers = createPeerService({
@@ -132,9 +136,15 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
 
   const openOwnIdentity = (): Promise<Identity> =>
     openIdentity({
-      ...{ config, folder, clock, handlers: peers.handlers, pace: peers.pace, learnEpoch },
+      config,
+      folder,
+      clock,
+      handlers: peers.handlers,
+      pace: peers.pace,
+      learnEpoch,
       statusUrl: deps.statusUrl,
-      ...{ onRefused: deps.onRefused, onFailure: deps.onFailure },
+      onRefused: deps.onRefused,
+      onFailure: deps.onFailure,
       cluster: () => {
         const { clusterId, epoch, epochNumber, parentEpoch } = cluster;
         return { clusterId, epoch, epochNumber, parentEpoch };
@@ -172,7 +182,12 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     standing: IdentityService,
   ): Promise<Replica> {
     const made = createReplica({
-      ...{ config, clock, metrics: deps.metrics, mesh: who.mesh, stores, member },
+      config,
+      clock,
+      metrics: deps.metrics,
+      mesh: who.mesh,
+      stores,
+      member,
       pinWallMs: () => entryWallMs(clock, who.directory),
       storeReturn: deps.storeReturn,
       certificate: who.trust.own().member,
@@ -236,14 +251,24 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     peers.serve('admit', 'member', (from, body) => who.membership.onAdmit(from, body));
     closers.push({ name: 'links', close: keepLinks(who) });
     const book = createAddressBook({
-      ...{ dir: folder.path, own: () => who.mesh.addresses(), onFailure: deps.onFailure },
+      dir: folder.path,
+      own: () => who.mesh.addresses(),
+      onFailure: deps.onFailure,
     });
     await who.mesh.start();
     closers.push({ name: 'mesh', close: () => who.mesh.stop() });
     const { member, stores } = await openMember(plan, who, signal);
     const standing = createIdentityService({
-      ...{ ...who, config, clock, peers, refusalLog, stores, dir: folder.path },
-      ...{ metrics: deps.metrics, event: deps.event, onFailure: deps.onFailure },
+      ...who,
+      config,
+      clock,
+      peers,
+      refusalLog,
+      stores,
+      dir: folder.path,
+      metrics: deps.metrics,
+      event: deps.event,
+      onFailure: deps.onFailure,
       epoch: () => member.epoch,
       onCertified: (certificate) => {
         replica?.post({ type: 'certified', certificate });
@@ -258,7 +283,8 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     const face = standing.start(made);
     const search = { ...who, signal, onFailure: deps.onFailure };
     const seeds = dialSeeds({
-      ...{ ...search, places },
+      ...search,
+      places,
       peers: plan.type === 'bootstrap' ? config.peers : plan.peers,
       atOnce: plan.type === 'restart',
     });
@@ -266,7 +292,9 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     closers.push({ name: 'seeds', close: () => seeds }, { name: 'mdns', close: () => mdns });
     const known = plan.type === 'bootstrap' ? member : await admit(member, who, signal);
     return {
-      ...{ self: who.mesh.peerId, mesh: who.mesh, trust: who.trust },
+      self: who.mesh.peerId,
+      mesh: who.mesh,
+      trust: who.trust,
       stores,
       replica: made,
       directory: who.directory,
@@ -274,7 +302,9 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       peers,
       clashes,
       refusalLog,
-      ...{ identity: face, lookAround: standing.look, custody: standing.custody },
+      identity: face,
+      lookAround: standing.look,
+      custody: standing.custody,
       networkKeys: who.networkKeys,
       get member() {
         const { epochNumber, parentEpoch } = cluster;

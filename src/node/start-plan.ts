@@ -72,9 +72,14 @@ export async function identify(
 ): Promise<MemberFile> {
   if (plan.type === 'restart') return plan.member;
   const base = {
-    ...({ version: 1, state: 'member', name, epochNumber: 1, certificate: null } as const),
-    ...{ parentEpoch: null, pastEpochs: [] },
-  };
+    version: 1,
+    state: 'member',
+    name,
+    epochNumber: 1,
+    certificate: null,
+    parentEpoch: null,
+    pastEpochs: [],
+  } satisfies Partial<MemberFile>;
   if (plan.type === 'join')
     return { ...base, ...(await find()), bootstrap: false, peers: [...plan.peers] };
   return { ...base, clusterId: plan.clusterId, epoch: plan.epoch, bootstrap: true };

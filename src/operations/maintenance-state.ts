@@ -68,7 +68,10 @@ export function createMaintenanceState(deps: MaintenanceStateDeps): MaintenanceS
   }
 
   const rounds = createReconcileLoop({
-    ...{ periodMs, gatherMs: 5, apartMs: 50, run: round },
+    periodMs,
+    gatherMs: 5,
+    apartMs: 50,
+    run: round,
     onFailure: deps.onFailure,
   });
   return {

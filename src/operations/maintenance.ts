@@ -51,7 +51,8 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
   const { node, config, clock, folder, event } = deps;
   const query = createCachedQuery(node.stores.catalog);
   const standing = createMaintenanceState({
-    ...{ self: node.self, query },
+    self: node.self,
+    query,
     wallMs: () => clock.wallMs(),
     trouble: createImpairment({
       folder: folder.path,
@@ -78,7 +79,14 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
       ({ kind, state }) => kind === 'add' && state === 'running',
     ).length;
   const operations = createOperations({
-    ...{ node, config, clock, standing, event, onLeft, adding, onFailure: deps.onFailure },
+    node,
+    config,
+    clock,
+    standing,
+    event,
+    onLeft,
+    adding,
+    onFailure: deps.onFailure,
     replication: deps.need,
     isAlive: (peer) => ['alive', 'suspect'].includes(deps.health.of(peer).state),
     leader: deps.leader,
@@ -100,7 +108,8 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
       if (!result.ok) throw new AgentError(result.code, result.detail);
     },
     mayDecide: () => node.replica.mayAct() !== null && standing.pause() === null,
-    ...{ event, onFailure: deps.onFailure },
+    event,
+    onFailure: deps.onFailure,
   });
   return { operations: { ...operations, networkKeys }, standing };
 }

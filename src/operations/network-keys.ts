@@ -66,7 +66,9 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
     const only = { state: 'sending' as const, since: null, by: null };
     if (known.length === 0) return [{ fingerprint: ring.told().sends, ...only }];
     return known.map(({ fingerprint, state, sinceMs, owner }) => ({
-      ...{ fingerprint, state, since: iso(sinceMs) },
+      fingerprint,
+      state,
+      since: iso(sinceMs),
       by: owner === '' ? null : owner,
     }));
   }
@@ -82,8 +84,14 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
       const said = record?.networkKeys ?? null;
       const detail = whyBehind(said, next ?? sending, next === null);
       return {
-        ...{ name, peerId, state, follows: detail === null, detail },
-        ...{ accepts: said?.accepts ?? null, sends: said?.sends ?? null, file: said?.file ?? null },
+        name,
+        peerId,
+        state,
+        follows: detail === null,
+        detail,
+        accepts: said?.accepts ?? null,
+        sends: said?.sends ?? null,
+        file: said?.file ?? null,
       };
     });
     return { keys, sending, next, members };

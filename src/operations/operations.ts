@@ -100,7 +100,10 @@ export function createOperations(
     const { acting, leads, reasons, pinsAtRisk, allocated } = await safety.ask(peer);
     const reported = acting && !reasons.some(({ code }) => code === 'not-reported');
     return {
-      ...{ name: known, peerId: peer, draining: drain !== null, leads },
+      name: known,
+      peerId: peer,
+      draining: drain !== null,
+      leads,
       pinsAtRisk: reported ? pinsAtRisk : null,
       allocated: acting ? allocated : null,
       drained: drain !== null && reported && !leads && pinsAtRisk === 0,
@@ -203,7 +206,9 @@ export function createOperations(
       return drainState(name);
     },
     forget: createForget({
-      ...{ self, isAlive: deps.isAlive, custody: node.custody },
+      self,
+      isAlive: deps.isAlive,
+      custody: node.custody,
       peerOf: (name) => memberNamed(name).peer,
       remove: (peer, owner) => remove(peer, 'forgotten', owner),
     }),
@@ -213,7 +218,8 @@ export function createOperations(
       custody: node.custody,
       remove: createOwnRemoval(node, {
         reasons: (peer) => reasonsAgainst(safety, peer),
-        ...{ isOut, giveUpLead },
+        isOut,
+        giveUpLead,
         remove: (peer, by) => remove(peer, 'left', by),
       }),
       onLeft: deps.onLeft,

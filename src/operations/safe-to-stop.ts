@@ -47,7 +47,12 @@ export function createReservationClock(nowMs: () => Ms, graceMs: Ms) {
 }
 
 const nobody = (term: number): SafetyAnswer => ({
-  ...{ acting: false, term, reasons: [], pinsAtRisk: 0, allocated: 0, leads: false },
+  acting: false,
+  term,
+  reasons: [],
+  pinsAtRisk: 0,
+  allocated: 0,
+  leads: false,
 });
 
 export interface Safety {
@@ -83,9 +88,13 @@ export function createSafety(deps: SafetyDeps): Safety {
     const votes = quorumWithout(peer, status, { self, leaseMs, nowMs: nowMs() });
     const reasons = whyUnsafe({ ...votes, held });
     return {
-      ...{ acting: true, term, allocated, leads: peer === self },
+      acting: true,
+      term,
+      allocated,
+      leads: peer === self,
       reasons: [...(reserved ? [reserved] : []), ...reasons].map(({ code, detail }) => ({
-        ...{ code, detail: detail.slice(0, 512) },
+        code,
+        detail: detail.slice(0, 512),
       })),
       pinsAtRisk: atRisk(held ?? []).length,
     };

@@ -78,7 +78,8 @@ export function createAdding(deps: AddingDeps): Adding {
     const metadata = metadataCommand({
       cid: item.cid,
       name,
-      ...{ bytes, blocks },
+      bytes,
+      blocks,
       files: item.files,
       directory: seen.directory || item.files > 1,
       labels: {},

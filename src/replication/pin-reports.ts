@@ -133,7 +133,13 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
     const checking = rows.filter((row) => row.verified === null).length;
     const known = leads && (checking === 0 || verified >= min);
     return {
-      ...{ cid, name, bytes, blocks, min, max, labels },
+      cid,
+      name,
+      bytes,
+      blocks,
+      min,
+      max,
+      labels,
       expiresAt: pin.expiresAtMs === null ? null : timeText(pin.expiresAtMs),
       createdAt: timeText(pin.createdAtMs),
       version,

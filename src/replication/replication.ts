@@ -66,7 +66,12 @@ export function createReplication(deps: ReplicationDeps): Replication {
   const observed = createObserved(() => reportLastsMs(directory.configuration().members.length));
   const tasks = createTasks(wallMs);
   const adding = createAdding({
-    ...{ engine, tasks, node: config.nodeId, wallMs, propose, appliedIndex },
+    engine,
+    tasks,
+    node: config.nodeId,
+    wallMs,
+    propose,
+    appliedIndex,
     isPinned: async (cid) => (await query('pins.get', { cid })) !== null,
     metadataOf: metadataFrom(query),
   });
@@ -78,7 +83,12 @@ export function createReplication(deps: ReplicationDeps): Replication {
   const holdsContent = (): boolean => storingRoles.has(node.certificate().role);
 
   const pinTracker = createPinTracker({
-    ...{ self, engine, query, appliedIndex, adding, paused: deps.paused },
+    self,
+    engine,
+    query,
+    appliedIndex,
+    adding,
+    paused: deps.paused,
     caughtUp: () => replica.read(readIndexTimeoutMs),
     onHeld: (copy) => reporter.tell(copy),
     onForgotten: (cid, reason) => {
@@ -88,7 +98,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
     onFailure: deps.onFailure,
   });
   const orders = createOrders({
-    ...{ self, engine, metrics },
+    self,
+    engine,
+    metrics,
     order: replica.order,
     mayAct: replica.mayAct,
     request: request('order'),
@@ -99,7 +111,11 @@ export function createReplication(deps: ReplicationDeps): Replication {
       deps.trace('order-executed', { from, term, epoch, fence, order: order.type }),
   });
   const challenges = createChallenges({
-    ...{ self, observed, orders, metrics, nowMs },
+    self,
+    observed,
+    orders,
+    metrics,
+    nowMs,
     alive: () => alivePeers(driver.nodes()),
     actingTerm: () => replica.mayAct()?.term ?? null,
     onVerified: (cid) => onCopies([cid]),
@@ -108,18 +124,26 @@ export function createReplication(deps: ReplicationDeps): Replication {
       deps.event('possession-failed', { cid, node: directory.nameOf(peer), detail }),
   });
   const driver = createReconciler({
-    ...{ observed, challenges },
+    observed,
+    challenges,
     budget: createRepairBudget(repairBudget),
     metrics,
     prng: createPrng(randomInt(2 ** 48 - 1)),
     repairGraceMs: config.timing.repairGraceMs,
     nowMs,
     wallMs: createClusterClock({ clock, directory, event: deps.event }),
-    ...{ leadsSinceMs: () => leadsSinceMs, healthOf: deps.health.of },
-    ...{ mayAct: replica.mayAct, mayChange, isDraining: deps.isDraining },
+    leadsSinceMs: () => leadsSinceMs,
+    healthOf: deps.health.of,
+    mayAct: replica.mayAct,
+    mayChange,
+    isDraining: deps.isDraining,
     members: () => directory.configuration().members,
-    ...{ query, appliedIndex, propose, give: orders.give },
-    ...{ event: deps.event, onFailure: deps.onFailure },
+    query,
+    appliedIndex,
+    propose,
+    give: orders.give,
+    event: deps.event,
+    onFailure: deps.onFailure,
   });
   const planning = createReconcileLoop({
     periodMs: 5000,
@@ -141,7 +165,11 @@ export function createReplication(deps: ReplicationDeps): Replication {
     onFailure: (error) => deps.onFailure('peer_lists was not updated', error),
   });
   const reports = createPinReports({
-    ...{ self, engine, observed, query, leads },
+    self,
+    engine,
+    observed,
+    query,
+    leads,
     nodes: driver.nodes,
     leader: () => leadership.view().leader,
     nameOf: directory.nameOf,
@@ -149,11 +177,17 @@ export function createReplication(deps: ReplicationDeps): Replication {
     request: request('copies'),
   });
   const reportHandler = createReportHandler({
-    ...{ observed, challenges, query, nowMs, onCopies },
+    observed,
+    challenges,
+    query,
+    nowMs,
+    onCopies,
     actingTerm: () => replica.mayAct()?.term ?? null,
   });
   const reporter = createReporter({
-    ...{ engine, incarnation: deps.incarnation, holdsContent },
+    engine,
+    incarnation: deps.incarnation,
+    holdsContent,
     epoch: () => node.member.epoch,
     // Who takes no entries any more never hears of new pins: its place is to go to others.
     leader: () => (isVoteless(replica.status().cannotLeadReason) ? null : leadership.view().leader),
@@ -267,7 +301,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
       await started();
       return adding.add(entries, options);
     },
-    ...{ cat, car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }) },
+    cat,
+    car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }),
     ls: async (cid, path) => {
       await started();
       return engine.ls(cid, path, { timeoutMs: readTimeoutMs });
@@ -285,8 +320,13 @@ export function createReplication(deps: ReplicationDeps): Replication {
       engineRuns(engine) ? (await engine.pins(null, 1)).length > 0 : everRan,
     holding: (peer) =>
       stopImpactOf(peer, {
-        ...{ observed, query, nowMs, links: mesh.links, isDraining: deps.isDraining },
-        ...{ leadsSinceMs: () => leadsSinceMs, members: () => directory.configuration().members },
+        observed,
+        query,
+        nowMs,
+        links: mesh.links,
+        isDraining: deps.isDraining,
+        leadsSinceMs: () => leadsSinceMs,
+        members: () => directory.configuration().members,
         term: () => replica.mayAct()?.term ?? null,
       }),
     summary: () => {

@@ -35,7 +35,10 @@ function livingOf(deps: StopImpactDeps): ReadonlySet<PeerId> {
   const { observed, isDraining } = deps;
   const times = { nowMs: deps.nowMs(), leadsSinceMs: deps.leadsSinceMs() };
   const views = nodeViews({
-    ...{ members: deps.members(), observed, isDraining, ...times },
+    members: deps.members(),
+    observed,
+    isDraining,
+    ...times,
     healthOf: () => ({ health: 'unknown', flapsForMs: 0, state: 'alive', lastSeenMs: null }),
   });
   return new Set(

@@ -38,7 +38,10 @@ export function createAuthorityActs(
   const { queue, clients: checks, log } = world;
   const { clusterId } = present(world.nodes[0], 'a node');
   const person = createProposer({
-    ...{ queue, prng, checks, acknowledged: log.acknowledged },
+    queue,
+    prng,
+    checks,
+    acknowledged: log.acknowledged,
     nodes: () => world.nodes.filter((node) => node.admitted),
   });
   let underWay: string | null = null;

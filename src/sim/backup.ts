@@ -28,7 +28,11 @@ export function takeBackup(
 ): void {
   const floor = world.log.acknowledged();
   const ref = world.clients.open({
-    ...{ kind: 'read', node, sentMs: world.queue.nowMs(), floor, row: null },
+    kind: 'read',
+    node,
+    sentMs: world.queue.nowMs(),
+    floor,
+    row: null,
     done: () => {
       const snapshot = node.core() === null ? null : snapshotOf(node);
       done(snapshot && { snapshot, past: pastOf(world, snapshot) });

@@ -70,7 +70,11 @@ export function createCertifiedNodes(
     const certificate = sign(firstKey, datedFrom(claimsOf(clusterId, member, 1), wallMs(node)));
     checks.onSigned(certificate);
     const credentials = createNodeCredentials({
-      ...{ self, clusterId, certificate, root: firstKey, wallMs: () => wallMs(node) },
+      self,
+      clusterId,
+      certificate,
+      root: firstKey,
+      wallMs: () => wallMs(node),
       isMember: (peer) => recordOf(node, peer) !== null,
     });
     if (member.role === 'master') credentials.secrets.add(firstKey);
@@ -210,7 +214,9 @@ export function createCertifiedNodes(
   }
 
   return {
-    ...{ checks, wallMs, signers },
+    checks,
+    wallMs,
+    signers,
     credentialsOf: (node) => holderOf(node).credentials,
     unrest: () => {
       const leader = world.nodes.find((node) => node.leads());

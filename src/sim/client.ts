@@ -23,9 +23,15 @@ const registers = 12;
 const pins = 4;
 /** Content is searched by its text, which costs more than all the rest: it comes seldom. */
 const indexTypes = [
-  ...(['peer_lists', 'peer_lists', 'peer_lists', 'peer_lists', 'peer_lists'] as const),
-  ...(['embeddings', 'embeddings', 'content_metadata'] as const),
-];
+  'peer_lists',
+  'peer_lists',
+  'peer_lists',
+  'peer_lists',
+  'peer_lists',
+  'embeddings',
+  'embeddings',
+  'content_metadata',
+] as const;
 
 export function createClient(deps: ClientDeps): Client {
   const { queue, prng, checks } = deps;
@@ -65,8 +71,16 @@ export function createClient(deps: ClientDeps): Client {
     if (prng.chance(0.2)) return { type: 'pin.rm', cid, expectedVersion: null };
     const min = 1 + prng.int(3);
     return {
-      ...{ type: 'pin.put', cid, name: '', bytes: 10, blocks: 1, min, max: min + prng.int(3) },
-      ...{ labels: {}, expiresAtMs: null, expectedVersion: null },
+      type: 'pin.put',
+      cid,
+      name: '',
+      bytes: 10,
+      blocks: 1,
+      min,
+      max: min + prng.int(3),
+      labels: {},
+      expiresAtMs: null,
+      expectedVersion: null,
     };
   }
 

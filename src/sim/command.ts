@@ -151,9 +151,20 @@ function runMany(values: Values, deps: SimulatorDeps): number {
   const startMs = nowMs();
   const workMsMax = minutes === null ? Number.POSITIVE_INFINITY : minutes * 60_000;
   const totals: Totals = {
-    ...{ seeds: 0, simulatedMs: 0, proposals: 0, acknowledged: 0, reads: 0, episodes: 0 },
-    ...{ terms: 0, handOvers: 0, orders: 0, snapshots: 0, jointChanges: 0, damaged: 0 },
-    ...{ newEpochs: 0, restored: 0 },
+    seeds: 0,
+    simulatedMs: 0,
+    proposals: 0,
+    acknowledged: 0,
+    reads: 0,
+    episodes: 0,
+    terms: 0,
+    handOvers: 0,
+    orders: 0,
+    snapshots: 0,
+    jointChanges: 0,
+    damaged: 0,
+    newEpochs: 0,
+    restored: 0,
   };
   const failed: Failed[] = [];
   const keepGoing = values['keep-going'] === true;
@@ -193,7 +204,11 @@ function summarise(summary: Summary, values: Values, print: SimulatorDeps['print
   const { from, to, stride, totals, failed, elapsedMs } = summary;
   if (values.json) {
     const shown = failed.map(({ seed, scenario, failure }) => ({
-      ...{ seed, scenario, kind: failure.kind, check: failure.check, detail: failure.message },
+      seed,
+      scenario,
+      kind: failure.kind,
+      check: failure.check,
+      detail: failure.message,
     }));
     print(
       JSON.stringify({

@@ -114,7 +114,9 @@ export function createDetectors(world: World): readonly Blame[] {
 
   for (const node of nodes) {
     const watcher: Watcher = {
-      ...{ node, beat: 0, waiting: [] },
+      node,
+      beat: 0,
+      waiting: [],
       detector: createFailureDetector({
         self: node.id,
         own: () => ({ incarnation: 1, beat: watcher.beat }),

@@ -58,7 +58,9 @@ export function createEpochChecks(
   const configurations = createConfigurationChecks({ fail, nowMs: queue.nowMs, nodes });
   const clients = createClientChecks({ queue, fail, log });
   const leadership = createLeadershipChecks({
-    ...{ queue, fail, nodes },
+    queue,
+    fail,
+    nodes,
     mustLeave: (node) =>
       node.troubled ||
       queue.nowMs() - node.standing().drainedMs < wornOffMs ||
@@ -70,7 +72,16 @@ export function createEpochChecks(
       node.disk.longestFsyncMs(queue.nowMs() - freshlyFreedMs) >= node.timing.electionMsMin * 0.9,
   });
   const observer = createWorldObserver({
-    ...{ queue, trace, log, leadership, durability, configurations, clients, orders, fail, tally },
+    queue,
+    trace,
+    log,
+    leadership,
+    durability,
+    configurations,
+    clients,
+    orders,
+    fail,
+    tally,
   });
   return { clusterId, epoch, log, leadership, durability, configurations, clients, observer };
 }

@@ -22,8 +22,16 @@ export function foreignMessage(prng: Prng): Message {
   const end = { lastIndex: term, lastTerm: term, rank: 3999 };
   if (prng.chance(0.5)) return { type: 'vote', ...header, term, ...end, transfer: null };
   return {
-    ...{ type: 'heartbeat', ...header, term, round: 1, leaseMs: 60_000, commit: term },
-    ...{ direct: true, serving: true, rttMs: 1, rank: 3999 },
+    type: 'heartbeat',
+    ...header,
+    term,
+    round: 1,
+    leaseMs: 60_000,
+    commit: term,
+    direct: true,
+    serving: true,
+    rttMs: 1,
+    rank: 3999,
   };
 }
 

@@ -14,15 +14,33 @@ import type { SimNode } from './sim-node.ts';
 import type { World } from './world.ts';
 
 export const calmWeather: NetworkWeather = {
-  ...{ delayMsMin: 0.2, delayMsMax: 1.5 },
-  ...{ loss: 0, duplication: 0, reordering: 0 },
+  delayMsMin: 0.2,
+  delayMsMax: 1.5,
+  loss: 0,
+  duplication: 0,
+  reordering: 0,
 };
 
 export const faultKinds = [
-  ...['kill', 'power', 'crash-several', 'stop', 'suspend'],
-  ...['partition', 'isolate', 'one-way-cuts', 'resets', 'weather', 'slow-sender'],
-  ...['slow-disk', 'stuck-disk', 'broken-disk', 'clock'],
-  ...['draining', 'read-only', 'trouble', 'lag'],
+  'kill',
+  'power',
+  'crash-several',
+  'stop',
+  'suspend',
+  'partition',
+  'isolate',
+  'one-way-cuts',
+  'resets',
+  'weather',
+  'slow-sender',
+  'slow-disk',
+  'stuck-disk',
+  'broken-disk',
+  'clock',
+  'draining',
+  'read-only',
+  'trouble',
+  'lag',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -210,7 +228,8 @@ export function createFaults(deps: FaultDeps): Faults {
     resets,
     weather: (ms) => {
       network.setWeather({
-        ...{ delayMsMin: 0.2, delayMsMax: prng.pick([2, 10, 50, 150, 400]) },
+        delayMsMin: 0.2,
+        delayMsMax: prng.pick([2, 10, 50, 150, 400]),
         loss: prng.chance(0.5) ? prng.range(0, 0.3) : 0,
         duplication: prng.range(0, 0.2),
         reordering: prng.range(0, 0.4),

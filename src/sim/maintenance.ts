@@ -28,7 +28,11 @@ export function createMaintenance(world: World, prng: Prng): Maintenance {
   let finished = false;
   const make = (nodes: () => readonly SimNode[]): Proposer =>
     createProposer({
-      ...{ queue, prng: prng.fork(), checks, nodes, acknowledged: log.acknowledged },
+      queue,
+      prng: prng.fork(),
+      checks,
+      nodes,
+      acknowledged: log.acknowledged,
     });
   const epoch = world.epoch();
   const nodes = (): SimNode[] => world.nodes.filter((node) => node.epoch === epoch);
@@ -98,8 +102,13 @@ export function createMaintenance(world: World, prng: Prng): Maintenance {
       const peers = [present(prng.pick(world.nodes), 'a node').id];
       planner.run(
         {
-          ...{ type: 'allocation.set', cid, peers, expectedVersion: version, reliesOn: [] },
-          ...{ term: leader.term(), reason: 'simulated' },
+          type: 'allocation.set',
+          cid,
+          peers,
+          expectedVersion: version,
+          reliesOn: [],
+          term: leader.term(),
+          reason: 'simulated',
         },
         1,
         () => undefined,

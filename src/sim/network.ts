@@ -84,8 +84,11 @@ export function createNetwork<P>(deps: NetworkDeps<P>): Network<P> {
     attempts: 0,
   }));
   let weather: NetworkWeather = {
-    ...{ delayMsMin: 0.2, delayMsMax: 1 },
-    ...{ loss: 0, duplication: 0, reordering: 0 },
+    delayMsMin: 0.2,
+    delayMsMax: 1,
+    loss: 0,
+    duplication: 0,
+    reordering: 0,
   };
   let connections = 0;
 

@@ -123,7 +123,8 @@ export function createNodeCredentials(deps: CredentialsDeps): NodeCredentials {
   };
 
   return {
-    ...{ secrets, signer },
+    secrets,
+    signer,
     own: () => judge.own(),
     judge: (peer) => judge.judge(peer),
     isSignerNewest: () => order.signer() === order.newest(),

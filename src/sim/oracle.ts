@@ -68,11 +68,17 @@ const nothing = new Uint8Array(0);
 const undisturbed: Maintenance = { drained: [], pausedUntilMs: null };
 
 const done = (index: LogIndex, version: number | null): CommandResult => ({
-  ...{ ok: true, index, version, value: null },
+  ok: true,
+  index,
+  version,
+  value: null,
 });
 
 const problem = (index: LogIndex, detail: string): CommandResult => ({
-  ...{ ok: false, index, code: 'bad-request', detail },
+  ok: false,
+  index,
+  code: 'bad-request',
+  detail,
 });
 
 function conflict(index: LogIndex, what: string, version: number): CommandResult {

@@ -39,8 +39,13 @@ function createPlainCluster(
 ): () => boolean {
   const queue = createEventQueue();
   const all: PlainNode[] = Array.from({ length: nodes }, () => ({
-    ...{ term: 2, vote: null, state: 'follower' as const, deadlineMs: 0, leadsSinceMs: 0 },
-    ...{ grants: new Set<number>(), heard: new Map<number, Ms>() },
+    term: 2,
+    vote: null,
+    state: 'follower' as const,
+    deadlineMs: 0,
+    leadsSinceMs: 0,
+    grants: new Set<number>(),
+    heard: new Map<number, Ms>(),
   }));
   const at = (id: number): PlainNode => all[id] as PlainNode;
   const logOf = (id: number): number => (id === longest ? 1 : 0);

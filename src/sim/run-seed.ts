@@ -110,7 +110,9 @@ function makeClients(world: World, plan: SeedPlan): Client[] {
   for (let i = 0; i < plan.clients; i++) {
     clients.push(
       createClient({
-        ...{ queue: world.queue, prng: world.prng.fork(), checks: world.clients },
+        queue: world.queue,
+        prng: world.prng.fork(),
+        checks: world.clients,
         nodes: () => world.nodes.filter((node) => node.admitted && node.epoch === world.epoch()),
         acknowledged: world.log.acknowledged,
         thinkMs: (plan.chaosMs / 260) * plan.clients * 0.8,
@@ -232,7 +234,10 @@ function playLastAct(
   const clients = makeClients(world, plan);
   for (const client of clients) client.start();
   const faults = createFaults({
-    ...{ world, prng: prng.fork(), weather: plan.weather, only: [] },
+    world,
+    prng: prng.fork(),
+    weather: plan.weather,
+    only: [],
     slots: act.slots,
   });
   act.burn(faults);
@@ -243,14 +248,20 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
   const planned = createPrng(seed).fork();
   const plan = createSeedPlan(planned);
   const world = createWorld({
-    ...{ seed, certificates: plan.certificates, timing: plan.timing, limits: plan.limits },
+    seed,
+    certificates: plan.certificates,
+    timing: plan.timing,
+    limits: plan.limits,
     keepTrace: options.keepTrace ?? false,
   });
   const { queue, prng, clients: checks } = world;
   const operator = createOperator(world, prng.fork());
   const roster = createRoster({ world, operator, prng: prng.fork(), spare: plan.spare });
   const faults = createFaults({
-    ...{ world, prng: prng.fork(), weather: plan.weather, only: options.faults ?? [] },
+    world,
+    prng: prng.fork(),
+    weather: plan.weather,
+    only: options.faults ?? [],
     slots: roster.active,
   });
   const clients = makeClients(world, plan);
@@ -271,9 +282,16 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
     failure = asSimFailure(thrown, queue.nowMs());
   }
   const report: SeedReport = {
-    ...{ seed, failure, episodes, hash: world.trace.hash(), nodes: world.nodes.length },
-    ...{ simulatedMs: queue.nowMs(), proposals: checks.proposals(), reads: checks.reads() },
-    ...{ acknowledged: checks.acknowledged(), terms: world.leadership.leaderTerms() },
+    seed,
+    failure,
+    episodes,
+    hash: world.trace.hash(),
+    nodes: world.nodes.length,
+    simulatedMs: queue.nowMs(),
+    proposals: checks.proposals(),
+    reads: checks.reads(),
+    acknowledged: checks.acknowledged(),
+    terms: world.leadership.leaderTerms(),
     handOvers: world.leadership.handOvers(),
     ordersExecuted: world.orders.executed,
     ordersRefused: world.orders.refused,

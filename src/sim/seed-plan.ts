@@ -30,16 +30,34 @@ export type LastActName = 'lost-majority' | 'restored-cluster' | 'passing-years'
 
 const timings: readonly Timing[] = [
   {
-    ...{ heartbeatMs: 100, leaseMs: 500, electionMsMin: 560, electionMsMax: 630 },
-    ...{ patienceMs: 300, holdMs: 3000, takeoverCooldownMs: 5000, voterGraceMs: 4000 },
+    heartbeatMs: 100,
+    leaseMs: 500,
+    electionMsMin: 560,
+    electionMsMax: 630,
+    patienceMs: 300,
+    holdMs: 3000,
+    takeoverCooldownMs: 5000,
+    voterGraceMs: 4000,
   },
   {
-    ...{ heartbeatMs: 150, leaseMs: 500, electionMsMin: 600, electionMsMax: 900 },
-    ...{ patienceMs: 300, holdMs: 1500, takeoverCooldownMs: 2500, voterGraceMs: 2000 },
+    heartbeatMs: 150,
+    leaseMs: 500,
+    electionMsMin: 600,
+    electionMsMax: 900,
+    patienceMs: 300,
+    holdMs: 1500,
+    takeoverCooldownMs: 2500,
+    voterGraceMs: 2000,
   },
   {
-    ...{ heartbeatMs: 60, leaseMs: 200, electionMsMin: 300, electionMsMax: 450 },
-    ...{ patienceMs: 150, holdMs: 1000, takeoverCooldownMs: 2000, voterGraceMs: 1500 },
+    heartbeatMs: 60,
+    leaseMs: 200,
+    electionMsMin: 300,
+    electionMsMax: 450,
+    patienceMs: 150,
+    holdMs: 1000,
+    takeoverCooldownMs: 2000,
+    voterGraceMs: 1500,
   },
 ];
 
@@ -81,7 +99,10 @@ export function createSeedPlan(prng: Prng): SeedPlan {
   const spare = Array.from({ length: spares }, (_, number) => voting + leechers + number);
   const small = { trailingEntriesMax: 2 + prng.int(25), trailingBytesMax: 1024 * 1024 };
   return {
-    ...{ certificates, founders, spare, timing },
+    certificates,
+    founders,
+    spare,
+    timing,
     limits: prng.chance(0.7) ? small : undefined,
     weather: prng.pick(weathers),
     clients: 2 + prng.int(4),

@@ -47,14 +47,23 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
 
   const now = (): Now => clock.now(queue.nowMs());
   const standing = createNodeMaintenance({
-    ...{ id, queue, catalog, prng: prng.fork() },
+    id,
+    queue,
+    catalog,
+    prng: prng.fork(),
     wallMs: () => clock.wallMs(queue.nowMs()),
     tell: (facts) => enqueue({ type: 'local', facts }),
   });
 
   const node: SimNode = {
     number: options.number,
-    ...{ id, clusterId, epoch, certificate, clock, disk, catalog },
+    id,
+    clusterId,
+    epoch,
+    certificate,
+    clock,
+    disk,
+    catalog,
     timing: undefined as never,
     bootstrap: false,
     applyMs: 0.2,
@@ -115,7 +124,8 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
     core = createConsensus({
       id: node.id,
       certificate: node.certificate,
-      ...{ clusterId, epoch },
+      clusterId,
+      epoch,
       timing: node.timing,
       prng: prng.fork(),
       bootstrap: node.bootstrap && restored.snapshot === null && restored.entries.length === 0,

@@ -30,8 +30,14 @@ export interface StageOptions {
 }
 
 export const stageTiming: Timing = {
-  ...{ heartbeatMs: 100, leaseMs: 500, electionMsMin: 600, electionMsMax: 900 },
-  ...{ patienceMs: 300, holdMs: 600_000, takeoverCooldownMs: 600_000, voterGraceMs: 600_000 },
+  heartbeatMs: 100,
+  leaseMs: 500,
+  electionMsMin: 600,
+  electionMsMax: 900,
+  patienceMs: 300,
+  holdMs: 600_000,
+  takeoverCooldownMs: 600_000,
+  voterGraceMs: 600_000,
 };
 
 /** The log of one node: the configuration, then an entry of each term. */
@@ -59,8 +65,12 @@ export function stagedLog(
 export function createStage(options: StageOptions): World {
   const certificates = options.cast.map(({ certificate }) => certificate);
   const world = createWorld({
-    ...{ seed: options.seed, certificates, timing: options.timing, limits: options.limits },
-    ...{ perfectClocks: true, patientConnections: true },
+    seed: options.seed,
+    certificates,
+    timing: options.timing,
+    limits: options.limits,
+    perfectClocks: true,
+    patientConnections: true,
     keepTrace: options.keepTrace ?? false,
   });
   options.cast.forEach(({ terms, hardState, padding }, number) => {
@@ -69,7 +79,8 @@ export function createStage(options: StageOptions): World {
     const node = world.nodes[number];
     node?.disk.preset({
       hardState: { ...emptyHardState, ...hardState, term },
-      ...{ snapshot: null, entries },
+      snapshot: null,
+      entries,
     });
     if (node !== undefined) node.admitted = true;
     world.start(number);

@@ -18,7 +18,8 @@ export interface OldEpoch {
 }
 
 export const epochOf = (world: World): OldEpoch => ({
-  ...{ epoch: world.epoch(), clients: world.clients },
+  epoch: world.epoch(),
+  clients: world.clients,
 });
 
 /** Something of its own in the log of whoever leads there. */
@@ -27,10 +28,19 @@ export function writeAstray(world: World, prng: Prng, node: SimNode, clients: Cl
   const command = { type: 'session.open' as const, node: 'stray' };
   const atMs = epochStartMs + Math.floor(queue.nowMs());
   const data = encodeEnvelope({
-    ...{ v: 1, session: prng.hex(16), seq: 0, atMs, idempotency: null, command },
+    v: 1,
+    session: prng.hex(16),
+    seq: 0,
+    atMs,
+    idempotency: null,
+    command,
   });
   const ref = clients.open({
-    ...{ kind: 'propose', node, sentMs: queue.nowMs(), floor: 0, row: null },
+    kind: 'propose',
+    node,
+    sentMs: queue.nowMs(),
+    floor: 0,
+    row: null,
     done: () => undefined,
   });
   node.post({ type: 'propose', ref, data, deadlineMs: node.now().monoMs + 2000 });

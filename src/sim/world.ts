@@ -137,7 +137,9 @@ export function createWorld(options: WorldOptions): World {
     },
   });
   const snapshots = createSnapshots({
-    ...{ queue, nodes, network },
+    queue,
+    nodes,
+    network,
     slotOf: (peer) => numbers.get(peer),
   });
   let judge: CertificateChecker = (_, peer) => certificates.get(peer) ?? null;
@@ -172,7 +174,10 @@ export function createWorld(options: WorldOptions): World {
     });
     const node = createSimNode(
       {
-        ...{ queue, prng: prng.fork(), clock, observer },
+        queue,
+        prng: prng.fork(),
+        clock,
+        observer,
         catalog: createNodeCatalog(certificate.peerId, checks.log),
         disk: createNodeDisk({ queue, prng: prng.fork() }),
         send: (to, message) => {
@@ -210,7 +215,15 @@ export function createWorld(options: WorldOptions): World {
   });
 
   return {
-    ...{ options, queue, prng, trace, network, nodes, fail, orders, tally },
+    options,
+    queue,
+    prng,
+    trace,
+    network,
+    nodes,
+    fail,
+    orders,
+    tally,
     epoch: () => current().epoch,
     get log() {
       return current().log;

@@ -31,8 +31,13 @@ const seconds = z
 
 /** The kinds of statements that an authority signs; the kind is in the signed header. */
 export const statementKinds = [
-  ...(['certificate', 'grant', 'authority'] as const),
-  ...(['succession', 'possession', 'retirement', 'revocation'] as const),
+  'certificate',
+  'grant',
+  'authority',
+  'succession',
+  'possession',
+  'retirement',
+  'revocation',
 ] as const;
 export type StatementKind = (typeof statementKinds)[number];
 

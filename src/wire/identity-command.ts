@@ -60,5 +60,9 @@ const certificatePut = z.looseObject({
 });
 
 export const identityCommands = [
-  ...([tokenPut, tokenUse, certificateRevoke, certificatePut, authorityPut] as const),
+  tokenPut,
+  tokenUse,
+  certificateRevoke,
+  certificatePut,
+  authorityPut,
 ] as const;

@@ -39,6 +39,10 @@ const stopReserve = z.looseObject({
 const stopRelease = z.looseObject({ type: z.literal('stop.release'), peer });
 
 export const operationCommands = [
-  ...[drainSet, drainClear, pauseSet, pauseClear],
-  ...[stopReserve, stopRelease],
+  drainSet,
+  drainClear,
+  pauseSet,
+  pauseClear,
+  stopReserve,
+  stopRelease,
 ] as const;

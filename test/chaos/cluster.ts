@@ -92,7 +92,9 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
 
   await bootstrapMembers(
     nodes.map(({ name, data, number }) => ({
-      ...{ name, role: checkedRole(name.replace(/-\d+$/, '')), data },
+      name,
+      role: checkedRole(name.replace(/-\d+$/, '')),
+      data,
       mesh: `/ip4/${network.address(number)}/tcp/${meshPort}`,
     })),
     Date.now(),
@@ -102,10 +104,24 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     const address = network.address(number);
     return [
       'agent',
-      ...['--role', name.replace(/-\d+$/, ''), '--node-id', name, '--data', data],
-      ...['--config', config, '--log-level', 'debug'],
-      ...['--http-host', address, '--http-port', String(httpPort)],
-      ...['--mesh-host', address, '--mesh-port', String(meshPort)],
+      '--role',
+      name.replace(/-\d+$/, ''),
+      '--node-id',
+      name,
+      '--data',
+      data,
+      '--config',
+      config,
+      '--log-level',
+      'debug',
+      '--http-host',
+      address,
+      '--http-port',
+      String(httpPort),
+      '--mesh-host',
+      address,
+      '--mesh-port',
+      String(meshPort),
       ...(number === 0 ? ['--start-cluster'] : ['--peers', `${network.address(0)}:${meshPort}`]),
     ];
   }

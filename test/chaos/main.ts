@@ -85,8 +85,15 @@ async function play(round: Round, program: string | null): Promise<RoundResult |
   const started = spawn(
     'unshare',
     [
-      ...['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'],
-      ...[process.execPath, join(import.meta.dirname, 'round.ts'), JSON.stringify(round)],
+      '--net',
+      '--mount',
+      '--pid',
+      '--fork',
+      '--kill-child',
+      '--mount-proc',
+      process.execPath,
+      join(import.meta.dirname, 'round.ts'),
+      JSON.stringify(round),
     ],
     {
       stdio: ['ignore', 'pipe', 'inherit'],

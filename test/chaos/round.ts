@@ -220,7 +220,9 @@ async function play(round: Round): Promise<RoundResult> {
   const settledAtMs = Number(process.hrtime.bigint()) / 1e6 + settledMs;
   const aimed: Scene['aimed'] = { at: null };
   const clients = createClients({
-    ...{ cluster, prng: createPrng(round.seed + 1), plant: round.plant },
+    cluster,
+    prng: createPrng(round.seed + 1),
+    plant: round.plant,
     focus: () => aimed.at,
   });
   const turns = createPrng(round.seed + 2);

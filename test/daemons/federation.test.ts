@@ -84,7 +84,9 @@ test("the follower's settings are made anew over HTTP, and no answer shows its t
   const before = (await cluster.daemon(name, 'ipfs_cluster_follow'))?.finding?.facts.peer_id;
   expect((await act('stop')).success).toBe(true);
   const made = await call('POST', '/cluster/config/create', {
-    ...{ service_type: 'follow', cluster_name: 'bellwether', overwrite: true },
+    service_type: 'follow',
+    cluster_name: 'bellwether',
+    overwrite: true,
   });
   expect(made).toMatchObject({ success: true, identity_created: false, errors: [] });
   expect((await act('start')).success).toBe(true);

@@ -41,7 +41,9 @@ beforeAll(async () => {
   const address = `/ip4/127.0.0.1/tcp/${service.swarm}/p2p/${service.peerId}`;
   template = await serveJson(() => ({
     cluster: {
-      ...{ secret, peer_addresses: [address], mdns_interval: '0s' },
+      secret,
+      peer_addresses: [address],
+      mdns_interval: '0s',
       listen_multiaddress: ['/ip4/0.0.0.0/tcp/9096'],
     },
     consensus: { crdt: { cluster_name: 'ipfs-cluster', trusted_peers: [service.peerId] } },
@@ -116,8 +118,10 @@ test.each(['master-1', 'worker-1'])(
       `${cluster.node(name).url}/api/dashboard/metrics/realtime`,
     );
     expect(page?.data.cluster_follow).toMatchObject({
-      ...{ status: 'running', api_reachable: true },
-      ...{ connection_status: 'connected', cluster_name: 'ipfs-cluster' },
+      status: 'running',
+      api_reachable: true,
+      connection_status: 'connected',
+      cluster_name: 'ipfs-cluster',
     });
   },
 );

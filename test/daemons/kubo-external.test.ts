@@ -62,9 +62,23 @@ beforeAll(async () => {
   writeFileSync(file('bearer'), 't0ken\n');
   writeFileSync(file('wrong'), 'mad:hatter\n');
   execFileSync('openssl', [
-    ...['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'],
-    ...['-keyout', file('key.pem'), '-out', file('cert.pem'), '-days', '2'],
-    ...['-subj', '/CN=kubo.internal', '-addext', 'subjectAltName=DNS:kubo.internal'],
+    'req',
+    '-x509',
+    '-newkey',
+    'ec',
+    '-pkeyopt',
+    'ec_paramgen_curve:prime256v1',
+    '-nodes',
+    '-keyout',
+    file('key.pem'),
+    '-out',
+    file('cert.pem'),
+    '-days',
+    '2',
+    '-subj',
+    '/CN=kubo.internal',
+    '-addext',
+    'subjectAltName=DNS:kubo.internal',
   ]);
   proxy = createTlsServer(
     { key: readFileSync(file('key.pem')), cert: readFileSync(file('cert.pem')) },

@@ -149,7 +149,10 @@ async function startThief(name: string): Promise<{ ended: Ended; names: string[]
   mkdirSync(data);
   const folder = openDataFolder(data);
   const peerId = await makeIdentity(folder, {
-    ...{ version: 1, state: 'joining', name, zone: null },
+    version: 1,
+    state: 'joining',
+    name,
+    zone: null,
   });
   const subject = { peerId, name, role: 'master' as const, zone: 'z', rank: 9 };
   const claims = claimsFor(clusterId, { ...subject, workersMayLead: true }, Date.now());

@@ -114,7 +114,11 @@ test('a backup is made while writes go on, and restored into a new cluster', asy
     'worker',
     '--url',
     place.url,
-    ...[...['--name', 'worker-9', '--data', place.data, '--json']],
+    '--name',
+    'worker-9',
+    '--data',
+    place.data,
+    '--json',
   );
   expect(made9, made9.err).toMatchObject({ exit: 0 });
   const { token } = jsonOf<{ token: string }>(made9);
@@ -126,7 +130,8 @@ test('a backup is made while writes go on, and restored into a new cluster', asy
     'worker-9',
     '--data',
     newcomer.data,
-    ...[...['--no-start', '--json']],
+    '--no-start',
+    '--json',
   );
   expect(joined, joined.err).toMatchObject({ exit: 0 });
   const old = await it.status('master-1');

@@ -129,16 +129,23 @@ function makeNode(
     child: null,
     args: [
       'agent',
-      ...['--role', role, '--node-id', name, '--data', data, '--config', cluster.config],
-      ...[
-        '--http-port',
-        String(http),
-        '--mesh-host',
-        cluster.meshHost,
-        '--mesh-port',
-        String(mesh),
-      ],
-      ...['--log-level', 'debug', '--start-cluster'],
+      '--role',
+      role,
+      '--node-id',
+      name,
+      '--data',
+      data,
+      '--config',
+      cluster.config,
+      '--http-port',
+      String(http),
+      '--mesh-host',
+      cluster.meshHost,
+      '--mesh-port',
+      String(mesh),
+      '--log-level',
+      'debug',
+      '--start-cluster',
       ...(starts ? [] : ['--peers', `${cluster.seedHost}:${cluster.first}`]),
     ],
   };
@@ -168,12 +175,10 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
   await bootstrapMembers(
     processes
       .map(({ name, role, data }, i) => ({
-        ...{
-          name,
-          role: checkedRole(role),
-          data,
-          mesh: `/ip4/127.0.0.1/tcp/${ports[i * 2 + 1] ?? 0}`,
-        },
+        name,
+        role: checkedRole(role),
+        data,
+        mesh: `/ip4/127.0.0.1/tcp/${ports[i * 2 + 1] ?? 0}`,
       }))
       .filter(({ name }) => options.bare?.includes(name) !== true),
     Date.now(),

@@ -131,7 +131,13 @@ test('the commands show it, follow its output and tell what is wrong', async () 
   expect((await run('daemon', 'start', 'nothing')).exit).toBe(2);
   expect((await run('daemon', 'restart', 'ipfs')).exit).toBe(0);
   const unauthorized = await runCommand(cluster.program, [
-    ...['daemon', 'stop', 'ipfs', '--url', cluster.node(name).url, '--token', 'wrong'],
+    'daemon',
+    'stop',
+    'ipfs',
+    '--url',
+    cluster.node(name).url,
+    '--token',
+    'wrong',
   ]);
   expect(unauthorized.exit).toBe(6);
 });

@@ -37,7 +37,15 @@ async function token(...options: string[]): Promise<string> {
 
 const joinOnly = (text: string, name: string, ...more: string[]) =>
   runCommand(cluster.program, [
-    ...['join', text, '--name', name, '--data', folder(name), '--no-start', '--json', ...more],
+    'join',
+    text,
+    '--name',
+    name,
+    '--data',
+    folder(name),
+    '--no-start',
+    '--json',
+    ...more,
   ]);
 
 const told = (out: string): unknown => JSON.parse(out.trim().split('\n').at(-1) ?? '');

@@ -20,7 +20,8 @@ test.each([2, 3])(
     const dir = mkdtempSync(join(tmpdir(), 'bellwether-moved-'));
     const ports = await freePorts(n);
     const nodes = ports.map((port, i) => ({
-      ...({ name: `master-${i + 1}`, role: 'master' } as const),
+      name: `master-${i + 1}`,
+      role: 'master' as const,
       data: join(dir, `${i}`),
       mesh: `/ip4/127.0.0.1/tcp/${port}`,
     }));

@@ -120,7 +120,9 @@ for (const machine of [1, 2])
 await enterNextNetwork();
 await bootstrapMembers(
   agents.map((agent) => ({
-    ...{ name: agent.name, role: agent.role, data: dataOf(agent) },
+    name: agent.name,
+    role: agent.role,
+    data: dataOf(agent),
     mesh: `/ip4/${addressOf(agent.machine)}/tcp/${agent.meshPort}`,
   })),
   Date.now(),

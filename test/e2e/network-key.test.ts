@@ -113,15 +113,13 @@ test('rotated under load: who was away follows, who missed it is refused, nothin
   const token = await command(it, 'master-1', 'token', 'create', '--role', 'worker');
   const newcomer = it.node('worker-4').data;
   const joined = await runCommand(it.program, [
-    ...[
-      'join',
-      jsonOf<{ token: string }>(token).token,
-      '--name',
-      'worker-4',
-      '--data',
-      newcomer,
-      '--no-start',
-    ],
+    'join',
+    jsonOf<{ token: string }>(token).token,
+    '--name',
+    'worker-4',
+    '--data',
+    newcomer,
+    '--no-start',
   ]);
   expect(joined.exit, joined.err).toBe(0);
   it.start('worker-4');
@@ -189,7 +187,9 @@ test('rotated under load: who was away follows, who missed it is refused, nothin
   // By fingerprint everywhere, and the keys themselves nowhere.
   const shown = [
     ...it.nodes.map(({ logFile }) => readFileSync(logFile, 'utf8')),
-    ...[added.out, retired.out, JSON.stringify(await eventsAt(it, 'master-1'))],
+    added.out,
+    retired.out,
+    JSON.stringify(await eventsAt(it, 'master-1')),
     JSON.stringify(await it.status('master-1')),
     JSON.stringify(await keysAt(it, 'master-1')),
   ].join('\n');

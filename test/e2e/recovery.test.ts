@@ -56,7 +56,12 @@ const recover = (it: Cluster, name: string, ...more: string[]): Promise<Ended> =
 
 const rejoin = (it: Cluster, name: string, epoch: string): Promise<Ended> =>
   runCommand(it.program, [
-    ...['rejoin', '--accept-epoch', epoch, '--data', it.node(name).data, '--json'],
+    'rejoin',
+    '--accept-epoch',
+    epoch,
+    '--data',
+    it.node(name).data,
+    '--json',
   ]);
 
 test('two of three are lost, one recovers, the lost ones are refused and rejoin', async () => {

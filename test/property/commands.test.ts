@@ -38,8 +38,15 @@ const texts = [
   ...members,
   ...keys,
   ...keys.map(networkKeyFingerprint),
-  ...['0'.repeat(16), '/ip4/1.2.3.4', 'bafkreitest0', 'bafkreitest\u00001', '__proto__', 'term'],
-  ...['', '\ud800', '\ufeff\u{1f40f}'],
+  '0'.repeat(16),
+  '/ip4/1.2.3.4',
+  'bafkreitest0',
+  'bafkreitest\u00001',
+  '__proto__',
+  'term',
+  '',
+  '\ud800',
+  '\ufeff\u{1f40f}',
 ];
 const numbers = [0, 1, 2, 3, 7, 20, 0.5, -1, 599_999, 2 ** 31 - 1, 2 ** 53 - 1, 1e300];
 
@@ -103,8 +110,14 @@ function arbitraryOf(shape: Shape): fc.Arbitrary<unknown> {
 
 /** Small ones, so that what is full makes room. */
 const limits: Partial<CatalogLimits> = {
-  ...{ tombstonesMax: 2, ballotsMax: 2, takeoversMax: 2, tokensMax: 1, certificatesMax: 2 },
-  ...{ revocationsMax: 2, revocationStatementsMax: 2, authorityStatementsMax: 2 },
+  tombstonesMax: 2,
+  ballotsMax: 2,
+  takeoversMax: 2,
+  tokensMax: 1,
+  certificatesMax: 2,
+  revocationsMax: 2,
+  revocationStatementsMax: 2,
+  authorityStatementsMax: 2,
 };
 
 const madeOf = <T>(schema: z.ZodType<T>) =>

@@ -180,15 +180,17 @@ describe('one pin against a dumb second opinion', () => {
         doubtedForMs: null,
       }));
     const pin: PinRecord = {
-      ...{
-        cid: `c${prng.int(1000)}`,
-        name: '',
-        bytes: 100,
-        blocks: 1,
-        min,
-        max: min + prng.int(3),
-      },
-      ...{ labels: {}, expiresAtMs: null, version: 3, createdIndex: 3, createdAtMs: 0 },
+      cid: `c${prng.int(1000)}`,
+      name: '',
+      bytes: 100,
+      blocks: 1,
+      min,
+      max: min + prng.int(3),
+      labels: {},
+      expiresAtMs: null,
+      version: 3,
+      createdIndex: 3,
+      createdAtMs: 0,
       allocation: {
         peers: allocated,
         version: allocated.length === 0 ? 0 : 4,
@@ -251,8 +253,12 @@ describe('one pin against a dumb second opinion', () => {
       const said = opinion(one);
       const { actions } = planReplication({
         term: 1,
-        ...{ nodes: one.nodes, pins: [pin], copiesOf: () => one.copies, wallMs: 0 },
-        ...{ repairBytes: 1e9, prng: createPrng(1) },
+        nodes: one.nodes,
+        pins: [pin],
+        copiesOf: () => one.copies,
+        wallMs: 0,
+        repairBytes: 1e9,
+        prng: createPrng(1),
         rules: { repairGraceMs: 100, challengeAgeMs: 1000, rereadAgeMs: 1000, actionsMax: 100 },
       });
       const changes = actions.filter(isChange);

@@ -295,7 +295,11 @@ export class Story {
     const ageMs = (peer: string): number =>
       peer === id ? 0 : cluster.nowMs - (cluster.node(id).heardMs.get(peer) ?? 0);
     const { mode, degradedReason } = modeOf({
-      ...{ self: id, configuration, leader, cannotLeadReason, silentMsMax },
+      self: id,
+      configuration,
+      leader,
+      cannotLeadReason,
+      silentMsMax,
       staleMs: leader === null ? null : ageMs(leader),
       livenessOf: (peer) => (ageMs(peer) <= silentMsMax ? 'alive' : 'failed'),
       isMute: () => false,

@@ -29,17 +29,26 @@ const clusterId = '0123456789abcdef0123456789abcdef';
 /** What an agent on an idle machine says of itself. */
 const healthBody = (word: HealthMessage): Uint8Array =>
   encodeGossip('health', {
-    ...{ type: 'health', score: 100, grade: 'healthy', reasons: [] },
+    type: 'health',
+    score: 100,
+    grade: 'healthy',
+    reasons: [],
     components: [
       { name: 'agent', score: 100, weight: 3 },
       { name: 'machine', score: 100, weight: 2 },
       { name: 'mesh', score: 100, weight: 2 },
     ],
     resources: {
-      ...{ cpuPercent: 12.3, memoryPercent: 34.5, diskPercent: 56.7, gpu: null },
-      ...{ diskFreeBytes: 123_456_789_012, load: [0.12, 0.34, 0.56] },
+      cpuPercent: 12.3,
+      memoryPercent: 34.5,
+      diskPercent: 56.7,
+      gpu: null,
+      diskFreeBytes: 123_456_789_012,
+      load: [0.12, 0.34, 0.56],
     },
-    ...{ daemons: [], dialable: true, notDialledBy: [] },
+    daemons: [],
+    dialable: true,
+    notDialledBy: [],
     networkKeys: { accepts: ['01234567'], sends: '01234567', file: null },
     ...word,
     accused: word.accused.map((one) => ({ ...one })),
@@ -55,10 +64,13 @@ async function createMemberBodies(): Promise<
     const subject = { ...member, peerId, rank: 0, workersMayLead: true };
     const address = (port: number): string => `/ip4/10.11.12.13/tcp/${port}/p2p/${peerId}`;
     return encodeGossip('members', {
-      ...{ ...member, type: 'member', addresses: [address(4001)] },
+      ...member,
+      type: 'member',
+      addresses: [address(4001)],
       statusUrl: 'http://127.0.0.1:9099',
       content: { peerId, addresses: [address(4002)] },
-      ...{ version: '0.1.0', incarnation },
+      version: '0.1.0',
+      incarnation,
       certificate: await signCertificate(pair, claimsFor(clusterId, subject, incarnation)),
     });
   };
@@ -164,10 +176,13 @@ export async function createGossipCluster(options: {
   };
 
   const cluster = createVirtualCluster({
-    ...{ seed, count, repeatMs: republishMs(count) },
+    seed,
+    count,
+    repeatMs: republishMs(count),
     linked: (a, b) => links.get(ids[a] ?? '')?.has(ids[b] ?? '') === true,
     gossip: {
-      ...{ clock, names: ids },
+      clock,
+      names: ids,
       say: (from, word, again) => need(from).gossiper.publish('health', healthBody(word), again),
     },
   });
@@ -175,7 +190,11 @@ export async function createGossipCluster(options: {
   for (const [i, id] of ids.entries()) {
     const records = shared.of(id);
     const gossiper = createGossiper({
-      ...{ self: id, host: pubsub.hostOf(id), records, prng: prng.fork(), monoMs: nowMs },
+      self: id,
+      host: pubsub.hostOf(id),
+      records,
+      prng: prng.fork(),
+      monoMs: nowMs,
       wallMs: () => incarnation + nowMs(),
       peers: () => [need(id).partner].filter((partner) => partner !== null),
       members: () => count,

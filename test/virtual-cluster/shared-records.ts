@@ -55,7 +55,11 @@ export function createSharedRecords(options: {
       const { summary, digest, newerThan, missing, pick } = store;
       const lastSeq = (topic: GossipTopic): number => store.last(topic, self)?.seq ?? 0;
       return {
-        ...{ summary, digest, newerThan, missing, pick },
+        summary,
+        digest,
+        newerThan,
+        missing,
+        pick,
         know: store.hold,
         say: async (topic, body) => {
           const signed = sign({ topic, from: self, seq: lastSeq(topic) + 1, body });

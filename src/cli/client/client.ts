@@ -101,7 +101,11 @@ function refusalOf(called: Called, status: number, body: string): Error {
 
 /** Nothing was sent, so nothing was done. */
 const neverConnected = new Set([
-  ...['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH', 'ENETUNREACH'],
+  'ECONNREFUSED',
+  'ENOTFOUND',
+  'EAI_AGAIN',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
   'UND_ERR_CONNECT_TIMEOUT',
 ]);
 
@@ -137,7 +141,8 @@ async function openHttp() {
   // No deadline on answers: adding a large folder takes as long as it takes. Silence ends them.
   const options = { headersTimeout: 0, bodyTimeout: 0, connections: 128 };
   return {
-    ...{ request, dispatcher: new HttpAgent(options) },
+    request,
+    dispatcher: new HttpAgent(options),
     livez: { request, dispatcher: new HttpAgent({ connections: 8 }) },
   };
 }

@@ -9,8 +9,13 @@ import { ExitError } from '../exit-code.ts';
 const pollMs = 300;
 
 const passing: readonly ErrorCode[] = [
-  ...(['outcome-unknown', 'unavailable', 'timeout', 'stopped'] as const),
-  ...(['not-leader', 'no-quorum', 'overloaded'] as const),
+  'outcome-unknown',
+  'unavailable',
+  'timeout',
+  'stopped',
+  'not-leader',
+  'no-quorum',
+  'overloaded',
 ];
 
 /** Whether asking again may go better. */

@@ -68,7 +68,8 @@ export function watchForEnd(parentPipe: boolean, hangsUp = hasTerminal()) {
     starts: startsBefore(),
     startAnew: (starts) =>
       resolve({
-        ...{ reason: 'the disk takes writes again: the agent starts anew', exit: exitCodes.ok },
+        reason: 'the disk takes writes again: the agent starts anew',
+        exit: exitCodes.ok,
         starts,
       }),
     // Whoever wants it to end meanwhile means it.

@@ -7,7 +7,10 @@ import { tableOf } from '../table.ts';
 function page({ authorities, members, statementsIgnored }: AuthorityReport): string {
   const keys = authorities.map(({ fingerprint, state }) => [fingerprint, state]);
   const rows = members.map(({ name, role, authority, followed }) => [
-    ...[name, role, authority ?? 'not seen', followed ? 'yes' : 'no'],
+    name,
+    role,
+    authority ?? 'not seen',
+    followed ? 'yes' : 'no',
   ]);
   const ignored =
     statementsIgnored === 0

@@ -101,7 +101,12 @@ export function addHealthCommand(program: Command, act: Act): void {
         if (node === undefined) {
           const { members } = await client.call<{ members: Row[] }>('GET', '/v1/members');
           const rows = members.map(({ name, role, state, health, score, lastSeenMs }) => ({
-            ...{ name, role, state, health, score, lastSeenMs },
+            name,
+            role,
+            state,
+            health,
+            score,
+            lastSeenMs,
           }));
           tell(rows, () => allText(rows));
           return;

@@ -63,8 +63,13 @@ export function addIdentityCommands(program: Command, act: Act): void {
       act(async ({ client, tell }) => {
         const { tokens } = await client.call<{ tokens: TokenRow[] }>('GET', '/v1/tokens');
         const rows = tokens.map((row) => [
-          ...[row.id, row.role, row.name ?? '', row.zone ?? '', row.state],
-          ...[row.expiresAt, row.usedBy ?? ''],
+          row.id,
+          row.role,
+          row.name ?? '',
+          row.zone ?? '',
+          row.state,
+          row.expiresAt,
+          row.usedBy ?? '',
         ]);
         const head = ['ID', 'ROLE', 'NAME', 'ZONE', 'STATE', 'EXPIRES', 'USED BY'];
         tell(tokens, () => tableOf(head, rows));

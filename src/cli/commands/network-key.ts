@@ -9,10 +9,18 @@ const path = '/v1/network-keys';
 
 function stateText({ keys, members, next }: NetworkKeysState): string {
   const keyRows = keys.map(({ fingerprint, state, since, by }) => [
-    ...[fingerprint, state, since ?? '', by ?? ''],
+    fingerprint,
+    state,
+    since ?? '',
+    by ?? '',
   ]);
   const memberRows = members.map(({ name, state, follows, accepts, sends, detail }) => [
-    ...[name, state, follows ? 'yes' : 'no', (accepts ?? []).join(' '), sends ?? '', detail ?? ''],
+    name,
+    state,
+    follows ? 'yes' : 'no',
+    (accepts ?? []).join(' '),
+    sends ?? '',
+    detail ?? '',
   ]);
   const target = next ?? keys.find(({ state }) => state === 'sending')?.fingerprint ?? '';
   return `${tableOf(['KEY', 'STATE', 'SINCE', 'BY'], keyRows)}\n${tableOf(

@@ -51,7 +51,10 @@ export interface Member {
 }
 
 const problem = (what: string, detail: string, remedy: string): Finding => ({
-  ...{ state: 'problem', what, detail, remedy },
+  state: 'problem',
+  what,
+  detail,
+  remedy,
 });
 
 function membersFindings({ members }: Page): Finding[] {
@@ -135,7 +138,10 @@ export function findingsOf(
 ): readonly Finding[] {
   const { node, mode, degradedReason, health } = page;
   const up: Finding = {
-    ...{ state: 'ok', what: 'agent', detail: `${node.name} answers`, remedy: null },
+    state: 'ok',
+    what: 'agent',
+    detail: `${node.name} answers`,
+    remedy: null,
   };
   const remedy =
     remedies[degradedReason ?? ''] ??

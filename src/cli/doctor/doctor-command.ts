@@ -72,7 +72,8 @@ export function addDoctorCommand(program: Command, act: Act): void {
         while (!existsSync(folder)) folder = dirname(folder);
         const [machine, cluster] = await Promise.all([
           checkMachine({
-            ...{ env: io.env, folder },
+            env: io.env,
+            folder,
             listening: { tcp: listeningPorts(), udp: listeningPorts('udp') },
           }),
           checkCluster(client),

@@ -119,7 +119,9 @@ async function sendBytes(
     // A copy: what is sent is moved away, and a block on its way to the disk is still needed here.
     for await (const bytes of open(abort.signal))
       await writer.write({
-        ...{ path: null, isDirectory: false, last: false },
+        path: null,
+        isDirectory: false,
+        last: false,
         bytes: new Uint8Array(bytes),
       });
     writer.end();
@@ -193,7 +195,8 @@ async function run(): Promise<void> {
   try {
     const service = await openContentService(
       {
-        ...{ onPinChange, onRefused },
+        onPinChange,
+        onRefused,
         onFound: (blocks) => post({ type: 'found', blocks }),
         onMoved: (provider) => post({ type: 'moved', provider }),
       },

@@ -76,7 +76,8 @@ export async function ownPins(
     path: '/pins',
     query: { local: true },
     bytesMax: listBytesMax,
-    ...{ signal, onPart },
+    signal,
+    onPart,
   });
   return new Map(pins.map((pin) => [pin.cid, pin.peer_map[own]?.status ?? 'unknown']));
 }

@@ -47,6 +47,8 @@ export const foreignTemplate = (
   addresses: readonly string[],
 ): FollowTemplate =>
   templateOf({
-    ...{ name, secret, addresses },
+    name,
+    secret,
+    addresses,
     trusted: addresses.flatMap((address) => peerIdOf(address) ?? []),
   });

@@ -15,8 +15,11 @@ export interface Starting {
 }
 
 export const startingAt = (nowMs: Ms, readyMsMax: Ms): Starting => ({
-  ...{ type: 'starting', sinceMs: nowMs, progress: null },
-  ...{ deadlineMs: nowMs + readyMsMax, late: false },
+  type: 'starting',
+  sinceMs: nowMs,
+  progress: null,
+  deadlineMs: nowMs + readyMsMax,
+  late: false,
 });
 
 export type Phase =
@@ -53,7 +56,11 @@ export interface Life {
 }
 
 export const noLife = (): Life => ({
-  ...{ pid: null, adopted: false, healthySinceMs: null, steady: false, limitHit: null },
+  pid: null,
+  adopted: false,
+  healthySinceMs: null,
+  steady: false,
+  limitHit: null,
 });
 
 /** Ticks come many times a second: whoever ticks later than this stood still itself. */

@@ -286,8 +286,13 @@ export function createSupervisor(
       return actions;
     },
     view: (nowMs) => ({
-      ...{ desired, autoHeal, lastFailure, alertSinceMs },
-      ...{ pid: life.pid, adopted: life.adopted, steady: life.steady },
+      desired,
+      autoHeal,
+      lastFailure,
+      alertSinceMs,
+      pid: life.pid,
+      adopted: life.adopted,
+      steady: life.steady,
       ...budget.kept(),
       state: phases.stateOf(phase, heals()),
       cooldownMsRemaining: phases.remainingMs(phase, heals(), nowMs),

@@ -22,7 +22,8 @@ export const unknownDialable: Dialable = { dialable: null, notBy: [] };
 
 /** What the health record says of it. */
 export const dialableOf = ({ dialable, notBy }: Dialable) => ({
-  ...{ dialable, notDialledBy: notBy.slice(0, 8) },
+  dialable,
+  notDialledBy: notBy.slice(0, 8),
 });
 
 /** Peers asked in one round. */

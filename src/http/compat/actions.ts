@@ -58,9 +58,13 @@ async function act(daemon: ApiDaemon, action: DaemonAction, force: boolean) {
       before.type === 'ipfs_cluster_service'
         ? clusterOf(before)
         : {
-            ...{ running: look.running, pid: before.pid, state: before.state },
-            ...{ api_responsive: isResponsive(before), version: before.finding?.version ?? null },
-            ...{ process_count: look.pids.length, last_check: asOf(before) },
+            running: look.running,
+            pid: before.pid,
+            state: before.state,
+            api_responsive: isResponsive(before),
+            version: before.finding?.version ?? null,
+            process_count: look.pids.length,
+            last_check: asOf(before),
             errors: errorsOf(before),
           };
     return { success: true, details: { ...details } };

@@ -26,7 +26,9 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
             ),
             members: z.array(
               z.object({
-                ...{ name: z.string(), peerId: z.string(), role: z.enum(roles) },
+                name: z.string(),
+                peerId: z.string(),
+                role: z.enum(roles),
                 authority: fingerprint.nullable(),
                 followed: z.boolean(),
               }),
@@ -46,7 +48,10 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
         200: {
           description: 'It signs; members take a certificate of it within seconds',
           schema: z.object({
-            ...{ fingerprint, was: fingerprint, heldBy: names, waiting: names },
+            fingerprint,
+            was: fingerprint,
+            heldBy: names,
+            waiting: names,
             tokensEnded: z.number(),
           }),
         },

@@ -90,7 +90,11 @@ export function createIdentityRoutes(agent: Agent): Route[] {
         200: {
           description: 'It has the role; the member itself follows within a second of hearing it',
           schema: z.object({
-            ...{ name: z.string(), peerId: z.string(), role, was: role, zone: z.string() },
+            name: z.string(),
+            peerId: z.string(),
+            role,
+            was: role,
+            zone: z.string(),
             changed: z.boolean(),
             handedOver: z.boolean(),
           }),

@@ -33,17 +33,24 @@ const metAt = z.array(z.string().max(512)).max(256);
 const nodeFileSchema = z.discriminatedUnion('state', [
   /** A key and no certificate yet; name and zone are what was asked for last. */
   z.object({
-    ...{ version: z.literal(1), state: z.literal('joining'), name: z.string() },
+    version: z.literal(1),
+    state: z.literal('joining'),
+    name: z.string(),
     zone: z.string().nullable().default(null),
   }),
   /** The first master of a new cluster; its log is still empty. */
   z.object({
-    ...{ version: z.literal(1), state: z.literal('founding'), name: z.string() },
-    ...{ clusterId: hex32, epoch: hex32 },
+    version: z.literal(1),
+    state: z.literal('founding'),
+    name: z.string(),
+    clusterId: hex32,
+    epoch: hex32,
   }),
   /** Let in by a master. */
   z.object({
-    ...{ version: z.literal(1), state: z.literal('enrolled'), name: z.string() },
+    version: z.literal(1),
+    state: z.literal('enrolled'),
+    name: z.string(),
     clusterId: hex32,
     peers: metAt,
   }),

@@ -10,9 +10,16 @@ const quietMs: Ms = 3000;
 
 /** Answers that waiting doesn't change. */
 export const hopeless = new Set<ErrorCode>([
-  ...(['conflict', 'cluster-mismatch', 'epoch-mismatch', 'forbidden'] as const),
-  ...(['network-key-mismatch', 'certificate-invalid', 'certificate-revoked'] as const),
-  ...(['certificate-expired', 'authority-retired', 'role-not-certified'] as const),
+  'conflict',
+  'cluster-mismatch',
+  'epoch-mismatch',
+  'forbidden',
+  'network-key-mismatch',
+  'certificate-invalid',
+  'certificate-revoked',
+  'certificate-expired',
+  'authority-retired',
+  'role-not-certified',
 ]);
 
 export interface JoinBlockerDeps {

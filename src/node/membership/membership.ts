@@ -255,7 +255,10 @@ export function createMembership(deps: MembershipDeps): Membership {
   }
 
   return {
-    ...{ greet, onHello, onAdmit, findCluster },
+    greet,
+    onHello,
+    onAdmit,
+    findCluster,
     join: (signal) => askAdmission(deps, joinBlocker, signal),
     joinBlocker: joinBlocker.why,
   };

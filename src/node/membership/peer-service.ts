@@ -59,8 +59,12 @@ export interface PeerService extends RequestServer {
 
 /** Refusals of who somebody is, as against what it sent. */
 const refusing = new Set<ErrorCode>([
-  ...(['certificate-missing', 'certificate-invalid', 'certificate-expired'] as const),
-  ...(['certificate-revoked', 'authority-retired', 'role-not-certified'] as const),
+  'certificate-missing',
+  'certificate-invalid',
+  'certificate-expired',
+  'certificate-revoked',
+  'authority-retired',
+  'role-not-certified',
   'cluster-mismatch',
 ]);
 

@@ -169,7 +169,9 @@ export function createReplica(deps: ReplicaDeps): Replica {
     windowMax: catalogLimits.sessionSequencesMax,
     idleEntriesMax: catalogLimits.sessionEntriesMax,
     appliedIndex: () => stores.catalog.appliedIndex(),
-    ...{ clock, pinWallMs: deps.pinWallMs, metrics },
+    clock,
+    pinWallMs: deps.pinWallMs,
+    metrics,
     post: (event) =>
       post(event.type === 'propose' ? { ...event, ref: proposalRef(event.ref) } : event),
   });
@@ -205,7 +207,9 @@ export function createReplica(deps: ReplicaDeps): Replica {
   });
   const folderWatch = createFolderWatch({ storage, onFailure: deps.onFailure });
   const returnWatch = createRecoveryWatch({
-    ...{ offer: deps.storeReturn, dir: deps.incomingDir, log: stores.log },
+    offer: deps.storeReturn,
+    dir: deps.incomingDir,
+    log: stores.log,
     onFailure: deps.onFailure,
   });
   const deadline = (timeoutMs: Ms): Ms => clock.now().monoMs + timeoutMs;
@@ -228,7 +232,11 @@ export function createReplica(deps: ReplicaDeps): Replica {
     post({
       type: 'local',
       facts: {
-        ...{ storeWritable, undialable, paused, trouble, loopLagMs },
+        storeWritable,
+        undialable,
+        paused,
+        trouble,
+        loopLagMs,
         draining: operation.draining,
         health: health(),
       },

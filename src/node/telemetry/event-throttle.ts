@@ -7,8 +7,13 @@
 import type { Ms } from '../../base/brand.ts';
 
 const foreign: ReadonlySet<string> = new Set([
-  ...['frame-refused', 'gossip-refused', 'hello-failed', 'peer-refused', 'message-refused'],
-  ...['connection-refused', 'token-refused'],
+  'frame-refused',
+  'gossip-refused',
+  'hello-failed',
+  'peer-refused',
+  'message-refused',
+  'connection-refused',
+  'token-refused',
 ]);
 
 const pauseMsMin: Ms = 10_000;

@@ -47,7 +47,10 @@ export function createCatalogSync(deps: CatalogSyncDeps): CatalogSync {
   }
 
   const rounds = createReconcileLoop({
-    ...{ periodMs, gatherMs: apartMs, apartMs, onFailure: deps.onFailure },
+    periodMs,
+    gatherMs: apartMs,
+    apartMs,
+    onFailure: deps.onFailure,
     run: async () => {
       if (deps.appliedIndex() !== lookedTo) await now();
       return 0;

@@ -72,9 +72,17 @@ function visitor(hello: () => Hello): MeshHandlers {
 }
 
 const helloOf = (clusterId: ClusterId): Hello => ({
-  ...{ protocol: nodeProtocol, certificate: null, clusterId, epoch: null, version },
-  ...{ epochNumber: 0, parentEpoch: null },
-  ...{ statusUrl: null, addresses: [], leader: null, members: [] },
+  protocol: nodeProtocol,
+  certificate: null,
+  clusterId,
+  epoch: null,
+  version,
+  epochNumber: 0,
+  parentEpoch: null,
+  statusUrl: null,
+  addresses: [],
+  leader: null,
+  members: [],
 });
 
 interface JoinSession {

@@ -98,7 +98,10 @@ export async function openVerifier(deps: VerifierDeps): Promise<Verifier> {
   };
   const own = await read(credentials.certificate);
   const judge = createCertificatePolicy({
-    ...{ self, clusterId, own, keys: authorities },
+    self,
+    clusterId,
+    own,
+    keys: authorities,
     wallMs: () => clock.wallMs(),
     isMember: deps.isMember,
   });

@@ -97,9 +97,17 @@ async function lostFromLog(folder: DataFolder, log: LogStore): Promise<string | 
 
 /** The key and all that was given to it or depends on it; the blocks stay. */
 const asNewFiles = [
-  ...['identity.key', 'certificate.jwt', 'authority.json', secretFile, 'incarnation'],
-  ...['authority.next.key', 'network-keys.json'],
-  ...['log', 'catalog', 'incoming', clashFile],
+  'identity.key',
+  'certificate.jwt',
+  'authority.json',
+  secretFile,
+  'incarnation',
+  'authority.next.key',
+  'network-keys.json',
+  'log',
+  'catalog',
+  'incoming',
+  clashFile,
 ];
 
 /** Refuses without the consent to it. */

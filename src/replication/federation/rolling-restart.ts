@@ -120,7 +120,8 @@ export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
   }
 
   return {
-    ...{ lasted, takeTurn },
+    lasted,
+    takeTurn,
     want: (type, reason) => wanted.set(type, reason),
     look: () => {
       for (const view of deps.daemons().views()) consider(view);

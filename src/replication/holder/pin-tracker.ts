@@ -90,7 +90,9 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
   /** Compares the next part of what is allocated here with what is here: where they differ. */
   async function walk(): Promise<CidText[]> {
     const page = (await deps.query('allocations.forPeer', {
-      ...{ peer: self, after: walkedTo, limit: pageLimit },
+      peer: self,
+      after: walkedTo,
+      limit: pageLimit,
     })) as { pins: PinRecord[]; next: string | null };
     const held = await engine.pins(walkedTo, pageLimit);
     for (const { cid, version } of page.pins) added.seen(cid, version);

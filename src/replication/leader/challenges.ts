@@ -17,7 +17,11 @@ const queueMax = 10_000;
 
 /** With these a node says nothing of the block that it was asked for. */
 const saysNothing = new Set<ErrorCode>([
-  ...(['timeout', 'unavailable', 'overloaded', 'not-leader', 'stopped'] as const),
+  'timeout',
+  'unavailable',
+  'overloaded',
+  'not-leader',
+  'stopped',
 ]);
 
 export interface ChallengesDeps {

@@ -93,15 +93,17 @@ function count(totals: CopyTotals, status: PinStatus, sign: 1 | -1): void {
 
 function begin(from: PeerId, report: Report): KeptNode {
   return {
-    ...{ peerId: from, incarnation: report.incarnation, complete: false, untold: null },
-    ...{
-      seq: report.seq,
-      reportedMs: 0,
-      steadySinceMs: 0,
-      holdsContent: report.holdsContent,
-      usage: report.usage,
-    },
-    ...{ pins: new Map(), totals: { fetching: 0, failed: 0, bytesQueued: 0 } },
+    peerId: from,
+    incarnation: report.incarnation,
+    complete: false,
+    untold: null,
+    seq: report.seq,
+    reportedMs: 0,
+    steadySinceMs: 0,
+    holdsContent: report.holdsContent,
+    usage: report.usage,
+    pins: new Map(),
+    totals: { fetching: 0, failed: 0, bytesQueued: 0 },
   };
 }
 

@@ -129,7 +129,8 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
     const nodes = nodesNow();
     const alive = alivePeers(nodes);
     const round = createPlanRound({
-      ...{ nodes, term: right.term },
+      nodes,
+      term: right.term,
       copiesOf: (cid) => copiesOf(cid, right.term, nowMs),
       wallMs: deps.wallMs(),
       repairBytes: deps.budget.available(nowMs),

@@ -10,8 +10,12 @@ import { broken, masters, run, until, withLeader } from './setup.ts';
 
 function writeFor(world: World, ms: number, nodes: () => readonly SimNode[]): void {
   const client: Client = createClient({
-    ...{ queue: world.queue, prng: world.prng.fork(), checks: world.clients, thinkMs: 5 },
-    ...{ nodes, acknowledged: world.log.acknowledged },
+    queue: world.queue,
+    prng: world.prng.fork(),
+    checks: world.clients,
+    thinkMs: 5,
+    nodes,
+    acknowledged: world.log.acknowledged,
   });
   client.start();
   run(world, ms);

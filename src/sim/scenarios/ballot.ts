@@ -19,7 +19,11 @@ function startWith(world: World, number: number, electionMsMin: number): void {
 
 function makeVoters(world: World, leader: SimNode, voters: readonly string[]): void {
   const ref = world.clients.open({
-    ...{ kind: 'reconfigure', node: leader, sentMs: world.queue.nowMs(), floor: 0, row: null },
+    kind: 'reconfigure',
+    node: leader,
+    sentMs: world.queue.nowMs(),
+    floor: 0,
+    row: null,
     done: () => undefined,
   });
   const change = { type: 'voters' as const, voters };

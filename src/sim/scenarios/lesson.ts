@@ -80,7 +80,8 @@ function hastyRestarts(seed: number): boolean {
 /** Its own timers are late, so it is the one that might take the others for dead. */
 function standstills(seed: number): boolean {
   const others: Cast[] = Array.from({ length: 17 }, (_, i) => ({
-    ...{ certificate: certificate(`n${i + 3}`, 'leecher', 0), terms: [1] },
+    certificate: certificate(`n${i + 3}`, 'leecher', 0),
+    terms: [1],
   }));
   return withLeader(seed, [...masters(3), ...others], (world, leader) => {
     const { term } = statusOf(leader);

@@ -17,7 +17,9 @@ import { acting, broken, cutBothWays, masters, nodeAt, run, until, withLeader } 
 
 const quickTiming: Timing = {
   ...stageTiming,
-  ...{ holdMs: 1000, takeoverCooldownMs: 1000, voterGraceMs: 2000 },
+  holdMs: 1000,
+  takeoverCooldownMs: 1000,
+  voterGraceMs: 2000,
 };
 const quick = { timing: quickTiming };
 
@@ -50,7 +52,11 @@ function ranked(workers: number): Cast[] {
 function ask(world: World, node: SimNode, change: ConfigurationChange): string {
   let ended = 'open';
   const ref = world.clients.open({
-    ...{ kind: 'reconfigure', node, sentMs: world.queue.nowMs(), floor: 0, row: null },
+    kind: 'reconfigure',
+    node,
+    sentMs: world.queue.nowMs(),
+    floor: 0,
+    row: null,
     done: (answer) => {
       ended = answer.type;
     },
@@ -206,7 +212,11 @@ function silentVoters(seed: number): boolean {
     const voters = [heir.id, silent.id];
     if (!until(world, 4000, () => heir.leads())) return false;
     const ref = world.clients.open({
-      ...{ kind: 'reconfigure', node: heir, sentMs: world.queue.nowMs(), floor: 0, row: null },
+      kind: 'reconfigure',
+      node: heir,
+      sentMs: world.queue.nowMs(),
+      floor: 0,
+      row: null,
       done: () => {
         asked = true;
       },
@@ -233,15 +243,24 @@ function pauseInTheLog(seed: number): boolean {
       { type: 'pin.put', ...pin, expiresAtMs: null, expectedVersion: null },
       { type: 'pause.set', owner: 'o', reason: 'r', expiresAtMs: null },
       {
-        ...{ type: 'allocation.set', cid, peers: [node.id], expectedVersion: 0 },
-        ...{ reliesOn: [], term: 1, reason: 'new-pin' },
+        type: 'allocation.set',
+        cid,
+        peers: [node.id],
+        expectedVersion: 0,
+        reliesOn: [],
+        term: 1,
+        reason: 'new-pin',
       },
     ];
     const codes: string[] = [];
     commands.forEach((command, seq) => {
       const envelope = { v: 1 as const, session, seq, atMs: 5, idempotency: null, command };
       const ref = world.clients.open({
-        ...{ kind: 'propose', node, sentMs: world.queue.nowMs(), floor: 0, row: null },
+        kind: 'propose',
+        node,
+        sentMs: world.queue.nowMs(),
+        floor: 0,
+        row: null,
         done: (answer) => {
           if (answer.type !== 'applied') codes.push(answer.type);
           else codes.push(decodeResult(answer.result).ok ? 'ok' : 'refused');

@@ -11,7 +11,11 @@ import { broken, cutBothWays, masters, statusOf, until, withLeader } from './set
 function askRole(world: World, node: SimNode, peer: string): () => string {
   let ended = 'open';
   const ref = world.clients.open({
-    ...{ kind: 'reconfigure', node, sentMs: world.queue.nowMs(), floor: 0, row: null },
+    kind: 'reconfigure',
+    node,
+    sentMs: world.queue.nowMs(),
+    floor: 0,
+    row: null,
     done: (answer) => {
       ended = answer.type;
     },

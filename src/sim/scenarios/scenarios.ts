@@ -167,7 +167,12 @@ function askTransfer(world: World, from: SimNode, to: SimNode): void {
   const sentMs = world.queue.nowMs();
   const done = (): void => undefined;
   const ref = world.clients.open({
-    ...{ kind: 'transfer', node: from, sentMs, floor: 0, row: null, done },
+    kind: 'transfer',
+    node: from,
+    sentMs,
+    floor: 0,
+    row: null,
+    done,
   });
   from.post({ type: 'transfer', ref, to: to.id, deadlineMs: from.now().monoMs + 2000 });
 }
@@ -203,8 +208,12 @@ function readBeforeInstall(seed: number): boolean {
     for (const { number } of nodes)
       if (number !== late.number) cutBothWays(world, late.number, number, true);
     const client = createClient({
-      ...{ queue, prng: world.prng.fork(), checks: world.clients, thinkMs: 5 },
-      ...{ nodes: () => [leader], acknowledged: world.log.acknowledged },
+      queue,
+      prng: world.prng.fork(),
+      checks: world.clients,
+      thinkMs: 5,
+      nodes: () => [leader],
+      acknowledged: world.log.acknowledged,
     });
     client.start();
     queue.runUntil(queue.nowMs() + 500);
@@ -215,8 +224,12 @@ function readBeforeInstall(seed: number): boolean {
     queue.runUntil(queue.nowMs() + 150);
     let answered = false;
     const ref = world.clients.open({
-      ...{ kind: 'read', node: late, sentMs: queue.nowMs(), row: null },
-      ...{ floor: world.log.acknowledged(), done: () => (answered = true) },
+      kind: 'read',
+      node: late,
+      sentMs: queue.nowMs(),
+      row: null,
+      floor: world.log.acknowledged(),
+      done: () => (answered = true),
     });
     late.post({ type: 'read', ref, deadlineMs: late.now().monoMs + 2000 });
     queue.runUntil(queue.nowMs() + 1000);

@@ -81,7 +81,8 @@ const inTwin =
 
 /** They need no file of their own. */
 export const fromFiles: Decoders = {
-  ...{ readRecord, readSegment },
+  readRecord,
+  readSegment,
   readEvent: (bytes) => readLine(textOf(bytes), null),
 };
 

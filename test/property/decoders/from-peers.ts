@@ -92,10 +92,25 @@ function decodeMdnsText(text: Uint8Array): unknown {
 const block = CID.createV1(dagPbCode, digestOf(0x12, new Uint8Array(32)));
 
 export const fromPeers: Decoders = {
-  ...{ decodeMessage, decodeConfiguration, decodeChange, decodeEnvelope, decodeResult },
-  ...{ decodeCall, decodeFrames, decodeSnapshotHeader, decodeTokenBody, readIndexWrites },
-  ...{ decodeSignedRecord, decodeDigest, decodeSummary, decodeDifference, decodeExchange },
-  ...{ decodeInstanceQuestion, decodeInstanceStatement, decodeClashNotice, decodeClaims },
+  decodeMessage,
+  decodeConfiguration,
+  decodeChange,
+  decodeEnvelope,
+  decodeResult,
+  decodeCall,
+  decodeFrames,
+  decodeSnapshotHeader,
+  decodeTokenBody,
+  readIndexWrites,
+  decodeSignedRecord,
+  decodeDigest,
+  decodeSummary,
+  decodeDifference,
+  decodeExchange,
+  decodeInstanceQuestion,
+  decodeInstanceStatement,
+  decodeClashNotice,
+  decodeClaims,
   memberGossipSchema: (bytes) => decodeGossip('members', bytes),
   healthGossipSchema: (bytes) => decodeGossip('health', bytes),
   ...Object.fromEntries(
@@ -110,7 +125,8 @@ export const fromPeers: Decoders = {
       (bytes: Uint8Array) => decodeStatement<unknown>(name, schema, bytes),
     ]),
   ),
-  ...{ decodeMdnsText, linksOf: (bytes) => linksOf(block, bytes) },
+  decodeMdnsText,
+  linksOf: (bytes) => linksOf(block, bytes),
   decodeMdns: (bytes) => decodeMdns(Buffer.from(bytes), [networkKey]),
 };
 

@@ -52,12 +52,22 @@ async function readArchive(bytes: Uint8Array): Promise<void> {
 
 const contentOf = (head: Uint8Array) =>
   metadataCommand({
-    ...{ cid: 'c', name: 'n.md', bytes: 1, blocks: 1, files: 1, directory: false, labels: {} },
-    ...{ addedAtMs: 1, addedBy: 'm1', head, paths: [] },
+    cid: 'c',
+    name: 'n.md',
+    bytes: 1,
+    blocks: 1,
+    files: 1,
+    directory: false,
+    labels: {},
+    addedAtMs: 1,
+    addedBy: 'm1',
+    head,
+    paths: [],
   });
 
 export const fromPeople: Decoders = {
-  ...{ readFastRequest, readContent: contentOf },
+  readFastRequest,
+  readContent: contentOf,
   decodeJoinToken: asText(decodeJoinToken),
   parseNetworkKey: asText(parseNetworkKey),
   parseCid: asText(contentCidOf),
@@ -83,7 +93,10 @@ export function openRequestDecoder(): { readonly decoders: Decoders; close(): Pr
   agent.propose = async () => ({ ok: true, index: 1, version: 1, value: null });
   const bugs: unknown[] = [];
   const port = createHttpServer(agent, {
-    ...{ host: '127.0.0.1', port: 0, names: [], version: '0' },
+    host: '127.0.0.1',
+    port: 0,
+    names: [],
+    version: '0',
     onBug: (error) => bugs.push(error),
   });
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };

@@ -30,9 +30,21 @@ function structureOf(bytes: Uint8Array): Structured | null {
 
 /** Values that break what a schema expects where a valid one stood. */
 const intruders: readonly unknown[] = [
-  ...[null, true, -1, 0.5, 1e308, Number.MAX_SAFE_INTEGER],
-  ...['', 'x'.repeat(5000), '__proto__', '\u0000', '\ufffd'],
-  ...[[], {}, [[]], new Uint8Array(300)],
+  null,
+  true,
+  -1,
+  0.5,
+  1e308,
+  Number.MAX_SAFE_INTEGER,
+  '',
+  'x'.repeat(5000),
+  '__proto__',
+  '\u0000',
+  '\ufffd',
+  [],
+  {},
+  [[]],
+  new Uint8Array(300),
   { __proto__: null, constructor: 1, toString: 2, length: 3 },
 ];
 

@@ -10,7 +10,8 @@ function sourcesOf(now: { known: boolean; lost?: string; more?: number }) {
   const strangers = Array.from({ length: now.more ?? 0 }, (_, i) => `peer-${i}`);
   const configuration = {
     members: [...Object.keys(states), ...strangers].map((peerId) => ({ peerId })),
-    ...{ voters: ['a', 'b', 'c'], outgoing: null },
+    voters: ['a', 'b', 'c'],
+    outgoing: null,
   };
   const stateOf = (id: string) => (id === now.lost ? 'failed' : (states[id] ?? 'failed'));
   const log = { state: 'follower', term: 7, commitIndex: 50, appliedIndex: 48 };
@@ -44,11 +45,22 @@ async function figuresOf(sources: FigureSources): Promise<Record<string, number>
 
 test('leader, quorum, log, members, pins and disk are figures', async () => {
   expect(await figuresOf(sourcesOf({ known: true }))).toMatchObject({
-    ...{ has_leader: 1, is_leader: 0, term: 7, log_commit_index: 50, log_applied_index: 48 },
-    ...{ voters: 3, voters_reachable: 2, has_quorum: 1, failure_tolerance: 0 },
-    ...{ 'members{state="alive"}': 2, 'members{state="suspect"}': 0 },
-    ...{ 'members{state="failed"}': 1, 'members{state="left"}': 1 },
-    ...{ pins: 4, pins_under_replicated: 1, disk_free_bytes: 1e12 },
+    has_leader: 1,
+    is_leader: 0,
+    term: 7,
+    log_commit_index: 50,
+    log_applied_index: 48,
+    voters: 3,
+    voters_reachable: 2,
+    has_quorum: 1,
+    failure_tolerance: 0,
+    'members{state="alive"}': 2,
+    'members{state="suspect"}': 0,
+    'members{state="failed"}': 1,
+    'members{state="left"}': 1,
+    pins: 4,
+    pins_under_replicated: 1,
+    disk_free_bytes: 1e12,
   });
 });
 

@@ -22,7 +22,8 @@ function viewOf(
       certificateOf: () => null,
     },
     leadership: {
-      ...{ denied: () => false, staleMs: () => 10 },
+      denied: () => false,
+      staleMs: () => 10,
       // What was noted when this leader was first known.
       view: () => ({ leader: 'b', term: 2, since: null, reason: null }),
     },
@@ -68,7 +69,9 @@ test('a node whose disk takes nothing any more is not ready, although it hears t
   expect(view.readiness()).toMatchObject({ ready: true, mode: 'normal' });
   cannotLeadReason = 'store-failed';
   expect(view.readiness()).toMatchObject({
-    ...{ ready: false, unmet: ['catalog-replayed'], degradedReason: 'store-failed' },
+    ready: false,
+    unmet: ['catalog-replayed'],
+    degradedReason: 'store-failed',
   });
 });
 
@@ -76,7 +79,10 @@ test('nobody is ready while most voters write nothing, although they keep a lead
   const full = 'store-not-writable';
   expect(viewOf(() => whole, { c: full }).readiness()).toMatchObject({ ready: true });
   expect(viewOf(() => whole, { b: full, c: full }).readiness()).toMatchObject({
-    ...{ ready: false, unmet: ['quorum'], mode: 'degraded', degradedReason: 'no-quorum' },
+    ready: false,
+    unmet: ['quorum'],
+    mode: 'degraded',
+    degradedReason: 'no-quorum',
   });
 });
 

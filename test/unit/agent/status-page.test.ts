@@ -8,7 +8,9 @@ test('two machines with one key raise the alarm, whichever of them spoke last', 
   const input = {
     directory: { self: 'me', factsOf: () => ({}), configuration: () => ({ members: [] }) },
     healthOf: () => ({
-      ...{ state: 'alive', lastSeenMs: 0, recordAgeMs: 0 },
+      state: 'alive',
+      lastSeenMs: 0,
+      recordAgeMs: 0,
       record: { reasons: newest.map((code) => ({ code })) },
     }),
     clashes: { own: () => null, clashes: () => false, saidSo: () => said },

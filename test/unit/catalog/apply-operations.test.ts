@@ -21,7 +21,11 @@ const pause = (expiresAtMs: number | null = null): Command => ({
 const drain = (peer: string): Command => ({ type: 'drain.set', peer, owner: 'ann', reason: '' });
 
 const member = (peerId: string) => ({
-  ...{ peerId, name: peerId, role: 'worker' as const, rank: rankOf('worker'), zone: 'z' },
+  peerId,
+  name: peerId,
+  role: 'worker' as const,
+  rank: rankOf('worker'),
+  zone: 'z',
   ...rightsOf('worker', true),
 });
 
@@ -109,7 +113,10 @@ test('a catalog of the first schema gets the tables that it lacks', () => {
 test('one member at a time has the turn to stop: the next names the turn that it replaces', () => {
   const { run, db, configure } = withMembers('p1', 'p2', 'p3');
   const reserve = (peer: string, expectedVersion: number): Command => ({
-    ...{ type: 'stop.reserve', peer, forMs: 1000, expectedVersion },
+    type: 'stop.reserve',
+    peer,
+    forMs: 1000,
+    expectedVersion,
   });
   expect(operations(db).stopping).toBeNull();
   const first = run(reserve('p1', 0));

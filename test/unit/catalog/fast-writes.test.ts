@@ -38,7 +38,11 @@ test('the short way and the decoder agree', () => {
     const session = sessions[who] as string;
     const number = `${session} ${seq}`;
     const envelope: Envelope = made.get(number) ?? {
-      ...{ v: 1, session, seq, atMs: i, idempotency: null },
+      v: 1,
+      session,
+      seq,
+      atMs: i,
+      idempotency: null,
       command: prng.chance(0.7) ? one : batch,
     };
     made.set(number, envelope);

@@ -22,13 +22,24 @@ function setUp(limits = catalogLimits) {
 
 const id = (n: number): string => n.toString(16).padStart(16, '0');
 const put = (n = 1): Command => ({
-  ...{ type: 'token.put', id: id(n), hash: 'a'.repeat(64), grant: 'g.r.t', expiresAtMs: 5000 },
+  type: 'token.put',
+  id: id(n),
+  hash: 'a'.repeat(64),
+  grant: 'g.r.t',
+  expiresAtMs: 5000,
 });
 const use = (peer: string, hash = 'a', n = 1): Command => ({
-  ...{ type: 'token.use', id: id(n), hash: hash.repeat(64), peer },
+  type: 'token.use',
+  id: id(n),
+  hash: hash.repeat(64),
+  peer,
 });
 const revoke = (peer: string, floor: number): Command => ({
-  ...{ type: 'certificate.revoke', peer, name: 'w', floor, reason: '' },
+  type: 'certificate.revoke',
+  peer,
+  name: 'w',
+  floor,
+  reason: '',
 });
 
 test('a token counts once, and for the same key it is the same use, also later', () => {
@@ -73,7 +84,10 @@ test('the oldest token makes room; a revocation never does', () => {
 test('generations rise in the whole cluster; who leaves keeps none of its rights', () => {
   const { run, db, catalog } = setUp({ ...catalogLimits, certificatesMax: 2 });
   const certify = (peer: string, generation: number): Command => ({
-    ...{ type: 'certificate.put', peer, generation, certificate: `c.${generation}` },
+    type: 'certificate.put',
+    peer,
+    generation,
+    certificate: `c.${generation}`,
   });
   expect(run(certify('p1', 2))).toMatchObject({ ok: true, version: 2 });
   expect(run(certify('p2', 2))).toMatchObject({ ok: false, code: 'conflict', version: 2 });
@@ -93,8 +107,13 @@ test('generations rise in the whole cluster; who leaves keeps none of its rights
 test('the certificate of a member goes with it', () => {
   const { db, catalog, log } = setUp();
   const member = (peerId: string) => ({
-    ...{ peerId, name: peerId, role: 'worker' as const, rank: 2000, zone: '' },
-    ...{ votes: true, leads: true },
+    peerId,
+    name: peerId,
+    role: 'worker' as const,
+    rank: 2000,
+    zone: '',
+    votes: true,
+    leads: true,
   });
   const both = [member('p1'), member('p2')];
   catalog.apply([log.config({ members: both, voters: ['p1'], outgoing: null })]);
@@ -109,17 +128,17 @@ test('signed statements keep the order of the log, each once, within their limit
   const limits = { ...catalogLimits, revocationStatementsMax: 1, authorityStatementsMax: 2 };
   const { run, db, catalog } = setUp(limits);
   const says = (kind: 'succession' | 'retirement', statement: string): Command => ({
-    ...{ type: 'authority.put', kind, statement },
+    type: 'authority.put',
+    kind,
+    statement,
   });
   const signed = (peer: string): Command => ({
-    ...{
-      type: 'certificate.revoke',
-      peer,
-      name: 'w',
-      floor: 9,
-      reason: '',
-      statement: `r.${peer}`,
-    },
+    type: 'certificate.revoke',
+    peer,
+    name: 'w',
+    floor: 9,
+    reason: '',
+    statement: `r.${peer}`,
   });
   // One without a signature was there before, perhaps from somebody who may not: both are kept.
   run(revoke('p1', 9));

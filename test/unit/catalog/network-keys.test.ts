@@ -12,13 +12,22 @@ const keyOf = (n: number): string => n.toString(16).padStart(64, '0');
 const print = (n: number): string => networkKeyFingerprint(keyOf(n));
 const by = { owner: 'ann' };
 const add = (current: number, next: number, cluster = 'c1'): Command => ({
-  ...{ type: 'network-key.add', cluster, current: keyOf(current), key: keyOf(next), ...by },
+  type: 'network-key.add',
+  cluster,
+  current: keyOf(current),
+  key: keyOf(next),
+  ...by,
 });
 const send = (n: number, automatic = false): Command => ({
-  ...{ type: 'network-key.send', fingerprint: print(n), automatic, ...by },
+  type: 'network-key.send',
+  fingerprint: print(n),
+  automatic,
+  ...by,
 });
 const retire = (keep: number): Command => ({
-  ...{ type: 'network-key.retire', keep: print(keep), ...by },
+  type: 'network-key.retire',
+  keep: print(keep),
+  ...by,
 });
 
 function setUp() {

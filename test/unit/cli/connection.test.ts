@@ -61,7 +61,9 @@ test('a file of another user is told with its owner and what to do', () => {
   const denied = Object.assign(new Error('EACCES: permission denied'), { code: 'EACCES', path });
   let err = '';
   const io = {
-    ...{ out: () => undefined, watched: false, env: {} },
+    out: () => undefined,
+    watched: false,
+    env: {},
     err: (text: string) => {
       err += text;
     },

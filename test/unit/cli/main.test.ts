@@ -15,8 +15,12 @@ import { certify, clusterId, pair } from '../node/credentials.ts';
 const program = fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url));
 const tokenOf = (cluster: string): string =>
   encodeJoinToken({
-    ...{ clusterId: cluster, networkKey: 'ab'.repeat(32), authority: 'A'.repeat(43) },
-    ...{ id: '0'.repeat(16), secret: '1'.repeat(32), role: 'worker' },
+    clusterId: cluster,
+    networkKey: 'ab'.repeat(32),
+    authority: 'A'.repeat(43),
+    id: '0'.repeat(16),
+    secret: '1'.repeat(32),
+    role: 'worker',
     addresses: ['/ip4/127.0.0.1/tcp/9'],
   });
 const token = tokenOf(clusterId);
@@ -66,7 +70,12 @@ test('the same join again uses no token and goes on as the first one did', async
   // The agent is started: it finds that this test has its folder.
   const started = again(token, '--json');
   expect(JSON.parse(started.stdout.split('\n')[0] ?? '')).toMatchObject({
-    ...{ ok: true, name: 'w1', role: 'leecher', clusterId, data, joinedBefore: true },
+    ok: true,
+    name: 'w1',
+    role: 'leecher',
+    clusterId,
+    data,
+    joinedBefore: true,
   });
   expect([started.status, started.stderr]).toEqual([1, expect.stringContaining('another agent')]);
   folder.release();

@@ -62,7 +62,10 @@ async function run(argv: readonly string[], env: Io['env'] = {}) {
 
 const page = {
   cluster: {
-    ...{ id: 'c'.repeat(32), name: 'flock', epoch: 2, epochId: 'e'.repeat(32) },
+    id: 'c'.repeat(32),
+    name: 'flock',
+    epoch: 2,
+    epochId: 'e'.repeat(32),
     strays: [{ name: 'worker-9', epoch: 1, epochId: 'd'.repeat(32) }],
   },
   node: {
@@ -158,7 +161,8 @@ describe('maintenance', () => {
     expect((await run(['undrain', 'worker-1'])).code).toBe(3);
     expect((await run(['drain', '--wait', 'soon'])).code).toBe(2);
     expect(agent.operations.asked).toContainEqual({
-      ...{ drain: 'worker-1', reason: 'new disk' },
+      drain: 'worker-1',
+      reason: 'new disk',
       owner: expect.stringMatching(/.+@.+/),
     });
   });
@@ -197,11 +201,13 @@ describe('maintenance', () => {
   test('leave drains first if told to, forget spares the living', async () => {
     expect((await run(['leave', '--drain', '--json'])).code).toBe(0);
     expect(agent.operations.asked.map((one) => Object.keys(one as object)[0])).toEqual([
-      ...['drain', 'leave'],
+      'drain',
+      'leave',
     ]);
     expect((await run(['forget', 'alive'])).code).toBe(4);
     expect(await run(['forget', 'alive', '--force'])).toMatchObject({
-      ...{ code: 0, out: expect.stringContaining('bellwether revoke peer-of-alive') },
+      code: 0,
+      out: expect.stringContaining('bellwether revoke peer-of-alive'),
     });
   });
 
@@ -467,7 +473,8 @@ test('pins: one that is made is told, even if nothing more can be said of it', a
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   agent.pin = () => Promise.reject(new AgentError('internal', 'a broken catalog'));
   expect(await run(['pin', 'add', cid])).toMatchObject({
-    ...{ code: 0, out: `pinned ${cid}, version 1\n` },
+    code: 0,
+    out: `pinned ${cid}, version 1\n`,
   });
 });
 
@@ -645,13 +652,20 @@ test('two backups to one file at once are both whole', async () => {
 test('recover tells of each voter whether it answers, and whether it can vote', async () => {
   const voter = { peerId: 'p', answers: true, error: null };
   agent.recovery.plan = async () => ({
-    ...{ name: 'm1', epoch: 1, epochId: 'e'.repeat(32), lastIndex: 9, commitIndex: 9 },
+    name: 'm1',
+    epoch: 1,
+    epochId: 'e'.repeat(32),
+    lastIndex: 9,
+    commitIndex: 9,
     voters: [
       { ...voter, name: 'm1' },
       { ...voter, name: 'm2', error: "can't vote: store-failed" },
       { ...voter, name: 'w1', answers: false, error: 'no link' },
     ],
-    ...{ quorum: false, lostMembers: [], pinsOnlyOnLost: { count: 0, first: [] }, warnings: [] },
+    quorum: false,
+    lostMembers: [],
+    pinsOnlyOnLost: { count: 0, first: [] },
+    warnings: [],
   });
   const { err } = await run(['recover', '--force-new-epoch', '--yes-old-epoch', '7']);
   expect(err).toContain(

@@ -19,8 +19,12 @@ const lineOf = (lines: readonly string[], name: string): string | undefined =>
 
 test('options become arguments; what systemd would read as its own is escaped', () => {
   const options = {
-    ...{ data: '/srv/50% of $HOME', nodeId: 'w1', startDaemon: true, zone: 'a "b" \\c' },
-    ...{ config: 'own.yaml', parentPipe: true },
+    data: '/srv/50% of $HOME',
+    nodeId: 'w1',
+    startDaemon: true,
+    zone: 'a "b" \\c',
+    config: 'own.yaml',
+    parentPipe: true,
   };
   const lines = unitOf({ options });
   expect(lineOf(lines, 'ExecStart')).toBe(
@@ -43,9 +47,15 @@ test('the disk behind a linked data folder is waited for', () => {
 
 test('variables that configure the agent go along, those of commands and the token do not', () => {
   const env = {
-    ...{ BELLWETHER_HTTP_PORT: '9312', BELLWETHER_ZONE: '5% $x', BELLWETHER_RANK: '' },
-    ...{ BELLWETHER_TOKEN: 'secret', BELLWETHER_URL: 'http://x', BELLWETHER_NODE_ID: 'y' },
-    ...{ BELLWETHER_DATA: '/other', BELLWETHER_NETWORK_KEY_FILE: 'net.key', HOME: '/root' },
+    BELLWETHER_HTTP_PORT: '9312',
+    BELLWETHER_ZONE: '5% $x',
+    BELLWETHER_RANK: '',
+    BELLWETHER_TOKEN: 'secret',
+    BELLWETHER_URL: 'http://x',
+    BELLWETHER_NODE_ID: 'y',
+    BELLWETHER_DATA: '/other',
+    BELLWETHER_NETWORK_KEY_FILE: 'net.key',
+    HOME: '/root',
   };
   const lines = unitOf({ env });
   expect(lines.filter((line) => line.startsWith('Environment='))).toEqual([

@@ -15,8 +15,13 @@ const fresh: HardState = { term: 1, vote: 'a', leaseMsLongest: 0, fence: 0 };
 /** The voter `c`, which follows `a` in term 1. */
 function start(hardState: HardState, entries: readonly Entry[] = log): Consensus {
   return createConsensus({
-    ...{ id: 'c', certificate: certificateOf('c', 'master'), clusterId: 'c', epoch: 'e' },
-    ...{ timing: defaultTiming, prng: createPrng(1), bootstrap: false },
+    id: 'c',
+    certificate: certificateOf('c', 'master'),
+    clusterId: 'c',
+    epoch: 'e',
+    timing: defaultTiming,
+    prng: createPrng(1),
+    bootstrap: false,
     restored: { hardState, snapshot: null, entries, appliedIndex: 0 },
     now: { monoMs: 0, skippedMs: 0 },
   });
@@ -30,11 +35,22 @@ function hear(core: Consensus, from: string, message: Message): Ready {
 const end = { lastTerm: 1, lastIndex: 1, rank: 3000 };
 const consent = { leader: 'a', term: 1 };
 const askOf = (term: number): Message => ({
-  ...{ type: 'pre-vote', ...head, ...end, term, round: 1, consent },
+  type: 'pre-vote',
+  ...head,
+  ...end,
+  term,
+  round: 1,
+  consent,
 });
 const append: Message = {
-  ...{ type: 'append', ...head, term: 1, commit: 1, entries: [] },
-  ...{ prevIndex: 1, prevTerm: 1, prevHash: log[0]?.hash ?? '' },
+  type: 'append',
+  ...head,
+  term: 1,
+  commit: 1,
+  entries: [],
+  prevIndex: 1,
+  prevTerm: 1,
+  prevHash: log[0]?.hash ?? '',
 };
 const pledged = { ...fresh, term: 2, vote: 'b', before: { term: 1, vote: 'a' } };
 

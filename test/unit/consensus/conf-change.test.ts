@@ -156,8 +156,13 @@ describe('a full cluster', () => {
     );
     const members = [certificateOf('a', 'master'), ...leechers];
     disk.snapshot = {
-      ...{ clusterId: 'c'.repeat(32), epoch, index: 1, term: 1, hash: '0'.repeat(64) },
-      ...{ configuration: { members, voters: ['a'], outgoing: null }, configurationIndex: 1 },
+      clusterId: 'c'.repeat(32),
+      epoch,
+      index: 1,
+      term: 1,
+      hash: '0'.repeat(64),
+      configuration: { members, voters: ['a'], outgoing: null },
+      configurationIndex: 1,
     };
     disk.applied = 1;
     cluster.start('a');
@@ -188,7 +193,9 @@ test('the largest configuration fits into one log entry', () => {
   const voters = new Array<string>(votersMax).fill(wide);
   const { length } = encodeConfiguration({
     members: new Array(membersMax).fill({ ...large, more }),
-    ...{ voters, outgoing: voters, leaving: voters },
+    voters,
+    outgoing: voters,
+    leaving: voters,
     departed: new Array(departedMax).fill({ ...gone, atMs: 0.1, by: wide }),
     departedKeys: new Array(departedKeysMax).fill(wide.slice(0, 12)),
   });

@@ -154,7 +154,9 @@ describe('proposals', () => {
     cluster.run(50);
     for (const [id, ref] of refs)
       expect(cluster.node(id).outcomes.get(ref)).toEqual({
-        ...{ type: 'refused', code: 'needs-confirmation', detail: 'why' },
+        type: 'refused',
+        code: 'needs-confirmation',
+        detail: 'why',
       });
     expect(cluster.status('a').lastIndex).toBe(lastIndex);
     const good = cluster.propose('c', 'good');

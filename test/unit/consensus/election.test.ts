@@ -21,9 +21,18 @@ describe('an open ballot', () => {
     const joint = [2, { voters: few, outgoing: five }] as const;
     const entries = logOf(five, [first, joint, [2, { voters: few }]]).slice(1);
     hear(fetch.to, {
-      ...{ type: 'fetch-reply', ...head, term: 2, id: fetch.message.id, purpose: 'learn' },
-      ...{ code: 'ok', leader: null, commit: 3, entries },
-      ...{ prevIndex: 1, prevTerm: 1, prevHash: own[0]?.hash ?? '' },
+      type: 'fetch-reply',
+      ...head,
+      term: 2,
+      id: fetch.message.id,
+      purpose: 'learn',
+      code: 'ok',
+      leader: null,
+      commit: 3,
+      entries,
+      prevIndex: 1,
+      prevTerm: 1,
+      prevHash: own[0]?.hash ?? '',
     });
     expect(status()).toMatchObject({ lastIndex: 3, configuration: { voters: few } });
     hear('e', { ...grantOf(own), granted: false, code: 'voted' } as ReturnType<typeof grantOf>);
@@ -53,8 +62,14 @@ describe('the silence of a leader', () => {
     const a = candidateWith(log, []);
     a.waitUntil(beatMs);
     a.hear('b', {
-      ...{ type: 'heartbeat', ...ofB, round: 1, leaseMs: defaultTiming.leaseMs },
-      ...{ direct: true, serving: true, rttMs: null, rank: 3000 },
+      type: 'heartbeat',
+      ...ofB,
+      round: 1,
+      leaseMs: defaultTiming.leaseMs,
+      direct: true,
+      serving: true,
+      rttMs: null,
+      rank: 3000,
     });
     a.waitUntil(beatMs + appendAfterMs);
     a.hear('b', { type: 'append', ...ofB, ...prev, entries: [] });

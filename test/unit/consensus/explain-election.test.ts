@@ -12,17 +12,36 @@ import { ballotSchema } from '../../../src/wire/ballot-record.ts';
 import { formed } from '../../scenario/cluster.ts';
 
 const answer = (from: string, extra: Partial<Ballot['answers'][number]> = {}) => ({
-  ...{ from, granted: true, code: 'granted', rank: 3000, lastTerm: 4, lastIndex: 9 },
-  ...{ cannotLead: null, ...extra },
+  from,
+  granted: true,
+  code: 'granted',
+  rank: 3000,
+  lastTerm: 4,
+  lastIndex: 9,
+  cannotLead: null,
+  ...extra,
 });
 
 /** `b` won among equals; `a` and `c` granted. */
 const won: Ballot = {
-  ...{ term: 5, epoch: 'e', candidate: 'b', kind: 'vote', won: true },
-  ...{ startedMs: 0, endedMs: 10, candidateRank: 3000, health: null, linksClosed: [] },
-  ...{ lastTerm: 4, lastIndex: 9, voters: ['a', 'b', 'c'], outgoing: null },
+  term: 5,
+  epoch: 'e',
+  candidate: 'b',
+  kind: 'vote',
+  won: true,
+  startedMs: 0,
+  endedMs: 10,
+  candidateRank: 3000,
+  health: null,
+  linksClosed: [],
+  lastTerm: 4,
+  lastIndex: 9,
+  voters: ['a', 'b', 'c'],
+  outgoing: null,
   answers: [answer('b'), answer('a'), answer('c')],
-  ...{ transfer: false, heldBack: false, vetoes: [] },
+  transfer: false,
+  heldBack: false,
+  vetoes: [],
   standings: ['a', 'b', 'c'].map((peer) => ({ peer, rank: 3000, leads: true })),
   patience: { firstVetoMs: null, patienceMs: 300, voidAfterMs: 20 },
 };

@@ -20,8 +20,15 @@ const vote = { asked: 1, granted: false, code: 'stale-term', rank: 0, promiseMs:
 const logEnd = { lastIndex: 0, lastTerm: 0 };
 const laterTerms: Message[] = [
   {
-    ...{ ...head, type: 'heartbeat-reply', term: termMax, round: 1, match: 0, received: 0 },
-    ...{ applied: 0, cannotLead: null, stalled: false },
+    ...head,
+    type: 'heartbeat-reply',
+    term: termMax,
+    round: 1,
+    match: 0,
+    received: 0,
+    applied: 0,
+    cannotLead: null,
+    stalled: false,
   },
   { ...head, type: 'append-reply', term: termMax, ok: false, match: 0, refused: 0, hint: 0 },
   { ...head, ...vote, ...logEnd, type: 'vote-reply', term: termMax },
@@ -71,11 +78,17 @@ test('voters that were pushed ahead, each by another step, find together again',
   const reply = { type: 'append-reply', ok: false, match: 0, refused: 0, hint: 0 } as const;
   const { certificate } = cluster.node('a');
   for (const [to, term] of [
-    ...[['b', 1e6] as const, ['b', 2e6] as const],
-    ...[['c', 1e6] as const, ['c', 3e6] as const, ['c', 4e6] as const],
+    ['b', 1e6] as const,
+    ['b', 2e6] as const,
+    ['c', 1e6] as const,
+    ['c', 3e6] as const,
+    ['c', 4e6] as const,
   ])
     cluster.step(cluster.node(to), {
-      ...{ type: 'message', from: 'a', certificate, message: { ...head, ...reply, term } },
+      type: 'message',
+      from: 'a',
+      certificate,
+      message: { ...head, ...reply, term },
     });
   cluster.run(20_000);
   const leader = cluster.leader()?.id ?? '';

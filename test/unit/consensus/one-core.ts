@@ -31,7 +31,9 @@ export function logOf(
     }
     const { voters, outgoing = null } = voting;
     const data = encodeConfiguration({
-      ...{ members: members.map((id) => certificateOf(id, 'master')), voters, outgoing },
+      members: members.map((id) => certificateOf(id, 'master')),
+      voters,
+      outgoing,
     });
     log.push(makeEntry({ ...link, kind: 'config', data }));
   }
@@ -55,11 +57,18 @@ const vote = (term: number, log: readonly Entry[]) => {
 /** `a` with this log of term 1, as the candidate of term 2; `granting` gave it their pre-votes. */
 export function candidateWith(entries: readonly Entry[], granting: readonly string[]): SingleNode {
   const core = createConsensus({
-    ...{ id: 'a', certificate: certificateOf('a', 'master'), clusterId: 'c', epoch: 'e' },
-    ...{ timing: defaultTiming, prng: createPrng(1), bootstrap: false },
+    id: 'a',
+    certificate: certificateOf('a', 'master'),
+    clusterId: 'c',
+    epoch: 'e',
+    timing: defaultTiming,
+    prng: createPrng(1),
+    bootstrap: false,
     restored: {
       hardState: { term: 1, vote: null, leaseMsLongest: 0, fence: 0 },
-      ...{ snapshot: null, entries, appliedIndex: 0 },
+      snapshot: null,
+      entries,
+      appliedIndex: 0,
     },
     now: { monoMs: 0, skippedMs: 0 },
   });

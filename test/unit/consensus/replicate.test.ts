@@ -113,6 +113,13 @@ describe('replication', () => {
 });
 
 const heartbeatAnswer = (round: number): Message => ({
-  ...{ type: 'heartbeat-reply', ...head, term: 2, round, match: 1, received: 1, applied: 1 },
-  ...{ cannotLead: null, stalled: false },
+  type: 'heartbeat-reply',
+  ...head,
+  term: 2,
+  round,
+  match: 1,
+  received: 1,
+  applied: 1,
+  cannotLead: null,
+  stalled: false,
 });

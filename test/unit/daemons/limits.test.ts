@@ -9,7 +9,10 @@ test("memory and files are the kernel's to keep, and the daemon is told", () => 
   const limits = limitsOf({ memoryBytes: 100 * 1024 * 1024, files: 4096 }, machine, 0);
   expect(limits).toEqual({
     env: { GOMEMLIMIT: String(90 * 1024 * 1024), IPFS_FD_MAX: '4096' },
-    ...{ dataKib: 102_400, files: 4096, processors: null, unenforced: [] },
+    dataKib: 102_400,
+    files: 4096,
+    processors: null,
+    unenforced: [],
   });
   expect(limitsOf({}, machine, 0)).toMatchObject({ env: {}, dataKib: null, files: null });
 });

@@ -42,7 +42,8 @@ test('ipfs-cluster waits for a kubo that does not answer, and is neither started
   daemons = createDaemons({
     config: config as unknown as DaemonsDeps['config'],
     adapters: { role: 'master', swarmHost: '127.0.0.1' } as DaemonsDeps['adapters'],
-    ...{ clock: createSystemClock(), dataFolder },
+    clock: createSystemClock(),
+    dataFolder,
     event: (type, { daemon }) => told.push(`${daemon} ${type}`),
     onFailure: (text, error) => {
       throw new Error(text, { cause: error });
@@ -52,7 +53,10 @@ test('ipfs-cluster waits for a kubo that does not answer, and is neither started
   const { one } = daemons;
   await vi.waitFor(() => expect(one('ipfs').view().checkError).not.toBeNull(), 60_000);
   expect(one('ipfs_cluster_service').view()).toMatchObject({
-    ...{ state: 'starting', held: 'waits for kubo', failures: 0, pid: null },
+    state: 'starting',
+    held: 'waits for kubo',
+    failures: 0,
+    pid: null,
   });
   expect(told).toContain('ipfs_cluster_service daemon-waits');
 });

@@ -48,8 +48,15 @@ const atOnce: Waits = {
 
 async function startDaemon({ missing, prepare, ...more }: Waits = atOnce): Promise<ManagedDaemon> {
   const adapter: DaemonAdapter = {
-    ...{ type: 'lotus', title: 'a daemon', binaries: ['sh'], needs: ['ipfs'], ports: {} },
-    ...{ api: 'api', checkMsMax: 1000, shutdown: null, prepare },
+    type: 'lotus',
+    title: 'a daemon',
+    binaries: ['sh'],
+    needs: ['ipfs'],
+    ports: {},
+    api: 'api',
+    checkMsMax: 1000,
+    shutdown: null,
+    prepare,
     matches: () => false,
     endpoint: () => ({ url: 'http://127.0.0.1:1', authorization: null, tls: null }),
     check: async () => ({ ready: true, ...found }),
@@ -58,8 +65,13 @@ async function startDaemon({ missing, prepare, ...more }: Waits = atOnce): Promi
     ...more,
   };
   const daemon = createManagedDaemon({
-    ...{ adapter, policy, options: {}, runFolder: folder, checkMs: 100 },
-    ...{ clock: createSystemClock(), prng: createPrng(1) },
+    adapter,
+    policy,
+    options: {},
+    runFolder: folder,
+    checkMs: 100,
+    clock: createSystemClock(),
+    prng: createPrng(1),
     endpointOf: () => null,
     peerIdOf: () => null,
     missing,
@@ -163,7 +175,8 @@ test('one whose kind needs long to close its store has that time', async () => {
   const daemon = await startDaemon({
     ...atOnce,
     prepare: async () => ({
-      ...{ args: ['-c', `trap '${close}' TERM; while :; do sleep 0.1; done`], env: {} },
+      args: ['-c', `trap '${close}' TERM; while :; do sleep 0.1; done`],
+      env: {},
     }),
     patience: { stopMs: 120_000 },
   });

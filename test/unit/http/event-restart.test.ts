@@ -53,7 +53,11 @@ test('events around a restart reach who comes back before the history is open', 
   await log.attach(store);
   log.append('started', {});
   expect(await follower.until('started')).toEqual([
-    ...['stopping', 'last-words', 'early', 'earlier-than-open', 'started'],
+    'stopping',
+    'last-words',
+    'early',
+    'earlier-than-open',
+    'started',
   ]);
   await store.close();
 });

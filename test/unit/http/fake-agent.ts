@@ -282,7 +282,11 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
     operations: createFakeOperations(() => agent.answer),
     identity: () => ({
       createToken: async ({ role, name }) => ({
-        ...{ token: 'bw1_text', id: '0'.repeat(16), role, name, expiresAtMs: 0 },
+        token: 'bw1_text',
+        id: '0'.repeat(16),
+        role,
+        name,
+        expiresAtMs: 0,
       }),
       tokens: async () => [],
       setRole: async (name, role, zone) => {
@@ -298,15 +302,21 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
         ],
         members: [
           {
-            ...{ name: 'master-1', peerId: 'peer-1', role: 'master', followed: false },
+            name: 'master-1',
+            peerId: 'peer-1',
+            role: 'master',
+            followed: false,
             authority: 'a'.repeat(16),
           },
         ],
         statementsIgnored: 0,
       }),
       rotateAuthority: async () => ({
-        ...{ fingerprint: 'b'.repeat(16), was: 'a'.repeat(16) },
-        ...{ heldBy: ['master-1'], waiting: [], tokensEnded: 0 },
+        fingerprint: 'b'.repeat(16),
+        was: 'a'.repeat(16),
+        heldBy: ['master-1'],
+        waiting: [],
+        tokensEnded: 0,
       }),
       retireAuthority: async (force) => {
         if (!force) throw new AgentError('conflict', 'not certified by it yet: master-1');

@@ -26,8 +26,13 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
   const nothing = { owner: null, reason: null, since: null, pinsAtRisk: 0, allocated: 0 };
   const candidates = [
     {
-      ...{ name: 'master-2', peerId: 'peer-2', role: 'master' as const, rank: 3000 },
-      ...{ electable: false, reason: 'draining', detail: 'it says of itself: draining' },
+      name: 'master-2',
+      peerId: 'peer-2',
+      role: 'master' as const,
+      rank: 3000,
+      electable: false,
+      reason: 'draining',
+      detail: 'it says of itself: draining',
     },
   ];
   const keys = { sending: 'aaaaaaaa', next: null as string | null };
@@ -36,8 +41,14 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
     keys: [{ fingerprint: keys.sending, state: 'sending', since: null, by: null }],
     members: [
       {
-        ...{ name: 'master-1', peerId: 'peer-1', state: 'alive', follows: true, detail: null },
-        ...{ accepts: [keys.sending], sends: keys.sending, file: null },
+        name: 'master-1',
+        peerId: 'peer-1',
+        state: 'alive',
+        follows: true,
+        detail: null,
+        accepts: [keys.sending],
+        sends: keys.sending,
+        file: null,
       },
     ],
   });
@@ -70,7 +81,10 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
       const name = to ?? 'master-2';
       return {
         ...leader(),
-        ...{ moved, from: 'master-1', to: fake.refuse === null ? name : null, candidates },
+        moved,
+        from: 'master-1',
+        to: fake.refuse === null ? name : null,
+        candidates,
         refused: fake.refuse,
       };
     },
@@ -78,8 +92,13 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
       const draining = drained.has(name ?? 'master-1');
       const ready = draining && fake.drainsFor-- <= 0;
       return {
-        ...{ ...nothing, name: name ?? 'master-1', peerId: 'peer-1', draining },
-        ...{ drained: ready, leads: false, reason: drained.get(name ?? 'master-1') ?? null },
+        ...nothing,
+        name: name ?? 'master-1',
+        peerId: 'peer-1',
+        draining,
+        drained: ready,
+        leads: false,
+        reason: drained.get(name ?? 'master-1') ?? null,
       };
     },
     drain: async (name, by) => {

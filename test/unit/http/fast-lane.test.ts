@@ -18,7 +18,11 @@ async function open(role?: Parameters<typeof createFakeAgent>[0]) {
   const bugs: unknown[] = [];
   const onBug = (error: unknown): void => void bugs.push(error);
   const port = createHttpServer(agent, {
-    ...{ host: '127.0.0.1', port: 0, names: [], version: '0.0.0', onBug },
+    host: '127.0.0.1',
+    port: 0,
+    names: [],
+    version: '0.0.0',
+    onBug,
   });
   opened.push(port);
   return { agent, bugs, at: (await port.listen()).port };

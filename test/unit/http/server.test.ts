@@ -16,7 +16,9 @@ function portOf(
 ) {
   const bugs: unknown[] = [];
   const port = createHttpServer(agent, {
-    ...{ host: '127.0.0.1', names: [], ...options },
+    host: '127.0.0.1',
+    names: [],
+    ...options,
     port: 0,
     version: '0.0.0-test',
     onBug: (error) => bugs.push(error),

@@ -44,7 +44,10 @@ async function makeNode(knows: (name: string) => boolean = () => true, aheadMs =
   const id = peerIdFromPrivateKey(privateKey).toString();
   const asked: { name: string; bytes: number }[] = [];
   const gossiper = createGossiper({
-    ...{ self: id, host: silentHost, records, prng: createPrng(1) },
+    self: id,
+    host: silentHost,
+    records,
+    prng: createPrng(1),
     monoMs: () => 0,
     wallMs: () => wallMs,
     peers: () => (node.other === null ? [] : [node.other.id]),

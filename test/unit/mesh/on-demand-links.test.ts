@@ -30,7 +30,8 @@ describe('dialling on demand', () => {
 
   test('who waits is not kept longer than it wants', async () => {
     const visits = createOnDemandLinks({
-      ...{ monoMs: () => 0, connected: () => false },
+      monoMs: () => 0,
+      connected: () => false,
       dial: () => new Promise(() => undefined),
     });
     await visits.to('a', 5);
@@ -49,7 +50,8 @@ describe('on real meshes', () => {
     voter.mesh.setPeers([peerOf(voter), peerOf(other, false)]);
     const ask = (linkedOnly: boolean) =>
       voter.mesh.request(other.mesh.peerId, 'echo', new Uint8Array([7]), {
-        ...{ timeoutMs: 20_000, linkedOnly },
+        timeoutMs: 20_000,
+        linkedOnly,
       });
     await expect(ask(true)).rejects.toMatchObject({ code: 'unavailable' });
     expect([...(await ask(false))]).toEqual([7]);

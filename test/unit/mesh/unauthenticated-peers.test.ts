@@ -60,7 +60,10 @@ function doorOf(members: readonly string[]) {
     count += 1;
     const connection = {
       ...visitor('10.0.0.1', Date.now(), count),
-      ...{ id: `${count}`, remotePeer: peer, direction, status: 'open' },
+      id: `${count}`,
+      remotePeer: peer,
+      direction,
+      status: 'open',
       abort: () => host.dispatchEvent(new CustomEvent('connection:close', { detail: connection })),
     };
     host.dispatchEvent(new CustomEvent('connection:open', { detail: connection }));

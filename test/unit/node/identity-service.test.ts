@@ -41,8 +41,10 @@ async function comeBack(authority: AuthorityPair): Promise<string[]> {
   const done: string[] = [];
   const trust = await trustOf('w3', { wallMs: () => wallMs });
   const credentials = {
-    ...{ authority: trust.authorities.credentials(), certificate: trust.own().text },
-    ...{ secret: null, next: [] },
+    authority: trust.authorities.credentials(),
+    certificate: trust.own().text,
+    secret: null,
+    next: [],
   };
   await writeAuthority(dir, credentials.authority);
   if (authority !== pair) await trust.authorities.offer(chain);
@@ -51,8 +53,13 @@ async function comeBack(authority: AuthorityPair): Promise<string[]> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const nothing = (): void => undefined;
   const standing = createIdentityService({
-    ...{ config: { workersMayLead: true }, dir, clock, trust, credentials },
-    ...{ peers: { serve: nothing }, networkKeys: { onTold: nothing } },
+    config: { workersMayLead: true },
+    dir,
+    clock,
+    trust,
+    credentials,
+    peers: { serve: nothing },
+    networkKeys: { onTold: nothing },
     mesh: {
       peerId: 'w3',
       links: () => [{ peerId: 'm4', connected: true }],
@@ -90,7 +97,10 @@ test('stopped before its log has brought the new authority, it starts again', as
   const credentials = await readCredentials(dir);
   if (credentials === null) throw new Error('the folder holds no papers');
   const trust = await openVerifier({
-    ...{ self: 'w3', clock, credentials, onRefused: () => undefined },
+    self: 'w3',
+    clock,
+    credentials,
+    onRefused: () => undefined,
     isMember: () => true,
   });
   expect(trust.judge('w3').refusal).toBeNull();

@@ -9,8 +9,11 @@ afterEach(() => void vi.useRealTimers());
 
 function setUp() {
   const state = {
-    ...{ gone: false, codes: [] as string[], whyKeyKept: null as string | null },
-    ...{ parting: false, fail: null as ErrorCode | null },
+    gone: false,
+    codes: [] as string[],
+    whyKeyKept: null as string | null,
+    parting: false,
+    fail: null as ErrorCode | null,
   };
   const done: string[] = [];
   const leave = createLeave({
@@ -81,7 +84,8 @@ test('others count on its key again once it stays for certain, and never after i
 /** A node and the leader that it knows; `answer` is what it says itself to who wants to leave. */
 function asking(votes: boolean) {
   const state = {
-    ...{ leader: 'm1' as string | null, failure: null as ErrorCode | null },
+    leader: 'm1' as string | null,
+    failure: null as ErrorCode | null,
     reasons: [] as string[],
   };
   const done: string[] = [];
@@ -113,7 +117,9 @@ function asking(votes: boolean) {
     remove: async (peer, by) => void done.push(`${peer} removed by ${by}`),
   });
   return {
-    ...{ state, done, leave: (force = false) => leave({ owner: 'op', force }) },
+    state,
+    done,
+    leave: (force = false) => leave({ owner: 'op', force }),
     asked: async (from: string, force: boolean) =>
       answer(from, encodeNodeMessage({ by: 'op', force })),
   };

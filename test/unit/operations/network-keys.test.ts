@@ -14,8 +14,13 @@ const onA: Published = { accepts: [pa], sends: pa, file: null };
 const acceptsB: Published = { accepts: [pa, pb], sends: pa, file: null };
 const onB: Published = { accepts: [pa, pb], sends: pb, file: null };
 const row = (key: string, state: NetworkKeyRecord['state']): NetworkKeyRecord => ({
-  ...{ fingerprint: networkKeyFingerprint(key), key, cluster: 'c', state },
-  ...{ atIndex: 1, sinceMs: 0, owner: 'ann' },
+  fingerprint: networkKeyFingerprint(key),
+  key,
+  cluster: 'c',
+  state,
+  atIndex: 1,
+  sinceMs: 0,
+  owner: 'ann',
 });
 
 function setUp() {
@@ -64,7 +69,9 @@ function setUp() {
 test('before any rotation there is one key, and rotate adds another to it', async () => {
   const { keys, commands, events } = setUp();
   expect(await keys.show()).toMatchObject({
-    ...{ sending: pa, next: null, keys: [{ fingerprint: pa, state: 'sending' }] },
+    sending: pa,
+    next: null,
+    keys: [{ fingerprint: pa, state: 'sending' }],
     members: [{ name: 'm', follows: true, detail: null }, { name: 'w' }],
   });
   await keys.rotate('ann');

@@ -19,7 +19,9 @@ function alone(votes: boolean, over: object = {}) {
     ...over,
   } as unknown as Node;
   const operations = createOperations({
-    ...{ node, config: { timing: { leaseMs: 1000 } }, adding: () => state.adding },
+    node,
+    config: { timing: { leaseMs: 1000 } },
+    adding: () => state.adding,
     replication: () => ({ holdsCopies: async () => state.copies > 0 }),
     onLeft: async () => void left.push('left'),
   } as unknown as OperationsDeps);
@@ -86,14 +88,17 @@ test('what relies on a draining node is unknown without a leader or a report', a
     replica: {
       mayAct: () => (acting ? {} : null),
       status: () => ({
-        ...{ term: 3, progress: [], commitIndex: 0 },
+        term: 3,
+        progress: [],
+        commitIndex: 0,
         configuration: { members, voters: ['m1'], outgoing: null },
       }),
     },
   } as unknown as Node;
   const drains = [{ peer: 'w1', owner: 'me', reason: '', sinceMs: 0 }];
   const { drainState } = createOperations({
-    ...{ node, config: { timing: { leaseMs: 1000 } } },
+    node,
+    config: { timing: { leaseMs: 1000 } },
     clock: { now: () => ({ monoMs: 0, skippedMs: 0 }) },
     standing: { read: async () => ({ drains, stopping: null }) },
     replication: () => ({ holding: async () => ({ held, allocated: 4 }) }),
@@ -134,12 +139,15 @@ function leaderOfThree() {
   const copies = (peer: string) =>
     members.filter(({ peerId }) => peerId !== 'm1' && peerId !== peer).length;
   createOperations({
-    ...{ node, config: { timing: { leaseMs: 1000 } }, event: () => undefined },
+    node,
+    config: { timing: { leaseMs: 1000 } },
+    event: () => undefined,
     clock: { now: () => ({ monoMs: 0, skippedMs: 0 }), wallMs: () => 0 },
     standing: { read: async () => ({ drains: [], stopping: null }) },
     replication: () => ({
       holding: async (peer: string) => ({
-        ...{ held: [{ cid: 'a', min: 2, provedElsewhere: copies(peer) }], allocated: 1 },
+        held: [{ cid: 'a', min: 2, provedElsewhere: copies(peer) }],
+        allocated: 1,
       }),
     }),
   } as unknown as OperationsDeps);

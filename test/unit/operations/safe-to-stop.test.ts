@@ -45,7 +45,9 @@ function leader({ voters, progress }: Cluster = { voters: ['m1'], progress: [] }
     replica: {
       mayAct: () => ({}),
       status: () => ({
-        ...{ term: 1, progress, commitIndex: 0 },
+        term: 1,
+        progress,
+        commitIndex: 0,
         configuration: { members, voters, outgoing: null },
       }),
     },
@@ -57,7 +59,9 @@ function leader({ voters, progress }: Cluster = { voters: ['m1'], progress: [] }
     },
   };
   createSafety({
-    ...{ node: node as unknown as Node, leaseMs: 1000, nowMs: () => 0 },
+    node: node as unknown as Node,
+    leaseMs: 1000,
+    nowMs: () => 0,
     turn: async () => null,
     holding: async () => ({ held: [], allocated: 0 }),
     propose: async (command) => {

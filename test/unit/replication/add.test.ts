@@ -14,7 +14,10 @@ async function* emptyFiles(...paths: string[]) {
 /** Where nothing else is said the pin is made, and nothing was known of the content. */
 const addingWith = (change: Partial<AddingDeps>) =>
   createAdding({
-    ...{ engine: createFakeEngine(), tasks: createTasks(() => 0), node: 'me', wallMs: () => 0 },
+    engine: createFakeEngine(),
+    tasks: createTasks(() => 0),
+    node: 'me',
+    wallMs: () => 0,
     appliedIndex: () => 1,
     isPinned: async () => true,
     metadataOf: async () => null,

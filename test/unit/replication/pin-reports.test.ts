@@ -7,8 +7,15 @@ import { createFakeEngine, pinStatus } from './fake-engine.ts';
 
 const cid = 'bafyadded';
 const pin = {
-  ...{ cid, name: 'a', bytes: 10, min: 2, max: 2, version: 5, labels: { team: 'a' } },
-  ...{ createdAtMs: 0, expiresAtMs: 86_400_000 },
+  cid,
+  name: 'a',
+  bytes: 10,
+  min: 2,
+  max: 2,
+  version: 5,
+  labels: { team: 'a' },
+  createdAtMs: 0,
+  expiresAtMs: 86_400_000,
   allocation: { peers: ['p1', 'p2'], version: 6, reliesOn: [], term: 3, reason: '' },
 };
 
@@ -21,15 +28,27 @@ function leading(holders: readonly string[], states: () => States) {
     observed.accept(
       peer,
       {
-        ...{ epoch: '0'.repeat(32), incarnation: 1, seq: 1, full: true, more: false, gone: [] },
-        ...{ pins: [{ ...pinStatus(cid) }], usage: { bytesStored: 0, bytesFree: 1, blocks: 0 } },
+        epoch: '0'.repeat(32),
+        incarnation: 1,
+        seq: 1,
+        full: true,
+        more: false,
+        gone: [],
+        pins: [{ ...pinStatus(cid) }],
+        usage: { bytesStored: 0, bytesFree: 1, blocks: 0 },
         holdsContent: true,
       },
       1000,
     );
   const reports = createPinReports({
-    ...{ self: 'p1', engine: createFakeEngine(), observed, query: async () => pin },
-    ...{ leads: () => true, leader: () => 'p1', nameOf: (peer) => peer, nowMs: () => 31_000 },
+    self: 'p1',
+    engine: createFakeEngine(),
+    observed,
+    query: async () => pin,
+    leads: () => true,
+    leader: () => 'p1',
+    nameOf: (peer) => peer,
+    nowMs: () => 31_000,
     nodes: () => Object.entries(states()).map(([peer, state]) => ({ peer, state })),
     request: () => Promise.reject(new Error('nobody is asked')),
   });
@@ -44,7 +63,8 @@ test('the proved copy of a node that is gone is shown with its age and not count
   expect(await reports.pin(cid)).toMatchObject({ verified: 2 });
   states = { p1: 'alive', p2: 'failed' };
   expect(await reports.pin(cid)).toMatchObject({
-    ...{ verified: 1, checking: 0 },
+    verified: 1,
+    checking: 0,
     copies: [
       { peerId: 'p1', verified: true },
       { peerId: 'p2', verified: false, ageMs: 30_000, status: { state: 'pinned' } },
@@ -77,14 +97,23 @@ test('a new leader calls no copy missing that it has not asked for, or not heard
 test('without a leader nobody knows which copies are proved', async () => {
   const engine = createFakeEngine();
   const reports = createPinReports({
-    ...{ self: 'p1', engine, observed: createObserved(), query: async () => pin },
-    ...{ leads: () => false, leader: () => null, nameOf: (peer) => peer, nowMs: () => 0 },
+    self: 'p1',
+    engine,
+    observed: createObserved(),
+    query: async () => pin,
+    leads: () => false,
+    leader: () => null,
+    nameOf: (peer) => peer,
+    nowMs: () => 0,
     nodes: () => [],
     request: () => Promise.reject(new Error('nobody is asked')),
   });
   expect(await reports.pin(cid)).toMatchObject({
-    ...{ labels: { team: 'a' }, createdAt: '1970-01-01T00:00:00.000Z' },
-    ...{ expiresAt: '1970-01-02T00:00:00.000Z', verified: null, checking: null },
+    labels: { team: 'a' },
+    createdAt: '1970-01-01T00:00:00.000Z',
+    expiresAt: '1970-01-02T00:00:00.000Z',
+    verified: null,
+    checking: null,
     copies: [
       { peerId: 'p1', verified: null },
       { peerId: 'p2', verified: null },

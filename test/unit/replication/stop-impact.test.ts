@@ -29,8 +29,14 @@ async function relying(peer: string, cluster: Cluster) {
     observed.accept(
       holder,
       {
-        ...{ epoch: '0'.repeat(32), incarnation: 1, seq: 1, full: true, more: false },
-        ...{ pins: [{ ...pinStatus('x') }], gone: [], holdsContent: true },
+        epoch: '0'.repeat(32),
+        incarnation: 1,
+        seq: 1,
+        full: true,
+        more: false,
+        pins: [{ ...pinStatus('x') }],
+        gone: [],
+        holdsContent: true,
         usage: { bytesStored: 1, bytesFree: 1, blocks: 1 },
       },
       0,

@@ -38,7 +38,8 @@ function leave(writers: readonly string[], there: readonly string[], bySnapshot 
   });
   let present = nodes;
   const checks = createConfigurationChecks({
-    ...{ nowMs: () => 0, nodes: () => present.map(({ node }) => node) },
+    nowMs: () => 0,
+    nodes: () => present.map(({ node }) => node),
     fail: (check) => {
       failed.push(check);
     },
@@ -47,7 +48,11 @@ function leave(writers: readonly string[], there: readonly string[], bySnapshot 
     for (const { entries, node } of nodes) {
       if (node.id !== id) continue;
       const job: PersistJob = {
-        ...{ id: 1, hardState: null, installSnapshot: null, cutBackTo: null, append: [entry] },
+        id: 1,
+        hardState: null,
+        installSnapshot: null,
+        cutBackTo: null,
+        append: [entry],
       };
       checks.onPersist(node, job);
       entries.push(entry);

@@ -22,14 +22,23 @@ function stage() {
   const failed: string[] = [];
   const actor = (id: string, term: number): SimNode =>
     ({
-      ...{ id, certificate: members.find((one) => one.peerId === id), timing },
-      ...{ state: () => 'running', ranMs: queue.nowMs },
-      ...{ term: () => term, core: () => core, now: () => null },
-      ...{ standing: () => ({ paused: false }), startedMs: () => 0, lastLifeMs: () => 0 },
+      id,
+      certificate: members.find((one) => one.peerId === id),
+      timing,
+      state: () => 'running',
+      ranMs: queue.nowMs,
+      term: () => term,
+      core: () => core,
+      now: () => null,
+      standing: () => ({ paused: false }),
+      startedMs: () => 0,
+      lastLifeMs: () => 0,
     }) as unknown as SimNode;
   const heir = actor('heir', 0);
   const checks = createLeadershipChecks({
-    ...{ queue, nodes: () => [heir], mustLeave: () => false },
+    queue,
+    nodes: () => [heir],
+    mustLeave: () => false,
     fail: (check) => {
       failed.push(check);
     },
@@ -42,7 +51,11 @@ function stage() {
 }
 
 const opening = (term: number): Entry => ({
-  ...{ index: 9, term, kind: 'empty', data: new Uint8Array(1), hash: '' },
+  index: 9,
+  term,
+  kind: 'empty',
+  data: new Uint8Array(1),
+  hash: '',
 });
 
 test('a take-over counts from when its leader began, once its first entry is applied', () => {

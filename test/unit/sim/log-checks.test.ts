@@ -43,7 +43,7 @@ test('a node behind gives a snapshot of its own place, and another goes on from 
   expect(late?.apply(entries.slice(3)).map(({ index }) => index)).toEqual([4, 5, 6]);
   log.catalogs.settle();
   expect([6, 2, 1].map((index) => log.catalogs.versionAt('peer_lists', 'k', index))).toEqual([
-    ...[6, 2, 0],
+    6, 2, 0,
   ]);
   log.catalogs.close();
 });

@@ -9,7 +9,10 @@ function makeNetwork(nodes = 2) {
   const heard: string[] = [];
   const states: ('running' | 'stopped' | 'absent')[] = new Array(nodes).fill('running');
   const network = createNetwork<string>({
-    ...{ queue, prng: createPrng(1), nodes, keepAlive: true },
+    queue,
+    prng: createPrng(1),
+    nodes,
+    keepAlive: true,
     ends: {
       process: (node) => states[node] ?? 'absent',
       onPacket: (to, from, packet) => heard.push(`${from}>${to} ${packet}`),
@@ -86,8 +89,11 @@ describe('network', () => {
   test('loss, doubles and overtaking are there when asked for', () => {
     const { queue, heard, network } = makeNetwork();
     network.setWeather({
-      ...{ delayMsMin: 1, delayMsMax: 30 },
-      ...{ loss: 0.2, duplication: 0.2, reordering: 0.3 },
+      delayMsMin: 1,
+      delayMsMax: 30,
+      loss: 0.2,
+      duplication: 0.2,
+      reordering: 0.3,
     });
     for (let i = 0; i < 300; i++) network.send(0, 1, `${i}`);
     queue.runUntil(2000);

@@ -19,7 +19,11 @@ function entries(count: number): Entry[] {
 }
 
 const job = (id: number, part: Partial<PersistJob>): PersistJob => ({
-  ...{ id, hardState: null, cutBackTo: null, append: [], installSnapshot: null },
+  id,
+  hardState: null,
+  cutBackTo: null,
+  append: [],
+  installSnapshot: null,
   ...part,
 });
 

@@ -12,19 +12,36 @@ import type { Entry } from '../../../src/wire/entry.ts';
 
 const session = 'a'.repeat(32);
 const ok = (index: number, version: number | null): CommandResult => ({
-  ...{ ok: true, index, version, value: null },
+  ok: true,
+  index,
+  version,
+  value: null,
 });
 const open: SimpleCommand = { type: 'session.open', node: 'n' };
 const cid = 'bafysimulated';
 const pin: SimpleCommand = {
-  ...{ type: 'pin.put', cid, name: '', bytes: 1, blocks: 1, min: 1, max: 1, labels: {} },
-  ...{ expiresAtMs: null, expectedVersion: null },
+  type: 'pin.put',
+  cid,
+  name: '',
+  bytes: 1,
+  blocks: 1,
+  min: 1,
+  max: 1,
+  labels: {},
+  expiresAtMs: null,
+  expectedVersion: null,
 };
 const resume: SimpleCommand = { type: 'pause.clear' };
 
 function allocate(expectedVersion: number, ...peers: string[]): SimpleCommand {
   return {
-    ...{ type: 'allocation.set', cid, peers, expectedVersion, reliesOn: [], term: 1, reason: '' },
+    type: 'allocation.set',
+    cid,
+    peers,
+    expectedVersion,
+    reliesOn: [],
+    term: 1,
+    reason: '',
   };
 }
 
@@ -58,7 +75,7 @@ test('answers what a catalog must answer', () => {
   expect(ask(2, put(1))).toMatchObject({ ok: false, code: 'conflict', version: 2 });
   expect(ask(3, put(2))).toEqual(ok(5, 5));
   expect([1, 2, 4, 5].map((index) => oracle.versionAt('peer_lists/k', index))).toEqual([
-    ...[0, 2, 2, 5],
+    0, 2, 2, 5,
   ]);
 });
 

@@ -11,13 +11,16 @@ const [asIfNothingHadBeen, anew] = [true, false];
 
 test('nobody asks to be let in anew while the answer to its plain request is open', () => {
   const world = createStage({
-    ...{ seed: 1, timing: stageTiming, cast: masters(4) },
+    seed: 1,
+    timing: stageTiming,
+    cast: masters(4),
   });
   const asked: { change: ConfigurationChange; done: (applied: boolean) => void }[] = [];
   const kinds: number[] = [];
   const luck: boolean[] = [];
   const roster = createRoster({
-    ...{ world, spare: [] },
+    world,
+    spare: [],
     prng: { ...createPrng(1), int: () => kinds.shift() ?? 0, chance: () => luck.shift() ?? false },
     operator: {
       change: (change, _, done) => void asked.push({ change, done }),

@@ -30,7 +30,10 @@ test('a batch that changes much needs no room for temporary files', () =>
     const put = (text: string): Command => ({
       type: 'batch',
       commands: Array.from({ length: 100 }, (_, i) => ({
-        ...{ type: 'index.put', index: 'peer_lists', key: `key-${i}`, expectedVersion: null },
+        type: 'index.put',
+        index: 'peer_lists',
+        key: `key-${i}`,
+        expectedVersion: null,
         value: { text: text.repeat(3000) },
       })),
     });

@@ -13,8 +13,19 @@ import { lacksRight } from '../../../src/wire/message-rights.ts';
 
 const clusterId = 'c'.repeat(32);
 const claims: Claims = {
-  ...{ v: 1, iss: clusterId, sub: 'peer', jti: 'a'.repeat(32), iat: 1000, nbf: 1000, exp: 2000 },
-  ...{ gen: 3, name: 'w1', role: 'worker', rank: 2000, zone: 'z', leads: true },
+  v: 1,
+  iss: clusterId,
+  sub: 'peer',
+  jti: 'a'.repeat(32),
+  iat: 1000,
+  nbf: 1000,
+  exp: 2000,
+  gen: 3,
+  name: 'w1',
+  role: 'worker',
+  rank: 2000,
+  zone: 'z',
+  leads: true,
 };
 const bytes = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
 
@@ -22,8 +33,13 @@ describe('claims', () => {
   test('say what the member may', () => {
     const member = memberOf(decodeClaims(bytes({ ...claims, later: 'field' })));
     expect(member).toEqual({
-      ...{ peerId: 'peer', name: 'w1', role: 'worker', rank: 2000, zone: 'z' },
-      ...{ votes: true, leads: true },
+      peerId: 'peer',
+      name: 'w1',
+      role: 'worker',
+      rank: 2000,
+      zone: 'z',
+      votes: true,
+      leads: true,
     });
   });
 
@@ -58,12 +74,22 @@ describe('claims', () => {
 
 describe('what a certificate allows to say', () => {
   const member = (role: Role, leads = rightsOf(role, true).leads) => ({
-    ...{ peerId: 'p', name: 'n', role, rank: rankOf(role), zone: 'z' },
-    ...{ votes: rightsOf(role, true).votes, leads },
+    peerId: 'p',
+    name: 'n',
+    role,
+    rank: rankOf(role),
+    zone: 'z',
+    votes: rightsOf(role, true).votes,
+    leads,
   });
   const say = (type: Message['type'], granted = true) => ({ type, granted }) as unknown as Message;
   const leaders: Message['type'][] = [
-    ...(['pre-vote', 'vote', 'heartbeat', 'append', 'timeout-now', 'takeover'] as const),
+    'pre-vote',
+    'vote',
+    'heartbeat',
+    'append',
+    'timeout-now',
+    'takeover',
   ];
   test.each(leaders)('%s', (type) => {
     expect(lacksRight(member('master'), say(type))).toBeNull();
@@ -88,8 +114,13 @@ describe('what a certificate allows to say', () => {
 
 describe('join token', () => {
   const token: JoinToken = {
-    ...{ clusterId, networkKey: '1f'.repeat(32), authority: 'A'.repeat(43), role: 'witness' },
-    ...{ id: '0123456789abcdef', secret: 'ab'.repeat(16), addresses: ['/ip4/10.0.0.1/tcp/4101'] },
+    clusterId,
+    networkKey: '1f'.repeat(32),
+    authority: 'A'.repeat(43),
+    role: 'witness',
+    id: '0123456789abcdef',
+    secret: 'ab'.repeat(16),
+    addresses: ['/ip4/10.0.0.1/tcp/4101'],
   };
   test('comes back as it was, also with white space around it', () => {
     expect(decodeJoinToken(` ${encodeJoinToken(token)}\n`)).toEqual(token);

@@ -11,7 +11,11 @@ import { fits } from '../../../src/wire/schema-fast-path.ts';
 const head = { v: 1, cluster: 'c', epoch: 'e', term: 3 };
 const put = { type: 'index.put', index: 'embeddings', key: 'k', value: { a: [1] } };
 const envelope = {
-  ...{ v: 1, session: 'a'.repeat(32), seq: 1, atMs: 5, idempotency: null },
+  v: 1,
+  session: 'a'.repeat(32),
+  seq: 1,
+  atMs: 5,
+  idempotency: null,
   command: { type: 'batch', commands: [{ ...put, expectedVersion: null }] },
 };
 const member = { peerId: 'n0', name: 'n0', role: 'master', rank: 3000, zone: '' };
@@ -20,8 +24,16 @@ const samples: readonly (readonly [string, z.ZodType, unknown])[] = [
     'a heartbeat',
     messageSchema,
     {
-      ...{ type: 'heartbeat', ...head, round: 1, leaseMs: 0.5, commit: 4, direct: true },
-      ...{ serving: true, rttMs: null, rank: 3000, fromLaterVersions: { x: 1 } },
+      type: 'heartbeat',
+      ...head,
+      round: 1,
+      leaseMs: 0.5,
+      commit: 4,
+      direct: true,
+      serving: true,
+      rttMs: null,
+      rank: 3000,
+      fromLaterVersions: { x: 1 },
     },
   ],
   [

@@ -255,9 +255,15 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
   }
 
   const roles = createRoles({
-    ...{ trust, clock, issue },
-    ...{ workersMayLead: deps.workersMayLead, leader: deps.leader, issued: deps.issued },
-    ...{ propose: deps.propose, reconfigure: deps.reconfigure, handOver: deps.handOver },
+    trust,
+    clock,
+    issue,
+    workersMayLead: deps.workersMayLead,
+    leader: deps.leader,
+    issued: deps.issued,
+    propose: deps.propose,
+    reconfigure: deps.reconfigure,
+    handOver: deps.handOver,
     members: () => directory.configuration().members,
     custody: deps.keyStore,
     event: deps.event,
@@ -279,14 +285,28 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
   deps.peers.serve('enrol', 'nothing', onEnrol);
   deps.peers.serve('renew', 'nothing', onRenew);
   const revoke = createRevoke({
-    ...{ trust, clock, directory, applied, authority },
-    ...{ leader: deps.leader, reconfigure: deps.reconfigure, event: deps.event },
+    trust,
+    clock,
+    directory,
+    applied,
+    authority,
+    leader: deps.leader,
+    reconfigure: deps.reconfigure,
+    event: deps.event,
     catchUp: deps.catchUp,
   });
   const rotation = createRotation({
-    ...{ trust, clock, applied, authority },
-    ...{ keyStore: deps.keyStore, directory, peers: deps.peers, event: deps.event },
-    ...{ catchUp: deps.catchUp, ask: deps.ask, linked: deps.linked },
+    trust,
+    clock,
+    applied,
+    authority,
+    keyStore: deps.keyStore,
+    directory,
+    peers: deps.peers,
+    event: deps.event,
+    catchUp: deps.catchUp,
+    ask: deps.ask,
+    linked: deps.linked,
     openTokens: async () => (await tokens()).filter(({ state }) => state === 'open').length,
   });
   return { createToken, tokens, revoke, setRole, ...rotation };

@@ -3,13 +3,26 @@ import { pinsText, pinText } from '../../../../src/cli/commands/pin.ts';
 import type { PinReport } from '../../../../src/replication/pin-reports.ts';
 
 const plain: PinReport = {
-  ...{ cid: 'bafyone', name: 'one', bytes: 1000, blocks: 1, min: 2, max: 3, version: 7 },
-  ...{ labels: {}, expiresAt: null, createdAt: '2026-01-01T00:00:00.000Z' },
-  ...{ allocations: [], verified: 2, checking: 0, copies: [] },
+  cid: 'bafyone',
+  name: 'one',
+  bytes: 1000,
+  blocks: 1,
+  min: 2,
+  max: 3,
+  version: 7,
+  labels: {},
+  expiresAt: null,
+  createdAt: '2026-01-01T00:00:00.000Z',
+  allocations: [],
+  verified: 2,
+  checking: 0,
+  copies: [],
 };
 const special: PinReport = {
   ...plain,
-  ...{ cid: 'bafytwo', labels: { team: 'a', note: 'b\n' }, expiresAt: '2027-01-01T00:00:00.000Z' },
+  cid: 'bafytwo',
+  labels: { team: 'a', note: 'b\n' },
+  expiresAt: '2027-01-01T00:00:00.000Z',
 };
 
 test('labels and ends are shown where there are any', () => {

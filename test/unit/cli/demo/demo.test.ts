@@ -3,7 +3,10 @@ import { tryText } from '../../../../src/cli/demo/demo.ts';
 
 test('each command that it offers names its agent, whatever BELLWETHER_URL says there', () => {
   const node = (name: string, port: number) => ({
-    ...{ name, data: `/tmp/demo/${name}`, statusUrl: `http://127.0.0.1:${port}`, pid: () => port },
+    name,
+    data: `/tmp/demo/${name}`,
+    statusUrl: `http://127.0.0.1:${port}`,
+    pid: () => port,
   });
   const nodes = [node('master-1', 9099), node('leecher-1', 9103)] as const;
   const text = tryText(

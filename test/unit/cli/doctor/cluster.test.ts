@@ -15,8 +15,10 @@ const fine: Page = {
   health: { reasons: [] },
 };
 const last = {
-  ...{ at: '1970-01-01T00:00:00.000Z', address: '/ip4/192.0.2.1/tcp/9' },
-  ...{ host: 'mesh', detail: 'why' },
+  at: '1970-01-01T00:00:00.000Z',
+  address: '/ip4/192.0.2.1/tcp/9',
+  host: 'mesh',
+  detail: 'why',
 };
 const lonely = { name: 'm1', unreachable: ['w1'] };
 

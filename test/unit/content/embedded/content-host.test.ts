@@ -41,12 +41,16 @@ async function openHost(
     },
     {
       privateKey: await generateKeyPair('Ed25519'),
-      ...{ listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], networkKeys: () => networkKeys },
+      listen: ['/ip4/127.0.0.1/tcp/0'],
+      announce: [],
+      networkKeys: () => networkKeys,
     },
   );
   await host.start({
     onBlock: (_, cid) => onBlock(cid),
-    ...{ onBytes: () => undefined, onPresence: () => undefined, onLink: () => undefined },
+    onBytes: () => undefined,
+    onPresence: () => undefined,
+    onLink: () => undefined,
   });
   return host;
 }

@@ -85,19 +85,15 @@ test('a file is read whole, or any part of it, with each block read once', async
   expect((await readAll(read())).equals(bytes)).toBe(true);
   expect(reads).toHaveLength(blocks.size);
   for (const [offset, length] of [
-    ...[
-      [0, 100],
-      [99, 2],
-      [1950, 100],
-      [2000, 2000],
-      [19_999, 1],
-      [19_950, 900],
-    ],
-    ...[
-      [20_000, 5],
-      [30_000, 5],
-      [7, 0],
-    ],
+    [0, 100],
+    [99, 2],
+    [1950, 100],
+    [2000, 2000],
+    [19_999, 1],
+    [19_950, 900],
+    [20_000, 5],
+    [30_000, 5],
+    [7, 0],
   ] as [number, number][]) {
     const part = await readAll(read({ offset, length }));
     expect(part.equals(bytes.subarray(offset, offset + length))).toBe(true);

@@ -50,10 +50,14 @@ function open(templateUrl: string, { swarmHost = '127.0.0.1', isFull = false } =
       announce: async () => ({ secret: 'f00d', peers: [] }),
     } as unknown as Federation,
     foreignPeers: { resolve: async () => [], addresses: () => [], silent: () => [] },
-    ...{ swarmHost, wallMs: () => 0 },
+    swarmHost,
+    wallMs: () => 0,
   });
   const place: DaemonContext = {
-    ...{ options: {}, folder, binary: 'ipfs-cluster-follow', ports: { api: 9097, cluster: 9196 } },
+    options: {},
+    folder,
+    binary: 'ipfs-cluster-follow',
+    ports: { api: 9097, cluster: 9196 },
     endpointOf: () => ({ url: 'http://127.0.0.1:5001', authorization: null, tls: null }),
     peerIdOf: () => null,
     run,

@@ -14,8 +14,13 @@ import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
 const own = '12D3KooWMnwN53gXU9pFn23hx4g6T35fsNKVzEU6t6Hrqzwj8eNG';
 const noKubo = 'could not get pinset from IPFS: connection refused';
 const id = {
-  ...{ id: own, addresses: [], cluster_peers: [own], version: '1.1.0', error: noKubo },
-  ...{ ipfs: { addresses: null, error: 'connection refused' }, peername: 'vm' },
+  id: own,
+  addresses: [],
+  cluster_peers: [own],
+  version: '1.1.0',
+  error: noKubo,
+  ipfs: { addresses: null, error: 'connection refused' },
+  peername: 'vm',
 };
 
 let parent: string;
@@ -38,7 +43,10 @@ function prepare(run: DaemonContext['run'] = init, swarmHost = '0.0.0.0') {
   const announce = async () => ({ secret: 'f00d', peers: [] });
   const federation = { peerName: 'a', announce } as unknown as Federation;
   const place: DaemonContext = {
-    ...{ options: {}, folder: join(parent, 'home'), binary: 'ipfs-cluster-service', run },
+    options: {},
+    folder: join(parent, 'home'),
+    binary: 'ipfs-cluster-service',
+    run,
     ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 },
     endpointOf: () => ({ url: 'http://127.0.0.1:5001', authorization: null, tls: null }),
     peerIdOf: () => null,

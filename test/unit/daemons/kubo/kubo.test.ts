@@ -53,7 +53,9 @@ afterEach(async () => {
 });
 
 const placeWith = (options: DaemonContext['options'] = {}): DaemonContext => ({
-  ...{ options, folder, binary: 'ipfs' },
+  options,
+  folder,
+  binary: 'ipfs',
   ports: { rpc: 5001, gateway: 8080, swarm: 4001 },
   endpointOf: () => null,
   peerIdOf: () => null,

@@ -53,7 +53,10 @@ const headAt = (height: number, ageS: number): Answering => ({
 const syncs = (...list: [stage: number, height: number, target: number][]): Answering => ({
   result: {
     ActiveSyncs: list.map(([Stage, Height, target]) => ({
-      ...{ Stage, Height, WorkerID: 1, Base: null },
+      Stage,
+      Height,
+      WorkerID: 1,
+      Base: null,
       Target: { Height: target, Cids: [], Blocks: [] },
     })),
     VMApplied: 1,

@@ -398,7 +398,11 @@ test.each<[string, (it: ReturnType<typeof world>) => void]>([
   const before = it.starts();
   it.pass(3_600_000);
   expect(it.view()).toMatchObject({
-    ...{ state: 'starting', held: 'waits for kubo', pid: null, failures: 0, lastFailure: null },
+    state: 'starting',
+    held: 'waits for kubo',
+    pid: null,
+    failures: 0,
+    lastFailure: null,
     alertSinceMs: null,
   });
   expect([it.starts(), it.told.at(-1)]).toEqual([before, 'daemon-waits']);

@@ -250,7 +250,10 @@ describe('deadlines of one detector', () => {
 
 test('a peer whose link closed is asked about a little later: an election goes first', () => {
   const detector = createFailureDetector({
-    ...{ self: 'me', own: () => ({ incarnation: 1, beat: 1 }), prng: createPrng(4), nowMs: 0 },
+    self: 'me',
+    own: () => ({ incarnation: 1, beat: 1 }),
+    prng: createPrng(4),
+    nowMs: 0,
   });
   detector.setMembers(['me', 'a', 'b'], 0);
   for (const peer of ['a', 'b']) detector.link(peer, true, 0);
@@ -265,7 +268,10 @@ test('a peer whose link closed is asked about a little later: an election goes f
 
 test('a record that was on its way when a node died brings nobody back to life', () => {
   const detector = createFailureDetector({
-    ...{ self: 'me', own: () => ({ incarnation: 1, beat: 1 }), prng: createPrng(4), nowMs: 0 },
+    self: 'me',
+    own: () => ({ incarnation: 1, beat: 1 }),
+    prng: createPrng(4),
+    nowMs: 0,
   });
   const hear = (beat: number, nowMs: number) => {
     detector.record('a', { incarnation: 1, beat, leaving: false, accused: [] }, nowMs);
@@ -287,7 +293,10 @@ describe('a member that accuses another of what it never did', () => {
   /** Both are heard by gossip alone: `x` says one word, the liar accuses it for five seconds. */
   function stateAfter(lie: { incarnation: number; beat: number }): string | undefined {
     const detector = createFailureDetector({
-      ...{ self: 'me', own: () => ({ incarnation: 1, beat: 1 }), prng: createPrng(4), nowMs: 0 },
+      self: 'me',
+      own: () => ({ incarnation: 1, beat: 1 }),
+      prng: createPrng(4),
+      nowMs: 0,
     });
     detector.setMembers(['me', 'x', 'liar'], 0);
     const honest = { incarnation: 7, leaving: false, accused: [] };
@@ -310,7 +319,10 @@ describe('a member that accuses another of what it never did', () => {
 
   test('with a word that may be on its way, the accused answers above it', () => {
     const detector = createFailureDetector({
-      ...{ self: 'x', own: () => ({ incarnation: 7, beat: 3 }), prng: createPrng(4), nowMs: 0 },
+      self: 'x',
+      own: () => ({ incarnation: 7, beat: 3 }),
+      prng: createPrng(4),
+      nowMs: 0,
     });
     detector.setMembers(['x', 'liar'], 0);
     const said = (beat: number, accusedBeat: number) => {
@@ -325,7 +337,10 @@ describe('a member that accuses another of what it never did', () => {
 
 test('a node was heard when it spoke, not when others passed that on', () => {
   const detector = createFailureDetector({
-    ...{ self: 'me', own: () => ({ incarnation: 1, beat: 1 }), prng: createPrng(4), nowMs: 0 },
+    self: 'me',
+    own: () => ({ incarnation: 1, beat: 1 }),
+    prng: createPrng(4),
+    nowMs: 0,
   });
   detector.setMembers(['me', 'a'], 0);
   const word = { incarnation: 1, leaving: false, accused: [] };

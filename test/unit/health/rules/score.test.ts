@@ -15,7 +15,10 @@ import {
 
 const codes = Object.keys(deductions) as ReasonCode[];
 const fineAgent = {
-  ...{ storeWritable: true, loopLagMs: 3, contentUp: true, leaderKnown: true },
+  storeWritable: true,
+  loopLagMs: 3,
+  contentUp: true,
+  leaderKnown: true,
   identityClash: false,
 };
 const fineMachine = { memoryPercent: 50, diskPercent: 50, diskFreeBytes: 1e12 };

@@ -117,7 +117,10 @@ test("it is made by the daemon's own init, anew only when asked, never under a r
   expect([made.status, made.body.data]).toMatchObject([
     200,
     {
-      ...{ success: true, config_created: true, identity_created: true, errors: [] },
+      success: true,
+      config_created: true,
+      identity_created: true,
+      errors: [],
       service_config: { made: { by: 'init --consensus crdt' } },
     },
   ]);

@@ -94,6 +94,9 @@ test('a daemon that is stopped is asked nothing, and what it told is history', a
   daemons.one('ipfs_cluster_service').set(stopped);
   const error = 'ipfs_cluster_service is stopped (managed)';
   expect(await reads.peers('service')).toEqual({
-    ...{ success: false, last_check: null, peers: [], error },
+    success: false,
+    last_check: null,
+    peers: [],
+    error,
   });
 });

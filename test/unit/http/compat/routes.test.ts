@@ -291,27 +291,44 @@ describe('what a person sees', () => {
     daemons.one('lotus').set({
       ...runningView('lotus'),
       finding: finding({
-        ...{ version: '1.33.0+mainnet+git.7bdccad3d', sync_status: 'synced', wallets },
-        ...{ chain_height: 2850123, peers_count: 42, wallet_balance: '1.5 FIL' },
+        version: '1.33.0+mainnet+git.7bdccad3d',
+        sync_status: 'synced',
+        wallets,
+        chain_height: 2850123,
+        peers_count: 42,
+        wallet_balance: '1.5 FIL',
       }),
     });
     daemons.one('ipfs_cluster_follow').set({
       ...runningView('ipfs_cluster_follow'),
       ports: { api: 9097 },
       finding: finding({
-        ...{ leader_connected: true, cluster_name: 'my-cluster', addresses: '/ip4/1 /ip4/2' },
-        ...{ pinset_expected: 4, pinset_pinned: 3, pinset_missing: 1, pinset_in_sync: false },
+        leader_connected: true,
+        cluster_name: 'my-cluster',
+        addresses: '/ip4/1 /ip4/2',
+        pinset_expected: 4,
+        pinset_pinned: 3,
+        pinset_missing: 1,
+        pinset_in_sync: false,
       }),
     });
     agent.scores = { lotus: 100, ipfs_cluster_follow: 100 };
     const { data } = await answer(enveloped(realtime), 'GET', `${dashboard}/metrics/realtime`);
     expect(data.lotus).toMatchObject({
-      ...{ status: 'running', health: 'healthy', sync_status: 'synced', chain_height: 2850123 },
-      ...{ peers_count: 42, wallet_balance: '1.5 FIL' },
+      status: 'running',
+      health: 'healthy',
+      sync_status: 'synced',
+      chain_height: 2850123,
+      peers_count: 42,
+      wallet_balance: '1.5 FIL',
     });
     expect(data.cluster_follow).toMatchObject({
-      ...{ status: 'running', health: 'healthy', api_port: 9097, api_reachable: true },
-      ...{ connection_status: 'connected', cluster_name: 'my-cluster' },
+      status: 'running',
+      health: 'healthy',
+      api_port: 9097,
+      api_reachable: true,
+      connection_status: 'connected',
+      cluster_name: 'my-cluster',
     });
     const status = await answer(enveloped(overview), 'GET', `${dashboard}/status`);
     expect(status.data.backends.lotus?.detailed_info.wallets).toEqual(JSON.parse(wallets));
@@ -351,7 +368,9 @@ describe('what a person sees', () => {
     daemons.one('ipfs').set({ ...missingBinary, lastHealAt });
     const { data } = await answer(enveloped(backend), 'GET', `${dashboard}/backends/ipfs/status`);
     expect(data.detailed_info).toMatchObject({
-      ...{ auto_healed: true, heal_action: 'restart', heal_timestamp: lastHealAt },
+      auto_healed: true,
+      heal_action: 'restart',
+      heal_timestamp: lastHealAt,
       restart_cooldown_remaining: 12.5,
     });
   });

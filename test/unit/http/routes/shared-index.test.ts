@@ -156,7 +156,9 @@ describe('pins', () => {
     expect((await call('PUT', `/v1/pins/${cid}`, { max: 5 })).json().version).toBe(2);
     expect((await call('PUT', `/v1/pins/${cid}`)).json().version).toBe(3);
     expect((await call('GET', `/v1/pins/${cid}`)).json()).toMatchObject({
-      ...{ name: 'doc', min: 1, max: 5 },
+      name: 'doc',
+      min: 1,
+      max: 5,
     });
     expect((await call('GET', `/v1/pins/${cid}`)).headers.etag).toBe('"3"');
     expect((await call('GET', '/v1/pins')).json().pins).toHaveLength(1);
@@ -169,7 +171,8 @@ describe('pins', () => {
     const path = '/v1/pins/bafyreigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua';
     const refused = await call('PUT', path);
     expect([refused.statusCode, refused.json().detail]).toEqual([
-      ...[400, expect.stringContaining('dag-pb or raw')],
+      400,
+      expect.stringContaining('dag-pb or raw'),
     ]);
     expect((await call('DELETE', path)).statusCode).toBe(404);
   });

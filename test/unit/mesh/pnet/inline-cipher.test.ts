@@ -133,7 +133,9 @@ test('an abort ends both sides at once, whatever waits', async () => {
   const [{ error }] = await closed;
   expect(error).toBeInstanceOf(Error);
   expect([dialler.writeBufferLength, dialler.status, listener.status]).toEqual([
-    ...[0, 'aborted', 'aborted'],
+    0,
+    'aborted',
+    'aborted',
   ]);
   expect(() => dialler.send(firstWords)).toThrow();
 });

@@ -67,8 +67,10 @@ describe('sources', () => {
 
   test('texts become what the field takes', () => {
     const env = {
-      ...{ BELLWETHER_PEERS: 'a:1, b:2', BELLWETHER_START_CLUSTER: 'true' },
-      ...{ BELLWETHER_OPEN_PROBES: '1', BELLWETHER_MDNS: 'true' },
+      BELLWETHER_PEERS: 'a:1, b:2',
+      BELLWETHER_START_CLUSTER: 'true',
+      BELLWETHER_OPEN_PROBES: '1',
+      BELLWETHER_MDNS: 'true',
     };
     const config = load({ role: 'master', workersMayLead: 'false' }, env);
     const started = { startCluster: true, openProbes: true, mdns: true };

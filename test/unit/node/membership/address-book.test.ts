@@ -7,7 +7,11 @@ import { createDirectory } from '../../../../src/node/replica/peer-directory.ts'
 import { type Certificate, rankOf, rightsOf } from '../../../../src/wire/member.ts';
 
 const certificate = (name: string): Certificate => ({
-  ...{ peerId: name, name, role: 'master', rank: rankOf('master'), zone: 'z' },
+  peerId: name,
+  name,
+  role: 'master',
+  rank: rankOf('master'),
+  zone: 'z',
   ...rightsOf('master', true),
 });
 
@@ -19,7 +23,8 @@ test('the next start knows where everybody was, this node too, however often it 
   async function run(own: string, b: string): Promise<readonly string[]> {
     const directory = createDirectory('a', () => certificate('a'));
     const book = createAddressBook({
-      ...{ dir, own: () => [`${own}/p2p/a`] },
+      dir,
+      own: () => [`${own}/p2p/a`],
       onFailure: (text) => failures.push(text),
     });
     const places = await book.start(directory);

@@ -52,7 +52,8 @@ test('it looks further while no leader is known, and no more once there is one',
     const leadership = createLeadership('w0', clock);
     let told: readonly MeshPeer[] = [];
     const end = keepLinks({
-      ...{ directory, leadership },
+      directory,
+      leadership,
       mesh: {
         setPeers: (peers) => {
           told = peers;

@@ -8,7 +8,11 @@ import { rankOf, rightsOf } from '../../../../src/wire/member.ts';
 const oldKey = 'a1'.repeat(32);
 const newKey = 'b2'.repeat(32);
 const members = ['a', 'b'].map((name) => ({
-  ...({ peerId: name, name, role: 'master', rank: rankOf('master'), zone: 'z' } as const),
+  peerId: name,
+  name,
+  role: 'master' as const,
+  rank: rankOf('master'),
+  zone: 'z',
   ...rightsOf('master', true),
 }));
 

@@ -20,16 +20,32 @@ const startedAtMs = 1_000_000_000;
 const head = { v: 1, cluster: clusterId, epoch: 'e'.repeat(32), term: 3 };
 const preVote: Message = {
   ...head,
-  ...{ type: 'pre-vote', round: 1, rank: 3000, consent: null, lastIndex: 9, lastTerm: 2 },
+  type: 'pre-vote',
+  round: 1,
+  rank: 3000,
+  consent: null,
+  lastIndex: 9,
+  lastTerm: 2,
 };
 const vote: Message = {
   ...head,
-  ...{ type: 'vote-reply', asked: 3, granted: true, code: 'granted', rank: 0, promiseMs: 0 },
-  ...{ lastIndex: 9, lastTerm: 2 },
+  type: 'vote-reply',
+  asked: 3,
+  granted: true,
+  code: 'granted',
+  rank: 0,
+  promiseMs: 0,
+  lastIndex: 9,
+  lastTerm: 2,
 };
 const fetchLog: Message = {
   ...head,
-  ...{ type: 'fetch', id: 1, purpose: 'learn', commit: 0, lastIndex: 0, lastTerm: 0 },
+  type: 'fetch',
+  id: 1,
+  purpose: 'learn',
+  commit: 0,
+  lastIndex: 0,
+  lastTerm: 0,
 };
 
 async function setUp(roles: Readonly<Record<string, Role>>) {
@@ -191,8 +207,13 @@ test.each<[string, Wanted, string, boolean]>([
   const { service, refusals } = await setUp({});
   const record = (certificate?: string) =>
     encodeGossip('members', {
-      ...{ type: 'member', name: 'n1', role: role as Role, addresses: [], statusUrl: null },
-      ...{ content: null, ...(certificate === undefined ? {} : { certificate }) },
+      type: 'member',
+      name: 'n1',
+      role: role as Role,
+      addresses: [],
+      statusUrl: null,
+      content: null,
+      ...(certificate === undefined ? {} : { certificate }),
     });
   // Without a certificate nobody knows whose word it is.
   expect(await service.handlers.mayGossip('p', 'members', record())).toBe(false);
@@ -217,7 +238,8 @@ test('what was relayed is as old as it is, even where its speaker’s clock is w
   const minuteMs = 60_000;
   const saidMs: number[] = [];
   service.watch({
-    ...{ onWord: () => undefined, onLink: () => undefined },
+    onWord: () => undefined,
+    onLink: () => undefined,
     onGossip: (_peer, _record, ms) => saidMs.push(ms),
   });
   const health = encodeGossip('health', { type: 'health', score: 1, reasons: [] });

@@ -30,7 +30,9 @@ function setUp(ahead: readonly (number | null)[]) {
   const wallMs = createClusterClock({ clock, directory, event });
   const aheadOf = (ms: number): number => ms - trueMs - (time.monoMs - 5000);
   return {
-    ...{ time, told, aheadMs: () => aheadOf(wallMs()) },
+    time,
+    told,
+    aheadMs: () => aheadOf(wallMs()),
     clusterAheadMs: () => aheadOf(clusterWallMs(clock, directory)),
     entryAheadMs: () => aheadOf(entryWallMs(clock, directory)),
   };

@@ -82,7 +82,8 @@ function setUp(starts = 0) {
   let looks = 0;
   const watch = createRecoveryWatch({
     offer: { starts, startAnew: (count) => told.push(`start ${count}`), follows: () => true },
-    ...{ dir: '/nowhere', log: { lost: async () => disk.lost } },
+    dir: '/nowhere',
+    log: { lost: async () => disk.lost },
     onFailure: (text) => told.push(text),
     takesWrites: async () => {
       looks += 1;

@@ -5,11 +5,19 @@ import type { MemberGossip } from '../../../../src/wire/gossip.ts';
 import { type Role, rankOf, rightsOf } from '../../../../src/wire/member.ts';
 
 const member = (name: string, role: Role) => ({
-  ...{ peerId: name, name, role, rank: rankOf(role), zone: 'z' },
+  peerId: name,
+  name,
+  role,
+  rank: rankOf(role),
+  zone: 'z',
   ...rightsOf(role, true),
 });
 const record = (name: string, role: Role, addresses: string[]): MemberGossip => ({
-  ...{ type: 'member', name, role, addresses: [], statusUrl: null },
+  type: 'member',
+  name,
+  role,
+  addresses: [],
+  statusUrl: null,
   content: { peerId: 'host-of-w1', addresses },
 });
 
@@ -36,7 +44,9 @@ test('where a member was found is tried first, until it says itself where it is'
   directory.foundAt('w1', ['/ip4/10.0.1.1/tcp/1', '/ip4/10.0.0.3/tcp/1']);
   const { addresses } = directory.factsOf('w1');
   expect(addresses.slice(0, 3)).toEqual([
-    ...['/ip4/10.0.1.1/tcp/1', '/ip4/10.0.0.3/tcp/1', '/ip4/10.0.0.0/tcp/1'],
+    '/ip4/10.0.1.1/tcp/1',
+    '/ip4/10.0.0.3/tcp/1',
+    '/ip4/10.0.0.0/tcp/1',
   ]);
   // A hello carries no more of one member.
   expect(addresses).toHaveLength(16);

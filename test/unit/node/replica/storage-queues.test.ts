@@ -111,10 +111,15 @@ describe('storage queues', () => {
     for (let i = 0; i < 8; i += 1) await finish();
     const works = happened.filter((what) => /^(persist|apply) /.test(what));
     expect(works.filter((what) => what.startsWith('persist'))).toEqual([
-      ...['persist 1', 'persist 2,3', 'persist 4,5', 'persist 6'],
+      'persist 1',
+      'persist 2,3',
+      'persist 4,5',
+      'persist 6',
     ]);
     expect(works.filter((what) => what.startsWith('apply'))).toEqual([
-      ...['apply 1,2', 'apply 3,4', 'apply 5'],
+      'apply 1,2',
+      'apply 3,4',
+      'apply 5',
     ]);
     await queues.idle();
   });
@@ -266,7 +271,9 @@ describe('storage queues', () => {
     expect(await queues.checkpoint()).toBeNull();
     queues.persist(job(1, 1));
     expect(happened).toEqual([
-      ...['checkpoint', 'checkpoint', 'checkpoint'],
+      'checkpoint',
+      'checkpoint',
+      'checkpoint',
       'failed the catalog could not be synced: EIO',
     ]);
     await queues.idle();

@@ -49,7 +49,10 @@ test('a voter stops for good, once, and its folder remembers', async () => {
   expect(stops).toBe(1);
   expect(events).toEqual([
     {
-      ...{ type: 'identity-clash', own: true, address: own.addresses[0], by: 'name of b' },
+      type: 'identity-clash',
+      own: true,
+      address: own.addresses[0],
+      by: 'name of b',
       stopsVoting: true,
     },
   ]);
@@ -93,7 +96,10 @@ test('a clash of others is an event and an alarm while it lasts; the memory is b
   watch.note(other);
   expect(events).toEqual([
     {
-      ...{ type: 'identity-clash', own: false, name: 'name of p', peer: 'p' },
+      type: 'identity-clash',
+      own: false,
+      name: 'name of p',
+      peer: 'p',
       addresses: other.addresses,
     },
   ]);

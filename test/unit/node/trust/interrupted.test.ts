@@ -98,10 +98,17 @@ test('a join that is killed is complete, or done again by the same token', async
         onRequest: async (from, name) => {
           if (name === 'hello')
             return encodeNodeMessage({
-              ...{ protocol: nodeProtocol, clusterId, epoch: null, epochNumber: 0 },
+              protocol: nodeProtocol,
+              clusterId,
+              epoch: null,
+              epochNumber: 0,
               certificate: await certify(master.mesh.peerId, { role: 'master', name: 'm1' }),
-              ...{ parentEpoch: null, version: '0', statusUrl: null, addresses: [] },
-              ...{ leader: null, members: [] },
+              parentEpoch: null,
+              version: '0',
+              statusUrl: null,
+              addresses: [],
+              leader: null,
+              members: [],
             });
           const certificate = await certify(from, { name: 'n1' });
           return encodeEnrolment({ certificate, trusted: [pair.x], authority: null, peers: [] });
@@ -111,8 +118,13 @@ test('a join that is killed is complete, or done again by the same token', async
     );
     const addresses = master.mesh.addresses().map((at) => at.replace(/\/p2p\/.*/, ''));
     const token = encodeJoinToken({
-      ...{ clusterId, networkKey: testKey, authority: pair.x, role: 'worker', addresses },
-      ...{ id: '0'.repeat(16), secret: '1'.repeat(32) },
+      clusterId,
+      networkKey: testKey,
+      authority: pair.x,
+      role: 'worker',
+      addresses,
+      id: '0'.repeat(16),
+      secret: '1'.repeat(32),
     });
     const joined: Work = (folder) =>
       joinCluster(folder, token, wish, { ...clock, wallMs: () => issuedMs });

@@ -15,8 +15,12 @@ import { encodeJoinToken } from '../../../../src/wire/join-token.ts';
 import { clusterId, pair } from '../credentials.ts';
 
 const token = encodeJoinToken({
-  ...{ clusterId, networkKey: 'ab'.repeat(32), authority: pair.x },
-  ...{ id: '0'.repeat(16), secret: '1'.repeat(32), role: 'worker' },
+  clusterId,
+  networkKey: 'ab'.repeat(32),
+  authority: pair.x,
+  id: '0'.repeat(16),
+  secret: '1'.repeat(32),
+  role: 'worker',
   // Nobody listens there: the discard port of loopback.
   addresses: ['/ip4/127.0.0.1/tcp/9'],
 });
@@ -49,9 +53,16 @@ test('a folder that holds a node is not joined with, nor started where that is n
     expect(await refusal()).toMatch(/holds the node m2 already; it made a cluster of its own/);
     expect(await refusal()).not.toContain('bellwether agent');
     const member: MemberFile = {
-      ...{ version: 1, state: 'member', name: 'm2', clusterId: founded.clusterId },
-      ...{ epoch: 'e'.repeat(32), epochNumber: 1, parentEpoch: null, pastEpochs: [] },
-      ...{ certificate: null, bootstrap: true },
+      version: 1,
+      state: 'member',
+      name: 'm2',
+      clusterId: founded.clusterId,
+      epoch: 'e'.repeat(32),
+      epochNumber: 1,
+      parentEpoch: null,
+      pastEpochs: [],
+      certificate: null,
+      bootstrap: true,
     };
     await folder.writeNode(member);
     expect(await refusal()).toContain('it made a cluster of its own');

@@ -23,8 +23,13 @@ const record = (
   state: NetworkKeyRecord['state'],
   atIndex: number,
 ): NetworkKeyRecord => ({
-  ...{ fingerprint: printOf(key), key, state, atIndex },
-  ...{ cluster: 'c', sinceMs: 0, owner: 'ann' },
+  fingerprint: printOf(key),
+  key,
+  state,
+  atIndex,
+  cluster: 'c',
+  sinceMs: 0,
+  owner: 'ann',
 });
 const added = [record(b, 'added', 5), record(a, 'sending', 5)];
 const switched = [record(b, 'sending', 6), record(a, 'accepted', 5)];

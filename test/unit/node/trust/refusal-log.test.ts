@@ -25,7 +25,9 @@ test('every refusal counts; an event tells the first of its kind and address', (
   const stranger = { host: 'content', code: 'not-a-member', peer: 'p' } as const;
   refusalLog.refused({ ...stranger, address: '/ip4/192.0.2.1/tcp/5003' });
   expect(refusalLog.report().last).toEqual({
-    ...{ ...stranger, address: '/ip4/192.0.2.1/tcp/5003', at: '1970-01-01T00:00:00.000Z' },
+    ...stranger,
+    address: '/ip4/192.0.2.1/tcp/5003',
+    at: '1970-01-01T00:00:00.000Z',
     detail: 'no certified member says that this content host is its own',
   });
   monoMs = 60_000;

@@ -20,7 +20,10 @@ const log: LoggedStatement[] = [
 ];
 const chain = log.map(({ statement }) => statement);
 const folder = (...trusted: string[]): PublicAuthority => ({
-  ...{ version: 1, clusterId, trusted, root: a.x },
+  version: 1,
+  clusterId,
+  trusted,
+  root: a.x,
 });
 
 test('the log decides, and the folder is to hold what counts', async () => {

@@ -105,7 +105,12 @@ const signedRevocation = async (by: typeof pair, sub: string) => ({
   statement: await signRevocation(clusterId, by, { sub, floor: 2 ** 31, reason: '' }, issuedMs),
 });
 const rowOf = (peer: string, atIndex: number) => ({
-  ...{ peer, name: peer, floor: 2 ** 31, reason: '', atMs: 0, atIndex },
+  peer,
+  name: peer,
+  floor: 2 ** 31,
+  reason: '',
+  atMs: 0,
+  atIndex,
 });
 
 test('a revocation without a signature counts in old logs alone, one by a stranger never', async () => {

@@ -216,8 +216,11 @@ test('rejoin empties the log and never goes back', async () => {
 
 test('a node gives up its key where nothing is wrong only if it is told so twice', async () => {
   const { archive, next, ...done } = await repair({
-    ...{ data: dir, from: null, wallMs },
-    ...{ asNewNode: true, force: true },
+    data: dir,
+    from: null,
+    wallMs,
+    asNewNode: true,
+    force: true,
   });
   expect(done).toMatchObject({ damage: null, done: 'new-node' });
   for (const name of ['identity.key', 'log', 'catalog', 'node.json'])

@@ -23,7 +23,8 @@ function recoveryOf(
     replica: {
       status: () => ({
         configuration: { members, voters, outgoing: null },
-        ...{ lastIndex: 9, commitIndex: 8 },
+        lastIndex: 9,
+        commitIndex: 8,
       }),
     },
     greet: async (peer: string) => {

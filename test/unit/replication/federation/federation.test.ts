@@ -39,7 +39,9 @@ function open(serviceMode: 'managed' | 'off') {
   });
   const federation = createFederation({
     config: { nodeId: 'a', daemons: { coolDownMs: 1000 } } as FederationDeps['config'],
-    ...{ dataFolder, node: () => node, nowMs: () => performance.now() },
+    dataFolder,
+    node: () => node,
+    nowMs: () => performance.now(),
     daemons: () => ({ one, views: () => [] }) as unknown as Daemons,
     templateUrl: () => '',
     event: () => undefined,
@@ -128,7 +130,8 @@ test.each([
   const { federation, proposed, ask } = open('off');
   const body = encodeNodeMessage({ kind: follower.kind, peerId, addresses });
   await expect(ask('l1', 'cluster-daemon', body)).rejects.toMatchObject({
-    ...{ code: 'bad-request', message: expect.stringContaining(`${field}: got`) },
+    code: 'bad-request',
+    message: expect.stringContaining(`${field}: got`),
   });
   expect(puts(proposed)).toBe(0);
   await federation.stop();

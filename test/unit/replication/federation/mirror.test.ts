@@ -9,7 +9,10 @@ import { createLeadingNode } from './leading-node.ts';
 
 const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
 const pinned = {
-  ...{ cid, name: 'n', replication_factor_min: 1, replication_factor_max: 1 },
+  cid,
+  name: 'n',
+  replication_factor_min: 1,
+  replication_factor_max: 1,
   allocations: ['the-service'],
 };
 const record = {
@@ -97,7 +100,9 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
     onRemovedAsked: (): unknown => undefined,
   };
   const pinOf = (of: string) => ({
-    ...{ cid: of, name: 'n', bytes: 2e9 },
+    cid: of,
+    name: 'n',
+    bytes: 2e9,
     allocation: { peers: ['a'] },
   });
   const { node } = createLeadingNode({
@@ -122,7 +127,9 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
     view: () => ({ state: 'running', checkError: null, folder: null }),
   });
   const mirror = createMirror({
-    ...{ node: () => node, record: () => record, hold: () => undefined },
+    node: () => node,
+    record: () => record,
+    hold: () => undefined,
     daemons: () => ({ one }) as unknown as Daemons,
     car,
     bytesFreeOf: () => catalog.bytesFree,
@@ -196,7 +203,10 @@ test('a pause holds it back, and afterwards it goes on', async () => {
   await expect
     .poll(() => mirror.state(), { timeout: 60_000 })
     .toMatchObject({
-      ...{ state: 'queued', code: 'paused', pins: 1, queued: 1 },
+      state: 'queued',
+      code: 'paused',
+      pins: 1,
+      queued: 1,
     });
   expect(changes()).toEqual([]);
   catalog.pause = null;
@@ -218,8 +228,11 @@ test('a pin without room for a second copy waits', async () => {
   await expect
     .poll(() => mirror.state(), { timeout: 60_000 })
     .toEqual({
-      ...{ state: 'queued', code: 'no-room', detail: 'no room for a second copy on a' },
-      ...{ pins: 1, queued: 1 },
+      state: 'queued',
+      code: 'no-room',
+      detail: 'no room for a second copy on a',
+      pins: 1,
+      queued: 1,
     });
   expect([calls, changes()]).toEqual([[], []]);
   catalog.bytesFree = 5e9;
@@ -321,7 +334,10 @@ test('blocks that take long hold up no other pin', async () => {
 test.each([
   [
     'are brought anew where kubo has lost them',
-    ...([500, null, ['stat', 'import'], [`POST /pins/${cid}/recover`]] as const),
+    500,
+    null,
+    ['stat', 'import'],
+    [`POST /pins/${cid}/recover`],
   ],
   ['are not brought again where kubo has them', 200, null, ['stat'], []],
   ['are not brought where the disk has no room', 500, 2.5e9, ['stat'], []],

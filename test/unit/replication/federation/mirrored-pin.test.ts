@@ -31,7 +31,11 @@ const isMember = (node: string): boolean => node !== 'forgotten';
 
 test('nodes with a service are named; with a follower or none every peer holds it', () => {
   expect(wantedOf(pinOn('b', 'a'), record, isMember)).toEqual({
-    ...{ cid, name: 'n', bytes: 9, min: 2, max: 2 },
+    cid,
+    name: 'n',
+    bytes: 9,
+    min: 2,
+    max: 2,
     peers: ['cluster-a', 'cluster-b'],
   });
   const everywhere = { cid, name: 'n', bytes: 9, min: -1, max: -1, peers: [] };

@@ -15,7 +15,11 @@ function machine(nowMs: () => number, tell: Report, startMs = 0) {
   const restarts: number[] = [];
   const state = () => (nowMs() - (restarts.at(-1) ?? -1e9) < startMs ? 'starting' : 'running');
   const view = () => ({
-    ...{ type: 'ipfs', mode: 'managed', state: state(), held: kubo.held, desired: 'started' },
+    type: 'ipfs',
+    mode: 'managed',
+    state: state(),
+    held: kubo.held,
+    desired: 'started',
     finding: { problems: kubo.problems },
   });
   const ask = async (): Promise<void> => {
@@ -28,7 +32,9 @@ function machine(nowMs: () => number, tell: Report, startMs = 0) {
         Daemons,
         'one' | 'views'
       >,
-    ...{ nowMs, coolDownMs: 60_000, turns: { tell } },
+    nowMs,
+    coolDownMs: 60_000,
+    turns: { tell },
     event: () => undefined,
     onFailure: (text, error) => {
       throw new Error(text, { cause: error });
@@ -100,7 +106,11 @@ function cluster(count: number, startMs: number) {
   };
   const restarted = () => machines.filter(({ restarts }) => restarts.length > 0).length;
   return {
-    ...{ machines, until, restarted, awayMax: () => awayMax, now },
+    machines,
+    until,
+    restarted,
+    awayMax: () => awayMax,
+    now,
     newLeader: () => {
       keeper = createLockKeeper(nowMs);
       now.term += 1;

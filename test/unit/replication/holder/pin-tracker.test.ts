@@ -153,7 +153,8 @@ describe('of many pins', () => {
   test('each round looks at a part, and all are looked at in the end', async () => {
     const pins = many.map((cid) => pin(cid, ['me', 'b']));
     const { engine, pinTracker, forgotten, afterRounds, rounds } = setUp({
-      ...{ pins, tombstones: ['pin99999'] },
+      pins,
+      tombstones: ['pin99999'],
     });
     for (const cid of [...many.slice(0, -1), 'pin99999']) engine.set(cid, 'pinned');
     pinTracker.start();
@@ -322,7 +323,8 @@ describe('an added copy', () => {
 
   test('goes when its pin was refused, and not if another add relies on it', async () => {
     const { engine, added, pinTracker, forgotten, afterRounds } = setUp({
-      ...{ pins: [pin('there', [])], tombstones: [] },
+      pins: [pin('there', [])],
+      tombstones: [],
     });
     for (const cid of ['refused', 'again', 'late', 'there']) {
       engine.set(cid, 'pinned');
@@ -352,7 +354,9 @@ describe('an added copy', () => {
   test('of an earlier start is not taken before the catalog has caught up', async () => {
     const late = { pins: [pin('a', ['me'])], tombstones: [] };
     const { engine, pinTracker, forgotten, afterRounds } = setUp({
-      ...{ pins: [], tombstones: ['a'], late },
+      pins: [],
+      tombstones: ['a'],
+      late,
     });
     engine.set('a', 'pinned');
     pinTracker.start();

@@ -8,8 +8,15 @@ import { paceOf } from '../../node/membership/proposal-limiter.ts';
 const peer = (letter: string): string => `12D3KooW${letter.repeat(44)}`;
 const written = (id: string): Record<string, unknown> => {
   const facts: PeerDetails = {
-    ...{ peer: id, name: 'w', role: 'worker', zone: 'a', addresses: [], statusUrl: null },
-    ...{ contentPeer: null, contentAddresses: [], version: '0.1.0' },
+    peer: id,
+    name: 'w',
+    role: 'worker',
+    zone: 'a',
+    addresses: [],
+    statusUrl: null,
+    contentPeer: null,
+    contentAddresses: [],
+    version: '0.1.0',
   };
   return peerValue(facts);
 };
@@ -58,7 +65,9 @@ test('who moves all the time fills no log, and its last place gets in', async ()
   let port = 0;
   const factsOf = (id: string) => ({
     certificate: { name: 'w', role: 'leecher', zone: 'a' },
-    ...{ version: '1', statusUrl: null, content: null },
+    version: '1',
+    statusUrl: null,
+    content: null,
     addresses: [`/ip4/10.0.0.1/tcp/${id === peer('A') ? port : 1}`],
   });
   const round = () =>

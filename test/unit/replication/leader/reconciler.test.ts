@@ -39,7 +39,13 @@ const pin = {
 const right = { epoch: 'e', term: 3 };
 
 const member = (peerId: string): Certificate => ({
-  ...{ peerId, name: peerId, role: 'master', rank: 3000, zone: 'z', votes: true, leads: true },
+  peerId,
+  name: peerId,
+  role: 'master',
+  rank: 3000,
+  zone: 'z',
+  votes: true,
+  leads: true,
 });
 
 const reportOf = (bytesFree: number) => ({
@@ -215,7 +221,9 @@ test('what is told of a large cluster without room stays small', async () => {
   const pins = Array.from({ length: 50 }, (_, i) => ({ ...pin, cid: `${cid}${i}` }));
   let bytes = 0;
   const { driver } = setUp({
-    ...{ observed, members: () => members, query: catalogOf(pins) },
+    observed,
+    members: () => members,
+    query: catalogOf(pins),
     event: (_, data) => {
       bytes = JSON.stringify(data).length;
     },
@@ -372,7 +380,8 @@ test('a surplus copy is kept as soon as one that it relies on is gone', async ()
   let nowMs = 1000;
   const allocation = { ...pin.allocation, peers: ['p1'], version: 6 };
   const { driver, observed } = setUp({
-    ...{ query: catalogOf([{ ...pin, allocation }]), nowMs: () => nowMs },
+    query: catalogOf([{ ...pin, allocation }]),
+    nowMs: () => nowMs,
     members: () => [member('p1'), member('p2')],
   });
   for (const peer of ['p1', 'p2'])

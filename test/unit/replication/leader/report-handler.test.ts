@@ -22,13 +22,20 @@ function open(pins: readonly string[]) {
     observed,
     challenges: { ask: (cid) => void asked.add(cid) },
     query: async (name, args) => answers[name]?.(args as { cids: string[] }),
-    ...{ nowMs: () => 0, actingTerm: () => 1, onCopies: () => undefined },
+    nowMs: () => 0,
+    actingTerm: () => 1,
+    onCopies: () => undefined,
   });
   let seq = 0;
   const say = (cids: readonly string[], change: Partial<Report> = {}) => {
     seq += 1;
     return pendingProposals.take('a', {
-      ...{ epoch: '0'.repeat(32), incarnation: 1, seq, full: seq === 1, more: true, gone: [] },
+      epoch: '0'.repeat(32),
+      incarnation: 1,
+      seq,
+      full: seq === 1,
+      more: true,
+      gone: [],
       pins: cids.map((cid) => pinStatus(cid)),
       usage: { bytesStored: 1, bytesFree: 1, blocks: 1 },
       holdsContent: true,
@@ -69,8 +76,15 @@ test('all pins of a large catalog are remembered', async () => {
 test('a row of a report carries nothing into memory that nobody reads', () => {
   const row = { ...pinStatus('bafyreal-1'), ballast: 'x'.repeat(1000) };
   const body = encodeNodeMessage({
-    ...{ epoch: '0'.repeat(32), incarnation: 1, seq: 1, full: true, more: false, gone: [] },
-    ...{ pins: [row], usage: { bytesStored: 1, bytesFree: 1, blocks: 1 }, holdsContent: true },
+    epoch: '0'.repeat(32),
+    incarnation: 1,
+    seq: 1,
+    full: true,
+    more: false,
+    gone: [],
+    pins: [row],
+    usage: { bytesStored: 1, bytesFree: 1, blocks: 1 },
+    holdsContent: true,
   });
   const { pins } = decodeNodeMessage('report', reportSchema, body);
   expect(pins).toEqual([pinStatus('bafyreal-1')]);

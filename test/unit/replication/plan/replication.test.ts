@@ -263,7 +263,8 @@ describe('repair', () => {
       const planWith = (source: Partial<NodeView>) =>
         changes(
           planOf({
-            ...{ pins, copiesOf: () => [without('unavailable'), copy('node-1')] },
+            pins,
+            copiesOf: () => [without('unavailable'), copy('node-1')],
             nodes: nodes(5).map((one) => (one.peer === 'node-1' ? { ...one, ...source } : one)),
           }),
         );

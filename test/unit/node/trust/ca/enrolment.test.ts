@@ -35,7 +35,10 @@ async function setUp() {
   const statements: LoggedStatement[] = [];
   let grant = '';
   const face = createEnrolment({
-    ...{ trust, workersMayLead: true, event: () => undefined, addresses: () => ['/ip4/10.0.0.1'] },
+    trust,
+    workersMayLead: true,
+    event: () => undefined,
+    addresses: () => ['/ip4/10.0.0.1'],
     clock: { now: () => ({ monoMs: 5, skippedMs: 0 }), wallMs: () => issuedMs },
     keyStore: { secret: () => pair } as unknown as CaKeyStore,
     networkKeys: { keys: () => ({ sending: 'ab'.repeat(32) }) } as unknown as KeyRing,

@@ -50,7 +50,10 @@ async function setUp(role: Role, secret: AuthorityPair | null) {
     const credentials = await readCredentials(dir);
     if (credentials === null) throw new Error('no papers');
     return createCaKeyStore({
-      ...{ dir, trust, secret: credentials.secret, next: credentials.next },
+      dir,
+      trust,
+      secret: credentials.secret,
+      next: credentials.next,
       mesh: {
         request: async (to, name) => {
           const answer = answers.get(to);
@@ -164,7 +167,10 @@ test('of two masters that leave at the same time neither counts on the other', a
     keyStores.set(
       name,
       createCaKeyStore({
-        ...{ dir, secret: pair, next: [], event: () => undefined },
+        dir,
+        secret: pair,
+        next: [],
+        event: () => undefined,
         trust: await trustOf(name, { role: 'master' }),
         mesh: {
           request: async (to) => (await keyStores.get(to)?.vouch()) ?? new Uint8Array(0),

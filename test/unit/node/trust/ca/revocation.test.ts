@@ -27,7 +27,9 @@ function setUp() {
       self: 'p0',
       isMember: (peer) => state.members.some(({ peerId }) => peerId === peer),
       configuration: () => ({
-        ...{ members: state.members, voters: [], outgoing: null },
+        members: state.members,
+        voters: [],
+        outgoing: null,
         departed: [departedAs('p2', 'w2'), departedAs('p3', 'w2'), departedAs('p4', 'w3')],
       }),
     },
@@ -69,7 +71,8 @@ test('one that was forgotten before is revoked, too, also by its key', async () 
 test('a name that several keys have had hits none of them, least of all the healthy one', async () => {
   const { revoke, done, state } = setUp();
   const told = (message: string) => ({
-    ...{ code: 'conflict', message: expect.stringContaining(message) },
+    code: 'conflict',
+    message: expect.stringContaining(message),
   });
   const replaced = told('2 keys have or had the name w3: p5 (a member), p4 (forgotten)');
   await expect(revoke('w3', '')).rejects.toMatchObject(replaced);

@@ -8,7 +8,11 @@ import { type Certificate, type Role, rankOf, rightsOf } from '../../../../../sr
 import { certify, pair, trustOf } from '../../credentials.ts';
 
 const member = (peerId: string, role: Role): Certificate => ({
-  ...{ peerId, name: peerId, role, rank: rankOf(role), zone: 'z' },
+  peerId,
+  name: peerId,
+  role,
+  rank: rankOf(role),
+  zone: 'z',
   ...rightsOf(role, true),
 });
 

@@ -45,7 +45,8 @@ async function setUp(
       hold: async (next) => void made.push(next),
     },
     directory: {
-      ...{ self: 'self', nameOf: (peer) => peer },
+      self: 'self',
+      nameOf: (peer) => peer,
       configuration: () => ({
         ...emptyConfiguration,
         members: others.names.map((name) => certificateOf(name, 'master')),
@@ -94,7 +95,8 @@ test('no key counts that only one of several masters has: it would be lost with 
   const others = { names: ['m2', 'm3'], up: [] as string[] };
   const { rotation, log } = await setUp(async () => ({}), others);
   await expect(rotation.rotateAuthority()).rejects.toMatchObject({
-    ...{ code: 'conflict', message: expect.stringContaining('another master first (m2, m3)') },
+    code: 'conflict',
+    message: expect.stringContaining('another master first (m2, m3)'),
   });
   expect(log).toEqual([]);
   others.up.push('m3');

@@ -4,7 +4,11 @@ import { inRole, whyNotRole } from '../../../../../src/node/trust/rules/role-rul
 import { type Certificate, type Role, rankOf, rightsOf } from '../../../../../src/wire/member.ts';
 
 const member = (peerId: string, role: Role, within = 0): Certificate => ({
-  ...{ peerId, name: peerId, role, rank: rankOf(role, within), zone: 'z' },
+  peerId,
+  name: peerId,
+  role,
+  rank: rankOf(role, within),
+  zone: 'z',
   ...rightsOf(role, true),
 });
 
@@ -36,9 +40,13 @@ test('without workers that may lead, a cluster keeps a master that may', () => {
 test('a rank within the role goes along where the role may lead', () => {
   expect(inRole(member('w', 'worker', 7), 'master', true)).toMatchObject({ rank: 3007 });
   expect(inRole(member('w', 'worker', 7), 'leecher', true)).toMatchObject({
-    ...{ rank: 0, votes: false, leads: false },
+    rank: 0,
+    votes: false,
+    leads: false,
   });
   expect(inRole(member('l', 'leecher'), 'worker', false)).toMatchObject({
-    ...{ rank: 2000, votes: true, leads: false },
+    rank: 2000,
+    votes: true,
+    leads: false,
   });
 });
