@@ -41,14 +41,6 @@ export interface AccessRules {
 export interface Access {
   /** Throws `forbidden` or `unauthorized`; `write` is what the route says. */
   check(request: FastifyRequest, write: boolean): void;
-  /**
-   * Whether a request of a program, with the token in its usual form, surely passes every check;
-   * false says nothing against it.
-   */
-  allowsProgram(
-    headers: { readonly host: string; readonly authorization: string },
-    localAddress: string | undefined,
-  ): boolean;
 }
 
 const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -87,9 +79,6 @@ export function createAccess(rules: AccessRules): Access {
   const beyondLoopback = !isLoopback(rules.host);
   const wanted = hash('sha256', rules.token, 'buffer');
 
-  const bearer = Buffer.from(`Bearer ${rules.token}`, 'utf8');
-  let lastHost = { host: '', localAddress: '' };
-
   function isOurs(host: string | undefined, localAddress: string | undefined): boolean {
     const name = hostNameOf(host);
     if (name === null) return false;
@@ -124,14 +113,6 @@ export function createAccess(rules: AccessRules): Access {
   }
 
   return {
-    allowsProgram: ({ host, authorization }, localAddress = '') => {
-      if (host !== lastHost.host || localAddress !== lastHost.localAddress) {
-        if (!isOurs(host, localAddress)) return false;
-        lastHost = { host, localAddress };
-      }
-      const given = Buffer.from(authorization, 'utf8');
-      return given.length === bearer.length && timingSafeEqual(given, bearer);
-    },
     check(request, write) {
       const isSafe = safeVerbs.has(request.method);
       if (rules.openProbes && isSafe && probe.test(request.url)) return;

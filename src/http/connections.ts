@@ -72,3 +72,33 @@ export function limitBody(request: FastifyRequest, reply: FastifyReply, streams:
   // While an upload runs nothing is deleted here, so one that stands still has to end some time.
   if (streams && raw.socket instanceof Socket) raw.socket.setTimeout(streamSilentMsMax);
 }
+
+const pipelinedMax = 10_000;
+/** Connections that have sent a write, and how many of their requests wait. */
+const writers = new WeakMap<object, { waiting: number }>();
+
+/**
+ * Calls `next` when a request may run. Node runs pipelined requests concurrently, so a request could
+ * overtake a write that was sent before it on the same connection (RFC 9112, section 9.3.2).
+ */
+export function inRequestOrder(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  isWrite: boolean,
+  next: () => void,
+): void {
+  const queue = writers.get(request.socket);
+  if (queue === undefined && isWrite) writers.set(request.socket, { waiting: 0 });
+  // A response gets its socket when all earlier ones have been sent.
+  if (queue === undefined || reply.raw.socket !== null) {
+    next();
+    return;
+  }
+  if (queue.waiting >= pipelinedMax)
+    throw new AgentError('overloaded', `more than ${pipelinedMax} pipelined requests`);
+  queue.waiting += 1;
+  reply.raw.once('socket', () => {
+    queue.waiting -= 1;
+    setImmediate(next);
+  });
+}

@@ -18,7 +18,7 @@ const fragile = /[^.\d]\d{16}|\d[eE][+-]?\d{3}|\\u[dD][89a-fA-F]|\ufffd/;
 const fragileAtFirst = /\d{16}|\d[eE][+-]?\d{3}|\\u[dD][89a-fA-F]|\ufffd/;
 
 /** Whether this JSON needs the closer look of `lossOf`. */
-export const isFragile = (text: string): boolean => fragileAtFirst.test(text) && fragile.test(text);
+const isFragile = (text: string): boolean => fragileAtFirst.test(text) && fragile.test(text);
 
 /** Digits and exponent without zeros on either side: the same for the same number. */
 function decimalOf(text: string): { readonly digits: string; readonly exponent: number } {

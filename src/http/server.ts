@@ -11,8 +11,7 @@ import type { Agent } from '../agent/api.ts';
 import { AgentError, systemCode } from '../base/error.ts';
 import { createAccess } from './access.ts';
 import { createCompatRoutes } from './compat/routes.ts';
-import { answerEverybody, limitBody, refuseBytes } from './connections.ts';
-import { createFastLane } from './fast-lane.ts';
+import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
 import { openApiOf } from './openapi.ts';
@@ -204,21 +203,19 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
     unknownPath(reply.statusCode, reply.elapsedTime / 1000);
     return reply;
   });
-  const observers = new Map<string, ReturnType<typeof metrics.observer>>();
   for (const each of routes) {
     const write = each.access !== 'read';
     const name = `${each.method} ${each.url}`;
     const observe = metrics.observer(name);
-    observers.set(name, observe);
     const served: RouteOptions = {
       method: verbsOf(each),
       url: fastifyPath(each.url),
       schema: schemaOf(each),
-      onRequest: (request, _reply, done) => {
+      onRequest: (request, reply, done) => {
         access.check(request, write);
         if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
         refuseByType(request, each, streams);
-        done();
+        inRequestOrder(request, reply, write, done);
       },
       onResponse: (_request, reply, done) => {
         observe(reply.statusCode, reply.elapsedTime / 1000);
@@ -234,18 +231,6 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
       app.route({ ...served, onSend: withoutBody, url: `${served.url}/` });
     } else app.route(served);
   }
-
-  const lane = createFastLane(app.server, {
-    agent,
-    access,
-    bodyBytesMax,
-    observe: (name, status, seconds) => observers.get(name)?.(status, seconds),
-    onBug,
-  });
-  app.addHook('preClose', (done) => {
-    lane.close();
-    done();
-  });
 
   return {
     server: app,

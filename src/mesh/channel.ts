@@ -4,7 +4,6 @@
  * send from the moment that a link is reported as opened.
  */
 import type { Connection, Stream } from '@libp2p/interface';
-import { spareUnheardEvents } from './pnet/unheard-events.ts';
 import { createStreamWriter } from './stream-writer.ts';
 
 const openTimeoutMs = 5000;
@@ -71,7 +70,6 @@ export function createChannel(
       }
       failures = 0;
       stream = opened;
-      spareUnheardEvents(opened);
       opened.addEventListener('close', () => lost(opened), { once: true });
       opened.addEventListener('remoteCloseWrite', () => opened.abort(new Error('half closed')));
       deps.onOpen?.(opened);

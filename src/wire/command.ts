@@ -15,7 +15,6 @@ import { identityCommands } from './identity-command.ts';
 import { networkKeyCommands } from './network-key-command.ts';
 import { operationCommands } from './operation-command.ts';
 import { readPlainResult } from './plain-result.ts';
-import { fits } from './schema-fast-path.ts';
 
 export const indexTypes = [
   'embeddings',
@@ -201,7 +200,6 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
   if (nestingOf(bytes) > nestingMax)
     throw new AgentError('bad-request', `command is nested deeper than ${nestingMax} levels`);
   const value = fromCbor('command', bytes);
-  if (fits(envelopeSchema, value)) return value as Envelope;
   const parsed = envelopeSchema.safeParse(value, briefly);
   if (parsed.success) return parsed.data;
   const type = unknownType(value);

@@ -11,7 +11,6 @@ import { messageSchema } from './consensus-schema.ts';
 import { briefly, firstIssues } from './decode-checked.ts';
 import type { Entry } from './entry.ts';
 import { packEntries, unpackEntries } from './entry-block.ts';
-import { fits } from './schema-fast-path.ts';
 
 /** The version that this build speaks. */
 export const protocolVersion = 1;
@@ -270,7 +269,6 @@ export function decodeMessage(bytes: Uint8Array): Message {
     throw new AgentError('bad-request', 'message is not CBOR', { cause });
   }
   const message = withEntries(value);
-  if (fits(messageSchema, message)) return message as Message;
   const parsed = messageSchema.safeParse(message, briefly);
   if (!parsed.success) throw new AgentError('bad-request', `message: ${firstIssues(parsed.error)}`);
   return parsed.data;

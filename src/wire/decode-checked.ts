@@ -6,7 +6,6 @@ import type { z } from 'zod';
 import { AgentError } from '../base/error.ts';
 import { decode as decodeCbor } from './cbor.ts';
 import { refuseCrowded } from './cbor-items.ts';
-import { fits } from './schema-fast-path.ts';
 
 const issuesMax = 3;
 const issueCharactersMax = 200;
@@ -44,7 +43,6 @@ export const briefly: z.core.ParseContextInternal<z.core.$ZodIssue> = { abortEar
 
 /** The value as the schema has it; throws `bad-request` that names the field. */
 export function checked<T>(what: string, schema: z.ZodType<T>, value: unknown): T {
-  if (fits(schema, value)) return value as T;
   const parsed = schema.safeParse(value, briefly);
   if (parsed.success) return parsed.data;
   throw new AgentError('bad-request', `${what}: ${firstIssues(parsed.error)}`);

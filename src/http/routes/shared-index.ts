@@ -24,8 +24,8 @@ import { type Exchange, type Route, route } from '../route.ts';
 import { wrongField } from '../validation.ts';
 import { createIndexWait, waitMsMax } from './index-wait.ts';
 
-export const operationsMax = 1000;
-export const keyCharactersMax = 512;
+const operationsMax = 1000;
+const keyCharactersMax = 512;
 
 const key = z.string().min(1).max(keyCharactersMax);
 const value = z.record(z.string(), z.unknown());

@@ -41,7 +41,7 @@ export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] 
       access: 'read',
       answers: { 200: { description: 'Metrics', types: ['text/plain; version=0.0.4'] } },
       handle: async (_, { reply }) => {
-        const text = `${await agent.metrics()}\n${metrics.render()}`;
+        const text = `${await agent.metrics()}\n${await metrics.render()}`;
         return reply.header('content-type', 'text/plain; version=0.0.4; charset=utf-8').send(text);
       },
     }),

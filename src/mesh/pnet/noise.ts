@@ -6,7 +6,6 @@
  */
 import { noise } from '@chainsafe/libp2p-noise';
 import type { SecuredConnection } from '@libp2p/interface';
-import { spareUnheardEvents } from './unheard-events.ts';
 
 type Noise = ReturnType<typeof noise>;
 type LengthDecoder = (bytes: { readonly byteLength: number }) => number;
@@ -16,7 +15,6 @@ const frameBytesMax = 65_535;
 
 /** Another release of noise may hold its decoder elsewhere; then it goes on throwing. */
 function quieten<T>(secured: SecuredConnection<T>): SecuredConnection<T> {
-  spareUnheardEvents(secured.connection);
   const { decoder } = secured.connection as { decoder?: { lengthDecoder?: LengthDecoder } };
   const usual = decoder?.lengthDecoder;
   if (decoder !== undefined && usual !== undefined)

@@ -13,7 +13,6 @@ import { AgentError } from '../../base/error.ts';
 import type { HandshakeWatch } from '../../wire/handshake-watch.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
 import { cipherInline, type SocketStream, socketStreamOf } from './inline-cipher.ts';
-import { spareUnheardEvents } from './unheard-events.ts';
 
 const nonceBytes = 24;
 /** With what every dialler begins (multistream-select): its length, then the line. */
@@ -46,7 +45,6 @@ export function createProtector(
     options: AbortOptions = { signal: AbortSignal.timeout(exchangeMsMax) },
   ): Promise<MultiaddrConnection> {
     const stream = socketStreamOf(connection);
-    spareUnheardEvents(stream);
     if (traffic !== undefined) count(stream, traffic);
     const bytes = byteStream(stream);
     const local = crypto.getRandomValues(new Uint8Array(nonceBytes));

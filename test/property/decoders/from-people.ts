@@ -3,9 +3,6 @@ import { Readable } from 'node:stream';
 import { decode as decodeCbor } from 'cborg';
 import { AgentError } from '../../../src/base/error.ts';
 import { readNames } from '../../../src/content/entry-path.ts';
-import { createAccess } from '../../../src/http/access.ts';
-import { fastWriteOf } from '../../../src/http/fast-index.ts';
-import { readFastHead } from '../../../src/http/fast-request.ts';
 import { contentCidOf } from '../../../src/http/fields.ts';
 import { isTooDeep, lossOf } from '../../../src/http/json-body.ts';
 import { createHttpServer } from '../../../src/http/server.ts';
@@ -20,17 +17,6 @@ const asText =
   (decode: (text: string) => unknown): Decode =>
   (bytes) =>
     decode(Buffer.from(bytes).toString('utf8'));
-
-const access = createAccess({ host: '::', names: ['here'], token, openProbes: false });
-
-/** A request on the fast lane; null: it goes the usual way. */
-function readFastRequest(bytes: Uint8Array): unknown {
-  const buffer = Buffer.from(bytes);
-  const head = readFastHead(buffer, 1024 * 1024);
-  if (head === null) return null;
-  access.allowsProgram(head, '10.0.0.7');
-  return fastWriteOf(head, buffer.toString('utf8', head.bodyFrom, head.bodyTo));
-}
 
 /** Only what the usual parser takes is looked at for losses. */
 function readJsonBody(text: string): unknown {
@@ -66,7 +52,6 @@ const contentOf = (head: Uint8Array) =>
   });
 
 export const fromPeople: Decoders = {
-  readFastRequest,
   readContent: contentOf,
   decodeJoinToken: asText(decodeJoinToken),
   parseNetworkKey: asText(parseNetworkKey),

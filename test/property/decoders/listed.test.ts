@@ -47,7 +47,6 @@ const fuzzed: Readonly<Record<string, string>> = {
   'daemons/kubo/kubo-config.ts': 'readKuboConfig',
   'daemons/process.ts': 'readProcessNote',
   'http/compat/cluster-config.ts': 'readClusterConfig',
-  'http/fast-index.ts': 'readFastRequest',
   'http/fields.ts': 'parseCid',
   'http/json-body.ts': 'readJsonBody',
   'http/tar-folder.ts': 'readArchive',

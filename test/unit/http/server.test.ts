@@ -1,3 +1,4 @@
+import type { FastifyRequest } from 'fastify';
 import { afterEach, describe, expect, test } from 'vitest';
 import { AgentError, type ErrorCode } from '../../../src/base/error.ts';
 import { createAccess } from '../../../src/http/access.ts';
@@ -143,11 +144,20 @@ describe('the port for administration is open neither to the network nor to any 
   });
 
   test.each(['0.0.0.0', '::'])('on %s the address that was called is a name', (host) => {
-    const { allowsProgram } = createAccess({ host, names: [], token, openProbes: false });
+    const { check } = createAccess({ host, names: [], token, openProbes: false });
     const called = host === '::' ? '::ffff:10.0.0.7' : '10.0.0.7';
-    const from = (address: string) => ({ host: `${address}:9099`, ...auth });
-    expect(allowsProgram(from('10.0.0.7'), called)).toBe(true);
-    expect(allowsProgram(from('10.0.0.8'), called)).toBe(false);
+    const to = (address: string) => () =>
+      check(
+        {
+          method: 'PUT',
+          url: '/',
+          headers: { host: `${address}:9099`, ...auth },
+          socket: { localAddress: called },
+        } as FastifyRequest,
+        true,
+      );
+    expect(to('10.0.0.7')).not.toThrow();
+    expect(to('10.0.0.8')).toThrow(/10\.0\.0\.8/);
   });
 
   test.each([
@@ -480,7 +490,7 @@ test('metrics hold those of the agent and of the port', async () => {
   const text = (await server.inject('/metrics')).body;
   expect(text).toContain('bellwether_up 1');
   expect(text).toContain('bellwether_http_requests_total{route="GET /livez",status="200"} 1');
-  expect(text).toContain('bellwether_http_request_seconds_bucket{route="GET /livez",le="+Inf"} 1');
+  expect(text).toContain('bellwether_http_request_seconds_bucket{le="+Inf",route="GET /livez"} 1');
 });
 
 test('a port in use is named', async () => {

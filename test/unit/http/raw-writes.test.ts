@@ -1,10 +1,8 @@
-/** The fast lane answers as the usual way does, and gives everything else to it, byte for byte. */
+/** Index writes over a raw socket: bad bodies, split and pipelined requests, half-closed clients. */
 import { connect } from 'node:net';
-import { Duplex } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { readFastHead } from '../../../src/http/fast-request.ts';
 import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
 import { createFakeAgent, type FakeAgent, token } from './fake-agent.ts';
 
@@ -34,7 +32,7 @@ interface Parts {
   readonly body?: string;
 }
 
-/** A request as the lane takes it; `headers` come on top. */
+/** A plain write; `headers` are added to it. */
 function requestOf({ line, headers = [], body = '{"n":1}' }: Parts): string {
   const lines = [
     line ?? 'PUT /v1/index/embeddings/k1 HTTP/1.1',
@@ -102,13 +100,6 @@ async function one(at: number, request: string): Promise<Answer> {
   return answer;
 }
 
-const inLane = (request: string): boolean =>
-  readFastHead(Buffer.from(request), 1024 * 1024) !== null;
-
-/** The same request with a header that the lane does not know. */
-const usual = (parts: Parts): string =>
-  requestOf({ ...parts, headers: [...(parts.headers ?? []), 'X-Other: 1'] });
-
 const batch = JSON.stringify({
   operations: [
     { op: 'put', key: 'a', value: { n: 1 } },
@@ -118,42 +109,38 @@ const batch = JSON.stringify({
 });
 const post = 'POST /v1/index/embeddings HTTP/1.1';
 
-describe('the same answers on both ways', () => {
-  test.each<[string, Parts]>([
-    ['a put', {}],
-    ['a put with text beyond ASCII', { body: '{"text":"Übung \u{1f40f}"}' }],
-    ['a batch', { line: post, body: batch }],
-    [
-      'a batch with a conflict',
-      { line: post, body: batch.replace('"expectedVersion":0', '"expectedVersion":9') },
-    ],
-    ['a body that is no JSON', { body: '{"n":' }],
-    ['a body that is a list', { body: '[1]' }],
-    ['a body with a prototype', { body: '{"__proto__":{"n":1}}' }],
+describe('answers', () => {
+  test.each<[string, Parts, number]>([
+    ['a put', {}, 200],
+    ['a put with text beyond ASCII', { body: '{"text":"Übung \u{1f40f}"}' }, 200],
+    ['a batch', { line: post, body: batch }, 200],
+    ['a body that is no JSON', { body: '{"n":' }, 400],
+    ['a body that is a list', { body: '[1]' }, 400],
+    ['a body with a prototype', { body: '{"__proto__":{"n":1}}' }, 400],
     [
       'a batch with an unknown field',
       { line: post, body: batch.replace('"op":"rm"', '"op":"rm","x":1') },
+      400,
     ],
-    ['a batch of nothing', { line: post, body: '{"operations":[]}' }],
-    ['a version that is a text', { line: post, body: batch.replace(':0', ':"0"') }],
-    ['an index that does not exist', { line: 'PUT /v1/index/moon/k HTTP/1.1' }],
-    ['no key', { line: 'PUT /v1/index/embeddings/ HTTP/1.1' }],
-    ['a key that is too long', { line: `PUT /v1/index/embeddings/${'k'.repeat(513)} HTTP/1.1` }],
-    ['a path too many', { line: 'PUT /v1/index/embeddings/a/b HTTP/1.1' }],
-    ['a query', { line: 'PUT /v1/index/embeddings/k?timeoutMs=5000 HTTP/1.1' }],
-    ['an escaped key', { line: 'PUT /v1/index/embeddings/a%2Fb HTTP/1.1' }],
-  ])('%s', async (_, parts) => {
-    const [one1, other] = [await open(), await open()];
-    expect(inLane(usual(parts))).toBe(false);
-    const fast = await one(one1.at, requestOf(parts));
-    const slow = await one(other.at, usual(parts));
-    expect(fast.status).toBe(slow.status);
-    expect(JSON.parse(fast.body)).toEqual(JSON.parse(slow.body));
-    expect(fast.headers['content-type']).toBe(slow.headers['content-type']);
-    expect(fast.headers['retry-after']).toBe(slow.headers['retry-after']);
-    expect(Object.keys(fast.headers)).toContain('date');
-    expect(one1.agent.proposals).toEqual(other.agent.proposals);
-    expect([...one1.bugs, ...other.bugs]).toEqual([]);
+    ['a batch of nothing', { line: post, body: '{"operations":[]}' }, 400],
+    ['a version that is a text', { line: post, body: batch.replace(':0', ':"0"') }, 400],
+    ['an index that does not exist', { line: 'PUT /v1/index/moon/k HTTP/1.1' }, 400],
+    ['no key', { line: 'PUT /v1/index/embeddings/ HTTP/1.1' }, 400],
+    [
+      'a key that is too long',
+      { line: `PUT /v1/index/embeddings/${'k'.repeat(513)} HTTP/1.1` },
+      400,
+    ],
+    ['a path too many', { line: 'PUT /v1/index/embeddings/a/b HTTP/1.1' }, 404],
+    ['a query', { line: 'PUT /v1/index/embeddings/k?timeoutMs=5000 HTTP/1.1' }, 200],
+    ['an escaped key', { line: 'PUT /v1/index/embeddings/a%2Fb HTTP/1.1' }, 200],
+  ])('%s', async (_, parts, status) => {
+    const { at, agent, bugs } = await open();
+    const answer = await one(at, requestOf(parts));
+    expect(answer.status).toBe(status);
+    expect(answer.headers['content-type']).toContain(status === 200 ? '/json' : '/problem+json');
+    expect(agent.proposals).toHaveLength(status === 200 ? 1 : 0);
+    expect(bugs).toEqual([]);
   });
 
   test.each<[string, AgentError | Error]>([
@@ -163,13 +150,12 @@ describe('the same answers on both ways', () => {
   ])('%s', async (_, thrown) => {
     const { agent, at, bugs } = await open();
     agent.failNext = thrown;
-    const fast = await one(at, requestOf({}));
-    agent.failNext = thrown;
-    const slow = await one(at, usual({}));
-    expect([fast.status, fast.body]).toEqual([slow.status, slow.body]);
-    expect(fast.headers['retry-after']).toBe(slow.headers['retry-after']);
-    expect(fast.body).not.toContain('secret');
-    expect(bugs).toHaveLength(thrown instanceof AgentError ? 0 : 2);
+    const answer = await one(at, requestOf({}));
+    expect(JSON.parse(answer.body).code).toBe(
+      thrown instanceof AgentError ? thrown.code : 'internal',
+    );
+    expect(answer.body).not.toContain('secret');
+    expect(bugs).toHaveLength(thrown instanceof AgentError ? 0 : 1);
   });
 
   test('who may not write is told so', async () => {
@@ -204,7 +190,7 @@ describe('connections', () => {
     expect(agent.proposals).toHaveLength(23);
   });
 
-  test('a connection goes the usual way from its first other request on', async () => {
+  test('pipelined reads and writes run in the order in which they were sent', async () => {
     const { at } = await open();
     const get = 'GET /v1/index/embeddings/k1 HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n';
     const pieces = [requestOf({}), requestOf({ body: '{"n":2}' }) + get + requestOf({}), get];
@@ -229,7 +215,7 @@ describe('connections', () => {
     expect(text).toContain('200 OK');
   });
 
-  test('so does one whose last request is for the usual way', async () => {
+  test('so does one whose write is slow and followed by a read', async () => {
     const { at, agent } = await open();
     const { propose } = agent;
     agent.propose = async (...given) => {
@@ -250,83 +236,11 @@ describe('connections', () => {
     expect(answersIn(text).map(({ status }) => status)).toEqual([200, 200]);
   });
 
-  test('who sends without reading is read no further', async () => {
-    const agent = createFakeAgent();
-    const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
-    const port = createHttpServer(agent, options);
-    opened.push(port);
-    let taken: () => void = () => undefined;
-    const caller = Object.assign(
-      new Duplex({
-        read: () => undefined,
-        write: (_chunk, _encoding, done) => {
-          taken = done;
-        },
-      }),
-      { setTimeout: () => undefined, setNoDelay: () => undefined, localAddress: '127.0.0.1' },
-    );
-    await port.server.ready();
-    port.server.server.emit('connection', caller);
-    const count = 2000;
-    caller.push(requestOf({}).repeat(count));
-    let before = -1;
-    while (before < agent.proposals.length) {
-      before = agent.proposals.length;
-      await wait(20);
-    }
-    expect(before).toBeGreaterThan(10);
-    expect(before).toBeLessThan(count / 2);
-    while (agent.proposals.length < count) {
-      taken();
-      await new Promise(setImmediate);
-    }
-    caller.destroy();
-  });
-
-  test('requests of the lane are counted', async () => {
+  test('requests are counted', async () => {
     const { at } = await open();
     await one(at, requestOf({}));
     const page = await one(at, 'GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n');
     const route = 'PUT /v1/index/{type}/{key}';
     expect(page.body).toContain(`bellwether_http_requests_total{route="${route}",status="200"} 1`);
-  });
-});
-
-describe('readFastHead', () => {
-  test('takes the plainest form', () => {
-    const request = requestOf({
-      headers: ['User-Agent: x', 'Accept: */*', 'Connection: keep-alive'],
-    });
-    const head = readFastHead(Buffer.from(`${request}PUT`), 1000);
-    expect(head).toMatchObject({ method: 'PUT', path: '/v1/index/embeddings/k1' });
-    expect(request.slice(head?.bodyFrom, head?.bodyTo)).toBe('{"n":1}');
-  });
-
-  const plain = requestOf({});
-  test.each<[string, string]>([
-    ['a header twice', requestOf({ headers: ['Host: 127.0.0.1'] })],
-    ['two lengths', requestOf({ headers: ['Content-Length: 7'] })],
-    ['a transfer encoding', requestOf({ headers: ['Transfer-Encoding: chunked'] })],
-    ['an expectation', requestOf({ headers: ['Expect: 100-continue'] })],
-    ['a version that is expected', requestOf({ headers: ['If-Match: "1"'] })],
-    ['an idempotency key', requestOf({ headers: ['Idempotency-Key: k'] })],
-    ['an origin', requestOf({ headers: ['Origin: http://127.0.0.1:9099'] })],
-    ['a connection that is to close', requestOf({ headers: ['Connection: close'] })],
-    ['a folded header', plain.replace('Host:', 'Host: 127.0.0.1\r\n ')],
-    ['a space before the colon', plain.replace('Host:', 'Host :')],
-    ['a bare line feed', plain.replace('Host: ', 'Host: a\nb')],
-    ['a bare carriage return', plain.replace('Host: ', 'Host: a\rb')],
-    ['no host', plain.replace('Host: 127.0.0.1:9099\r\n', '')],
-    ['HTTP/1.0', plain.replace('HTTP/1.1', 'HTTP/1.0')],
-    ['a length with a sign', plain.replace('Content-Length: 7', 'Content-Length: +7')],
-    ['a length in hex', plain.replace('Content-Length: 7', 'Content-Length: 0x7')],
-    ['two numbers as a length', plain.replace('Content-Length: 7', 'Content-Length: 7, 7')],
-    ['no body', plain.replace('Content-Length: 7', 'Content-Length: 0')],
-    ['a body that is too large', plain.replace('Content-Length: 7', 'Content-Length: 1000001')],
-    ['another type', plain.replace('application/json', 'text/plain')],
-    ['a head that goes on', plain.slice(0, 60)],
-    ['a long head', plain.replace('Host:', `User-Agent: ${'x'.repeat(3000)}\r\nHost:`)],
-  ])('leaves %s alone', (_, request) => {
-    expect(readFastHead(Buffer.from(request), 1_000_000)).toBeNull();
   });
 });
