@@ -3,12 +3,12 @@
  * data folder with the options given to them. Whether that can be is asked before `join` uses its
  * token: that counts once.
  */
-import { spawnSync } from 'node:child_process';
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
 import { writeDurablySync } from '../system/durable-file.ts';
+import { type RunResult, tryRun } from '../system/run.ts';
 import { ExitError, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { packagedNode } from './node-version.ts';
@@ -118,13 +118,13 @@ interface Systemd {
   /** Folder of the units. */
   readonly units: string;
   /** Runs `systemctl`. */
-  readonly control: (args: readonly string[]) => { status: number | null; stderr: string };
+  readonly control: (args: readonly string[]) => Promise<Pick<RunResult, 'status' | 'stderr'>>;
   readonly wait: (ms: number) => Promise<unknown>;
 }
 
 const systemdHere: Systemd = {
   units: systemFolders.units,
-  control: (args) => spawnSync('systemctl', args, { encoding: 'utf8' }),
+  control: (args) => tryRun('systemctl', args),
   wait,
 };
 
@@ -132,10 +132,10 @@ const systemdHere: Systemd = {
 const looks = 5;
 const lookMs = 1000;
 
-async function staysActive(isActive: () => boolean, systemd: Systemd): Promise<boolean> {
+async function staysActive(isActive: () => Promise<boolean>, systemd: Systemd): Promise<boolean> {
   for (let look = 0; look < looks; look++) {
     await systemd.wait(lookMs);
-    if (!isActive()) return false;
+    if (!(await isActive())) return false;
   }
   return true;
 }
@@ -148,8 +148,9 @@ export async function installService(
   const unit = `bellwether-${service.name}.service`;
   const start = `${programText()} ${agentArguments(service).map(shellWord).join(' ')}`;
   const path = join(systemd.units, unit);
-  const isActive = (): boolean => systemd.control(['is-active', '--quiet', unit]).status === 0;
-  const ranBefore = isActive();
+  const isActive = async (): Promise<boolean> =>
+    (await systemd.control(['is-active', '--quiet', unit])).status === 0;
+  const ranBefore = await isActive();
   // A Node that somebody installed by hand may be gone after the next update of it.
   const program = [packagedNode() ?? process.execPath, process.argv[1] ?? ''];
   try {
@@ -165,7 +166,7 @@ export async function installService(
     );
   }
   for (const args of [['daemon-reload'], ['enable', '--now', unit]]) {
-    const { status, stderr } = systemd.control(args);
+    const { status, stderr } = await systemd.control(args);
     if (status !== 0)
       throw new ExitError('failure', `systemctl ${args.join(' ')} failed: ${stderr.trim()}`);
   }

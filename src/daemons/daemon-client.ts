@@ -7,6 +7,7 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
+import { pipe } from 'it-pipe';
 import { z } from 'zod';
 import { AgentError, errorText } from '../base/error.ts';
 import { briefly } from '../wire/decode-checked.ts';
@@ -104,32 +105,44 @@ function mustHaveEnd({ headers }: Opened, where: string): void {
     throw new AgentError('unavailable', `${where}: a list without an end mark`);
 }
 
-/** Read as they come: whoever parsed a long list in one go would hold up the whole agent. */
-async function linesOf<T>(
-  schema: z.ZodType<T>,
+/** Yields the complete lines of each chunk, so that a long list is never parsed in one go. */
+async function* splitLines(
+  chunks: AsyncIterable<Buffer>,
   opened: Opened,
-  ask: Ask,
   where: string,
-): Promise<T[]> {
-  const values: T[] = [];
+): AsyncGenerator<string[]> {
   const decoder = new StringDecoder('utf8');
   let rest = '';
-  for await (const chunk of chunksOf(opened, ask.bytesMax ?? bytesMaxDefault, where)) {
-    ask.onPart?.();
+  for await (const chunk of chunks) {
     const lines = (rest + decoder.write(chunk)).split('\n');
     rest = lines.pop() ?? '';
     if (rest.length > bytesMaxDefault)
       throw new AgentError('too-large', `${where}: a line of more than ${bytesMaxDefault} bytes`);
-    for (const line of lines) if (line !== '') values.push(readAnswer(schema, line, where));
-    if (values.length > linesMax)
-      throw new AgentError('too-large', `${where}: more than ${linesMax} lines`);
+    yield lines.filter((line) => line !== '');
   }
   const trailer = String((opened.trailers as Record<string, unknown>)['x-stream-error'] ?? '');
   if (trailer !== '')
     throw new AgentError('unavailable', `${where}: the list broke off: ${trailer}`);
   if (rest + decoder.end() !== '')
     throw new AgentError('unavailable', `${where}: the last line is cut off`);
-  return values;
+}
+
+/** Reads an NDJSON response. */
+function linesOf<T>(schema: z.ZodType<T>, opened: Opened, ask: Ask, where: string): Promise<T[]> {
+  return pipe(
+    chunksOf(opened, ask.bytesMax ?? bytesMaxDefault, where),
+    (chunks) => splitLines(chunks, opened, where),
+    async (batches) => {
+      const values: T[] = [];
+      for await (const lines of batches) {
+        ask.onPart?.();
+        for (const line of lines) values.push(readAnswer(schema, line, where));
+        if (values.length > linesMax)
+          throw new AgentError('too-large', `${where}: more than ${linesMax} lines`);
+      }
+      return values;
+    },
+  );
 }
 
 async function refusalOf(opened: Opened, where: string): Promise<AgentError> {

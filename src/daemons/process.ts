@@ -5,10 +5,10 @@
  * whose leader this folder's notes describe by boot, pid and start time, and that runs what was
  * noted or writes into this folder.
  */
-import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { execa } from 'execa';
 import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
@@ -157,21 +157,28 @@ export async function launch(options: LaunchOptions): Promise<DaemonProcess> {
   rmSync(join(folder, statFile), { force: true });
   await writeDurably(join(folder, noteFile), JSON.stringify(note));
   const limits = [String(dataKib ?? 0), String(files ?? 0), processors?.join(',') ?? '-'];
-  const child = spawn('sh', ['-c', launchScript, 'bellwether', folder, ...limits, ...note.argv], {
-    detached: true,
-    stdio: 'ignore',
-    env: { ...process.env, ...env },
-  });
+  const subprocess = execa(
+    'sh',
+    ['-c', launchScript, 'bellwether', folder, ...limits, ...note.argv],
+    {
+      detached: true,
+      stdio: 'ignore',
+      env,
+      // The daemon outlives an agent that exits or crashes.
+      cleanup: false,
+      reject: false,
+    },
+  );
+  const { pid, nodeChildProcess: child } = subprocess;
+  if (pid === undefined) {
+    const { cause, shortMessage } = await subprocess;
+    throw cause ?? new Error(shortMessage);
+  }
   const ended = new Promise<ProcessEnd>((resolve) => {
     child.once('exit', (code, signal) => resolve({ code, signal }));
   });
-  await new Promise<void>((resolve, reject) => {
-    child.once('spawn', resolve);
-    child.once('error', reject);
-  });
   child.unref();
-  const { pid } = child;
-  assert(pid !== undefined && pid > 1, 'who was started has a pid');
+  assert(pid > 1, 'who was started has a pid');
   // Without /proc, or a file to read it with, the child object is all that there is to go by.
   const id = identityOf(pid);
   let gone = false;

@@ -2,9 +2,8 @@
  * The machine's GPUs as `nvidia-smi` tells them. Asked seldom, with a deadline, and never again by
  * this process where there is no such program.
  */
-import { execFile } from 'node:child_process';
 import type { Ms } from '../base/brand.ts';
-import { systemCode } from '../base/error.ts';
+import { tryRun } from '../system/run.ts';
 import type { Gpu } from '../wire/health-record.ts';
 
 const askAgainMs: Ms = 60_000;
@@ -55,10 +54,15 @@ export function createGpuProbe(program = 'nvidia-smi'): GpuProbe {
     read: () => {
       if (!absent && performance.now() >= dueMs) {
         dueMs = performance.now() + askAgainMs;
-        execFile(program, query, { timeout: deadlineMs, killSignal: 'SIGKILL' }, (error, out) => {
-          absent = systemCode(error) === 'ENOENT';
-          gpu = error === null ? gpusOf(out) : null;
-        });
+        tryRun(program, query, { timeoutMs: deadlineMs }).then(
+          ({ stdout, failure, code }) => {
+            absent = code === 'ENOENT';
+            gpu = failure === null ? gpusOf(stdout) : null;
+          },
+          () => {
+            gpu = null;
+          },
+        );
       }
       return gpu;
     },

@@ -5,8 +5,10 @@
  * bounded number of bytes, and both give up when nothing moves.
  */
 import type { Stream } from '@libp2p/interface';
+import { pipe } from 'it-pipe';
 import type { PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError, errorText } from '../base/error.ts';
+import { within } from '../system/deadline.ts';
 import {
   createFrameDecoder,
   decodeCall,
@@ -51,22 +53,21 @@ export async function sendBytes(
         resolve();
       };
     });
-  const pump = async (): Promise<void> => {
-    for await (const bytes of source)
-      for (let at = 0; at < bytes.length; at += chunkBytesMax) {
-        while (!pace.ready() && stream.writeStatus === 'writable') await acknowledged();
-        const chunk = bytes.subarray(at, at + chunkBytesMax);
-        pace.sent(chunk.length, performance.now());
-        await write(stream, chunk);
-      }
+  const sendPaced = async (chunks: AsyncIterable<Uint8Array>): Promise<void> => {
+    for await (const chunk of chunks) {
+      while (!pace.ready() && stream.writeStatus === 'writable') await acknowledged();
+      pace.sent(chunk.length, performance.now());
+      await write(stream, chunk);
+    }
     await write(stream, new Uint8Array(0));
   };
   stream.addEventListener('close', () => wake());
   try {
     await write(stream, encodeCall({ type: 'request', id: 0, name, body: header }));
     // A refusal ends the sending early; the source is closed by the failing write.
-    await Promise.race([pump(), verdict.then(() => undefined)]);
-    await inTime(verdict);
+    await Promise.race([pipe(source, inChunks, sendPaced), verdict.then(() => undefined)]);
+    // A receiver whose disk hangs keeps its connection, and would be waited for forever.
+    await within(verdictMs, 'the peer got all bytes', verdict);
     await stream.close({ signal: AbortSignal.timeout(1000) });
   } catch (thrown) {
     const error = asStreamError(thrown);
@@ -76,21 +77,14 @@ export async function sendBytes(
   }
 }
 
-function stalled(): AgentError {
-  return new AgentError('timeout', `the peer took no byte for ${stallMs} ms`);
+async function* inChunks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const bytes of source)
+    for (let at = 0; at < bytes.length; at += chunkBytesMax)
+      yield bytes.subarray(at, at + chunkBytesMax);
 }
 
-/** Everything is sent: a taker whose disk hangs keeps its connection, and would be waited for. */
-async function inTime(verdict: Promise<void>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
-    const error = new AgentError(
-      'timeout',
-      `the peer got all and gave no word for ${verdictMs} ms`,
-    );
-    timer = setTimeout(() => reject(error), verdictMs);
-  });
-  await Promise.race([verdict, late]).finally(() => clearTimeout(timer));
+function stalled(): AgentError {
+  return new AgentError('timeout', `the peer took no byte for ${stallMs} ms`);
 }
 
 async function write(stream: Stream, frame: Uint8Array): Promise<void> {

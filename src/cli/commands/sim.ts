@@ -2,7 +2,6 @@
  * `sim`: the simulator runs from a checkout, where its sources are; elsewhere the command says how
  * to get there.
  */
-import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
@@ -35,11 +34,9 @@ export function addSimCommand(program: Command, io: Io, exit: Run): void {
         );
         return exit(exitCodes['not built']);
       }
-      const child = spawn(process.execPath, [script, ...command.args], { stdio: 'inherit' });
-      const code = await new Promise<number | null>((resolve, reject) => {
-        child.on('error', reject);
-        child.on('exit', resolve);
-      });
-      return exit(code ?? exitCodes.failure);
+      const { execa } = await import('execa');
+      const options = { stdio: 'inherit', reject: false } as const;
+      const { exitCode } = await execa(process.execPath, [script, ...command.args], options);
+      return exit(exitCode ?? exitCodes.failure);
     });
 }

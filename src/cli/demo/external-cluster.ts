@@ -2,13 +2,12 @@
  * Somebody else's ipfs-cluster-service on this machine, untouched: made by its own `init`, with its
  * pinning API on the port where a follower usually answers. The demo starts it and ends it.
  */
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { execa } from 'execa';
 import { findBinary } from '../../daemons/binaries.ts';
+import { run } from '../../system/run.ts';
 import { ExitError } from '../exit-code.ts';
 import { asked, until } from './wait.ts';
 
@@ -35,16 +34,14 @@ async function pinningAnswers(): Promise<true | null> {
 export async function createForeign(): Promise<Foreign> {
   const binary = findBinary(['ipfs-cluster-service'], undefined, process.env);
   const folder = mkdtempSync(join(tmpdir(), 'bellwether-foreign-'));
-  const env = { ...process.env, IPFS_CLUSTER_PATH: folder };
-  await promisify(execFile)(binary, ['init'], { env });
-  const child = spawn(binary, ['daemon'], { env, stdio: 'ignore', detached: true });
-  const alive = (): boolean => child.exitCode === null && child.signalCode === null;
+  const env = { IPFS_CLUSTER_PATH: folder };
+  await run(binary, ['init'], { env });
+  const child = execa(binary, ['daemon'], { env, stdio: 'ignore', detached: true, reject: false });
+  const { nodeChildProcess: running } = child;
+  const alive = (): boolean => running.exitCode === null && running.signalCode === null;
   const end = async (): Promise<void> => {
-    if (alive()) {
-      const gone = once(child, 'exit');
-      child.kill('SIGKILL');
-      await gone;
-    }
+    child.kill('SIGKILL');
+    await child;
     rmSync(folder, { recursive: true, force: true });
   };
   try {

@@ -2,11 +2,12 @@
  * Five agents as five processes of this machine. Whatever way the demo ends, they end: each watches
  * a pipe that the kernel closes with us. Only processes started here are ever signalled.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { execa } from 'execa';
 import type { Role } from '../../wire/member.ts';
 import { type Client, createClient } from '../client/client.ts';
 import { tokenFileName } from '../connection.ts';
@@ -120,10 +121,12 @@ function createNode(plan: NodePlan, first: NodePlan, options: LocalClusterOption
       const out = openSync(log, 'a');
       ending = false;
       // A process group of its own: Ctrl-C reaches us alone, and we end them in order.
-      child = spawn(process.execPath, argumentsFor(plan, first, options), {
-        stdio: ['pipe', out, out],
+      child = execa(process.execPath, argumentsFor(plan, first, options), {
+        // execa takes any descriptor, although its types name only the standard ones.
+        stdio: ['pipe', out as 1, out as 2],
         detached: true,
-      });
+        reject: false,
+      }).nodeChildProcess;
       closeSync(out);
       child.on('error', (error) => options.onLost(plan.name, error.message));
       child.on('exit', (code, signal) => {

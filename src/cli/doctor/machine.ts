@@ -2,18 +2,16 @@
  * What this machine has that an agent needs: programs with their versions, ports and who holds
  * them, room, a configuration that holds. Only looks; every problem comes with its remedy.
  */
-import { execFile } from 'node:child_process';
 import { statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { promisify } from 'node:util';
-import { asAgentError } from '../../base/error.ts';
+import { asAgentError, errorText } from '../../base/error.ts';
 import { type DaemonType, daemonTypes } from '../../daemons/api.ts';
 import { findBinary } from '../../daemons/binaries.ts';
 import { holderOf, type Protocol } from '../../daemons/proc.ts';
+import { run } from '../../system/run.ts';
 
 const versionMsMax = 10_000;
 const bytesLow = 2 * 1024 ** 3;
-const run = promisify(execFile);
 
 export interface Finding {
   /** `ok`: fine; `missing`: not there, which may be what is wanted; `problem`: something to do. */
@@ -68,11 +66,11 @@ async function programFinding(type: DaemonType, env: Env): Promise<Finding> {
     return { state: 'missing', what, detail: asAgentError(thrown).message, remedy };
   }
   try {
-    const { stdout } = await run(path, ['--version'], { timeout: versionMsMax });
+    const stdout = await run(path, ['--version'], { timeoutMs: versionMsMax });
     const version = stdout.trim().split('\n')[0] ?? '';
     return { state: 'ok', what, detail: `${path}: ${version}`, remedy: null };
   } catch (thrown) {
-    const detail = `${path} --version failed: ${asAgentError(thrown).message.split('\n')[0]}`;
+    const detail = errorText(thrown);
     return { state: 'problem', what, detail, remedy: 'install it anew, or remove it from PATH' };
   }
 }

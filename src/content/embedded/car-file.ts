@@ -5,6 +5,7 @@
  */
 import { CarBlockIterator } from '@ipld/car/iterator';
 import { CarWriter } from '@ipld/car/writer';
+import { pipe } from 'it-pipe';
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
@@ -104,6 +105,19 @@ function wholeOf(
   });
 }
 
+const damaged = (what: string, cause?: unknown): AgentError =>
+  new AgentError('damaged', `the blocks (CAR): ${what}`, { cause });
+
+async function* verifyBlocks(
+  blocks: AsyncIterable<{ readonly cid: CID; readonly bytes: Uint8Array }>,
+): AsyncGenerator<{ cid: CID; key: BlockKey; data: Uint8Array }> {
+  for await (const { cid, bytes: data } of blocks) {
+    const key = blockKey(cid);
+    if (!(await matchesKey(key, data))) throw damaged(`block ${cidText(cid)} has other bytes`);
+    yield { cid, key, data };
+  }
+}
+
 /**
  * Reads a CAR to its end and hands every block, once and hashed, to `keep`. Throws `damaged` when a
  * block is not what its CID says.
@@ -112,25 +126,23 @@ export async function readCar(
   source: AsyncIterable<Uint8Array>,
   keep: (key: BlockKey, bytes: Uint8Array) => Promise<void>,
 ): Promise<CarStats> {
-  const damaged = (what: string, cause?: unknown): AgentError =>
-    new AgentError('damaged', `the blocks (CAR): ${what}`, { cause });
   const links = new Map<BlockKey, readonly BlockKey[]>();
   let bytes = 0;
   let roots: CID[];
   try {
     const blocks = await CarBlockIterator.fromIterable(source);
     roots = await blocks.getRoots();
-    for await (const { cid, bytes: data } of blocks) {
-      const key = blockKey(cid);
-      if (!(await matchesKey(key, data))) throw damaged(`block ${cidText(cid)} has other bytes`);
-      if (links.has(key)) continue;
-      links.set(
-        key,
-        linksOf(cid, data).map((link) => blockKey(link.cid)),
-      );
-      bytes += data.length;
-      await keep(key, data);
-    }
+    await pipe(blocks, verifyBlocks, async (verified) => {
+      for await (const { cid, key, data } of verified) {
+        if (links.has(key)) continue;
+        links.set(
+          key,
+          linksOf(cid, data).map((link) => blockKey(link.cid)),
+        );
+        bytes += data.length;
+        await keep(key, data);
+      }
+    });
   } catch (thrown) {
     if (thrown instanceof AgentError) throw thrown;
     throw damaged(errorText(thrown), thrown);

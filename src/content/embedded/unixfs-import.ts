@@ -5,6 +5,7 @@
  * stream's window and the store's writes, not by file sizes; the tree of names is held in memory.
  */
 import { type ImportResult, importer, importFile } from 'ipfs-unixfs-importer';
+import { pipe } from 'it-pipe';
 import type { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
@@ -133,14 +134,19 @@ export async function importUnixfs(
     return { path, file };
   }
 
-  async function* checked(): AsyncGenerator<ImportEntry> {
-    for await (const entry of entries) {
+  async function* checkPaths(source: AsyncIterable<ImportEntry>): AsyncGenerator<ImportEntry> {
+    for await (const entry of source) {
       note(entry.path, entry.content !== null);
       yield entry;
     }
   }
 
-  const root = await buildTree(importFiles(checked(), storeOne), target);
+  const root = await pipe(
+    entries,
+    checkPaths,
+    (checked) => importFiles(checked, storeOne),
+    (stored) => buildTree(stored, target),
+  );
   return { root, bytes, files };
 }
 

@@ -3,10 +3,8 @@
  * that keeps a copy of what was there, made by the daemon's own `init`. What the agent itself sets
  * (secret, peers, ports) goes over them at every start.
  */
-import { execFile } from 'node:child_process';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { AgentError } from '../../base/error.ts';
 import type { DaemonView } from '../../daemons/api.ts';
 import { federationName } from '../../daemons/cluster/federation.ts';
@@ -15,10 +13,10 @@ import { makeFollowHome, makeServiceHome } from '../../daemons/cluster/home.ts';
 import { hideCredentials } from '../../daemons/credentials.ts';
 import { copyDurably, writeDurably } from '../../system/durable-file.ts';
 import { readIfThere } from '../../system/read-file.ts';
+import { run } from '../../system/run.ts';
 import { isTooDeep } from '../json-body.ts';
 
 const initMsMax = 30_000;
-const run = promisify(execFile);
 
 export type Json = Record<string, unknown>;
 
@@ -154,7 +152,7 @@ async function initialise(view: DaemonView, home: string, source: FollowSource):
   const { binary } = view;
   if (binary === null) throw new AgentError('not-found', `${view.title} is not on this machine`);
   const init = (args: readonly string[], env: Readonly<Record<string, string>>) =>
-    run(binary, [...args], { env: { ...process.env, ...env }, timeout: initMsMax });
+    run(binary, args, { env, timeoutMs: initMsMax });
   if (view.type === 'ipfs_cluster_service') return makeServiceHome(home, init);
   await makeFollowHome(home, init);
   await writeSource(home, source.url);

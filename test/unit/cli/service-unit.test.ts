@@ -82,7 +82,7 @@ async function installWhere(looks: readonly boolean[]) {
   const systemd = {
     units,
     wait: async () => undefined,
-    control: (args: readonly string[]) => {
+    control: async (args: readonly string[]) => {
       asked.push(args.join(' '));
       const isNo = args[0] === 'is-active' && left.shift() !== true;
       return { status: isNo ? 3 : 0, stderr: '' };
