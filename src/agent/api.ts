@@ -2,7 +2,7 @@
  * The agent as the status port and the commands see it. Handlers ask this facade and never reach
  * into the step machine.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { AddEntry, AddedItem, Span } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
@@ -18,16 +18,12 @@ import type { Resources } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
 import type { DaemonServices } from './daemon-services.ts';
 import type { Mode } from './mode.ts';
+import type { MemberDetail, StatusPage } from './status-document.ts';
 
 export type Readiness = Mode & {
   readonly ready: boolean;
   /** Unmet: `joined`, `catalog-replayed`, `leader-known`, `quorum`, `member`. */
   readonly unmet: readonly string[];
-};
-
-/** `GET /status`, exactly as in the HTTP contract (docs/status-api.md). */
-export type StatusPage = Record<string, unknown> & {
-  readonly node: { readonly name: string; readonly peerId: PeerId; readonly role: Role };
 };
 
 export interface Fresh<T> {
@@ -84,7 +80,7 @@ export interface Agent {
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
   /** `{name, peerId, ...}` of one member with resources and ages, or null. */
-  member(name: string): Promise<Record<string, unknown> | null>;
+  member(name: string): Promise<MemberDetail | null>;
   /** Maintenance: hand-over, drains, pauses, leaving, and why somebody leads. */
   readonly operations: Operations;
   /** Throws `unavailable` before the agent has joined. */

@@ -23,6 +23,7 @@ import type { Node } from '../node/node.ts';
 import { sendingKeyText } from '../node/trust/network-key-ring.ts';
 import { createFederation } from '../replication/federation/federation.ts';
 import { createMirror, type MirrorState } from '../replication/federation/mirror.ts';
+import type { EmitEvent } from '../wire/event.ts';
 
 export interface DaemonServicesDeps {
   readonly config: Config;
@@ -32,7 +33,7 @@ export interface DaemonServicesDeps {
   readonly statusUrl: () => string | null;
   readonly node: () => Node | null;
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

@@ -15,10 +15,11 @@ import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
-import type { Readiness, StatusPage } from './api.ts';
+import type { Readiness } from './api.ts';
 import { reportClusterMetrics } from './cluster-metrics.ts';
 import type { FederationPage } from './daemon-services.ts';
 import { type Mode, modeOf, standsStill } from './mode.ts';
+import type { MemberDetail, StatusPage } from './status-document.ts';
 import {
   leaderRow,
   memberRow,
@@ -55,7 +56,7 @@ export interface NodeView {
   leader(): LeaderAnswer;
   readiness(): Readiness;
   status(): Promise<StatusPage>;
-  member(name: string): Promise<Record<string, unknown> | null>;
+  member(name: string): Promise<MemberDetail | null>;
   readonly healMesh: HealthWatch['healMesh'];
   clusterWallMs(): Ms;
   /** The word by which a voter says that it can't vote now, or null. */

@@ -23,9 +23,17 @@ import type { Verifier } from '../node/trust/verifier.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import { version } from '../system/version.ts';
 import { type Certificate, roles } from '../wire/member.ts';
-import type { StatusPage } from './api.ts';
 import type { FederationPage } from './daemon-services.ts';
 import type { Mode } from './mode.ts';
+import type {
+  DaemonRow,
+  DepartedRow,
+  ElectionRow,
+  ElectionSection,
+  MemberRow,
+  StatusPage,
+  TrustSection,
+} from './status-document.ts';
 
 export interface StatusInput {
   readonly member: MemberFile;
@@ -79,7 +87,7 @@ function alarmsOf(input: VotingInput, peer: PeerId): string[] {
 }
 
 /** One row of `members`. */
-export function memberRow(input: StatusInput, member: Certificate): Record<string, unknown> {
+export function memberRow(input: StatusInput, member: Certificate): MemberRow {
   const { peerId, name, role, zone } = member;
   const self = peerId === input.directory.self;
   const facts = input.directory.factsOf(peerId);
@@ -141,11 +149,11 @@ export function votes(input: VotingInput, peer: PeerId): boolean {
   });
 }
 
-function electionPart(input: StatusInput): Record<string, unknown> {
+function electionPart(input: StatusInput): ElectionSection {
   const { consensus, directory } = input;
   const { voters, outgoing, members } = consensus.configuration;
   const voting = new Set([...voters, ...(outgoing ?? [])]);
-  const row = (peer: PeerId) => {
+  const row = (peer: PeerId): ElectionRow => {
     const certificate = directory.certificateOf(peer);
     const { state } = input.healthOf(peer);
     const alive = peer === consensus.leader ? 'leader' : 'follower';
@@ -175,7 +183,7 @@ function electionPart(input: StatusInput): Record<string, unknown> {
 }
 
 /** One entry of `daemons`. */
-const daemonRow = (view: DaemonView, score: number | null): Record<string, unknown> => ({
+const daemonRow = (view: DaemonView, score: number | null): DaemonRow => ({
   mode: view.mode,
   desired: view.desired,
   state: view.state,
@@ -188,7 +196,7 @@ const daemonRow = (view: DaemonView, score: number | null): Record<string, unkno
 });
 
 /** This node's certificate, and whom it refused for theirs. */
-function trustPart(input: StatusInput): Record<string, unknown> {
+function trustPart(input: StatusInput): TrustSection {
   const { trust, clashes, refusalLog, consensus } = input;
   const { jti, gen, exp } = trust.own().claims;
   const { total, last } = trust.refusals();
@@ -207,7 +215,7 @@ function trustPart(input: StatusInput): Record<string, unknown> {
 }
 
 /** Who is no member any more: left by itself, or forgotten by a person. Failed ones are members. */
-function departedRows(directory: Directory): Record<string, unknown>[] {
+function departedRows(directory: Directory): DepartedRow[] {
   const { departed = [] } = directory.configuration();
   return departed.map(({ name, peerId, role, how, atMs, by }) => ({
     name,

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError, errorText } from '../base/error.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import type { Daemon, DaemonAdapter, DaemonView, Endpoint } from './api.ts';
 import type { DaemonOptions } from './options.ts';
 import { createProber } from './prober.ts';
@@ -20,7 +21,7 @@ export interface ExternalDeps {
   /** Without an answer for so long it is unresponsive. */
   readonly silentMsMax: Ms;
   readonly clock: Clock;
-  readonly tell: (type: string, data: Record<string, unknown>) => void;
+  readonly tell: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import { createPrng } from '../base/prng.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import { type AdapterDeps, adapterFor } from './adapters.ts';
 import { type Daemon, type DaemonType, type DaemonView, daemonTypes } from './api.ts';
 import { createExternalDaemon } from './external-daemon.ts';
@@ -23,7 +24,7 @@ export interface DaemonsDeps {
   readonly adapters: AdapterDeps;
   readonly clock: Clock;
   readonly dataFolder: string;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

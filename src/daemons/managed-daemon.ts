@@ -6,6 +6,7 @@ import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import type {
   Daemon,
   DaemonAdapter,
@@ -46,7 +47,6 @@ const tailLines = 40;
 const lookAgainMs = 1000;
 
 /** What an event needs besides its kind; both name the daemon. */
-export type Tell = (type: string, data: Record<string, unknown>) => void;
 
 export interface ManagedDeps {
   readonly adapter: DaemonAdapter;
@@ -63,7 +63,7 @@ export interface ManagedDeps {
   readonly missing: () => string | null;
   /** Belongs to another daemon of this agent. */
   readonly claimed: (port: number) => boolean;
-  readonly tell: Tell;
+  readonly tell: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

@@ -4,9 +4,9 @@
  */
 import type { Ms } from '../base/brand.ts';
 import { errorText } from '../base/error.ts';
+import { withDeadline } from '../system/deadline.ts';
 import type { DaemonAdapter, DaemonContext, Endpoint, Finding } from './api.ts';
 import { createDaemonClient, type DaemonClient } from './daemon-client.ts';
-import { withDeadline } from './deadline.ts';
 import type { limitHitBy } from './limits.ts';
 
 export interface ProbeState {

@@ -1,11 +1,6 @@
-/**
- * What Linux tells about processes and ports under /proc: who a pid is (boot, start time, command
- * line), who listens on a port. Elsewhere nothing is known and everything answers so: nobody is
- * then adopted, and no holder of a port is named.
- */
-import { readFileSync } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { systemCode } from '../base/error.ts';
+import { bootId, orNull, pidExists, readProcFile, statFields } from '../system/process-identity.ts';
 
 /** Tells one process from every other that ever had its pid. */
 export interface ProcessId {
@@ -20,29 +15,6 @@ export interface ProcessInfo {
   readonly argv: readonly string[];
 }
 
-/** Gone while we looked, not there at all (no Linux), or somebody else's: all mean "not known". */
-const notKnown = new Set(['ENOENT', 'ESRCH', 'ENOTDIR', 'EACCES', 'EPERM']);
-
-function orNull<T>(thrown: unknown): T | null {
-  if (notKnown.has(systemCode(thrown))) return null;
-  throw thrown;
-}
-
-function readText(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (thrown) {
-    return orNull(thrown);
-  }
-}
-
-export const bootId = (): string => readText('/proc/sys/kernel/random/boot_id')?.trim() ?? '';
-
-/** The fields after the command name, which may hold spaces and brackets: state is the first. */
-function statFields(stat: string): string[] {
-  return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-}
-
 /** Pid and start time out of a line of /proc/PID/stat. */
 export function identityIn(stat: string): { pid: number; started: string } | null {
   const pid = Number.parseInt(stat, 10);
@@ -53,7 +25,7 @@ export function identityIn(stat: string): { pid: number; started: string } | nul
 /** Pid and start time of a running process; null: it can't be looked up. */
 export function identityOf(pid: number): { pid: number; started: string } | null {
   try {
-    return identityIn(readText(`/proc/${pid}/stat`) ?? '');
+    return identityIn(readProcFile(`/proc/${pid}/stat`) ?? '');
   } catch (thrown) {
     if (isOutOfFiles(thrown)) return null;
     throw thrown;
@@ -65,35 +37,25 @@ function argvOf(cmdline: string): string[] {
 }
 
 export function commandLine(pid: number): readonly string[] | null {
-  const text = readText(`/proc/${pid}/cmdline`);
+  const text = readProcFile(`/proc/${pid}/cmdline`);
   return text === null || text === '' ? null : argvOf(text);
 }
 
 const isOutOfFiles = (thrown: unknown): boolean =>
   ['EMFILE', 'ENFILE'].includes(systemCode(thrown));
 
-/** Is anybody there by this pid, or in this group where it is negative? It takes no file to ask. */
-function isThere(pid: number): boolean {
-  try {
-    return process.kill(pid, 0);
-  } catch (thrown) {
-    if (thrown instanceof Error && 'code' in thrown) return thrown.code === 'EPERM';
-    throw thrown;
-  }
-}
-
 const isLiving = (fields: readonly string[]): boolean => fields[0] !== 'Z' && fields[0] !== 'X';
 
 /** The very process is still there and no zombie. */
 export function isAlive({ pid, started, boot }: ProcessId): boolean {
   try {
-    const stat = readText(`/proc/${pid}/stat`);
+    const stat = readProcFile(`/proc/${pid}/stat`);
     if (stat === null) return false;
     const fields = statFields(stat);
     return isLiving(fields) && fields[19] === started && boot === bootId();
   } catch (thrown) {
     // Who has no file left to look with must not take the living for dead, nor fail over it.
-    if (isOutOfFiles(thrown)) return isThere(pid);
+    if (isOutOfFiles(thrown)) return pidExists(pid);
     throw thrown;
   }
 }
@@ -107,7 +69,7 @@ export function atSigterm(pid: number): 'handles' | 'ignores' | 'ends' {
       ([, set]) => (BigInt(`0x${set}`) & sigterm) !== 0n,
     );
   try {
-    const text = readText(`/proc/${pid}/status`) ?? '';
+    const text = readProcFile(`/proc/${pid}/status`) ?? '';
     if (has(text, 'Ign')) return 'ignores';
     // Who holds it back waits for it, as an init of a container does.
     return has(text, 'Cgt|Blk') ? 'handles' : 'ends';
@@ -119,7 +81,7 @@ export function atSigterm(pid: number): 'handles' | 'ignores' | 'ends' {
 
 /** How often the kernel ended somebody for want of memory; null where it doesn't tell. */
 export function oomKills(): number | null {
-  const found = /^oom_kill (\d+)$/m.exec(readText('/proc/vmstat') ?? '');
+  const found = /^oom_kill (\d+)$/m.exec(readProcFile('/proc/vmstat') ?? '');
   return found === null ? null : Number(found[1]);
 }
 
@@ -131,7 +93,9 @@ const workBytes = 16 * 1024 * 1024;
  */
 export function diskWork(pid: number): string | null {
   try {
-    const told = (readText(`/proc/${pid}/io`) ?? '').matchAll(/^(?:read|write)_bytes: (\d+)$/gm);
+    const told = (readProcFile(`/proc/${pid}/io`) ?? '').matchAll(
+      /^(?:read|write)_bytes: (\d+)$/gm,
+    );
     const bytes = [...told].map(([, count]) => Number(count));
     if (bytes.length === 0) return null;
     return `disk ${Math.floor(bytes.reduce((sum, one) => sum + one, 0) / workBytes)}`;
@@ -163,7 +127,7 @@ async function groupOf(leader: number, among: readonly number[]): Promise<number
  * pid is another one with a group of its own. Zombies that nobody collects don't count.
  */
 export async function outlives(leader: number): Promise<boolean> {
-  if (!isThere(-leader)) return false;
+  if (!pidExists(-leader)) return false;
   try {
     const all = await pids();
     if (all.length === 0) return true; // no /proc: the signal's word is all there is
@@ -188,7 +152,7 @@ export async function listenersOf(leader: number): Promise<number[]> {
 
 /** Does somebody in the group have this file open? */
 export async function isOpenInGroup(leader: number, path: string): Promise<boolean> {
-  if (!isThere(-leader)) return false;
+  if (!pidExists(-leader)) return false;
   for (const pid of await groupOf(leader, await pids())) if (await hasOpen(pid, path)) return true;
   return false;
 }

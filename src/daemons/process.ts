@@ -14,10 +14,10 @@ import { assert } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { systemCode } from '../base/error.ts';
 import { writeDurably } from '../system/durable-file.ts';
+import { bootId } from '../system/process-identity.ts';
 import { launchScript, outputPipe, statFile } from './launch-script.ts';
 import {
   atSigterm,
-  bootId,
   commandLine,
   hasOpen,
   identityIn,

@@ -4,6 +4,7 @@
  */
 import { mkdirSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
+import { withDeadline } from '../system/deadline.ts';
 import {
   type DaemonAdapter,
   type DaemonContext,
@@ -14,7 +15,6 @@ import {
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';
 import { createDaemonContext } from './daemon-context.ts';
-import { withDeadline } from './deadline.ts';
 import { limitsOf, machineOf } from './limits.ts';
 import type { DaemonOptions } from './options.ts';
 import { choosePorts } from './ports.ts';

@@ -9,6 +9,7 @@ import type { Clock } from '../base/clock.ts';
 import { createPrng } from '../base/prng.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Node } from '../node/node.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import { encodeGossip } from '../wire/gossip.ts';
 import {
   detailCharactersMax,
@@ -52,7 +53,7 @@ export interface HealthWatchDeps {
   readonly bootstrapPeers: number;
   readonly alsoSaid: () => Pick<HealthGossip, 'dialable' | 'notDialledBy' | 'networkKeys'>;
   readonly daemons: () => readonly DaemonHealth[];
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

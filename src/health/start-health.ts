@@ -3,6 +3,7 @@ import type { Clock } from '../base/clock.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import type { HealthWatch } from './api.ts';
 import { createDaemonEvaluator } from './daemon-health.ts';
@@ -20,7 +21,7 @@ export interface StartHealthDeps {
   readonly bootstrapPeers: number;
   readonly dialOutOnly: boolean;
   readonly daemons: () => readonly DaemonView[];
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

@@ -14,6 +14,7 @@ import type {
 import { whyGone } from '../consensus/departures.ts';
 import type { Mesh } from '../mesh/api.ts';
 import type { Refusal } from '../wire/certificate.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Config } from './config/config.ts';
 import type { Stores } from './datadir/stores.ts';
@@ -59,7 +60,7 @@ export interface IdentityServiceDeps {
   readonly leadership: Leadership;
   readonly membership: Membership;
   readonly stores: Stores;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   /** This node counts as something else from here on. */
   readonly onCertified: (certificate: Certificate) => void;
   readonly onFailure: (text: string, error: unknown) => void;

@@ -10,6 +10,7 @@ import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { ConsensusEvent } from '../consensus/api.ts';
 import type { Mesh } from '../mesh/api.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Hello } from '../wire/node-message.ts';
 import type { Config } from './config/config.ts';
@@ -45,7 +46,7 @@ export interface NodeDeps {
   readonly metrics: AgentMetrics;
   readonly storeReturn: DiskRecovery | null;
   readonly statusUrl: () => string | null;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onRefused: (refusal: LastRefusal) => void;
   /** This node counts as something else from here on. */
   readonly onCertified: () => void;

@@ -14,6 +14,7 @@ import { createCachedQuery } from '../node/replica/cached-query.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { Replication } from '../replication/api.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import type { Operations } from './api.ts';
 import { createImpairment } from './leader-impairment.ts';
 import { createMaintenanceState, type MaintenanceState } from './maintenance-state.ts';
@@ -32,7 +33,7 @@ export interface MaintenanceDeps {
   readonly need: () => Replication;
   readonly leader: () => LeaderAnswer;
   readonly health: HealthWatch;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   /** The newest events of this node, oldest first. */
   readonly events: () => readonly AgentEvent[];
   /** Why daemons are not healed now, or null: they are again. */

@@ -11,6 +11,7 @@ import type { NetworkKeyRecord } from '../catalog/query-identity.ts';
 import type { MemberHealth } from '../health/api.ts';
 import type { KeyRing } from '../node/trust/network-key-ring.ts';
 import type { Command } from '../wire/command.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import { networkKeyFingerprint } from '../wire/network-key.ts';
 import type { NetworkKeyFollower, NetworkKeyOperations, NetworkKeysState } from './api.ts';
@@ -27,7 +28,7 @@ export interface NetworkKeysDeps {
   readonly commit: (command: Command) => Promise<void>;
   /** This node leads, may act, and nothing is paused. */
   readonly mayDecide: () => boolean;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

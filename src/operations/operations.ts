@@ -14,7 +14,7 @@ import type { Node } from '../node/node.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { Replication } from '../replication/api.ts';
-import type { Command } from '../wire/command.ts';
+import type { EmitEvent, MaintenanceCommand } from '../wire/event.ts';
 import type { By, DrainState, Operations, PauseState, SafeToStop } from './api.ts';
 import { createElectionAccounts } from './election-history.ts';
 import { createForget } from './forget.ts';
@@ -36,7 +36,7 @@ export interface OperationsDeps {
   readonly leader: () => LeaderAnswer;
   /** As far as this node knows: it has neither failed nor stopped. */
   readonly isAlive: (peer: PeerId) => boolean;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   /** The newest events of this node, oldest first. */
   readonly events: () => readonly AgentEvent[];
   /** Adds that have not been committed yet. */
@@ -72,7 +72,7 @@ export function createOperations(
     holding: (peer) => deps.replication().holding(peer),
   });
 
-  async function commit(command: Command): Promise<void> {
+  async function commit(command: MaintenanceCommand): Promise<void> {
     const options = { idempotency: null, timeoutMs: proposeTimeoutMs };
     const result = await replica.proposer.propose(command, options);
     if (!result.ok) throw new AgentError(result.code, result.detail);

@@ -9,6 +9,7 @@ import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
+import type { EmitEvent } from '../wire/event.ts';
 import type { Adding } from './add.ts';
 import type { PinReport } from './pin-reports.ts';
 import type { HeldPin } from './plan/safety.ts';
@@ -26,7 +27,7 @@ export interface ReplicationDeps {
   /** No automatic action may be carried out now. */
   readonly paused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onEngine: (event: EngineEvent) => void;
   /** What only somebody who looks for it wants to read: a line of the log at `debug`. */
   readonly trace: (type: string, data: Record<string, unknown>) => void;

@@ -16,7 +16,8 @@ export function createNodeEngine(
   { node, config, folder, event }: ReplicationDeps,
   report: EngineDeps['report'],
 ): ContentEngine {
-  for (const { code, ...warning } of contentWarnings(config)) event(code, warning);
+  for (const { detail, remedy } of contentWarnings(config))
+    event('content-not-announced', { detail, remedy });
   const engine = createEmbeddedEngine(
     { report },
     {

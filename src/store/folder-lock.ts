@@ -6,9 +6,9 @@
  * must do.
  */
 import { randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AgentError, systemCode } from '../base/error.ts';
+import { bootId, pidExists, readProcFile, statFields } from '../system/process-identity.ts';
 import { type Disk, readOrEmpty } from './disk.ts';
 
 export interface Owner {
@@ -25,43 +25,15 @@ export interface Processes {
   alive(owner: Owner): boolean;
 }
 
-function readText(path: string): string {
-  try {
-    return readFileSync(path, 'utf8').trim();
-  } catch (thrown) {
-    // No /proc here, or the process is gone: both mean "not known".
-    if (['ENOENT', 'ESRCH', 'ENOTDIR'].includes(systemCode(thrown))) return '';
-    throw thrown;
-  }
-}
+const statOf = (pid: number): string[] => statFields(readProcFile(`/proc/${pid}/stat`) ?? '');
 
-/** The fields of /proc/PID/stat after the command name, which may hold spaces and brackets. */
-function statFields(pid: number): string[] {
-  const stat = readText(`/proc/${pid}/stat`);
-  return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-}
+/** Field 22 of the stat line: ticks since boot. */
+const startedAt = (pid: number): string => statOf(pid)[19] ?? '';
 
-/** Field 22, ticks since boot. */
-const startedAt = (pid: number): string => statFields(pid)[19] ?? '';
-
-/**
- * A killed process whose parent hasn't asked for it yet is an entry in a table and no owner any
- * more, once the last of its threads has ended (fields 3 and 20).
- */
-function isRemains(pid: number): boolean {
-  const fields = statFields(pid);
+/** A zombie whose threads have all ended no longer owns anything (fields 3 and 20). */
+function isDeadZombie(pid: number): boolean {
+  const fields = statOf(pid);
   return fields[0] === 'Z' && Number(fields[17]) <= 1;
-}
-
-const bootId = (): string => readText('/proc/sys/kernel/random/boot_id');
-
-function pidExists(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (thrown) {
-    return systemCode(thrown) === 'EPERM';
-  }
 }
 
 export const processes: Processes = {
@@ -70,7 +42,7 @@ export const processes: Processes = {
     owner.boot === bootId() &&
     pidExists(owner.pid) &&
     startedAt(owner.pid) === owner.started &&
-    !isRemains(owner.pid),
+    !isDeadZombie(owner.pid),
 };
 
 export interface FolderLock {

@@ -20,8 +20,8 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { AgentError, systemCode } from '../../base/error.ts';
 import { syncPath } from '../../system/durable-file.ts';
+import type { Semaphore } from '../../system/semaphore.ts';
 import type { BlockKey } from '../cid-text.ts';
-import type { Semaphore } from './semaphore.ts';
 
 const fdatasync = promisify(fdatasyncCallback);
 const extension = '.data';

@@ -8,10 +8,10 @@ import type { BitswapComponents } from '@helia/bitswap';
 import type { Libp2p, PeerId } from '@libp2p/interface';
 import { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
+import { createSemaphore, type Semaphore } from '../../system/semaphore.ts';
 import { blockKey } from '../cid-text.ts';
 import { sendBlocks, type WireBlock } from './block-sender.ts';
 import type { BlockStore } from './block-store.ts';
-import { createSemaphore, type Semaphore } from './semaphore.ts';
 
 /** Small blocks go out together: each by itself would be answered by a message of its own. */
 const sliceBytes = 1024 * 1024;

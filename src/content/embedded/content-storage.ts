@@ -6,13 +6,13 @@
 import { mkdirSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
 import { createBlockFiles } from './block-files.ts';
 import { createBlockStore } from './block-store.ts';
 import { type CarStats, importCar } from './car-file.ts';
 import { openContentDb } from './content-db.ts';
 import { createGeneration } from './generation.ts';
 import { createPinTable } from './pin-table.ts';
-import { createSemaphore } from './semaphore.ts';
 import type { EmbeddedOptions } from './worker-protocol.ts';
 
 const diskLanesMax = 2; // of libuv's four threads; the others are the consensus log's

@@ -7,6 +7,7 @@
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import { type AgentError, asAgentError } from '../../base/error.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
 import type { PinState, PinStatus } from '../api.ts';
 import { blockKey, parseCid } from '../cid-text.ts';
 import type { BlockExchange } from './block-exchange.ts';
@@ -14,7 +15,6 @@ import type { BlockStore } from './block-store.ts';
 import { listDag } from './dag.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
 import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
-import { createSemaphore } from './semaphore.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const lookupsMax = { fresh: 512, tried: 128 };

@@ -8,8 +8,8 @@ import { isIP } from 'node:net';
 import { isPrivateIp } from '@libp2p/utils';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
 import type { Provider } from '../api.ts';
-import { createSemaphore } from './semaphore.ts';
 
 const providersMax = 1000;
 const dialsMax = 16;

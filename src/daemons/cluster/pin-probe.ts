@@ -7,8 +7,8 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../base/brand.ts';
 import { errorText } from '../../base/error.ts';
+import { withDeadline } from '../../system/deadline.ts';
 import type { DaemonClient } from '../daemon-client.ts';
-import { withDeadline } from '../deadline.ts';
 
 /** `onPart` is called while the list comes: only silence is limited, as pinsets may be large. */
 type AskPins<T> = (

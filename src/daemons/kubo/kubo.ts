@@ -5,6 +5,7 @@
  */
 import { basename, join } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
+import { withDeadline } from '../../system/deadline.ts';
 import type { Role } from '../../wire/member.ts';
 import {
   type DaemonAdapter,
@@ -14,7 +15,6 @@ import {
 } from '../api.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
-import { withDeadline } from '../deadline.ts';
 import { removeStale } from '../stale-locks.ts';
 import type { Cause } from '../supervise/api.ts';
 import { prepareRepo, readKuboConfig } from './kubo-config.ts';

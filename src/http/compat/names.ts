@@ -3,7 +3,7 @@
  * under it need of the agent.
  */
 import { z } from 'zod';
-import type { StatusPage } from '../../agent/api.ts';
+import type { StatusPage } from '../../agent/status-document.ts';
 import { type DaemonType, type DaemonView, daemonTypes, type Endpoint } from '../../daemons/api.ts';
 import type { MeshReport } from '../../health/api.ts';
 import type { MeshHealing } from '../../mesh/api.ts';

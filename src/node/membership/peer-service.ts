@@ -11,6 +11,7 @@ import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
 import type { Event } from '../../consensus/api.ts';
 import type { MeshHandlers } from '../../mesh/api.ts';
 import { decodeMessage } from '../../wire/consensus-message.ts';
+import type { EmitEvent } from '../../wire/event.ts';
 import { decodeGossip, type Gossip } from '../../wire/gossip.ts';
 import type { Certificate } from '../../wire/member.ts';
 import { lacksRight } from '../../wire/message-rights.ts';
@@ -37,7 +38,7 @@ export interface PeerServiceDeps {
   readonly clashes: () => IdentityClashMonitor;
   readonly refusalLog: RefusalLog;
   readonly post: (event: Event) => void;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
 }
 
 /** Who wants to know what comes from whom; told after the rest of the agent. */

@@ -7,6 +7,7 @@
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
+import type { EmitEvent } from '../../wire/event.ts';
 import type { Directory } from './peer-directory.ts';
 
 /** Clocks that differ by more are told of. */
@@ -60,7 +61,7 @@ export function clusterWallMs(clock: Clock, directory: Times): Ms {
 export interface ClusterClockDeps {
   readonly clock: Clock;
   readonly directory: Times;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
 }
 
 export function createClusterClock({ clock, directory, event }: ClusterClockDeps): () => Ms {

@@ -5,19 +5,30 @@
  * hear each event in order.
  */
 
+import type { StoredEvent } from '../../store/event-line.ts';
 import type { EventStore } from '../../store/event-store.ts';
 import { within } from '../../system/deadline.ts';
+import type { EmitEvent, TypedEvent } from '../../wire/event.ts';
 import { createEventThrottle } from './event-throttle.ts';
 
 const ringMax = 2000;
 /** A busy disk takes seconds; one that takes longer hangs. */
 const diskMsMax = 30_000;
 
+export type AgentEvent = TypedEvent & {
+  readonly seq: number;
+  /** RFC 3339. */
+  readonly at: string;
+};
+
+/** The store returns what was appended to it; readers must ignore types that they don't know. */
+const typed = (stored: StoredEvent): AgentEvent => stored as AgentEvent;
+
 type Listener = (event: AgentEvent) => void;
 
 export interface EventLog {
   /** What strangers can cause is told less often than it happens (foreign-events.ts). */
-  append(type: string, data: Record<string, unknown>): void;
+  readonly append: EmitEvent;
   /** None until the store is open: a number from before means another event afterwards. */
   after(seq: number, limit: number): AgentEvent[];
   /** The same from further back: at once what is in memory, later what only the store has. */
@@ -50,7 +61,7 @@ export function createEventLog(
     if (!isTold(type, data)) return;
     const at = new Date(wallMs()).toISOString();
     const seq = (ring.at(-1)?.seq ?? 0) + 1;
-    const event = store?.append({ at, type, data }) ?? { seq, at, type, data };
+    const event = typed(store?.append({ at, type, data }) ?? { seq, at, type, data });
     ring.push(event);
     if (ring.length > ringMax) ring = ring.slice(-ringMax / 2);
     for (const listener of listeners) listener(event);
@@ -67,7 +78,7 @@ export function createEventLog(
       if (store === null || seq + 1 >= (ring[0]?.seq ?? 0)) return after(seq, limit);
       const fromDisk = store.list(seq, limit).then((found) => {
         const [first] = ring;
-        return found.filter((event) => first === undefined || event.seq < first.seq);
+        return found.map(typed).filter((event) => first === undefined || event.seq < first.seq);
       });
       // Where the disk has lost them, or hangs, it goes on with what is in memory.
       return within(diskMsMax, 'older events', fromDisk).then(
@@ -81,19 +92,11 @@ export function createEventLog(
     onNumbered: listenIn(numbered),
     attach: async (opened) => {
       const earlier = await opened.list(Math.max(0, opened.lastSeq() - ringMax / 2), ringMax / 2);
-      const stored = ring.map(({ at, type, data }) => opened.append({ at, type, data }));
-      ring = [...earlier, ...stored];
+      const stored = ring.map(({ at, type, data }) => typed(opened.append({ at, type, data })));
+      ring = [...earlier.map(typed), ...stored];
       store = opened;
       for (const event of stored) for (const listener of numbered) listener(event);
       for (const note of opened.notes) append('event-store-note', { note });
     },
   };
-}
-
-export interface AgentEvent {
-  readonly seq: number;
-  /** RFC 3339. */
-  readonly at: string;
-  readonly type: string;
-  readonly data: Record<string, unknown>;
 }

@@ -5,6 +5,7 @@
  * counted elsewhere (`/metrics`), and the last refusal stands on the status page.
  */
 import type { Ms } from '../../base/brand.ts';
+import { createRepeatThrottle } from '../../base/repeat-throttle.ts';
 
 const foreign: ReadonlySet<string> = new Set([
   'frame-refused',
@@ -16,12 +17,7 @@ const foreign: ReadonlySet<string> = new Set([
   'token-refused',
 ]);
 
-const pauseMsMin: Ms = 10_000;
-const pauseMsMax: Ms = 3_600_000;
-const pauseGrowth = 4;
-/** Of a kind that was quiet for so long the next one is news. */
-const forgetMs: Ms = 3_600_000;
-const kindsMax = 1024;
+const repeats = { pauseMsMin: 10_000, pauseMsMax: 3_600_000, resetMs: 3_600_000, kindsMax: 1024 };
 /** So many at once, and then one for each `refillMs`. */
 const budgetMax = 100;
 const refillMs: Ms = 300_000;
@@ -37,7 +33,7 @@ function kindOf(type: string, data: Record<string, unknown>): string {
 export function createEventThrottle(
   nowMs: () => Ms,
 ): (type: string, data: Record<string, unknown>) => boolean {
-  const told = new Map<string, { readonly atMs: Ms; readonly pauseMs: Ms }>();
+  const isDue = createRepeatThrottle(repeats);
   let budget = budgetMax;
   let filledMs = nowMs();
 
@@ -53,15 +49,6 @@ export function createEventThrottle(
   return (type, data) => {
     if (!foreign.has(type)) return true;
     const atMs = nowMs();
-    const kind = kindOf(type, data);
-    const last = told.get(kind);
-    const quietMs = last === undefined ? forgetMs : atMs - last.atMs - last.pauseMs;
-    if (quietMs < 0 || !mayPay(atMs)) return false;
-    const grownMs = Math.min(pauseMsMax, (last?.pauseMs ?? 0) * pauseGrowth);
-    told.delete(kind);
-    told.set(kind, { atMs, pauseMs: quietMs < forgetMs ? grownMs : pauseMsMin });
-    const [oldest] = told.keys();
-    if (told.size > kindsMax && oldest !== undefined) told.delete(oldest);
-    return true;
+    return isDue(kindOf(type, data), atMs, () => mayPay(atMs));
   };
 }

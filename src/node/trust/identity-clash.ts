@@ -14,6 +14,7 @@ import { AgentError } from '../../base/error.ts';
 import type { Clash } from '../../mesh/api.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { readStored } from '../../system/stored-file.ts';
+import type { EmitEvent } from '../../wire/event.ts';
 
 export const clashFile = 'identity-clash.json';
 /** Without a new proof the alarm of whoever doesn't vote is over; proofs come every 5 s. */
@@ -71,7 +72,7 @@ export interface IdentityClashMonitorDeps {
   /** Whether this node's certificate lets it vote. */
   readonly votes: () => boolean;
   readonly nameOf: (peer: PeerId) => string;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

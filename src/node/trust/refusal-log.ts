@@ -5,12 +5,10 @@
  * the status page; an event tells the first of its kind and address at once and the same again only
  * after a while.
  */
-import type { Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
+import { createRepeatThrottle } from '../../base/repeat-throttle.ts';
 import type { EngineEvent } from '../../content/embedded/embedded-engine.ts';
-
-const againMs: Ms = 60_000;
-const kindsMax = 256;
+import type { EmitEvent } from '../../wire/event.ts';
 
 export type RefusalCode = 'handshake-failed' | 'not-a-member' | 'turned-away' | 'token-refused';
 
@@ -46,10 +44,10 @@ export const withoutPort = (address: string): string => address.replace(/\/tcp\/
 export function createRefusalLog(deps: {
   readonly clock: Clock;
   readonly count: (by: number) => void;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
 }): RefusalLog {
   const { clock } = deps;
-  const toldMs = new Map<string, Ms>();
+  const isDue = createRepeatThrottle({ pauseMsMin: 60_000, pauseMsMax: 60_000, kindsMax: 256 });
   let total = 0;
   let last: RefusalReport['last'] = null;
   return {
@@ -59,12 +57,8 @@ export function createRefusalLog(deps: {
       const { host, code, address } = refusal;
       const detail = details[code];
       last = { ...refusal, at: new Date(clock.wallMs()).toISOString(), detail };
-      const nowMs = clock.now().monoMs;
       const kind = `${host} ${code} ${withoutPort(address)}`;
-      if (nowMs - (toldMs.get(kind) ?? Number.NEGATIVE_INFINITY) < againMs) return;
-      if (toldMs.size >= kindsMax) toldMs.clear();
-      toldMs.set(kind, nowMs);
-      deps.event('connection-refused', { ...refusal, detail });
+      if (isDue(kind, clock.now().monoMs)) deps.event('connection-refused', { ...refusal, detail });
     },
     report: () => ({ total, last }),
   };
@@ -73,11 +67,14 @@ export function createRefusalLog(deps: {
 /** What the content engine tells: whom it did not let in, and everything else as events. */
 export function engineEvents(
   refusalLog: RefusalLog,
-  event: (type: string, data: Record<string, unknown>) => void,
+  event: EmitEvent,
 ): (told: EngineEvent) => void {
   return (told) => {
+    if (told.type === 'content-stranger') {
+      refusalLog.refused({ host: 'content', ...told.last }, told.count);
+      return;
+    }
     const { type, ...data } = told;
-    if ('last' in data) refusalLog.refused({ host: 'content', ...data.last }, data.count);
-    else event(type, data);
+    event(type, data);
   };
 }

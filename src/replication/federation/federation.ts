@@ -19,6 +19,7 @@ import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Config } from '../../node/config/config.ts';
 import type { Node } from '../../node/node.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { EmitEvent } from '../../wire/event.ts';
 import {
   type ClusterDaemon,
   clusterDaemonAnswerSchema,
@@ -48,7 +49,7 @@ export interface FederationDeps {
   readonly daemons: () => Daemons;
   readonly templateUrl: () => string;
   readonly nowMs: () => Ms;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

@@ -20,10 +20,11 @@ import {
   unpin,
 } from '../../daemons/cluster/rest.ts';
 import type { DaemonClient } from '../../daemons/daemon-client.ts';
-import { withDeadline } from '../../daemons/deadline.ts';
 import { hasBlock, importCar } from '../../daemons/kubo/import-car.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
+import { withDeadline } from '../../system/deadline.ts';
+import type { EmitEvent } from '../../wire/event.ts';
 import type { MirrorCapacity } from './mirror-capacity.ts';
 import { mustForget, type Wanted, wantedOf } from './mirrored-pin.ts';
 
@@ -44,7 +45,7 @@ export interface MirrorChangesDeps {
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
   readonly room: Pick<MirrorCapacity, 'lacking'>;
   readonly wallMs: () => Ms;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
 }
 
 export type MirrorChanges = ReturnType<typeof createMirrorChanges>;

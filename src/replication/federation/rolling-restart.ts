@@ -13,6 +13,7 @@ import {
   outdatedEverywhere,
 } from '../../daemons/api.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { EmitEvent } from '../../wire/event.ts';
 import type { RestartLock } from './restart-lock.ts';
 
 const restartMsMax: Ms = 60_000;
@@ -27,7 +28,7 @@ export interface RollingRestartDeps {
   readonly nowMs: () => Ms;
   /** One that a new start did not help is not started again for this reason before. */
   readonly coolDownMs: Ms;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 

@@ -11,6 +11,7 @@ import type { CatalogStats } from '../../catalog/query-records.ts';
 import type { ActingRight } from '../../consensus/api.ts';
 import type { AgentMetrics } from '../../node/telemetry/metrics.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
+import type { EmitEvent } from '../../wire/event.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { Order } from '../../wire/node-message.ts';
 import { type Action, commandOf } from '../plan/action.ts';
@@ -65,7 +66,7 @@ export interface ReconcilerDeps {
     options: { idempotency: null; timeoutMs: Ms },
   ) => Promise<CommandResult>;
   readonly give: (to: PeerId, order: Order['order'], timeoutMs: Ms) => Promise<unknown>;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -203,12 +204,12 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
       return;
     }
     const command = commandOf(action, right.term);
-    if (command === null) return;
+    if (command === null || action.type === 'hurry' || action.type === 'challenge') return;
     metrics.count('plan_actions');
     const result = await deps.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs });
     // The log may know of a pause that this node has still to hear of.
     if (!result.ok && result.code === 'conflict') scope.touch([action.cid]);
-    const { type, cid, reason } = action as Action & { cid: CidText };
+    const { type, cid, reason } = action;
     const peers = 'peers' in action ? action.peers : undefined;
     deps.event(`plan-${type}`, { cid, peers, reason, ok: result.ok });
   }

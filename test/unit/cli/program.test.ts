@@ -15,6 +15,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import type { StatusPage } from '../../../src/agent/status-document.ts';
 import { AgentError, type ErrorCode } from '../../../src/base/error.ts';
 import { exitCodeOf, exitCodes } from '../../../src/cli/exit-code.ts';
 import type { Io } from '../../../src/cli/io.ts';
@@ -102,7 +103,7 @@ const page = {
 
 describe('commands that look', () => {
   test('status and members as text and as JSON', async () => {
-    agent.status = async () => page;
+    agent.status = async () => page as unknown as StatusPage;
     const text = await run(['status']);
     expect(text.code).toBe(0);
     expect(text.out).toContain('master-2 (master), term 7');
@@ -213,7 +214,8 @@ describe('maintenance', () => {
 
   test('a leecher leaves without a drain, once what it stored before is elsewhere', async () => {
     const { operations } = agent;
-    agent.status = async () => ({ node: { name: 'leecher-1', peerId: 'l', role: 'leecher' } });
+    agent.status = async () =>
+      ({ node: { name: 'leecher-1', peerId: 'l', role: 'leecher' } }) as StatusPage;
     let looks = 0;
     operations.safeToStop = async () => ({ safe: ++looks === 2, reasons: [] });
     expect((await run(['leave', '--drain'])).code).toBe(0);

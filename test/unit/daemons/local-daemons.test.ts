@@ -44,7 +44,7 @@ test('ipfs-cluster waits for a kubo that does not answer, and is neither started
     adapters: { role: 'master', swarmHost: '127.0.0.1' } as DaemonsDeps['adapters'],
     clock: createSystemClock(),
     dataFolder,
-    event: (type, { daemon }) => told.push(`${daemon} ${type}`),
+    event: (type, data) => told.push(`${Reflect.get(data, 'daemon')} ${type}`),
     onFailure: (text, error) => {
       throw new Error(text, { cause: error });
     },

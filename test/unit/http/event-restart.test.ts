@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createEventLog } from '../../../src/node/telemetry/event-log.ts';
 import { openEventStore } from '../../../src/store/event-store.ts';
+import { createUntypedLog } from '../node/telemetry/untyped-log.ts';
 import { openPorts } from './open-ports.ts';
 
 const portOf = openPorts();
@@ -36,13 +36,13 @@ async function follow(
 }
 
 test('events around a restart reach who comes back before the history is open', async () => {
-  const before = createEventLog(() => 0);
+  const before = createUntypedLog(() => 0);
   const first = await openEventStore({ dir });
   await before.attach(first);
   for (const type of ['seen', 'stopping', 'last-words']) before.append(type, {});
   await first.close();
 
-  const log = createEventLog(() => 0);
+  const log = createUntypedLog(() => 0);
   const { agent, port } = portOf();
   Object.assign(agent, { events: log.after, nextEvent: log.nextSeq, onEvent: log.onNumbered });
   const { port: number } = await port.listen();

@@ -7,6 +7,7 @@ import { CID } from 'multiformats/cid';
 import * as raw from 'multiformats/codecs/raw';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Agent } from '../../../src/agent/api.ts';
+import type { MemberDetail, StatusPage } from '../../../src/agent/status-document.ts';
 import { AgentError } from '../../../src/base/error.ts';
 import { pinPut, withKept } from '../../../src/catalog/pin-request.ts';
 import { type DaemonType, daemonTypes } from '../../../src/daemons/api.ts';
@@ -16,7 +17,6 @@ import type { PinReport } from '../../../src/replication/pin-reports.ts';
 import type { Command, CommandResult } from '../../../src/wire/command.ts';
 import type { Role } from '../../../src/wire/member.ts';
 import { createFakeDaemons } from './compat/fake-daemons.ts';
-
 import { createFakeOperations, type FakeOperations } from './fake-operations.ts';
 
 export const token = 'f00d'.repeat(16);
@@ -144,36 +144,37 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
     role,
     token,
     emit(type) {
-      const event = { seq: events.length + 1, at: today, type, data: {} };
+      const event = { seq: events.length + 1, at: today, type, data: {} } as AgentEvent;
       events.push(event);
       for (const listener of listeners) listener(event);
     },
     start: async () => undefined,
     stop: async () => undefined,
-    status: async () => ({
-      node: { name: 'master-1', peerId: 'peer-1', role },
-      members: [{ name: 'master-1', peerId: 'peer-1', role }],
-      content: { engine: 'embedded' },
-      replication: {
-        pins: 4,
-        underReplicated: 1,
-        overReplicated: 0,
-        fetching: 0,
-        failed: 0,
-        bytesStored: 10,
-        bytesFree: 1000,
-      },
-      index: { embeddings: 2, knowledge_graph: 3, content_metadata: 4 },
-      health: {
-        state: 'healthy',
-        score: 100,
-        reasons: [],
-        components: ['agent', 'machine', 'mesh'].map((name) => ({ name, score: 100, weight: 2 })),
-      },
-      daemons: Object.fromEntries(
-        daemonTypes.map((type) => [type, { score: agent.scores[type] ?? null }]),
-      ),
-    }),
+    status: async () =>
+      ({
+        node: { name: 'master-1', peerId: 'peer-1', role },
+        members: [{ name: 'master-1', peerId: 'peer-1', role }],
+        content: { engine: 'embedded' },
+        replication: {
+          pins: 4,
+          underReplicated: 1,
+          overReplicated: 0,
+          fetching: 0,
+          failed: 0,
+          bytesStored: 10,
+          bytesFree: 1000,
+        },
+        index: { embeddings: 2, knowledge_graph: 3, content_metadata: 4 },
+        health: {
+          state: 'healthy',
+          score: 100,
+          reasons: [],
+          components: ['agent', 'machine', 'mesh'].map((name) => ({ name, score: 100, weight: 2 })),
+        },
+        daemons: Object.fromEntries(
+          daemonTypes.map((type) => [type, { score: agent.scores[type] ?? null }]),
+        ),
+      }) as unknown as StatusPage,
     readiness: () => ({
       ready: agent.unmet.length === 0,
       unmet: agent.unmet,
@@ -278,7 +279,8 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       return pin;
     },
     pins: async (_after, limit) => ({ pins: [...pins.values()].slice(0, limit), next: null }),
-    member: async (name) => (name === 'master-1' ? { name, peerId: 'peer-1' } : null),
+    member: async (name) =>
+      name === 'master-1' ? ({ name, peerId: 'peer-1' } as MemberDetail) : null,
     operations: createFakeOperations(() => agent.answer),
     identity: () => ({
       createToken: async ({ role, name }) => ({

@@ -1,10 +1,11 @@
 /** Ballots among the events of a node: those of the asked term, the newest if there are many. */
 import { expect, test } from 'vitest';
 import type { Node } from '../../../src/node/node.ts';
+import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
 import { ballotsIn, createElectionAccounts } from '../../../src/operations/election-history.ts';
 import { ballotsMax } from '../../../src/wire/operation-message.ts';
 
-const ballot = (term: number, startedMs: number) => ({
+const ballot = (term: number, startedMs: number): AgentEvent => ({
   seq: startedMs,
   at: '2026-01-01T00:00:00.000Z',
   type: 'ballot',
@@ -28,7 +29,7 @@ const ballot = (term: number, startedMs: number) => ({
 });
 
 test('only ballots of that term, oldest first', () => {
-  const other = { ...ballot(3, 9), type: 'state-changed' };
+  const other = { ...ballot(3, 9), type: 'state-changed' } as AgentEvent;
   const found = ballotsIn([ballot(2, 1), ballot(3, 2), other, ballot(3, 4)], 3);
   expect(found.map(({ startedMs }) => startedMs)).toEqual([2, 4]);
 });
@@ -41,7 +42,7 @@ test('of a term that was fought over for long, the last attempts', () => {
 });
 
 test('what can not be read is left out', () => {
-  const damaged = { ...ballot(3, 1), data: { term: 3, candidate: 7 } };
+  const damaged = { ...ballot(3, 1), data: { term: 3, candidate: 7 } } as AgentEvent;
   expect(ballotsIn([damaged, ballot(3, 2)], 3).map(({ startedMs }) => startedMs)).toEqual([2]);
 });
 

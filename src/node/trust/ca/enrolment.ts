@@ -23,6 +23,7 @@ import {
   enrolSchema,
   renewSchema,
 } from '../../../wire/enrolment.ts';
+import type { EmitEvent } from '../../../wire/event.ts';
 import { encodeJoinToken } from '../../../wire/join-token.ts';
 import type { Role } from '../../../wire/member.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
@@ -70,7 +71,7 @@ export interface EnrolmentDeps {
   readonly tokenCheck: TokenCheck;
   readonly ask: RotationDeps['ask'];
   readonly linked: () => readonly PeerId[];
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
 }
 
 const hashOf = (secret: string): string => hash('sha256', secret, 'hex');

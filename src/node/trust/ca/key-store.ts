@@ -18,6 +18,7 @@ import {
   encodeEnrolment,
   keeperSchema,
 } from '../../../wire/enrolment.ts';
+import type { EmitEvent } from '../../../wire/event.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
 import {
   nextSecretFile,
@@ -46,7 +47,7 @@ export interface CaKeyStoreDeps {
   readonly mesh: Pick<Mesh, 'request'>;
   /** Other masters that could be asked, the nearest first. */
   readonly masters: () => readonly PeerId[];
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
 }
 
 /** Who else has the key, before somebody goes who has it. */

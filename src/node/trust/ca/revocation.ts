@@ -11,6 +11,7 @@ import type { Configuration, ConfigurationChange } from '../../../consensus/api.
 import { generationMax } from '../../../wire/certificate.ts';
 import type { Command } from '../../../wire/command.ts';
 import type { AuthorityPair } from '../../../wire/enrolment.ts';
+import type { EmitEvent } from '../../../wire/event.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
 import type { Revoked } from '../api.ts';
 import { signRevocation } from '../succession.ts';
@@ -32,7 +33,7 @@ export interface RevokeDeps {
   readonly applied: (command: Command) => Promise<unknown>;
   /** Returns when members and revocations are known as they were acknowledged before. */
   readonly catchUp: () => Promise<void>;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
 }
 
 interface Key extends Revoked {

@@ -12,6 +12,7 @@ import type { CertificateRecord } from '../../../catalog/query-identity.ts';
 import type { ConfigurationChange } from '../../../consensus/api.ts';
 import type { Claims } from '../../../wire/certificate.ts';
 import type { Command, CommandResult } from '../../../wire/command.ts';
+import type { EmitEvent } from '../../../wire/event.ts';
 import type { Certificate, Role } from '../../../wire/member.ts';
 import type { RoleSet } from '../api.ts';
 import { claimsFor } from '../credentials.ts';
@@ -45,7 +46,7 @@ export interface RolesDeps {
   readonly reconfigure: (change: ConfigurationChange, timeoutMs: Ms) => Promise<void>;
   readonly handOver: () => Promise<void>;
   readonly custody: CaKeyHolders;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
 }
 
 export interface Roles {

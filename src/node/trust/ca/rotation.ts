@@ -15,6 +15,7 @@ import {
   encodeEnrolment,
   trustedMax,
 } from '../../../wire/enrolment.ts';
+import type { EmitEvent } from '../../../wire/event.ts';
 import { decodeNodeMessage } from '../../../wire/node-message.ts';
 import type { Directory } from '../../replica/peer-directory.ts';
 import type { AuthorityReport, AuthorityRetired, AuthorityRotated, RequestServer } from '../api.ts';
@@ -46,7 +47,7 @@ export interface RotationDeps {
   ) => Promise<Uint8Array>;
   readonly linked: () => readonly PeerId[];
   readonly openTokens: () => Promise<number>;
-  readonly event: (type: string, data: Record<string, unknown>) => void;
+  readonly event: EmitEvent;
 }
 
 export interface Rotation {

@@ -7,7 +7,7 @@ import { type BlockStore, createBlockStore } from '../../../../src/content/embed
 import { type ContentDb, openContentDb } from '../../../../src/content/embedded/content-db.ts';
 import { collectGarbage, discardHolder } from '../../../../src/content/embedded/gc.ts';
 import { createPinTable } from '../../../../src/content/embedded/pin-table.ts';
-import { createSemaphore } from '../../../../src/content/embedded/semaphore.ts';
+import { createSemaphore } from '../../../../src/system/semaphore.ts';
 
 const block = (n: number, bytes = 1000): Uint8Array => new Uint8Array(bytes).fill(n);
 const key = (n: number): string => `BCIQTEST${n}A`;

@@ -14,8 +14,8 @@ import { type ContentDb, openContentDb } from '../../../../src/content/embedded/
 import { listDag } from '../../../../src/content/embedded/dag.ts';
 import { fetchDag } from '../../../../src/content/embedded/dag-fetch.ts';
 import { createPinTable } from '../../../../src/content/embedded/pin-table.ts';
-import { createSemaphore } from '../../../../src/content/embedded/semaphore.ts';
 import { createVerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
+import { createSemaphore } from '../../../../src/system/semaphore.ts';
 
 let dir: string;
 let db: ContentDb;

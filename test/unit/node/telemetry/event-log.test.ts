@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { createEventLog } from '../../../../src/node/telemetry/event-log.ts';
 import { openEventStore } from '../../../../src/store/event-store.ts';
+import { createUntypedLog } from './untyped-log.ts';
 
 let dir = '';
 beforeEach(() => {
@@ -12,7 +12,7 @@ beforeEach(() => {
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 test('what happened before the store was open is stored too, and numbers go on', async () => {
-  const first = createEventLog(() => 0);
+  const first = createUntypedLog(() => 0);
   first.append('early', { n: 1 });
   expect(first.nextSeq()).toBeNull();
   const store = await openEventStore({ dir });
@@ -25,7 +25,7 @@ test('what happened before the store was open is stored too, and numbers go on',
   expect(first.nextSeq()).toBe(3);
   await store.close();
 
-  const second = createEventLog(() => 1000);
+  const second = createUntypedLog(() => 1000);
   second.append('again', {});
   const reopened = await openEventStore({ dir });
   await second.attach(reopened);
@@ -38,7 +38,7 @@ test('what happened before the store was open is stored too, and numbers go on',
 });
 
 test('the ring has a maximum and listeners can leave', () => {
-  const log = createEventLog(() => 0);
+  const log = createUntypedLog(() => 0);
   const heard: number[] = [];
   const leave = log.onEvent((event) => heard.push(event.seq));
   for (let i = 0; i < 2001; i++) log.append('x', {});
@@ -50,7 +50,7 @@ test('the ring has a maximum and listeners can leave', () => {
 });
 
 test('who was away for longer than memory reaches hears the rest from the disk', async () => {
-  const log = createEventLog(() => 0);
+  const log = createUntypedLog(() => 0);
   const store = await openEventStore({ dir });
   await log.attach(store);
   for (let n = 1; n <= 2500; n++) log.append('x', { n });

@@ -1,7 +1,7 @@
 /** Strangers don't fill the history of events, however they try. */
 import { expect, test } from 'vitest';
-import { createEventLog } from '../../../../src/node/telemetry/event-log.ts';
 import { createEventThrottle } from '../../../../src/node/telemetry/event-throttle.ts';
+import { createUntypedLog } from './untyped-log.ts';
 
 const dayMs = 86_400_000;
 
@@ -38,7 +38,7 @@ test('ever new keys and ports get no further than a budget', () => {
 
 test('what matters is still there after a day of refusals, and is never held back', () => {
   const { state, isTold } = bench();
-  const log = createEventLog(() => 0, isTold);
+  const log = createUntypedLog(() => 0, isTold);
   for (let i = 0; i < 200; i++) log.append('ballot', { term: i });
   for (; state.nowMs < dayMs; state.nowMs += 1000)
     log.append('gossip-refused', { peer: `p${state.nowMs}`, code: 'bad-request' });

@@ -202,7 +202,10 @@ test('a copy that nobody needs any more is released before it is whole', async (
 test('pins that find no room are told once, however the room on a full disk changes', async () => {
   const observed = createObserved();
   const told: unknown[] = [];
-  const { driver } = setUp({ observed, event: (type, data) => told.push([type, data.pins]) });
+  const { driver } = setUp({
+    observed,
+    event: (type, data) => told.push([type, Reflect.get(data, 'pins')]),
+  });
   for (const bytesFree of [9, 8, 7]) {
     observed.accept('p1', reportOf(bytesFree), 1000);
     await driver.round();
