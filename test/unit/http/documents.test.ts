@@ -4,9 +4,9 @@ import { problemKinds } from '../../../src/http/problem.ts';
 import { createHttpServer } from '../../../src/http/server.ts';
 import { createFakeAgent } from './fake-agent.ts';
 
-const text = readFileSync(new URL('../../../docs/status-api.md', import.meta.url), 'utf8');
+const text = readFileSync(new URL('../../../docs/http-api.md', import.meta.url), 'utf8');
 
-test('docs/status-api.md names every path', async () => {
+test('docs/http-api.md names every path', async () => {
   const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: () => undefined };
   const port = createHttpServer(createFakeAgent(), options);
   for (const { url } of port.routes) {
@@ -16,7 +16,7 @@ test('docs/status-api.md names every path', async () => {
   await port.close();
 });
 
-test('docs/status-api.md puts every code beside its status', () => {
+test('docs/http-api.md puts every code beside its status', () => {
   for (const [code, { status }] of Object.entries(problemKinds)) {
     const row = text
       .split('\n')
