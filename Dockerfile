@@ -1,5 +1,5 @@
-# One agent. The build stage bundles the program (it installs the packages unless the checkout
-# brings them along); the image holds the bundle and Node 24, which the `node` package carries.
+# Image of one agent. The build stage bundles the program, installing packages only if the
+# checkout has none. The final image holds the bundle and Node 24 from the `node` package.
 ARG BUILD_IMAGE=node:24-bookworm-slim
 ARG BASE_IMAGE=debian:bookworm-slim
 
@@ -7,8 +7,8 @@ FROM ${BUILD_IMAGE} AS build
 LABEL bellwether.testbed.build=yes
 WORKDIR /src
 COPY . .
-# Packages of a checkout on another system or processor don't run here. And where only their owner may
-# read the checkout's files, the agent's user could not.
+# Discard packages that were installed for another platform. The chmod makes the files readable
+# for the agent's user even if the checkout has a strict umask.
 RUN node_modules/.bin/node -e 0 2>/dev/null || rm -rf node_modules
 RUN PATH="$PWD/node_modules/.bin:$PATH" node scripts/setup.mjs --build \
   && chmod -R a+rX dist config node_modules/node/bin
@@ -21,11 +21,11 @@ COPY --from=build /src/node_modules/node/bin/node /usr/local/bin/node
 COPY --from=build /src/dist /opt/bellwether/dist
 COPY --from=build /src/config /opt/bellwether/config
 RUN ln -s /opt/bellwether/dist/bellwether.mjs /usr/local/bin/bellwether
-# By number: with runAsNonRoot Kubernetes starts no image whose user is a name.
+# Numeric, because Kubernetes' runAsNonRoot refuses a user given by name.
 USER 10001:10001
 WORKDIR /data
-# The status port answers beyond the container, where it can be published: each path asks for the
-# token then. Commands in the container find it at BELLWETHER_HTTP_PORT, and so does the health check.
+# The HTTP API listens on all addresses so that it can be published; every path then needs the
+# token. The health check and commands in the container take the port from BELLWETHER_HTTP_PORT.
 ENV BELLWETHER_DATA=/data BELLWETHER_HTTP_HOST=0.0.0.0
 VOLUME /data
 EXPOSE 4101 9099

@@ -1,5 +1,5 @@
-# A cluster of five agents, each with a volume and an address of its own: scripts/testbed runs it.
-# Status ports on this machine: 19099 to 19103. Needs Compose 1.29 or newer.
+# Five agents, each with its own volume and address. Run them with scripts/testbed.
+# Their HTTP APIs are on host ports 19099 to 19103. Needs Compose 1.29 or newer.
 x-agent: &agent
   image: bellwether:testbed
   depends_on:
@@ -7,7 +7,7 @@ x-agent: &agent
       condition: service_completed_successfully
   stop_grace_period: 20s
   restart: on-failure
-  # The first start joins by the token that waits for this node; later ones have its certificate.
+  # The first start joins with this node's token. Later starts use its certificate.
   entrypoint: [sh, -ec]
   command:
     - |
@@ -15,7 +15,7 @@ x-agent: &agent
       exec bellwether agent --http-host 0.0.0.0 --config /opt/bellwether/config/testbed.yaml
 
 services:
-  # Runs once: makes the cluster, which is the folder of its first master.
+  # Runs once: creates the cluster in the first master's data folder.
   init:
     image: bellwether:testbed
     build:
@@ -40,7 +40,7 @@ services:
     ports: ["127.0.0.1:19099:9099"]
     networks: { mesh: { ipv4_address: 172.30.99.11 } }
 
-  # Runs once: hands out a token for each of the others.
+  # Runs once: creates a join token for each other node.
   tokens:
     image: bellwether:testbed
     depends_on:

@@ -1,84 +1,85 @@
-# Bellwether agent: every setting with its default, except where a comment says otherwise.
-# Environment variables (BELLWETHER_HTTP_PORT, BELLWETHER_NODE_ID, ...) and flags go over this file.
+# Bellwether agent settings with their defaults; the commented daemon sections are examples.
+# Environment variables (BELLWETHER_HTTP_PORT, ...) and flags override this file.
+# See docs/configuration.md and docs/daemons.md.
 
-# role: worker            # master, worker, leecher or witness; default: the certificate's, and it must equal it
-# nodeId: host-name       # the node's name in the cluster; default: the certificate's
-# zone: default           # failure zone, used to spread copies; default: the certificate's
-# data: ~/.bellwether     # folder for everything this node keeps; an absolute or relative path
+# role: worker            # master, worker, leecher or witness; must match the certificate
+# nodeId: host-name       # node name; default: from the certificate
+# zone: default           # failure zone; default: from the certificate
+# data: ~/.bellwether     # data folder, absolute or relative
 
 httpHost: 127.0.0.1
 httpPort: 9099
-httpHosts: [] # further names that a Host header may carry
-openProbes: false # true: /livez, /readyz, /leader and /metrics ask nobody for the token
+httpHosts: [] # extra names allowed in the Host header
+openProbes: false # true: /livez, /readyz, /leader and /metrics need no token
 
 meshHost: 0.0.0.0
-meshPort: 4101 # 0: any free one
-dialOutOnly: false # a leecher that listens nowhere and only dials others
-announce: [] # multiaddrs told to others instead of the listening ones (NAT, containers); set content.port, too
-peers: [] # where others listen: 10.0.0.5:4101 or /ip4/10.0.0.5/tcp/4101
-mdns: false # true, on all members: on one LAN they find each other also where all have new addresses (UDP 5353)
-# networkKeyFile: /etc/bellwether/network.key   # default: network.key in the data folder; with it no rotation
-startCluster: false # true, without peers, in an empty folder, as a master: a new cluster, as init
+meshPort: 4101 # 0: any free port
+dialOutOnly: false # leechers only: accept no mesh connections
+announce: [] # multiaddrs to publish instead of the listening ones (NAT); also set content.port
+peers: [] # other members: 10.0.0.5:4101 or /ip4/10.0.0.5/tcp/4101
+mdns: false # true on all members: discovery on one LAN (UDP 5353)
+# networkKeyFile: /etc/bellwether/network.key   # default: in the data folder; setting it prevents rotation
+startCluster: false # true: run init first (needs a master, an empty folder and no peers)
 
-rank: 0 # order among nodes of one role, 0..999; higher leads
+rank: 0 # priority within a role, 0 to 999; the highest leads
 workersMayLead: true
 logLevel: info # trace, debug, info, warn, error or silent
 
 timing:
-  preset: lan # lan or wan, the same on all nodes
-  # What is set here goes over the preset; these are the values of lan.
+  preset: lan # lan or wan; use the same on all nodes
+  # These keys override the preset. The values shown are those of lan.
   # heartbeatMs: 100
   # leaseMs: 500 # at least heartbeatMs x 3
   # electionMsMin: 560 # at least leaseMs x 1.11
   # electionMsMax: 630
-  # patienceMs: 300 # how long a lower candidate waits for a higher rank
-  # holdMs: 10000 # how long a higher rank must be steady before it gets the lead
+  # patienceMs: 300 # how long a candidate waits for a higher rank
+  # holdMs: 10000 # how long a higher rank must be stable to take over
   # takeoverCooldownMs: 30000
-  # voterGraceMs: 60000 # after this a dead voter is swapped for a standby
-  # repairGraceMs: 600000 # after this the copies of a dead node are made anew elsewhere
+  # voterGraceMs: 60000 # delay before a standby replaces a dead voter
+  # repairGraceMs: 600000 # delay before a dead node's copies are replaced
 
 content:
-  storeBytesMax: null # at most this many bytes of blocks here; null: what the disk holds
-  reserveBytes: 268435456 # bytes of the disk that content leaves free; more with a catalog above 96 MiB
-  port: 0 # port of the content host; 0: any free one; behind a firewall or NAT choose one and let it through
+  storeBytesMax: null # most bytes of blocks on this node; null: the whole disk
+  reserveBytes: 268435456 # disk space that content leaves free; more if the catalog exceeds 96 MiB
+  port: 0 # port for block transfers; 0: any free port; set it behind a firewall or NAT
 
 log:
-  keepEntries: 10000      # entries that stay for members that lag; older ones come as a snapshot
-  cutEntries: 20000       # applied entries after which the log is cut again
+  keepEntries: 10000      # entries kept for lagging members; older state comes as a snapshot
+  cutEntries: 20000       # applied entries between log compactions
 
-# The daemons on this machine; all are off unless this says otherwise.
+# Daemons on this machine. All are off by default.
 daemons:
-  coolDownMs: 300000 # between one act of healing and the next
-  unresponsiveMs: 10000 # silent for so long a running daemon is unresponsive (ipfs-cluster: 15 s, lotus: 5 min at least)
-  checkMs: 1000 # how often each is looked at
+  coolDownMs: 300000 # minimum time between two automatic restarts
+  unresponsiveMs: 10000 # silence that counts as a failure (at least 15 s for ipfs-cluster, 5 min for lotus)
+  checkMs: 1000 # interval between probes
   # ipfs:
-  #   mode: managed # we start it and own it; external: we only watch; off
+  #   mode: managed # managed: the agent runs it; external: the agent only probes it; off
   #   binary: /usr/local/bin/ipfs   # default: the install folder, then PATH
   #   folder: /var/lib/ipfs         # default: <data>/daemons/ipfs/home
-  #   ports: { rpc: 5001, gateway: 8080, swarm: 4001 } # a taken one is replaced by the next free
-  #   network: public # local: finds and serves nobody beyond this machine
-  #   privateNetwork: true # only among kubos that have the flock's network key; default: the public network
-  #   storageMax: 100000000000      # bytes that its repo may hold; default: what its disk holds
+  #   ports: { rpc: 5001, gateway: 8080, swarm: 4001 } # a busy port is replaced by the next free one
+  #   network: public # local: restricted to this machine
+  #   privateNetwork: true # connect only to daemons with the cluster's network key; default: false
+  #   storageMax: 100000000000      # repository limit in bytes; default: the disk's size
   #   limits: { memoryBytes: 2000000000, files: 8192, cpus: 2 }
   #   autoHeal: true
-  #   settings: { Swarm.ConnMgr.HighWater: 200 } # kubo's own, by path or nested, over ours
-  # ipfs_cluster_service: # on nodes that may lead; secret, peers and trust come from the cluster
-  #   mode: by-role # managed where this node's role may lead, else off; one file for all machines
+  #   settings: { Swarm.ConnMgr.HighWater: 200 } # kubo's settings, dotted or nested; they override the agent's
+  # ipfs_cluster_service: # the agents supply its secret, peers and trusted peers
+  #   mode: by-role # managed if this node may lead, otherwise off
   #   ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 }
-  #   settings: { CLUSTER_PINTRACKER_CONCURRENTPINS: "20" } # its own CLUSTER_... names, over ours
-  # ipfs_cluster_follow: # on nodes that don't lead
-  #   mode: by-role # managed where the role may not lead (and is no witness), else off
+  #   settings: { CLUSTER_PINTRACKER_CONCURRENTPINS: "20" } # CLUSTER_... variables; they override the agent's
+  # ipfs_cluster_follow:
+  #   mode: by-role # managed if this node may not lead and is not a witness, otherwise off
   #   ports: { api: 9097, cluster: 9196 }
-  #   follow: # with mode managed: somebody else's cluster instead of the one that the agents run
+  #   follow: # needs mode managed: follow another cluster instead of the agents' own
   #     clusterName: theirs
-  #     initUrl: https://cluster.example.org/service.json # or only bootstrapPeers
-  #     bootstrapPeers: [ "10.0.0.7:9096" ] # multiaddr or host:port; without /p2p/PEERID it is asked for its id
-  #     secretFile: /etc/theirs.secret      # its secret, 64 hex digits; only without initUrl
+  #     initUrl: https://cluster.example.org/service.json # or use bootstrapPeers alone
+  #     bootstrapPeers: [ "10.0.0.7:9096" ] # multiaddr or host:port; /p2p/PEERID is optional
+  #     secretFile: /etc/theirs.secret      # 64 hex digits; only without initUrl
   # lotus: # Lotus or Forest, whichever is found first
   #   mode: managed
   #   ports: { rpc: 1234, p2p: 1347, health: 2346, metrics: 6116 }
   # ipfs:
   #   mode: external
   #   url: https://kubo.example:5001
-  #   auth: { type: bearer, file: /etc/bellwether/kubo.token } # or basic: user:password
+  #   auth: { type: bearer, file: /etc/bellwether/kubo.token } # or type basic, with user:password in the file
   #   tls: { caFile: /etc/bellwether/kubo-ca.pem, serverName: kubo.internal }

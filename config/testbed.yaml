@@ -1,4 +1,4 @@
-# Timing of the container testbed: as usual but for what would make one wait.
+# Timing of the container testbed: the defaults, with three long waits shortened.
 timing:
   holdMs: 3000
   voterGraceMs: 3000
