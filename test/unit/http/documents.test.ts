@@ -17,8 +17,9 @@ test('docs/http-api.md names every path', async () => {
 });
 
 test('docs/http-api.md puts every code beside its status', () => {
+  const errors = text.slice(text.indexOf('\n## Errors\n'));
   for (const [code, { status }] of Object.entries(problemKinds)) {
-    const row = text
+    const row = errors
       .split('\n')
       .find((line) => line.startsWith('| ') && line.includes(`\`${code}\``));
     expect(row, code).toMatch(new RegExp(`^\\| .*${status}`));
