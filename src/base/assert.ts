@@ -1,7 +1,7 @@
 /**
- * Assertions guard our own invariants and stay on in production: a node that finds its own state
- * broken stops (its lease runs out and another leads) instead of acting on it.
- * Bad input from outside is never asserted on; it is refused with an AgentError.
+ * Assertions for our own invariants. They stay on in production: a node whose state is broken
+ * stops, its lease expires, and another node leads. Bad external input is never asserted on; it is
+ * refused with an AgentError.
  */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';

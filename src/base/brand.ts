@@ -1,7 +1,6 @@
 /**
- * The vocabulary of ids and units. A "flavour" is a brand that a plain value may take on but that
- * two flavours do not share: a Term is never passed where a LogIndex is wanted, and arithmetic
- * still needs no casts.
+ * Id and unit types. Each is a flavour: a plain value can be assigned to it, but another flavour
+ * cannot. So a Term is never passed as a LogIndex, and arithmetic needs no casts.
  */
 type Flavour<T, F extends string> = T & { readonly __flavour?: F };
 

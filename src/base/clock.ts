@@ -1,6 +1,6 @@
 /**
- * What the pure rooms know of time. Leases and timeouts use `monoMs` only; `skippedMs` reveals a
- * machine that was suspended, which the monotonic clock does not see.
+ * The clock interface of the pure modules. Leases and timeouts use `monoMs` only. `skippedMs`
+ * reveals a suspended machine, which the monotonic clock does not show.
  */
 import type { Ms } from './brand.ts';
 

@@ -1,7 +1,6 @@
 /**
- * The one error class for everything that can go wrong by input or environment. `code` is a closed
- * union, so callers switch on it; the HTTP status and the exit code are derived from it at the
- * edge.
+ * The error class for all failures caused by input or environment. `code` is a closed union that
+ * callers switch on; the HTTP status and the exit code are derived from it.
  */
 export type ErrorCode =
   | 'bad-request' // the caller's input is wrong; the text names field, value and what is accepted
@@ -22,9 +21,9 @@ export type ErrorCode =
   | 'network-key-mismatch' // the other side has another network key
   | 'certificate-missing' // a peer that has shown no certificate
   | 'certificate-invalid' // not signed by this cluster's authority, or not for this key
-  | 'certificate-expired' // its time is over, or has not come, by this node's clock
+  | 'certificate-expired' // expired or not yet valid, by this node's clock
   | 'certificate-revoked'
-  | 'authority-retired' // signed by a key of the authority that counts no more
+  | 'authority-retired' // signed by a retired CA key
   | 'role-not-certified' // the certificate does not allow what is asked or configured
   | 'damaged' // a stored file fails its check; the text names file and offset
   | 'disk-full'
@@ -34,10 +33,10 @@ export type ErrorCode =
   | 'unavailable' // content or a peer can't be reached now
   | 'too-large'
   | 'not-built' // the feature is not there yet; the text says so
-  | 'daemon-external' // the daemon is only watched; whoever runs it starts and stops it
+  | 'daemon-external' // the daemon is only monitored; someone else starts and stops it
   | 'daemon-off' // the daemon is switched off in the configuration
   | 'cooling-down' // the daemon was healed a moment ago; wait or force
-  | 'needs-confirmation' // it may be a mistake; the text says how to ask for it all the same
+  | 'needs-confirmation' // possibly unintended; the text explains how to confirm it
   | 'stopped' // the agent is stopping
   | 'internal';
 
@@ -50,7 +49,7 @@ export class AgentError extends Error {
   }
 }
 
-/** What somebody reads of whatever was thrown. */
+/** The message of any thrown value. */
 export const errorText = (thrown: unknown): string =>
   thrown instanceof Error ? thrown.message : String(thrown);
 

@@ -1,7 +1,6 @@
 /**
- * Which addresses of a machine lie in a network that other machines may be in, too: not those of
- * loopback, those that hold on one cable only, and those of the bridges that container and VM
- * programs make, which are the same on most machines.
+ * Selects the addresses at which other machines may reach this one. It leaves out loopback,
+ * link-local addresses, and container or VM bridges, whose addresses are the same on most machines.
  */
 interface CardAddress {
   readonly address: string;
@@ -12,7 +11,7 @@ const bridge = /^(docker\d|br-[\da-f]{12}$|veth|cni\d|podman\d|virbr\d|lxcbr\d|l
 const linkLocal = /^(169\.254\.|fe[89ab].:)/i;
 const loopback = /^(127\.|::1$|localhost$)/i;
 
-/** As `os.networkInterfaces()` tells them. */
+/** As `os.networkInterfaces()` returns them. */
 type Cards<Address> = Readonly<Record<string, readonly Address[] | undefined>>;
 
 /** The cards that other machines may be reached by, by name, with their addresses. */
@@ -34,8 +33,8 @@ export const networkedAddresses = <Address extends CardAddress>(cards: Cards<Add
   networkedCards(cards).flatMap(([, addresses]) => addresses);
 
 /**
- * Of a node's multiaddrs those that may lead to it from another machine. Where it announces others
- * than its cards have, as behind a NAT, it knows best.
+ * Filters a node's multiaddrs to those that may work from another machine. Announced addresses that
+ * no interface has, as behind a NAT, are kept.
  */
 export function addressesForOthers(
   addresses: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * Seeded random numbers. Pure rooms take a Prng as an argument and never reach for Math.random, so
- * that one seed decides a whole simulation. xoshiro128** (Blackman and Vigna, 2018), seeded by
- * splitmix32; not for secrets.
+ * Seeded random numbers. Pure modules take a Prng instead of calling Math.random, so that one seed
+ * determines a whole simulation. The generator is xoshiro128** (Blackman and Vigna, 2018), seeded
+ * by splitmix32. It is not suitable for secrets.
  */
 export interface Prng {
   /** Uniform in [0, 1). */

@@ -1,4 +1,4 @@
-/** Host and port as a multiaddr, which is how the programs of IPFS name a place. */
+/** Formats a host and port as a multiaddr. */
 export function tcpAddress(host: string, port: number | string): string {
   const bare = host.replace(/^\[|\]$/g, '');
   const kind = bare.includes(':') ? 'ip6' : /^[\d.]+$/.test(bare) ? 'ip4' : 'dns';

@@ -1,7 +1,6 @@
 /**
- * Where the file of a worker thread lies: beside the module that starts the thread. A bundle names
- * it after its build, so that an agent that runs on while another version is built starts its own
- * threads and not those of the other.
+ * Locates a worker thread's file beside the module that starts it. In a bundle the name includes
+ * the build id, so an agent that keeps running during an update starts workers of its own version.
  */
 declare const __BELLWETHER_BUILD__: string;
 

@@ -1,7 +1,7 @@
 /**
- * Files and folders that get their name once they are whole. Until then they have one of their own,
- * since somebody else may make the same one, and they go when the work fails or a signal ends it.
- * What a kill or a power cut leaves goes with the next one.
+ * Atomic output for files and folders. Each is written under a unique temporary name and renamed
+ * when complete. The temporary is removed on failure or on a signal; one left by a kill or a power
+ * cut is removed by a later write.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -11,10 +11,10 @@ import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { withTempFiles } from '../system/temp-files.ts';
 
-/** Whoever makes a draft touches it all the time: an older one is left over. */
+/** A running write touches its temporary regularly, so an older one is a leftover. */
 const [touchMs, draftMsMax] = [60_000, 3_600_000];
 
-/** Short enough for what follows it: a name has 255 bytes. */
+/** Leaves space for the suffix: a file name has at most 255 bytes. */
 const stemOf = (path: string): string => basename(path).slice(0, 50);
 
 async function removeLeft(path: string): Promise<void> {
@@ -27,7 +27,7 @@ async function removeLeft(path: string): Promise<void> {
   }
 }
 
-/** Into a new file, closed also where this rejects: it can't come back once it is removed. */
+/** Writes a new file. It is closed even on failure, so it cannot reappear after its removal. */
 export async function intoFile(
   path: string,
   source: AsyncIterable<Uint8Array>,
@@ -41,7 +41,7 @@ export async function intoFile(
   }
 }
 
-/** `work` makes the draft and gives it its name, `path` or another one. */
+/** `work` creates the temporary and renames it, to `path` or to another name. */
 export async function writeAtomically<T>(
   path: string,
   work: (draft: string) => Promise<T>,
@@ -50,7 +50,7 @@ export async function writeAtomically<T>(
   const name = `${stemOf(path)}.${randomBytes(8).toString('hex')}.part`;
   const draft = join(dirname(path), name);
   const touch = setInterval(() => {
-    // There is none before the first bytes have come, and none after it has got its name.
+    // The temporary does not exist before the first bytes, nor after the rename.
     utimes(draft, new Date(), new Date()).catch(() => undefined);
   }, touchMs);
   try {

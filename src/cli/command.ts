@@ -9,8 +9,8 @@ export interface Context {
   readonly args: readonly (string | undefined)[];
   readonly options: Readonly<Record<string, unknown>>;
   readonly json: boolean;
-  /** The command's result: as one line of JSON, or as text for a person. */
-  tell(value: unknown, text: () => string): void;
+  /** Prints the result, as one line of JSON or as text. */
+  print(value: unknown, text: () => string): void;
 }
 
 /** Makes a commander action out of a command that talks to an agent. */
@@ -18,5 +18,5 @@ export type Act = (
   run: (context: Context) => Promise<void>,
 ) => (...given: unknown[]) => Promise<void>;
 
-/** What a command that needs no agent answers: its exit code. */
+/** Receives the exit code of a command that needs no agent. */
 export type Run = (exit: number) => void;

@@ -1,8 +1,8 @@
 /**
- * The options that every command against a running agent takes, and the client they make. The token
- * is looked for where it was named, then in the environment. For a call to this machine it is then
- * the one in its agent's data folder; nobody else gets that, since it is all that is needed to
- * command the agent. Reads go on without one.
+ * The connection options of all commands that call an agent, and the reporting of results and
+ * errors. The token comes from the flags, then the environment, then the local data folder. The
+ * local token gives full control of the agent, so it is sent only to this machine. Reads work
+ * without a token.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -29,21 +29,21 @@ export interface ConnectionOptions {
 
 export function withConnection(command: Command): Command {
   return command
-    .option('--json', 'answer as JSON')
+    .option('--json', 'print the result as JSON')
     .option(
       '--url <url>',
-      "the agent's status port (default: $BELLWETHER_URL, else the port $BELLWETHER_HTTP_PORT or " +
+      "URL of the agent's HTTP API (default: $BELLWETHER_URL, else port $BELLWETHER_HTTP_PORT or " +
         '9099 of this machine)',
     )
-    .option('--token <token>', 'its token, for whatever changes something ($BELLWETHER_TOKEN)')
+    .option('--token <token>', 'API token, required for changes ($BELLWETHER_TOKEN)')
     .option('--token-file <file>', 'file that holds the token')
     .option('--data <folder>', `data folder of the agent; its ${tokenFileName} holds the token`);
 }
 
-/** Files and secrets end with a newline, which no header takes. An empty token is none. */
+/** Files and secrets end with a newline, which a header cannot hold. Empty means no token. */
 const tokenFrom = (text: string | undefined): string | null => text?.trim() || null;
 
-/** The token in a file; null if a file that nobody named is not there. */
+/** Reads a token file. Returns null if it is missing and the user did not name it. */
 function tokenIn(file: string, named: boolean): string | null {
   try {
     return tokenFrom(readFileSync(file, 'utf8'));
@@ -55,9 +55,9 @@ function tokenIn(file: string, named: boolean): string | null {
 }
 
 /**
- * The token in an agent's folder. While the agent is down any user may listen at its port, and who
- * gets the token there can command the agent later: it goes to whoever has the folder or the file,
- * to root and to this user alone.
+ * Reads the token in a data folder. While the agent is down, any local user could listen on its
+ * port and collect the token. So it is sent only to a listener that belongs to root, this user, or
+ * the owner of the folder or the file.
  */
 export function folderToken(url: string, folder: string, named: boolean, io: Io): string | null {
   const file = join(folder, tokenFileName);
@@ -88,7 +88,7 @@ function tokenOf(url: string, options: ConnectionOptions, io: Io): string | null
   return folderToken(url, folder, false, io);
 }
 
-/** The variable that gives the agent its port; an address in it is Kubernetes' and no port. */
+/** Kubernetes sets this variable to an address for a service of that name; only a port counts. */
 const urlHere = ({ BELLWETHER_HTTP_PORT: port = '' }: Io['env']): string =>
   /^[1-9]\d*$/.test(port) ? `http://127.0.0.1:${port}` : urlDefault;
 
@@ -96,7 +96,7 @@ function urlOf(options: ConnectionOptions, env: Io['env']): string {
   const text = options.url ?? (env.BELLWETHER_URL || urlHere(env));
   const url = URL.parse(text);
   if (url === null || !['http:', 'https:'].includes(url.protocol))
-    throw new ExitError('usage', `--url: got '${text}'. It takes an URL such as ${urlDefault}`);
+    throw new ExitError('usage', `--url: got '${text}'. It takes a URL such as ${urlDefault}`);
   return url.href.replace(/\/$/, '');
 }
 
@@ -105,7 +105,7 @@ export function clientOf(options: ConnectionOptions, io: Io): Client {
   return createClient(url, tokenOf(url, options, io));
 }
 
-/** Whose the file is that this user may not use: one start with sudo leaves such files behind. */
+/** Names the owner of a file that this user may not access, as a start with sudo leaves them. */
 function ownerText(thrown: unknown): string {
   if (!(thrown instanceof Error)) return '';
   const isDenied = 'code' in thrown && thrown.code === 'EACCES' && 'path' in thrown;
@@ -121,7 +121,7 @@ function ownerText(thrown: unknown): string {
   );
 }
 
-/** Tells an error in one line and answers with the exit code for it. */
+/** Prints an error and returns its exit code. */
 export function reportError(thrown: unknown, io: Io, json: boolean): number {
   const isExit = thrown instanceof ExitError;
   const error = isExit ? thrown : asAgentError(thrown);
@@ -136,12 +136,12 @@ export function reportError(thrown: unknown, io: Io, json: boolean): number {
 interface Outcome {
   readonly value: object;
   readonly text: string;
-  /** What could not be had for it now: the command is done and ends as one to be repeated. */
+  /** What is missing from a partial result; the command then exits with `not now`. */
   readonly lacks?: string | null;
 }
 
-/** Runs a command of its own kind and tells its result, or its error, as all commands do. */
-export async function told(
+/** Runs a command that manages its own client, and prints its result or error. */
+export async function runAndReport(
   io: Io,
   exit: (code: number) => void,
   json: boolean,

@@ -1,7 +1,4 @@
-/**
- * What the process answers to the shell. Scripts depend on these numbers: they are documented in
- * docs/cli.md and don't change their meaning.
- */
+/** The exit codes. Scripts depend on these numbers, so their meanings never change. */
 import type { ErrorCode } from '../base/error.ts';
 
 export const exitCodes = {

@@ -1,11 +1,11 @@
 /**
- * Where a command reads and writes: the process in life, buffers in tests. Results go to `out`,
- * everything else (progress, notices, errors) to `err`, so that a pipe sees only results.
+ * The output streams and environment of a command; tests replace them. Results go to `out`, and
+ * progress, notices and errors to `err`, so that a pipe sees only results.
  */
 export interface Io {
   out(text: string): void;
   err(text: string): void;
-  /** Whether a person watches `err`; only then there are progress bars. */
+  /** Whether `err` is a terminal; only then are progress bars drawn. */
   readonly watched: boolean;
   readonly env: Readonly<Record<string, string | undefined>>;
 }

@@ -1,6 +1,6 @@
 /**
- * Files and folders of this machine, for adding and getting: a tree is listed in one fixed order,
- * read by streaming, and written under names that can't leave their folder.
+ * Local files for `add` and `get`. A tree is listed in a fixed order and read as a stream.
+ * Downloaded names cannot escape their folder.
  */
 import { createReadStream } from 'node:fs';
 import { lstat, mkdir, readdir, rename, stat } from 'node:fs/promises';
@@ -21,7 +21,7 @@ export interface Tree {
   readonly skipped: readonly string[];
 }
 
-/** Everything below `path`; throws with exit `not found` if it isn't there. */
+/** Lists everything below `path`; throws `not found` if it does not exist. */
 export async function treeOf(path: string): Promise<Tree> {
   const top = await stat(path).catch((cause: NodeJS.ErrnoException) => {
     const why = cause.code === 'ENOENT' ? 'no such file or folder' : cause.message;
@@ -54,7 +54,7 @@ async function walk(top: string, below: string, items: TarItem[], skipped: strin
   }
 }
 
-/** The bytes of one file, or its first `bytesMax`, told to `onBytes` as they pass. */
+/** Streams a file, or its first `bytesMax` bytes, and reports progress to `onBytes`. */
 export async function* bytesOf(
   path: string,
   onBytes: (count: number) => void,
@@ -73,7 +73,7 @@ export async function* bytesOf(
   }
 }
 
-/** A file as long as it was listed: the archive has told its size before its bytes. */
+/** Streams exactly the listed size, which the tar header has already announced. */
 async function* asListed(path: string, bytes: number, onBytes: (count: number) => void) {
   let left = bytes;
   for await (const chunk of bytesOf(path, onBytes, bytes)) {
@@ -97,7 +97,7 @@ async function* counted(source: AsyncIterable<Uint8Array>, onBytes: (count: numb
   }
 }
 
-/** Writes a file under its name only when it is whole, and on the disk. */
+/** Writes a file, which gets its name only when it is complete and synced. */
 export const writeFileWhole = (
   path: string,
   source: AsyncIterable<Uint8Array>,
@@ -109,7 +109,7 @@ export const writeFileWhole = (
     await rename(draft, path);
   });
 
-/** Unpacks a folder that comes as tar into a new folder; it appears only when it is whole. */
+/** Unpacks a tar stream into a new folder, which appears only when it is complete. */
 export const writeFolderWhole = (
   path: string,
   source: Readable,

@@ -1,29 +1,27 @@
 /**
- * Entry of the program `bellwether`. It runs on any Node from 20 on, finds the Node 24 that the
- * package brings along if the running one won't do, and hands the command line on. Nothing is
- * imported here that an older Node could not load.
+ * The entry point. It starts on Node 20 or newer and, if that version is not supported, re-runs the
+ * command with the packaged Node 24. It must import nothing that Node 20 cannot load.
  */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { nodesWanted, packagedNode, runsOn } from './node-version.ts';
 
-// The log's fsync shares libuv's threads with every file operation of the content thread. Four, the
-// default, could all be busy there.
+// The log's fsync shares libuv's thread pool with all file operations of the content thread, which
+// could occupy the default four threads.
 process.env.UV_THREADPOOL_SIZE ??= '16';
 
-// Loading the program must not size the nursery of each thread for life: 20 MB in all. An agent
-// that has started lets it grow again with its work.
+// Keeps module loading from growing each thread's young generation, which saves 20 MB. A running
+// agent lets it grow again.
 setFlagsFromString('--semi-space-growth-factor=1');
 
 /**
- * Three things of an agent's are read once, when a process starts, so it starts itself anew in
- * place, under the same process id. glibc stops giving large buffers back to the system after the
- * first were freed: an agent that served a file of 1 GB then kept 1 GB; with a fixed threshold it
- * keeps nothing. Node takes compiled code, which the build keeps beside the bundle, from a cache: a
- * quarter less to do in a start. And V8 now and then ends a process of several threads where it
- * guards compiled code with memory protection keys ("Check failed: jit_page.has_value()",
- * github.com/nodejs/node/issues/64500).
+ * Re-executes an agent in place with three settings that are read only at process start:
+ * - A fixed mmap threshold. Otherwise glibc stops returning large buffers to the system, and an
+ *   agent that served a 1 GB file keeps 1 GB.
+ * - The compile cache beside the bundle, which saves a quarter of the start-up work.
+ * - No memory protection keys, with which V8 sometimes aborts a multi-threaded process ("Check
+ *   failed: jit_page.has_value()", github.com/nodejs/node/issues/64500).
  */
 function startAnew(): void {
   const { env, execPath, argv, platform, arch } = process;
@@ -45,8 +43,8 @@ function startAnew(): void {
 }
 
 /**
- * Everybody on a machine can read the command lines there, `join` becomes an agent that runs for
- * months, and its token holds the key of the private network.
+ * Hides the join token from the process list. It contains the network key, and `join` keeps running
+ * as the agent.
  */
 function hideJoinToken(): void {
   const words = process.argv.slice(2);
@@ -55,16 +53,16 @@ function hideJoinToken(): void {
   process.title = ['bellwether', ...shown].join(' ');
 }
 
-/** Runs the same command line by another Node and ends as it ends. */
+/** Runs the same command line with another Node, and exits with its code. */
 async function runBy(node: string): Promise<void> {
   const args = process.argv.slice(1);
-  // In place where this Node can: who ends an agent by its process id must not end a mere parent.
+  // Replace this process where possible, so that a signal to its pid reaches the agent.
   process.execve?.(node, [node, ...args], process.env);
   const { spawn } = await import('node:child_process');
   const child = spawn(node, args, { stdio: 'inherit' });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(signal, () => {
-      // Ctrl-C reaches both of us; a second one would tell the child to end on the spot.
+      // Ctrl-C reaches both processes; a second signal would make the child exit at once.
       if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);
     });
   child.on('error', (error) => {
@@ -81,12 +79,12 @@ async function run(): Promise<void> {
     import('./io.ts'),
     import('./program.ts'),
   ]);
-  // A reader that went away (`bellwether members | head -1`) is no failure of ours.
+  // A closed pipe (`bellwether members | head -1`) is not an error.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') throw error;
     process.exit(0);
   });
-  // Notices that can't be written (a full disk, a reader that went away) must not end an agent.
+  // A failed write to stderr (a full disk, a closed pipe) must not stop an agent.
   process.stderr.on('error', () => undefined);
   process.exitCode = await runProgram(process.argv.slice(2), processIo);
 }

@@ -1,11 +1,10 @@
-/** Which Node runs the program, and where the one is that the package brings along. */
+/** The supported Node versions, and the location of the packaged one. */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /**
- * Which Nodes may run the program. Those before 24.16, 25 and 26.0 cut a text that they read from
- * SQLite at its first NUL: keys of the index that hold one would make another catalog there, which
- * the next start then refuses as damaged.
+ * Versions before 24.16, all of 25, and 26.0 truncate SQLite text at the first NUL. Index keys that
+ * contain one would change the catalog, and the next start would reject it as corrupt.
  */
 export const nodesWanted = 'Node 24 from 24.16 on, or 26 from 26.1 on';
 

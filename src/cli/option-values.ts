@@ -1,7 +1,4 @@
-/**
- * What options take besides text. The command line names the option and what was given when one of
- * these throws.
- */
+/** Parsers for option values. When one throws, commander names the option and the value. */
 import { InvalidArgumentError } from 'commander';
 
 export function wholeNumber(text: string): number {
@@ -24,7 +21,7 @@ export function durationMs(text: string): number {
   throw new InvalidArgumentError('It takes a duration such as 90s or 2h.');
 }
 
-/** A duration; `never` takes for ever. */
+/** A duration, or `never` for infinity. */
 export const durationMsOrNever = (text: string): number =>
   text === 'never' ? Number.POSITIVE_INFINITY : durationMs(text);
 

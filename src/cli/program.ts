@@ -1,7 +1,4 @@
-/**
- * The command line as a whole: which commands there are, how each is run, and how whatever happens
- * becomes one line and an exit code. It owns no command's work.
- */
+/** Assembles the commands, runs one, and turns its outcome into output and an exit code. */
 import { Command, CommanderError } from 'commander';
 import { version } from '../system/version.ts';
 import type { Client } from './client/client.ts';
@@ -43,7 +40,7 @@ function actFor(io: Io, exit: Run): Act {
           args: given.slice(0, -2) as (string | undefined)[],
           options,
           json,
-          tell: (value, text) => io.out(json ? `${JSON.stringify(value)}\n` : text()),
+          print: (value, text) => io.out(json ? `${JSON.stringify(value)}\n` : text()),
         });
       } catch (thrown) {
         exit(reportError(thrown, io, json));
@@ -61,9 +58,9 @@ const exitHelp = Object.entries(exitCodes)
   .map(([name, code]) => `${code} ${name}`)
   .join(', ');
 
-function createProgram(io: Io, exit: Run): Command {
+export function createProgram(io: Io, exit: Run): Command {
   const program = new Command('bellwether')
-    .description('The agent that leads a flock of IPFS and Filecoin machines, and its commands.')
+    .description('Run and manage a cluster of IPFS and Filecoin machines.')
     .version(version)
     .addHelpText('after', `\nExit codes: ${exitHelp}`);
   const act = actFor(io, exit);
@@ -89,7 +86,7 @@ function createProgram(io: Io, exit: Run): Command {
   const settle = (command: Command): void => {
     command.exitOverride();
     command.configureOutput({ writeOut: io.out, writeErr: io.err });
-    command.showHelpAfterError('(--help tells what it takes)');
+    command.showHelpAfterError('(use --help for usage)');
     command.commands.forEach(settle);
   };
   settle(program);
@@ -106,7 +103,7 @@ export async function runProgram(argv: readonly string[], io: Io): Promise<numbe
     await program.parseAsync(argv, { from: 'user' });
   } catch (thrown) {
     if (!(thrown instanceof CommanderError)) return reportError(thrown, io, false);
-    // Help and version end like this too, with 0; every other one is a usage mistake, told already.
+    // Help and version also throw, with code 0. Commander has already printed a usage error.
     if (thrown.exitCode === 0) return exitCodes.ok;
     const detail = thrown.message.replace(/^error: /, '');
     const failure = { ok: false, code: 'usage', detail, exit: exitCodes.usage };

@@ -1,7 +1,4 @@
-/**
- * One line on the terminal that tells how far long work is; silent where nobody watches. It draws
- * at most ten times a second and leaves the line empty when it ends.
- */
+/** A one-line progress bar, drawn only on a terminal and at most ten times a second. */
 import type { Io } from './io.ts';
 import { clean, sizeOf } from './table.ts';
 

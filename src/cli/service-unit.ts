@@ -1,7 +1,7 @@
 /**
- * The systemd service that `agent --service` and `join --service` install: it runs the agent of one
- * data folder with the options given to them. Whether that can be is asked before `join` uses its
- * token: that counts once.
+ * The systemd service that `agent --service` and `join --service` install. It runs the agent of one
+ * data folder with the given options. `join` checks that it can be installed before it spends its
+ * single-use token.
  */
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -18,18 +18,15 @@ export interface Service {
   readonly name: string;
   /** Options of `agent`, by their camelCase names; `data` is among them. */
   readonly options: Readonly<Record<string, unknown>>;
-  /** Where the command ran: what it says about the agent counts for the service too. */
+  /** The command's environment; the agent's variables in it are copied into the unit. */
   readonly env: Io['env'];
 }
 
-/**
- * A mistake in the configuration, a node that has left or is refused: starting the agent again
- * changes none of them.
- */
+/** Exit codes that a restart cannot cure: bad configuration, a removed or a refused node. */
 const finalExits: readonly number[] = [exitCodes.usage, exitCodes.conflict, exitCodes.refused];
 export const isStartedAgain = (exit: number): boolean => !finalExits.includes(exit);
 
-/** Not the agent's, or among the options already. */
+/** Variables that the agent does not read, or that are already among the options. */
 const notPassedOn = new Set(
   ['URL', 'TOKEN', 'DATA', 'NODE_ID'].map((name) => `BELLWETHER_${name}`),
 );
@@ -53,17 +50,17 @@ export function agentArguments({ options }: Pick<Service, 'options'>): string[] 
   return ['agent', ...given];
 }
 
-/** A word of a unit: systemd reads escapes in it, and `%` as the start of a name of its own. */
-function unitWord(word: string): string {
+/** Quotes an argument for a unit file, where systemd expands escapes and `%` specifiers. */
+function unitArgument(word: string): string {
   const escaped = word.replace(/%/g, '%%');
   if (/^[\w@%+=:,./-]+$/.test(escaped)) return escaped;
   return `"${escaped.replace(/(["\\])/g, '\\$1').replace(/\n/g, '\\n')}"`;
 }
 
-/** In a command systemd also puts variables in. */
-const commandWord = (word: string): string => unitWord(word.replaceAll('$', () => '$$'));
+/** In a command line systemd also expands variables. */
+const commandArgument = (word: string): string => unitArgument(word.replaceAll('$', () => '$$'));
 
-const shellWord = (word: string): string =>
+const shellArgument = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
 /** systemd follows no links, and the disk to wait for may be behind one. */
@@ -71,17 +68,17 @@ const realPathOf = (path: string): string => (existsSync(path) ? realpathSync(pa
 
 export function unitText(service: Service, program: readonly string[]): string {
   const [binary = '', ...rest] = [...program, ...agentArguments(service)];
-  const command = [unitWord(binary), ...rest.map(commandWord)].join(' ');
+  const command = [unitArgument(binary), ...rest.map(commandArgument)].join(' ');
   const variables = Object.entries(service.env)
     .filter(([name, value]) => name.startsWith('BELLWETHER_') && value && !notPassedOn.has(name))
-    .map(([name, value]) => `Environment=${unitWord(`${name}=${textOf(name, value)}`)}\n`);
+    .map(([name, value]) => `Environment=${unitArgument(`${name}=${textOf(name, value)}`)}\n`);
   // The daemons are in the unit's control group and outlive an agent that dies: systemd ends the
   // agent alone, and leaves a daemon that ran out of memory to it.
   return `[Unit]
 Description=Bellwether agent ${service.name}
 Wants=network-online.target
 After=network-online.target
-RequiresMountsFor=${unitWord(realPathOf(String(service.options.data)))}
+RequiresMountsFor=${unitArgument(realPathOf(String(service.options.data)))}
 
 [Service]
 ExecStart=${command}
@@ -113,7 +110,7 @@ export function checkService(command: 'agent' | 'join', { running, units } = sys
   }
 }
 
-/** What installing a service takes of systemd. */
+/** The parts of systemd that the installation uses. */
 interface Systemd {
   /** Folder of the units. */
   readonly units: string;
@@ -128,13 +125,13 @@ const systemdHere: Systemd = {
   wait,
 };
 
-/** An agent that can't run is mostly gone by then; the looks find each pause before a restart. */
-const looks = 5;
-const lookMs = 1000;
+/** An agent that cannot run usually exits within this time; the probes catch the restart delay. */
+const polls = 5;
+const pollMs = 1000;
 
 async function staysActive(isActive: () => Promise<boolean>, systemd: Systemd): Promise<boolean> {
-  for (let look = 0; look < looks; look++) {
-    await systemd.wait(lookMs);
+  for (let poll = 0; poll < polls; poll++) {
+    await systemd.wait(pollMs);
     if (!(await isActive())) return false;
   }
   return true;
@@ -146,12 +143,12 @@ export async function installService(
   systemd = systemdHere,
 ): Promise<void> {
   const unit = `bellwether-${service.name}.service`;
-  const start = `${programText()} ${agentArguments(service).map(shellWord).join(' ')}`;
+  const start = `${programText()} ${agentArguments(service).map(shellArgument).join(' ')}`;
   const path = join(systemd.units, unit);
   const isActive = async (): Promise<boolean> =>
     (await systemd.control(['is-active', '--quiet', unit])).status === 0;
   const ranBefore = await isActive();
-  // A Node that somebody installed by hand may be gone after the next update of it.
+  // Prefer the packaged Node: one that was installed by hand may move with its next update.
   const program = [packagedNode() ?? process.execPath, process.argv[1] ?? ''];
   try {
     writeDurablySync(path, unitText(service, program), 0o644);
@@ -171,7 +168,7 @@ export async function installService(
       throw new ExitError('failure', `systemctl ${args.join(' ')} failed: ${stderr.trim()}`);
   }
   const log = `journalctl -u ${unit}`;
-  // With the same options, too: those of the last such command may still wait for a restart.
+  // Also with unchanged options, since an earlier change may still await a restart.
   if (ranBefore)
     io.out(
       `${unit} runs on with the options of its last start; changed ones count after: ` +

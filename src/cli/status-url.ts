@@ -1,6 +1,6 @@
 /**
- * The URL under which the status port is told to others. A port that listens everywhere is told by
- * an address of this machine, since nobody can call 0.0.0.0.
+ * The URL of the HTTP API that an agent advertises. A wildcard address such as 0.0.0.0 is replaced
+ * by an address of this machine.
  */
 import type { NetworkInterfaceInfo } from 'node:os';
 

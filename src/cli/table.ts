@@ -1,6 +1,6 @@
 /**
- * Text for people: tables without frames, sizes, ages. Cells are cleaned of control characters, for
- * names come from other machines and must not move the terminal's cursor.
+ * Formats tables, sizes and ages. Control characters in cells are replaced, because names come from
+ * other machines and must not control the terminal.
  */
 const unprintable = /\p{Cc}|\p{Cf}/gu;
 
@@ -43,6 +43,6 @@ export function ageOf(ms: number | null | undefined): string {
   return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`;
 }
 
-/** The age of a node's copy; null: it was never whole since the start, as far as the node knows. */
+/** The age of a node's replica; null if it has not caught up since the start. */
 export const asOf = (staleMs: number | null): string =>
-  staleMs === null ? 'nobody knows how old' : `as of ${ageOf(staleMs)} ago`;
+  staleMs === null ? 'age unknown' : `as of ${ageOf(staleMs)} ago`;

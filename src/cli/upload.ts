@@ -1,6 +1,5 @@
 /**
- * Adding a file or folder of this machine through an agent's port, by streaming; shared by `add`
- * and the demo.
+ * Streams a local file or folder to an agent and waits for its copies; used by `add` and the demo.
  */
 import { basename, resolve } from 'node:path';
 import { AgentError } from '../base/error.ts';
@@ -39,10 +38,10 @@ export function upload(client: Client, path: string, tree: Tree, options: Upload
   });
 }
 
-/** A pin, or the refusal of a node that has none; both say how far that node's catalog is. */
+/** A pin or a not-found problem, each with the applied index of the answering node. */
 type PinAnswer = { readonly appliedIndex: number } & (PinReport | { readonly detail: string });
 
-/** The pin, by a catalog that has this entry; null: this node's is not that far yet. */
+/** The pin as of log entry `index`; null if this node has not applied that entry yet. */
 export async function pinSince(
   client: Client,
   { cid, index }: Pick<Added, 'cid' | 'index'>,
@@ -51,7 +50,7 @@ export async function pinSince(
   return now.appliedIndex < index ? null : now;
 }
 
-/** Whether the leader tells of the minimum of verified copies. */
+/** Whether the pin has its minimum of verified copies. */
 export const hasCopies = ({ verified, min }: PinReport): boolean =>
   verified !== null && verified >= min;
 
@@ -63,7 +62,7 @@ export async function waitForCopies(
 ): Promise<PinReport> {
   const { cid, min } = added;
   const pin = await askUntil<PinAnswer | null>(null, {
-    // A follower's catalog may be behind: without the pin, or with what was wanted of it before.
+    // A follower may be behind, and lack the pin or show its earlier policy.
     ask: () => pinSince(client, added),
     done: (now) => now !== null && ('detail' in now || hasCopies(now)),
     limitMs: deadlineMs,

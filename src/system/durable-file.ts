@@ -1,8 +1,7 @@
 /**
- * Files that outlive a power cut. What is written has its name only once it is on the disk, so
- * that name stands for all of the old text or all of the new, never for an empty file; and it is on
- * the disk when the call returns. The `Sync` forms are for threads and commands that carry no
- * heartbeats: a busy disk takes seconds.
+ * Atomic, durable file writes: write a temporary, fsync, rename, fsync the folder. After a power
+ * cut the file holds either the old or the new content. The `Sync` forms can block for seconds, so
+ * they must not run on the thread that carries heartbeats.
  */
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { copyFile, mkdir, open, rename, rm, writeFile } from 'node:fs/promises';
@@ -10,7 +9,7 @@ import { dirname } from 'node:path';
 
 const draftOf = (path: string): string => `${path}.tmp`;
 
-/** What is in a file, or which names a folder has. */
+/** Fsyncs a file or a folder. */
 export async function syncPath(path: string): Promise<void> {
   const file = await open(path, 'r');
   try {
@@ -29,7 +28,7 @@ export function syncPathSync(path: string): void {
   }
 }
 
-/** For its owner only, as is a folder that is made for it. */
+/** The file, and any folder made for it, is accessible to its owner only. */
 export async function writeDurably(path: string, data: string | Uint8Array): Promise<void> {
   const draft = draftOf(path);
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -37,7 +36,7 @@ export async function writeDurably(path: string, data: string | Uint8Array): Pro
     await writeFile(draft, data, { mode: 0o600, flush: true });
     await rename(draft, path);
   } catch (thrown) {
-    // It would take room on a disk that may be full.
+    // Free the space: the disk may be full.
     await rm(draft, { force: true });
     throw thrown;
   }
@@ -56,7 +55,7 @@ export function writeDurablySync(path: string, data: string | Uint8Array, mode =
   syncPathSync(dirname(path));
 }
 
-/** A copy to go back to, before the original changes. */
+/** Makes a durable backup copy before the original changes. */
 export async function copyDurably(from: string, to: string): Promise<void> {
   await copyFile(from, to);
   await syncPath(to);

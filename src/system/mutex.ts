@@ -1,6 +1,6 @@
 /**
- * Work that is done one after the other: each piece begins with what the one before left. Whoever
- * asked hears of a failure; the next piece begins all the same.
+ * Runs async jobs one at a time, in order. A failure reaches its caller and does not block the next
+ * job.
  */
 type Mutex = <T>(work: () => Promise<T>) => Promise<T>;
 

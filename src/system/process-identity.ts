@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { systemCode } from '../base/error.ts';
 
-/** Gone while we looked, not there at all (no Linux), or somebody else's: all mean "not known". */
+/** The process is gone, there is no /proc, or it belongs to another user. */
 const notKnown = new Set(['ENOENT', 'ESRCH', 'ENOTDIR', 'EACCES', 'EPERM']);
 
 export function orNull<T>(thrown: unknown): T | null {
@@ -28,7 +28,7 @@ export function statFields(stat: string): string[] {
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
 }
 
-/** Is anybody there by this pid, or in this group where it is negative? It takes no file to ask. */
+/** Whether a process, or a group for a negative pid, exists. Needs no file descriptor. */
 export function pidExists(pid: number): boolean {
   try {
     return process.kill(pid, 0);

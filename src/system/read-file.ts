@@ -1,4 +1,4 @@
-/** Reading what need not be there. */
+/** Reads a file that may not exist. */
 import { readFile } from 'node:fs/promises';
 
 /** The text of the file, or null if there is none. */

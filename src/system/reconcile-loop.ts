@@ -1,6 +1,7 @@
 /**
- * When a round of something level-triggered runs: soon after a poke, now and then without one, one
- * at a time, and never working most of the time, however often it is poked.
+ * Schedules the rounds of a level-triggered task: soon after a trigger, and periodically without
+ * one. Rounds never overlap, and their share of the time is bounded however often they are
+ * triggered.
  */
 import type { Ms } from '../base/brand.ts';
 
@@ -13,11 +14,11 @@ export interface ReconcileLoop {
 
 export interface ReconcileLoopOptions {
   readonly periodMs: Ms;
-  /** Pokes within this time cost one round. */
+  /** Triggers within this time cause one round. */
   readonly gatherMs: Ms;
-  /** Rounds begin at least this far apart when they are poked all the time. */
+  /** The minimum time between the starts of two rounds. */
   readonly apartMs: Ms;
-  /** Answers how long it worked; what it spent waiting for others doesn't count. */
+  /** Returns how long it worked, without the time it spent waiting. */
   readonly run: () => Promise<Ms>;
   readonly onFailure: (error: unknown) => void;
 }

@@ -1,10 +1,9 @@
 /**
- * At most so many pieces of work at once, in the order they came. The disk lanes are the reason:
- * libuv's four threads serve the whole process, and the consensus log's fsync must always find one
- * free, so content uses half of them at most.
+ * A FIFO concurrency limit. Content I/O uses it to leave threads of libuv's shared pool free for
+ * the fsync of the consensus log.
  */
 export interface Semaphore {
-  /** Work that waits is given up when `signal` aborts; once begun, it ends by itself. */
+  /** `signal` cancels a job that is still waiting, not one that has started. */
   run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T>;
 }
 
@@ -12,7 +11,7 @@ export function createSemaphore(widthMax: number): Semaphore {
   const waiting: (() => void)[] = [];
   let running = 0;
 
-  /** Resolves when work that ends hands its lane on. */
+  /** Resolves when a finished job passes its slot on. */
   function turn(signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const begin = (): void => {

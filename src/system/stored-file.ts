@@ -1,7 +1,7 @@
 /**
- * Reads a file of the data folder. One that can't be read (another user's, a failing disk) throws
- * what the operating system said: it must look neither like damage nor like a file that is not
- * there, for which people remove things or begin anew.
+ * Reads files of the data folder. An unreadable file (wrong owner, failing disk) throws the
+ * system's error. It must not appear corrupt or missing, because operators respond to those by
+ * deleting data.
  */
 import { readFileSync } from 'node:fs';
 import type { z } from 'zod';
@@ -18,7 +18,7 @@ export function readStored(path: string): string | null {
   }
 }
 
-/** What the file holds, or null if there is none; what doesn't fit the schema is damage. */
+/** The parsed file, or null if there is none. Throws `damaged` if it does not fit the schema. */
 export function readStoredJson<T>(path: string, schema: z.ZodType<T>): T | null {
   const text = readStored(path);
   if (text === null) return null;

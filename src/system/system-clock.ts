@@ -1,7 +1,7 @@
 /**
- * The machine's clocks as the pure rooms see them. The monotonic clock stands still while a machine
- * is suspended; wall time and boot time go on. What they gained on it since the process started is
- * `skippedMs`, and growth of that voids a lease. A wall clock set back never shrinks the figure.
+ * The real clock. The monotonic clock stops while a machine is suspended, but wall time and boot
+ * time go on. Their gain since the process started is `skippedMs`, and its growth voids a lease.
+ * Setting the wall clock back does not hide a suspension, because boot time still shows it.
  */
 import { uptime } from 'node:os';
 import type { Ms } from '../base/brand.ts';
@@ -31,7 +31,7 @@ export function createSystemClock(bootSeconds: () => number = uptime): Clock {
         // what wall time shows.
         const resolutionMs = Number.isInteger(seconds) ? 1000 : 10;
         const skippedMs = seconds * 1000 - bootStartMs - resolutionMs - elapsedMs;
-        // 10 ms of each second look like a second's resolution: what was slept through stays.
+        // A whole number may be a coincidence, so the largest value seen is kept.
         bootSkippedMs = Math.max(bootSkippedMs, skippedMs);
       }
       return { monoMs, skippedMs: Math.max(0, wallSkippedMs, bootSkippedMs) };

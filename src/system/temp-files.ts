@@ -1,6 +1,6 @@
 /**
- * Files for the time of some work. What backups hold and restores make are keys and tokens, so
- * nothing of it stays behind: not when the work fails, nor when a signal ends the process.
+ * Removes temporary files after some work, also on failure or on a signal. Backups and restores
+ * handle keys and tokens, which must not be left behind.
  */
 import { rmSync } from 'node:fs';
 
@@ -8,7 +8,7 @@ const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** `path`, a file or a folder, is gone afterwards, unless the work gave it another name. */
 export async function withTempFiles<T>(path: string, work: () => Promise<T>): Promise<T> {
-  // What still writes there may hinder the removal for a moment.
+  // A write that is still running may block the removal briefly.
   const remove = () => rmSync(path, { recursive: true, force: true, maxRetries: 5 });
   const unwatch = () => {
     for (const signal of signals) process.off(signal, end);

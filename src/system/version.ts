@@ -1,6 +1,6 @@
 /**
- * The version of this build. The bundler replaces `__BELLWETHER_VERSION__`; run from source, there
- * is no such name and the version says so.
+ * The version of this build. The bundler defines `__BELLWETHER_VERSION__`; a run from source
+ * reports a development version.
  */
 declare const __BELLWETHER_VERSION__: string;
 

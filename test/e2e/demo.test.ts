@@ -146,7 +146,7 @@ test('five agents come up; a second demo says so; SIGTERM leaves nothing behind'
   const second = await ended(launch(['demo', '--files', join(folder, 'files')]));
   expect(second.code).toBe(1);
   expect(second.err).toBe(
-    `bellwether: a demo runs already, as process ${up.child.pid}; stop it first\n`,
+    `bellwether: a demo is already running as process ${up.child.pid}; stop it first\n`,
   );
 
   const status = await ended(launch(['status', '--url', urlOf(up, 'leecher-1')]));

@@ -1,7 +1,7 @@
 /**
- * The status port as the commands call it. A refusal comes back as the AgentError that the port
- * told; a repeatable write carries an idempotency key, and while its outcome is unknown it is asked
- * again under the same key, so that it is done once or not at all.
+ * The HTTP client of the commands. A problem document is thrown as an AgentError with its code.
+ * Retryable writes carry an idempotency key and are repeated under that key while their outcome is
+ * unknown, so each is applied at most once.
  */
 import { randomUUID } from 'node:crypto';
 import { Readable } from 'node:stream';
@@ -22,8 +22,8 @@ import { passes } from './poll.ts';
 const repeatsMax = 3;
 const repeatWaitMs = 300;
 
-/** Silent looks in a row that end a call. A stream may have run for hours: one is not enough. */
-const silentLooksMax = { call: 1, stream: 2 };
+/** Failed liveness probes in a row that abort a call. A long stream tolerates one. */
+const failedProbesMax = { call: 1, stream: 2 };
 
 export type Verb = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
@@ -32,13 +32,13 @@ export interface CallOptions {
   readonly headers?: Readonly<Record<string, string>>;
   /** Sent as JSON. */
   readonly json?: unknown;
-  /** JSON as somebody wrote it: parsed here, long numbers would reach the agent as others. */
+  /** JSON text, sent unparsed: parsing it here would round large numbers. */
   readonly jsonText?: string;
   /** Sent as it is; then the call is never repeated. */
   readonly stream?: { readonly type: string; readonly body: AsyncIterable<Uint8Array> };
-  /** Statuses that are answers, besides 2xx, unless a problem document comes with them. */
+  /** Statuses besides 2xx that are normal responses, unless they carry a problem document. */
   readonly accept?: readonly number[];
-  /** Statuses whose problem document is the answer: it has more members than an error keeps. */
+  /** Statuses whose problem document is returned, since it has more fields than an error keeps. */
   readonly acceptProblem?: readonly number[];
 }
 
@@ -50,18 +50,18 @@ export interface Streamed {
 
 export interface Client {
   readonly url: string;
-  /** The JSON that came back. */
+  /** Returns the parsed JSON response. */
   call<T>(verb: Verb, path: string, options?: CallOptions): Promise<T>;
   /** A write that may be repeated safely. */
   write<T>(verb: Verb, path: string, options?: CallOptions): Promise<T>;
-  /** The body as it comes. */
+  /** Returns the response body as a stream. */
   open(path: string, options?: CallOptions): Promise<Streamed>;
   close(): Promise<void>;
 }
 
 const isErrorCode = (code: string): code is ErrorCode => code in problemKinds;
 
-/** Null: no problem document. The code may be one that only a newer agent has. */
+/** null if the body is not a problem document. A newer agent may send an unknown code. */
 function problemIn(body: string): { readonly code: string; readonly detail: string } | null {
   try {
     const { code, detail } = JSON.parse(body) as { code?: unknown; detail?: unknown };
@@ -76,7 +76,7 @@ interface Called {
   readonly token: string | null;
 }
 
-/** Where the right token comes from. */
+/** Explains how to supply the right token. */
 function tokenRemedy({ url, token }: Called): string {
   if (token !== null || isOwnUrl(url)) return '--data FOLDER takes it from there';
   return (
@@ -86,7 +86,7 @@ function tokenRemedy({ url, token }: Called): string {
   );
 }
 
-/** The refusal that a problem document tells; an agent answers nothing else. */
+/** Converts an error response. Anything but a problem document does not come from an agent. */
 function refusalOf(called: Called, status: number, body: string): Error {
   const problem = problemIn(body);
   if (problem === null) {
@@ -109,11 +109,11 @@ const neverConnected = new Set([
   'UND_ERR_CONNECT_TIMEOUT',
 ]);
 
-/** Whether a call failed because nothing listens there; a silent or refusing agent is there. */
+/** Whether a call failed because nothing listens at the address. */
 export const isAbsent = (thrown: unknown): boolean =>
   thrown instanceof ExitError && neverConnected.has(systemCode(thrown.cause));
 
-/** A read that broke off has changed nothing; of anything else nobody knows. */
+/** A broken read has changed nothing; the outcome of any other request is unknown. */
 function unreachableOf(url: string, verb: Verb, thrown: unknown): Error {
   const options = { cause: thrown };
   const code = systemCode(thrown);
@@ -127,7 +127,11 @@ function unreachableOf(url: string, verb: Verb, thrown: unknown): Error {
   if (verb !== 'GET') {
     const broke =
       thrown instanceof UnresponsiveError ? why : `the connection to ${url} broke off: ${why}`;
-    return new AgentError('outcome-unknown', `${broke}; what was asked may still happen`, options);
+    return new AgentError(
+      'outcome-unknown',
+      `${broke}; the request may still take effect`,
+      options,
+    );
   }
   if (thrown instanceof UnresponsiveError) return new ExitError('no agent', why, options);
   if (thrown instanceof Error && thrown.name === 'HTTPParserError')
@@ -135,10 +139,10 @@ function unreachableOf(url: string, verb: Verb, thrown: unknown): Error {
   return new AgentError('unavailable', `the connection to ${url} broke off: ${why}`, options);
 }
 
-/** Loaded when something is asked: an agent, which only answers, does without it. */
+/** Loaded on the first request, so that the agent process never loads it. */
 async function openHttp() {
   const { HttpAgent, request } = await import('./http-client.ts');
-  // No deadline on answers: adding a large folder takes as long as it takes. Silence ends them.
+  // No response timeout: adding a large folder can take hours. The watchdog detects a hang.
   const options = { headersTimeout: 0, bodyTimeout: 0, connections: 128 };
   return {
     request,
@@ -147,12 +151,12 @@ async function openHttp() {
   };
 }
 
-type Kind = keyof typeof silentLooksMax;
+type Kind = keyof typeof failedProbesMax;
 
 export function createClient(
   url: string,
   token: string | null,
-  patience: LivenessTimeouts = livenessTimeoutsDefault,
+  timeouts: LivenessTimeouts = livenessTimeoutsDefault,
 ): Client {
   let http: ReturnType<typeof openHttp> | null = null;
 
@@ -169,7 +173,7 @@ export function createClient(
     const body = stream ? Readable.from(stream.body, { objectMode: false }) : text;
     http ??= openHttp();
     const { request, dispatcher, livez } = await http;
-    const watch = watchLiveness(url, livez, patience, silentLooksMax[kind]);
+    const watch = watchLiveness(url, livez, timeouts, failedProbesMax[kind]);
     try {
       const { signal } = watch;
       const answer = await request(at, { method: verb, headers, body, dispatcher, signal });
@@ -182,7 +186,7 @@ export function createClient(
     }
   }
 
-  /** The body as it comes; where it breaks off, that is told like any lost connection. */
+  /** Streams the body, and reports a broken one like any lost connection. */
   async function* bytesOf(verb: Verb, body: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
     try {
       yield* body;
@@ -215,7 +219,7 @@ export function createClient(
     call,
     async write<T>(verb: Verb, path: string, options: CallOptions = {}): Promise<T> {
       const headers = { 'idempotency-key': randomUUID(), ...options.headers };
-      /** Once nobody knows whether it was done, a try that reaches nobody tells nothing new. */
+      /** Once the outcome is unknown, a retry that reaches no agent does not change that. */
       let unclear: unknown = null;
       for (let repeats = 0; ; repeats++) {
         try {

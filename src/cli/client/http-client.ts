@@ -1,5 +1,4 @@
 /**
- * The one place that names the HTTP client library. A module of its own, so that it is loaded with
- * the first request: an agent, which only answers, does without it.
+ * Re-exports undici as a separate module, so that the bundle loads it only on the first request.
  */
 export { Agent as HttpAgent, request } from 'undici';

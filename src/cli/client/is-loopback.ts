@@ -1,6 +1,6 @@
 /**
- * Whether a URL surely leads to this machine. Only its address can tell: who answers to a name is
- * up to whoever answers for names.
+ * Decides whether a URL certainly leads to this machine. Only its address counts, because DNS can
+ * point a name anywhere.
  */
 import { networkInterfaces } from 'node:os';
 import { isLoopback } from '../../http/access.ts';

@@ -1,25 +1,24 @@
 /**
- * Tells long work from an agent that says nothing any more. An answer may take as long as it takes,
- * but `/livez` depends on nothing except the process turning: while a call is awaited it is asked
- * now and then, and when it stays silent too, the call is given up with the reason.
+ * Distinguishes a slow request from a hung agent. While a call is pending, the watchdog polls
+ * `/livez`, which needs only a responsive process. If that times out too, it aborts the call.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { request } from './http-client.ts';
 
 export interface LivenessTimeouts {
-  /** An answer that takes longer is looked after, and again after as long. */
-  readonly lookEveryMs: number;
+  /** How often `/livez` is probed while a call is pending. */
+  readonly probeEveryMs: number;
   /** How long `/livez` may take. */
   readonly livezMs: number;
 }
 
-export const livenessTimeoutsDefault: LivenessTimeouts = { lookEveryMs: 5000, livezMs: 10_000 };
+export const livenessTimeoutsDefault: LivenessTimeouts = { probeEveryMs: 5000, livezMs: 10_000 };
 
 export class UnresponsiveError extends Error {
-  override readonly name = 'SilenceError';
+  override readonly name = 'UnresponsiveError';
 }
 
-/** The HTTP library, which is loaded late, and a way of its own for the question. */
+/** The lazily loaded HTTP library, with a separate connection pool for the probes. */
 export interface Asking {
   readonly request: typeof request;
   readonly dispatcher: NonNullable<NonNullable<Parameters<typeof request>[1]>['dispatcher']>;
@@ -32,44 +31,44 @@ async function isSilent(url: string, { request, dispatcher }: Asking, ms: number
     await body.dump();
     return false;
   } catch {
-    // Who refuses is not silent; the awaited connection itself tells when the agent has ended.
+    // A refused connection is not a hang; the pending call itself reports a dead agent.
     return signal.aborted;
   }
 }
 
 export interface Watch {
-  /** Aborted with a SilenceError once the agent is silent. */
+  /** Aborted with an UnresponsiveError when the agent hangs. */
   readonly signal: AbortSignal;
   end(): void;
 }
 
-/** Watches over one call from its start until `end`; so many silent looks in a row end it. */
+/** Watches one call until `end`, and aborts it after `probesMax` failed probes in a row. */
 export function watchLiveness(
   url: string,
   asking: Asking,
-  patience: LivenessTimeouts,
-  looksMax: number,
+  timeouts: LivenessTimeouts,
+  probesMax: number,
 ): Watch {
   const silent = new AbortController();
   const over = new AbortController();
-  const { lookEveryMs, livezMs } = patience;
+  const { probeEveryMs, livezMs } = timeouts;
 
   async function watch(): Promise<void> {
-    // The awaited connection keeps the process going; an answer that nobody reads must not.
-    for (let silentLooks = 0; silentLooks < looksMax; ) {
-      await wait(lookEveryMs, undefined, { signal: over.signal, ref: false });
-      silentLooks = (await isSilent(url, asking, livezMs)) ? silentLooks + 1 : 0;
+    // The pending connection keeps the process alive; this timer must not.
+    for (let failedProbes = 0; failedProbes < probesMax; ) {
+      await wait(probeEveryMs, undefined, { signal: over.signal, ref: false });
+      failedProbes = (await isSilent(url, asking, livezMs)) ? failedProbes + 1 : 0;
     }
-    const seconds = (looksMax * (lookEveryMs + livezMs)) / 1000;
+    const seconds = (probesMax * (probeEveryMs + livezMs)) / 1000;
     silent.abort(
       new UnresponsiveError(
         `something takes connections at ${url}, but has answered nothing for ${seconds} s: ` +
-          'the agent there hangs or is stopped; look at its process and its log, and start it anew',
+          'the agent hangs or is suspended; check its process and log, and restart it',
       ),
     );
   }
   watch().catch(() => {
-    // The wait ends like this once the call is over.
+    // The wait is aborted when the call ends.
   });
   return { signal: silent.signal, end: () => over.abort() };
 }

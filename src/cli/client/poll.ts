@@ -1,6 +1,6 @@
 /**
- * Waiting for something that an agent tells: it is asked again until that has come about. Once it
- * has answered, a link that broke, an agent that restarts and a lead that moves only cost time.
+ * Polls an agent until a condition holds. Transient errors, such as a lost connection, a restart or
+ * a change of leader, are retried until the deadline.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { AgentError, type ErrorCode } from '../../base/error.ts';
@@ -18,13 +18,15 @@ const passing: readonly ErrorCode[] = [
   'overloaded',
 ];
 
-/** Whether asking again may go better. */
+/** Whether the error is transient, so that a retry may succeed. */
 export function passes(thrown: unknown): boolean {
   if (thrown instanceof ExitError) return thrown.exit === 'no agent';
   return thrown instanceof AgentError && passing.includes(thrown.code);
 }
 
-/** The answer that is `done`, or the last one when the time is over; no answer then is an error. */
+/**
+ * Returns the first answer that is `done`, or the last one at the deadline; throws if that failed.
+ */
 export async function askUntil<T>(
   first: T,
   asking: {

@@ -1,7 +1,7 @@
 /**
- * `agent`: composes the agent and its status port and runs them until a signal, a fatal error, or
- * the end of the parent that watches over it. The port answers before the agent has joined and
- * until it has stopped, so that the probes can tell about both.
+ * The `agent` command. It runs the agent and its HTTP API until a signal, a fatal error or the exit
+ * of its parent. The API is up before the agent joins and until it has stopped, so that probes
+ * cover both phases.
  */
 import { networkInterfaces } from 'node:os';
 import { isatty } from 'node:tty';
@@ -29,20 +29,20 @@ interface End {
   readonly exit: number;
   /** Carried out once everything is closed; then the agent starts again. */
   readonly newEpoch?: EpochOrder;
-  /** The agent starts anew, for the so-manieth time in a row, since its disk is well again. */
+  /** Restart after the disk has recovered; the number of such restarts in a row. */
   readonly starts?: number;
 }
 
-/** Tells a run that started itself anew how many such starts in a row led to it. */
+/** Passes the number of consecutive self-restarts to the next run. */
 const startsVariable = 'BELLWETHER_STARTS_ANEW';
 const startsBefore = (): number => Number(process.env[startsVariable]) || 0;
 
 const hasTerminal = (): boolean => [0, 1, 2].some(isatty);
 
 /**
- * Resolves when the process shall end; a second signal ends it on the spot. A hang-up concerns only
- * who has a terminal: Node undoes what `nohup` did, and the agent would end with the connection of
- * whoever started it, in all order, so that nobody starts it again.
+ * Resolves when the process should stop; a second signal exits at once. SIGHUP counts only with a
+ * terminal. Node resets what `nohup` set, so the agent would otherwise exit cleanly with the login
+ * session, and nothing would restart it.
  */
 export function watchForEnd(parentPipe: boolean, hangsUp = hasTerminal()) {
   const { promise, resolve } = Promise.withResolvers<End>();
@@ -55,7 +55,7 @@ export function watchForEnd(parentPipe: boolean, hangsUp = hasTerminal()) {
       resolve({ reason: signal, exit: exitCodes.ok });
     });
   if (parentPipe) {
-    // Whoever started us holds the other end; the kernel closes it even after kill -9.
+    // The parent holds the other end, and the kernel closes it even after kill -9.
     process.stdin.on('close', () => resolve({ reason: 'parent ended', exit: exitCodes.ok }));
     process.stdin.on('error', () => resolve({ reason: 'parent ended', exit: exitCodes.ok }));
     process.stdin.resume();
@@ -72,10 +72,10 @@ export function watchForEnd(parentPipe: boolean, hangsUp = hasTerminal()) {
         exit: exitCodes.ok,
         starts,
       }),
-    // Whoever wants it to end meanwhile means it.
+    // A stop signal cancels the restart.
     follows: () => isAnew && signals === 0,
   };
-  /** What the agent tells by itself. */
+  /** The ways in which the agent itself asks to stop. */
   const hooks = {
     storeReturn: process.execve ? storeReturn : null,
     onFatal: (error: Error): void => resolve({ reason: error.message, exit: exitCodes.failure }),
@@ -86,7 +86,7 @@ export function watchForEnd(parentPipe: boolean, hangsUp = hasTerminal()) {
   return { ended: promise, hooks };
 }
 
-/** This process runs the agent anew in place, under the same id. */
+/** Re-executes the agent in place, under the same pid. */
 function startAnew(words: readonly string[], io: Io, starts: number): number {
   const { env, execPath, execArgv, argv } = process;
   const command = [execPath, ...execArgv, argv[1] ?? '', ...words];
@@ -96,7 +96,7 @@ function startAnew(words: readonly string[], io: Io, starts: number): number {
   return exitCodes.ok;
 }
 
-/** The command line that starts this agent again: one that runs since its `join` has joined. */
+/** The command line for a restart. An agent that was started by `join` restarts as `agent`. */
 export function startAgainBy(words: readonly string[], options: Options): string[] {
   if (words[0] !== 'join') return [...words];
   return [
@@ -105,11 +105,11 @@ export function startAgainBy(words: readonly string[], options: Options): string
   ];
 }
 
-/** What `reportError` ends the process with decides whether a service starts it again. */
+/** The exit code for the error decides whether systemd restarts the agent. */
 const startsAgain = (error: unknown): boolean =>
   isStartedAgain(exitCodeOf(asAgentError(error).code));
 
-/** The folder goes over to the new epoch, then this process runs the agent anew in place. */
+/** Converts the data folder to the new epoch, then restarts the agent in place. */
 async function beginEpoch(
   data: string,
   order: EpochOrder,
@@ -127,12 +127,12 @@ function configOf({ config: file, parentPipe: _, ...flags }: Options, { env }: I
   return loadConfig({
     file: typeof file === 'string' ? file : null,
     env,
-    // Nobody asked for this start: it makes no new cluster where the folder was emptied meanwhile.
+    // A self-restart must not create a new cluster if the folder was emptied meanwhile.
     flags: startsBefore() > 0 ? { ...flags, startCluster: false } : flags,
   });
 }
 
-/** What is wrong with the options is told here, and not in the service's log. */
+/** Validates the options now, so that errors appear here and not in the service's log. */
 async function installAgent(options: Options, io: Io): Promise<number> {
   const { data, nodeId, startCluster } = configOf(options, io);
   if (startCluster)
@@ -186,7 +186,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   }, stopMsMax).unref();
   await agent.stop(end.reason);
   await port.close();
-  // What follows, a new epoch for one, takes as long as it takes.
+  // What follows, such as a new epoch, has no time limit.
   clearTimeout(hangs);
   if (end.thrown) return reportError(end.thrown, io, false);
   const words = startAgainBy(process.argv.slice(2), options);
@@ -201,20 +201,23 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
 export function withAgentOptions(command: Command): Command {
   return command
     .option('--zone <zone>', 'failure zone, used to spread copies')
-    .option('--config <file>', 'YAML file with any of these and more')
-    .option('--data <folder>', 'folder for everything this node keeps (default: ~/.bellwether)')
-    .option('--http-host <address>', 'address of the status port (default: 127.0.0.1)')
-    .option('--http-port <port>', 'its port (default: 9099)')
-    .option('--open-probes', '/livez, /readyz, /leader and /metrics ask nobody for the token')
-    .option('--mesh-host <address>', 'address the mesh listens on (default: 0.0.0.0)')
-    .option('--mesh-port <port>', 'its port (default: 4101)')
-    .option('--peers <addresses>', 'where others listen: multiaddrs or host:port, with commas')
-    .option('--mdns', 'members on one LAN find each other also where all addresses are new')
+    .option('--config <file>', 'YAML configuration file')
+    .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
+    .option('--http-host <address>', 'listen address of the HTTP API (default: 127.0.0.1)')
+    .option('--http-port <port>', 'port of the HTTP API (default: 9099)')
+    .option('--open-probes', 'serve /livez, /readyz, /leader and /metrics without a token')
+    .option('--mesh-host <address>', 'listen address of the mesh (default: 0.0.0.0)')
+    .option('--mesh-port <port>', 'port of the mesh (default: 4101)')
+    .option(
+      '--peers <addresses>',
+      'addresses of other members: multiaddrs or host:port, comma-separated',
+    )
+    .option('--mdns', 'find members on the LAN by mDNS, even after all addresses changed')
     .option('--workers-may-lead <bool>', 'whether a worker leads when no master can')
     .option('--log-level <level>', 'trace, debug, info, warn, error or silent')
     .option(
       '--start-daemon [types]',
-      'runs daemons of this machine: ipfs (the default), or several with commas',
+      'manage local daemons: ipfs (the default), or a comma-separated list',
     )
     .option('--parent-pipe', 'stop when standard input closes (for programs that start agents)');
 }
@@ -222,20 +225,20 @@ export function withAgentOptions(command: Command): Command {
 export function addAgentCommand(program: Command, io: Io, exit: Run): void {
   const command = program
     .command('agent')
-    .description('runs one agent in the foreground')
-    .option('--role <role>', 'must be the role of its certificate (default: that role)')
+    .description('run an agent in the foreground')
+    .option('--role <role>', 'must match the role in the certificate (default: that role)')
     .option('--node-id <name>', 'name of this node (default: the one in its certificate)')
     .option('--network-key-file <file>', 'the key of the private network')
+    .option('--start-cluster', 'as a master with an empty data folder, create a new cluster first')
     .option(
-      '--start-cluster',
-      'join the mesh; as a master in an empty folder make a new cluster first, as init does',
-    )
-    .option('--service', 'install and start a systemd service instead of running here');
+      '--service',
+      'install and start a systemd service instead of running in the foreground',
+    );
   withAgentOptions(command).action(async ({ service, ...options }: Record<string, unknown>) => {
     const run = async () => (service === true ? installAgent(options, io) : runAgent(options, io));
     const code = await run().catch((thrown) => reportError(thrown, io, false));
     exit(code);
-    // Threads and sockets of a library may linger; everything that had to be written is.
+    // Library threads and sockets may linger; all data has been written.
     setImmediate(() => process.exit(code));
   });
 }

@@ -1,4 +1,4 @@
-/** Commands about the authority's key: which ones count, another one, the end of former ones. */
+/** The `authority` commands: list, rotate and retire the CA's keys. */
 import type { Command } from 'commander';
 import type { AuthorityReport, AuthorityRetired, AuthorityRotated } from '../../node/trust/api.ts';
 import type { Act } from '../command.ts';
@@ -15,7 +15,7 @@ function page({ authorities, members, statementsIgnored }: AuthorityReport): str
   const ignored =
     statementsIgnored === 0
       ? ''
-      : `\n${statementsIgnored} statements in the log are not signed by it and count for nothing\n`;
+      : `\n${statementsIgnored} statements in the log lack a valid signature and are ignored\n`;
   return (
     `${tableOf(['AUTHORITY', 'STATE'], keys)}\n` +
     `${tableOf(['MEMBER', 'ROLE', 'CERTIFIED BY', 'FOLLOWED'], rows)}${ignored}`
@@ -23,26 +23,28 @@ function page({ authorities, members, statementsIgnored }: AuthorityReport): str
 }
 
 export function addAuthorityCommands(program: Command, act: Act): void {
-  const authority = program.command('authority').description('the key that certifies members');
+  const authority = program
+    .command('authority')
+    .description('manage the keys of the certificate authority (CA)');
   authority
     .command('ls')
-    .description('which keys count, and by which one each member is certified')
+    .description('list the CA keys, and which one certified each member')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const report = await client.call<AuthorityReport>('GET', '/v1/authority');
-        tell(report, () => page(report));
+        print(report, () => page(report));
       }),
     );
   authority
     .command('rotate')
-    .description('makes a new key that signs from here on; former ones let nobody in any more')
+    .description('create a new signing key; older keys can no longer admit machines')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const done = await client.call<AuthorityRotated>('POST', '/v1/authority/rotate');
         const { fingerprint, was, heldBy, waiting, tokensEnded } = done;
         const later = waiting.length === 0 ? '' : `; not linked: ${waiting.join(', ')}`;
         const tokens = tokensEnded === 0 ? '' : `${tokensEnded} open join tokens ended with it\n`;
-        tell(
+        print(
           done,
           () =>
             `${fingerprint} follows ${was} and is held by ${heldBy.join(', ')}${later}\n${tokens}` +
@@ -52,15 +54,18 @@ export function addAuthorityCommands(program: Command, act: Act): void {
     );
   authority
     .command('retire')
-    .description('former keys count no more: nor do certificates signed by them')
-    .option('--force', 'also where members have no certificate of the new one yet')
+    .description('stop accepting older keys and the certificates that they signed')
+    .option('--force', 'retire even if some members have no certificate from the new key')
     .action(
-      act(async ({ client, options, tell }) => {
+      act(async ({ client, options, print }) => {
         const json = { force: options.force === true };
         const done = await client.call<AuthorityRetired>('POST', '/v1/authority/retire', { json });
         const { fingerprint, retired, behind } = done;
         const late = behind.length === 0 ? '' : `to ask for a certificate: ${behind.join(', ')}\n`;
-        tell(done, () => `${retired.join(', ')} counts no more, ${fingerprint} does\n${late}`);
+        print(
+          done,
+          () => `${retired.join(', ')} is retired; ${fingerprint} is the CA key\n${late}`,
+        );
       }),
     );
 }

@@ -1,6 +1,6 @@
 /**
- * `backup` and `restore`. A backup counts as made when it was read back from the disk: until then
- * it has another name. Verifying and restoring need no agent; their code is loaded when asked for.
+ * The `backup` and `restore` commands. A backup gets its name only after it has been read back from
+ * the disk. Verifying and restoring need no agent, and their code is loaded on demand.
  */
 import { lstatSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
@@ -10,7 +10,7 @@ import type { BackupInfo, ReadBackup, Restored } from '../../operations/recovery
 import { syncPath } from '../../system/durable-file.ts';
 import { intoFile, writeAtomically } from '../atomic-output.ts';
 import type { Run } from '../command.ts';
-import { clientOf, told, withConnection } from '../connection.ts';
+import { clientOf, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
@@ -24,7 +24,7 @@ function missingText({ pinsMissing }: BackupInfo): string {
   return `NOT in it: the blocks of ${count} pins: ${first.join(', ')}${more}\n`;
 }
 
-function factsText(facts: BackupInfo): string {
+function backupText(facts: BackupInfo): string {
   const { createdAt, clusterId, epochNumber, epoch, index, pins, members } = facts;
   const whole = facts.linearizable
     ? ''
@@ -42,7 +42,7 @@ function factsText(facts: BackupInfo): string {
 
 type Options = Readonly<Record<string, unknown>> & { readonly json?: boolean };
 
-/** The path to write to. Whatever else has that name would be replaced by the backup. */
+/** The path to write to. It must be a regular file or absent, since the backup replaces it. */
 function targetOf(file: string): string {
   const path = resolve(file);
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory())
@@ -59,7 +59,7 @@ function targetOf(file: string): string {
   );
 }
 
-/** What a backup lacks that an earlier one may have; null: nothing. */
+/** What the backup lacks that an earlier one may have, or null. */
 function lackOf({ pinsMissing, linearizable }: BackupInfo): string | null {
   const { count } = pinsMissing ?? { count: 0 };
   if (count > 0) return `no member had all blocks of ${count} pins; the rest is in it`;
@@ -71,7 +71,7 @@ async function hasMore(earlier: string, { facts, missing }: ReadBackup): Promise
   if ((statSync(earlier, { throwIfNoEntry: false })?.size ?? 0) === 0) return false;
   const { readBackup } = await loadRestore();
   const before = await readBackup(earlier).catch(() => null);
-  if (before === null) return true; // whatever it is, it is not this one's to replace
+  if (before === null) return true; // an unreadable file is not overwritten
   const { epoch, index } = before.facts;
   const isContained = epoch === facts.epoch && index <= facts.index;
   if (!facts.linearizable && !isContained) return true;
@@ -92,14 +92,14 @@ async function makeBackup(file: string, options: Options, io: Io) {
     const made = await readBackup(draft);
     const { facts } = made;
     const lacks = lackOf(facts);
-    // The earlier one stays: it may be the only place where that still is.
+    // Keep the earlier backup: it may hold the only copy of what is missing.
     const isBeside = lacks !== null && (await hasMore(path, made));
     const to = isBeside ? `${path}.incomplete` : path;
     await rename(draft, to);
     await syncPath(dirname(to));
     return {
       value: { file: to, ...facts },
-      text: `${to} was read back whole\n${factsText(facts)}`,
+      text: `${to} was read back whole\n${backupText(facts)}`,
       lacks: isBeside ? `${lacks}. ${path} stays as it was` : lacks,
     };
   };
@@ -113,7 +113,7 @@ async function makeBackup(file: string, options: Options, io: Io) {
 async function verify(file: string) {
   const { verifyBackup } = await loadRestore();
   const facts = await verifyBackup(resolve(file));
-  return { value: { file, ...facts }, text: `${file} is whole\n${factsText(facts)}` };
+  return { value: { file, ...facts }, text: `${file} is whole\n${backupText(facts)}` };
 }
 
 function keptText({ count, until }: Restored['pinsKept']): string {
@@ -135,7 +135,7 @@ async function restore(file: string, options: Options) {
   });
   const text =
     `${made.data} holds the first master of a new cluster and was read back whole\n` +
-    `${factsText(made)}\nnew cluster ${made.newClusterId}, epoch 1 (${made.newEpoch})\n` +
+    `${backupText(made)}\nnew cluster ${made.newClusterId}, epoch 1 (${made.newEpoch})\n` +
     keptText(made.pinsKept) +
     `start it: ${programText()} agent --role master --node-id ${made.name} --data ${made.data}\n` +
     'The others join it anew, with their blocks after `repair --as-new-node --force` on each; ' +
@@ -146,10 +146,13 @@ async function restore(file: string, options: Options) {
 export function addBackupCommands(program: Command, io: Io, exit: Run): void {
   const backup = program
     .command('backup')
-    .argument('<file>', 'where to, or `verify FILE` for one that exists')
+    .argument('<file>', 'file to write, or `verify` to check an existing backup')
     .argument('[other]', 'the file to verify')
-    .option('--with-blocks', 'also the blocks of all pins; that agent fetches what it lacks')
-    .description('a consistent backup of a running cluster, read back after it was written')
+    .option(
+      '--with-blocks',
+      'include the blocks of all pins; the agent fetches those that it lacks',
+    )
+    .description('write and verify a consistent backup of a running cluster')
     .action(async (file: string, other: string | undefined, options: Options) => {
       const work = async () => {
         if (file === 'verify' && other !== undefined) return verify(other);
@@ -160,7 +163,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
             'or verify FILE to read one back (./verify is a file of that name)',
         );
       };
-      await told(io, exit, options.json === true, work);
+      await runAndReport(io, exit, options.json === true, work);
     });
   withConnection(backup);
   program
@@ -168,13 +171,13 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
     .argument('<file>', 'a backup')
     .requiredOption(
       '--data <folder>',
-      'folder to make, an empty one, or one whose node gave up its key',
+      'a new or empty folder, or one reset by `repair --as-new-node`',
     )
     .option('--name <name>', 'name of the first master (default: the node that made the backup)')
-    .option('--no-blocks', 'leaves its blocks out, where the others have them or there is no room')
-    .option('--json', 'answer as JSON')
-    .description('makes the first master of a new cluster out of a backup')
+    .option('--no-blocks', 'skip the blocks, if other nodes have them or space is short')
+    .option('--json', 'print the result as JSON')
+    .description('create the first master of a new cluster from a backup')
     .action((file: string, options: Options) =>
-      told(io, exit, options.json === true, () => restore(file, options)),
+      runAndReport(io, exit, options.json === true, () => restore(file, options)),
     );
 }

@@ -1,6 +1,4 @@
-/**
- * `add` and `get`: files and folders in and out by streaming, with a progress bar on a terminal.
- */
+/** The `add` and `get` commands, which stream files and folders to and from an agent. */
 import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -13,10 +11,10 @@ import { createProgress } from '../progress.ts';
 import { clean, sizeOf } from '../table.ts';
 import { upload, waitForCopies } from '../upload.ts';
 
-/** `--wait` that doesn't say how long. */
+/** For `--wait` without a value. */
 const waitSecondsDefault = 3600;
 
-async function add({ client, io, args: [path = ''], options, tell }: Context): Promise<void> {
+async function add({ client, io, args: [path = ''], options, print }: Context): Promise<void> {
   const { wait = 0 } = options as { wait?: true | number };
   const seconds = wait === true ? waitSecondsDefault : wait;
   const tree = await treeOf(path);
@@ -28,7 +26,7 @@ async function add({ client, io, args: [path = ''], options, tell }: Context): P
     progress.end,
   );
   const pin = seconds > 0 ? await waitForCopies(client, added, seconds * 1000) : null;
-  tell({ ...added, verified: pin?.verified ?? null }, () => {
+  print({ ...added, verified: pin?.verified ?? null }, () => {
     const wanted = `${added.min} to ${added.max} copies`;
     const copies = pin ? `${pin.verified} copies verified` : `pinned for ${wanted}`;
     const what = `${added.files} files, ${sizeOf(added.bytes)}, ${copies}`;
@@ -48,11 +46,11 @@ function contentPath(what: string): { path: string; last: string } {
   return { path: path.join('/'), last: below.at(-1) ?? cid };
 }
 
-async function get({ client, io, args: [what = ''], options, tell }: Context): Promise<void> {
+async function get({ client, io, args: [what = ''], options, print }: Context): Promise<void> {
   const { path, last } = contentPath(what);
   const target = (options.output as string | undefined) ?? last;
   if (target !== '-' && existsSync(target))
-    throw new ExitError('failure', `${target} is there already; give another name with --output`);
+    throw new ExitError('failure', `${target} already exists; give another name with --output`);
   const { headers, body } = await client.open(path);
   if (target === '-') {
     await pipeline(body, process.stdout, { end: false });
@@ -70,27 +68,31 @@ async function get({ client, io, args: [what = ''], options, tell }: Context): P
     ? writeFolderWhole(target, Readable.from(body, { objectMode: false }), onBytes)
     : writeFileWhole(target, body, onBytes);
   await writing.finally(progress.end);
-  tell({ path: target, folder: isFolder, bytes }, () => `${target}  ${sizeOf(bytes)}\n`);
+  print({ path: target, folder: isFolder, bytes }, () => `${target}  ${sizeOf(bytes)}\n`);
 }
 
 export function addContentCommands(program: Command, act: Act): void {
   program
     .command('add')
-    .description('stores a file or a folder and pins it')
+    .description('store a file or folder and pin it')
     .argument('<path>')
     .option('--name <name>', 'name of the pin (default: the name of the file or folder)')
     .option(
       '--min <copies>',
-      'repair below this many (default: 2, or as the pin has it)',
+      'repair below this many (default: 2, or unchanged for an existing pin)',
       wholeNumber,
     )
-    .option('--max <copies>', 'copies to make (default: 3, or as the pin has it)', wholeNumber)
+    .option(
+      '--max <copies>',
+      'copies to make (default: 3, or unchanged for an existing pin)',
+      wholeNumber,
+    )
     .option('--wait [seconds]', 'wait until the minimum of copies is verified', wholeNumber)
     .action(act(add));
   program
     .command('get')
-    .description('gets a file or a folder back')
+    .description('download a file or folder')
     .argument('<cid>', 'CID, or CID/path')
-    .option('-o, --output <path>', 'where to; - writes to standard output (a folder as tar)')
+    .option('-o, --output <path>', 'output path; - writes to standard output (a folder as tar)')
     .action(act(get));
 }

@@ -1,6 +1,6 @@
 /**
- * Commands about the daemons of the agent's machine: how they stand, start, stop, restart, their
- * output, and whether they are healed. A start that did not come about ends with 1 and the reason.
+ * The `daemon` commands: state, start, stop, restart, logs and auto-healing of the daemons on the
+ * agent's machine. A failed start exits with code 1 and the reason.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -33,8 +33,8 @@ function waitsOf(view: DaemonView): string {
   return cooldownMsRemaining > 0 ? `next start in ${Math.ceil(cooldownMsRemaining / 1000)} s` : '';
 }
 
-/** What it said last, unless it has stopped answering. */
-const saysOf = ({ finding, checkError }: DaemonView): string | null =>
+/** The last probe's result, or its error if the daemon has stopped responding. */
+const detailOf = ({ finding, checkError }: DaemonView): string | null =>
   finding && (checkError ?? finding.detail);
 
 const daemonTable = (daemons: readonly DaemonView[]): string =>
@@ -48,7 +48,7 @@ const daemonTable = (daemons: readonly DaemonView[]): string =>
       each.pid === null ? '' : String(each.pid),
       each.mode === 'managed' ? String(each.restarts) : '',
       each.mode === 'managed' ? (each.autoHeal ? 'on' : 'off') : '',
-      waitingOf(each) ?? saysOf(each) ?? (waitsOf(each) || (each.checkError ?? '')),
+      waitingOf(each) ?? detailOf(each) ?? (waitsOf(each) || (each.checkError ?? '')),
     ]),
   );
 
@@ -92,29 +92,29 @@ async function followOutput({ client, io, args, json }: Context, from: Output): 
   }
 }
 
-const wishedFor = { start: 'running', restart: 'running', stop: 'stopped' } as const;
+const targetState = { start: 'running', restart: 'running', stop: 'stopped' } as const;
 
-function addAct(daemon: Command, act: Act, what: keyof typeof wishedFor, text: string): void {
+function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text: string): void {
   const command = daemon
     .command(what)
     .description(text)
     .argument('<daemon>', typeHelp)
-    .option('--timeout <seconds>', 'how long to wait until it came about', wholeNumber, 60);
-  if (what !== 'stop') command.option('--force', 'does not wait for a cool-down');
+    .option('--timeout <seconds>', 'how long to wait for the new state', wholeNumber, 60);
+  if (what !== 'stop') command.option('--force', 'skip the cool-down');
   command.action(
-    act(async ({ client, tell, args, options }) => {
+    act(async ({ client, print, args, options }) => {
       const json = {
         force: options.force === true,
         timeoutMs: (options.timeout as number) * 1000,
       };
       const view = await client.call<DaemonView>('POST', pathOf(args[0], `/${what}`), { json });
-      if (view.state !== wishedFor[what]) {
+      if (view.state !== targetState[what]) {
         const { lastFailure } = view;
         const failure = lastFailure && `${lastFailure.cause}, ${lastFailure.detail}`;
         const why = waitingOf(view) ?? failure;
         throw new ExitError('failure', `${view.title} is ${view.state}${why ? `: ${why}` : ''}`);
       }
-      tell(view, () => daemonText(view));
+      print(view, () => daemonText(view));
     }),
   );
 }
@@ -123,58 +123,58 @@ const list = (client: Client): Promise<{ daemons: DaemonView[] }> =>
   client.call('GET', '/v1/daemons');
 
 export function addDaemonCommands(program: Command, act: Act): void {
-  const daemon = program.command('daemon').description("the daemons on the agent's machine");
+  const daemon = program.command('daemon').description("manage the daemons on the agent's machine");
   daemon
     .command('ls')
-    .description('every kind of daemon and how it stands')
+    .description('list daemons and their state')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const { daemons } = await list(client);
-        tell(daemons, () => daemonTable(daemons));
+        print(daemons, () => daemonTable(daemons));
       }),
     );
   daemon
     .command('status')
-    .description('one daemon in detail, looked at now')
+    .description('probe one daemon and show its details')
     .argument('<daemon>', typeHelp)
     .action(
-      act(async ({ client, tell, args }) => {
+      act(async ({ client, print, args }) => {
         const query = { timeoutMs: 5000 };
         const view = await client.call<DaemonView>('GET', pathOf(args[0]), { query });
-        tell(view, () => daemonText(view));
+        print(view, () => daemonText(view));
       }),
     );
-  addAct(daemon, act, 'start', 'starts it, and waits until it is ready');
-  addAct(daemon, act, 'stop', 'stops it; it stays stopped until it is started again');
-  addAct(daemon, act, 'restart', 'stops it and starts it again');
+  addAct(daemon, act, 'start', 'start a daemon and wait until it is ready');
+  addAct(daemon, act, 'stop', 'stop a daemon until it is started again');
+  addAct(daemon, act, 'restart', 'restart a daemon');
   daemon
     .command('logs')
-    .description('what it printed last')
+    .description('show the latest output of a daemon')
     .argument('<daemon>', typeHelp)
-    .option('-n, --lines <count>', 'how many lines, at most 1000', wholeNumber, 100)
-    .option('-f, --follow', 'goes on with what it prints from now on')
+    .option('-n, --lines <count>', 'number of lines, at most 1000', wholeNumber, 100)
+    .option('-f, --follow', 'keep printing new output')
     .action(
       act(async (context) => {
-        const { client, tell, args, options } = context;
+        const { client, print, args, options } = context;
         const query = { lines: options.lines as number };
         const found = await client.call<Output>('GET', pathOf(args[0], '/logs'), { query });
         if (options.follow === true) await followOutput(context, found);
-        else tell(found, () => found.lines.map((line) => `${line}\n`).join(''));
+        else print(found, () => found.lines.map((line) => `${line}\n`).join(''));
       }),
     );
   daemon
     .command('heal')
-    .description('switches healing on or off; kept over restarts of the agent')
+    .description('turn automatic restarts on or off; the setting is persistent')
     .argument('<daemon>', typeHelp)
-    .argument('<on|off>', 'on: it is restarted when it fails')
+    .argument('<on|off>', 'on: restart the daemon when it fails')
     .action(
-      act(async ({ client, tell, args }) => {
+      act(async ({ client, print, args }) => {
         const [type, word] = args;
         if (word !== 'on' && word !== 'off')
           throw new ExitError('usage', `heal: got '${word}'. It takes on or off`);
         const json = { auto_heal: word === 'on' };
         const view = await client.call<DaemonView>('PUT', pathOf(type), { json });
-        tell(view, () => `${view.title}: healing is ${view.autoHeal ? 'on' : 'off'}\n`);
+        print(view, () => `${view.title}: healing is ${view.autoHeal ? 'on' : 'off'}\n`);
       }),
     );
 }

@@ -1,4 +1,4 @@
-/** `health [NODE]`: how every member is, or one of them with its reasons, machine and daemons. */
+/** The `health` command: the health of all members, or the details of one. */
 import type { Command } from 'commander';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -63,7 +63,7 @@ function oneText(member: Member): string {
   const { name, role, state, health, score, healthAgeMs, resources } = member;
   const lines = [
     `${name}, ${role}: ${health}${score === null ? '' : ` ${score}`}, ${state}; ` +
-      `told ${ageOf(healthAgeMs)} ago`,
+      `reported ${ageOf(healthAgeMs)} ago`,
   ];
   if (resources !== null) lines.push(machineText(resources));
   const tables: string[] = [];
@@ -95,9 +95,9 @@ function oneText(member: Member): string {
 export function addHealthCommand(program: Command, act: Act): void {
   program
     .command('health [node]')
-    .description('how every member is; with a name, that one with its reasons and its machine')
+    .description('show the health of all members, or the details of one')
     .action(
-      act(async ({ client, tell, args: [node] }) => {
+      act(async ({ client, print, args: [node] }) => {
         if (node === undefined) {
           const { members } = await client.call<{ members: Row[] }>('GET', '/v1/members');
           const rows = members.map(({ name, role, state, health, score, lastSeenMs }) => ({
@@ -108,13 +108,13 @@ export function addHealthCommand(program: Command, act: Act): void {
             score,
             lastSeenMs,
           }));
-          tell(rows, () => allText(rows));
+          print(rows, () => allText(rows));
           return;
         }
         const path = `/v1/members/${encodeURIComponent(node)}`;
         const member = await client.call<Member>('GET', path);
         if (member.name !== node) throw new ExitError('failure', 'another member answered');
-        tell(member, () => oneText(member));
+        print(member, () => oneText(member));
       }),
     );
 }

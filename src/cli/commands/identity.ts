@@ -1,6 +1,4 @@
-/**
- * Commands about who may be what: join tokens, roles and revocations. They ask a running master.
- */
+/** The `token`, `role` and `revoke` commands. They need a running master. */
 import { type Command, InvalidArgumentError } from 'commander';
 import type { RoleSet } from '../../node/trust/api.ts';
 import { roles } from '../../wire/member.ts';
@@ -35,32 +33,32 @@ function roleOf(text: string): string {
 }
 
 export function addIdentityCommands(program: Command, act: Act): void {
-  const token = program.command('token').description('one-time tokens that let a machine join');
+  const token = program.command('token').description('manage single-use join tokens');
   token
     .command('create')
-    .description('makes a token; the machine runs: bellwether join TOKEN')
+    .description('create a token for `bellwether join TOKEN`')
     .requiredOption('--role <role>', roles.join(', '), roleOf)
-    .option('--name <name>', 'the only name it may take (default: the machine chooses)')
-    .option('--zone <zone>', 'the failure zone it gets (default: the machine chooses)')
-    .option('--ttl <time>', 'how long it may be used, such as 15m, 1h or 2d', secondsOf, 3600)
+    .option('--name <name>', 'fix the name of the new node (default: it chooses)')
+    .option('--zone <zone>', 'fix its failure zone (default: it chooses)')
+    .option('--ttl <time>', 'how long the token is valid, such as 15m, 1h or 2d', secondsOf, 3600)
     .action(
-      act(async ({ client, io, options, tell }) => {
+      act(async ({ client, io, options, print }) => {
         const { role, name, zone, ttl } = options;
         const json = { role, name, zone, ttlSeconds: ttl };
         const made = await client.call<TokenRow & { token: string }>('POST', '/v1/tokens', {
           json,
         });
-        // The text alone on standard output, so that a script can take it as it is.
+        // Only the token goes to standard output, so that a script can capture it.
         io.err(`for one ${made.role}, once, until ${made.expiresAt}; on that machine:\n`);
         io.err(`  ${programText()} join TOKEN\n`);
-        tell(made, () => `${made.token}\n`);
+        print(made, () => `${made.token}\n`);
       }),
     );
   token
     .command('ls')
-    .description('the tokens that were made, and which are used')
+    .description('list tokens and their state')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const { tokens } = await client.call<{ tokens: TokenRow[] }>('GET', '/v1/tokens');
         const rows = tokens.map((row) => [
           row.id,
@@ -72,39 +70,39 @@ export function addIdentityCommands(program: Command, act: Act): void {
           row.usedBy ?? '',
         ]);
         const head = ['ID', 'ROLE', 'NAME', 'ZONE', 'STATE', 'EXPIRES', 'USED BY'];
-        tell(tokens, () => tableOf(head, rows));
+        print(tokens, () => tableOf(head, rows));
       }),
     );
   program
     .command('role')
-    .description('roles of members')
+    .description('manage the roles of members')
     .command('set')
-    .description('certifies a member in another role, in place')
+    .description('change the role of a member without rejoining')
     .argument('<name>', 'the member')
     .argument('<role>', roles.join(', '), roleOf)
-    .option('--zone <zone>', 'its failure zone from now on (default: as it is)')
+    .option('--zone <zone>', 'its new failure zone (default: unchanged)')
     .action(
-      act(async ({ client, args: [name = '', role = ''], options: { zone }, tell }) => {
+      act(async ({ client, args: [name = '', role = ''], options: { zone }, print }) => {
         const path = `/v1/members/${encodeURIComponent(name)}/role`;
         const done = await client.call<RoleSet>('POST', path, { json: { role, zone } });
-        const led = done.handedOver ? ', and gave the lead away first' : '';
+        const led = done.handedOver ? ', and transferred leadership first' : '';
         const was = done.was === done.role ? 'as before' : `now, it was a ${done.was}${led}`;
         const now = done.changed ? was : 'already';
-        tell(done, () => `${done.name} is a ${done.role} ${now}, in zone ${done.zone}\n`);
+        print(done, () => `${done.name} is a ${done.role} ${now}, in zone ${done.zone}\n`);
       }),
     );
   program
     .command('revoke')
-    .description('forgets a member and refuses its key for good')
-    .argument('<name>', 'the member, or its peer id; also one that is none any more')
-    .option('--reason <text>', 'kept with it')
+    .description('remove a member and refuse its key permanently')
+    .argument('<name>', 'name or peer id of a current or former member')
+    .option('--reason <text>', 'reason to record')
     .action(
-      act(async ({ client, args: [name = ''], options, tell }) => {
+      act(async ({ client, args: [name = ''], options, print }) => {
         const path = `/v1/members/${encodeURIComponent(name)}/revoke`;
         const done = await client.call<{ revoked: string; peerId: string }>('POST', path, {
           json: { reason: options.reason },
         });
-        tell(done, () => `${done.revoked} (${done.peerId}) is out, and its key is refused\n`);
+        print(done, () => `${done.revoked} (${done.peerId}) is removed, and its key is refused\n`);
       }),
     );
 }

@@ -1,6 +1,7 @@
 /**
- * `init` and `join`: a data folder with a certificate, as the first master of a new cluster or by a
- * token; `join` then runs the agent, in the foreground or as a service.
+ * The `init` and `join` commands. Both create a data folder with a certificate: `init` for the
+ * first master of a new cluster, `join` by a token. `join` then runs the agent, in the foreground
+ * or as a service.
  */
 import type { Command } from 'commander';
 import { AgentError } from '../../base/error.ts';
@@ -62,9 +63,9 @@ interface Start {
 }
 
 /**
- * What the agent will run with, judged before the token is used: that counts once. The role is the
- * token's; name and zone are those of the last try where nobody says otherwise. In a folder that
- * has joined all three are the certificate's, whose role may be another one by now.
+ * Validates the agent's configuration before the single-use token is spent. The role comes from the
+ * token; name and zone default to those of the last attempt. In a folder that has already joined,
+ * all three come from the certificate.
  */
 async function startFor(
   token: string,
@@ -108,8 +109,8 @@ async function joinBy(token: string, config: Config, json: boolean, io: Io): Pro
   }
 }
 
-/** A container repeats its command at every start, and so does a unit that somebody wrote. */
-function tellJoined(name: string, token: string, config: Config, json: boolean, io: Io): void {
+/** `join` is idempotent, because containers and units repeat their command at every start. */
+function reportJoined(name: string, token: string, config: Config, json: boolean, io: Io): void {
   const { clusterId } = decodeJoinToken(token);
   const { role, zone, data } = config;
   const joined = { ok: true, name, role, zone, clusterId, data, joinedBefore: true };
@@ -128,8 +129,8 @@ async function joinAndStart(
   const { config, joined } = await startFor(token, wanted, rest, io);
   const { data } = config;
   if (service === true) checkService('join');
-  if (joined !== null) tellJoined(joined, token, config, json, io);
-  // The name is the certificate's from here on, whatever a variable or a file says.
+  if (joined !== null) reportJoined(joined, token, config, json, io);
+  // From here on the certificate's name overrides the environment and the config file.
   const nodeId = joined ?? (await joinBy(token, config, json, io));
   const agent = { ...rest, data, nodeId };
   if (service === true) {
@@ -151,19 +152,19 @@ export function addJoinCommands(program: Command, io: Io, exit: Run): void {
       });
   program
     .command('init')
-    .description('makes a new cluster: its keys, and the folder of its first master')
+    .description('create a cluster: its keys and the data folder of its first master')
     .option('--name <name>', 'name of this node (default: the host name)')
     .option('--zone <zone>', 'failure zone (default: default)')
-    .option('--data <folder>', 'folder for everything this node keeps (default: ~/.bellwether)')
-    .option('--json', 'answer as JSON')
+    .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
+    .option('--json', 'print the result as JSON')
     .action((options: FolderOptions) => ended(init(options, io), options.json === true));
   const command = program
     .command('join <token>')
-    .description('joins a cluster by a token of `token create`, then runs the agent')
+    .description('join a cluster with a token from `token create`, then run the agent')
     .option('--name <name>', 'name of this node, if the token leaves it open')
     .option('--no-start', 'only join; start later with: bellwether agent')
-    .option('--service', 'install and start a systemd service instead of running here')
-    .option('--json', 'answer as JSON');
+    .option('--service', 'install and start a systemd service instead of running in the foreground')
+    .option('--json', 'print the result as JSON');
   withAgentOptions(command).action(
     (token: string, options: JoinOptions & Readonly<Record<string, unknown>>) =>
       ended(joinAndStart(token, options, io), options.json === true),

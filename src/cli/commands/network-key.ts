@@ -1,4 +1,4 @@
-/** Commands that rotate the private network's key and show who has followed. */
+/** The `network-key` commands: rotate the private network's key and show each member's progress. */
 import type { Command } from 'commander';
 import type { NetworkKeysState } from '../../operations/api.ts';
 import type { Act, Context } from '../command.ts';
@@ -29,39 +29,39 @@ function stateText({ keys, members, next }: NetworkKeysState): string {
   )}`;
 }
 
-/** One step, then how everything stands after it. */
-async function step({ client, options, tell }: Context, where: string): Promise<void> {
+/** Performs one step of the rotation and prints the resulting state. */
+async function step({ client, options, print }: Context, where: string): Promise<void> {
   const force = options.force === true ? { force: true } : {};
   const json = { owner: ownerOf(), ...force };
   const state = await client.call<NetworkKeysState>('POST', `${path}${where}`, { json });
-  tell(state, () => stateText(state));
+  print(state, () => stateText(state));
 }
 
 export function addNetworkKeyCommands(program: Command, act: Act): void {
   const group = program
     .command('network-key')
-    .description("the private network's key: rotated while everything runs");
+    .description("rotate the private network's key without downtime");
   group
     .command('ls')
-    .description('the keys by fingerprint, and which member has followed')
+    .description('list the keys, and which ones each member uses')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const state = await client.call<NetworkKeysState>('GET', path);
-        tell(state, () => stateText(state));
+        print(state, () => stateText(state));
       }),
     );
   group
     .command('rotate')
-    .description('adds a new key; it is sent as soon as every running member accepts it')
+    .description('add a new key; it is used once every running member accepts it')
     .action(act((context) => step(context, '')));
   group
     .command('switch')
-    .description('sends the added key now; the leader does so by itself unless paused')
-    .option('--force', 'even though running members do not accept it yet')
+    .description('use the new key now; the leader does this automatically unless paused')
+    .option('--force', 'switch even if some running members do not accept it yet')
     .action(act((context) => step(context, '/switch')));
   group
     .command('retire')
-    .description('drops the older keys: whoever knows only those is refused')
-    .option('--force', 'even though members were not seen with the new key; they must join anew')
+    .description('drop the older keys; nodes that have only those are refused')
+    .option('--force', 'retire even if some members lack the new key; they must join again')
     .action(act((context) => step(context, '/retire')));
 }

@@ -1,6 +1,6 @@
 /**
- * Commands that maintain a running cluster: hand the lead over, drain, pause, leave, forget, and
- * ask first whether a node may stop. Each ends with 0 only if what was asked for has come about.
+ * The maintenance commands: `switchover`, `drain`, `pause`, `leave`, `forget` and `safe-to-stop`.
+ * Each exits with code 0 only if the requested state was reached.
  */
 import { hostname, userInfo } from 'node:os';
 import type { Command } from 'commander';
@@ -33,7 +33,7 @@ function userName(): string {
   }
 }
 
-/** Who asks, for the log: nothing checks it. */
+/** The user and host, recorded with the operation. It is not authenticated. */
 export const ownerOf = (): string => `${userName()}@${hostname()}`.slice(0, 128);
 
 const candidatesText = (candidates: readonly Candidate[]): string =>
@@ -47,7 +47,7 @@ const candidatesText = (candidates: readonly Candidate[]): string =>
     ]),
   );
 
-async function switchover({ client, options, tell }: Context): Promise<void> {
+async function switchover({ client, options, print }: Context): Promise<void> {
   const { to, dryRun = false } = options as { to?: string; dryRun?: boolean };
   const json = { ...(to === undefined ? {} : { to }), dryRun };
   type Refusal = { readonly detail: string; readonly candidates?: readonly Candidate[] };
@@ -59,11 +59,11 @@ async function switchover({ client, options, tell }: Context): Promise<void> {
   if (typeof answer.moved !== 'boolean')
     throw new ExitError(
       'conflict',
-      `the lead did not move: ${answer.detail}\n${candidatesText(candidates)}`.trimEnd(),
+      `leadership was not transferred: ${answer.detail}\n${candidatesText(candidates)}`.trimEnd(),
     );
   if (dryRun)
-    tell(answer, () => `${from} would hand over to ${answer.to}\n${candidatesText(candidates)}`);
-  else tell(answer, () => `${answer.to} leads in term ${term}, after ${from}\n`);
+    print(answer, () => `${from} would hand over to ${answer.to}\n${candidatesText(candidates)}`);
+  else print(answer, () => `${answer.to} leads in term ${term}, after ${from}\n`);
 }
 
 interface Self {
@@ -81,7 +81,7 @@ const drainPath = (name: string): string => `/v1/drains/${encodeURIComponent(nam
 function drainText(state: DrainState): string {
   const { name, drained, leads, pinsAtRisk, allocated } = state;
   if (!state.draining) return `${name} is not draining\n`;
-  if (drained) return `${name} is drained: it leads nothing and nothing would be missed\n`;
+  if (drained) return `${name} is drained: it does not lead, and no pin depends on it\n`;
   const lead = leads ? 'still leads, ' : '';
   const relying =
     pinsAtRisk === null ? 'how many pins rely on it is not known' : `${pinsAtRisk} pins rely on it`;
@@ -95,7 +95,7 @@ function pauseText({ by, reason, until }: PauseState): string {
   return `${by} paused the cluster${why}: nothing is copied until somebody resumes${end}`;
 }
 
-/** Asks until the node is drained, the time that was given is over, or a pause is in the way. */
+/** Polls until the node is drained, the time is over, or a pause blocks the drain. */
 async function untilDrained(
   client: Client,
   begun: DrainState,
@@ -107,7 +107,7 @@ async function untilDrained(
   const { state, pause } = await askUntil(first, {
     ask: async (): Promise<ProgressReport> => {
       const now = await client.call<DrainState>('GET', drainPath(name));
-      // What would be missed is not copied while the cluster is paused; all else goes on.
+      // A pause blocks only the drain of a node whose copies are still needed.
       if ((now.pinsAtRisk ?? 0) === 0) return { state: now, pause: null };
       return {
         state: now,
@@ -124,20 +124,20 @@ async function untilDrained(
   throw new ExitError('not now', `not in time: ${drainText(state).trimEnd()}`);
 }
 
-async function drain({ client, args: [given], options, tell }: Context): Promise<void> {
+async function drain({ client, args: [given], options, print }: Context): Promise<void> {
   const name = given ?? (await selfOf(client)).name;
   const { reason = '', wait: waits } = options as { reason?: string; wait?: true | number };
   const limitMs = typeof waits === 'number' ? waits : drainMsDefault;
   const json = { owner: ownerOf(), reason };
   const begun = await client.call<DrainState>('PUT', drainPath(name), { json });
   const state = waits === undefined ? begun : await untilDrained(client, begun, limitMs);
-  tell(state, () => drainText(state));
+  print(state, () => drainText(state));
 }
 
-/** Tells the drain of a `leave` from one that a person wants whether or not the node leaves. */
+/** Marks a drain that `leave` started, as opposed to one that an operator requested. */
 const leaveReason = 'leaves';
 
-/** Drains the node; answers whether that was for leaving alone. */
+/** Drains the node, and returns whether the drain exists only for the leave. */
 async function drainToLeave(client: Client, name: string): Promise<boolean> {
   const before = await client.call<DrainState>('GET', drainPath(name));
   const json = { owner: ownerOf(), reason: leaveReason };
@@ -148,7 +148,7 @@ async function drainToLeave(client: Client, name: string): Promise<boolean> {
   return !before.draining || before.reason === leaveReason;
 }
 
-/** The node stays, so it works again; the refusal says how it stands now. */
+/** The leave was refused: undoes the drain, and adds the result to the error. */
 async function stay(client: Client, name: string, refusal: AgentError): Promise<AgentError> {
   const { code, message } = refusal;
   const stands = await client.call('DELETE', drainPath(name)).then(
@@ -164,10 +164,10 @@ const mayStop = (client: Client): Promise<SafeToStop> =>
 const untilSafe = async (ask: () => Promise<SafeToStop>, limitMs: number): Promise<SafeToStop> =>
   askUntil(await ask(), { ask, done: ({ safe }) => safe, limitMs });
 
-async function leave({ client, options, tell }: Context): Promise<void> {
+async function leave({ client, options, print }: Context): Promise<void> {
   const { drain: drains = false, force = false } = options as { drain?: boolean; force?: boolean };
   const { name, role } = await selfOf(client);
-  // A leecher takes no drain: what it stored before it became one is copied elsewhere anyway.
+  // A leecher cannot be drained; copies from an earlier role are moved automatically.
   if (drains && role === 'leecher') await untilSafe(() => mayStop(client), drainMsDefault);
   const undrains = drains && role !== 'leecher' && (await drainToLeave(client, name));
   const json = { force, owner: ownerOf() };
@@ -175,18 +175,18 @@ async function leave({ client, options, tell }: Context): Promise<void> {
     const refused = thrown instanceof AgentError && thrown.code !== 'outcome-unknown';
     throw undrains && refused ? await stay(client, name, thrown) : thrown;
   });
-  tell(done, () => `${name} has left the cluster; its agent ends\n`);
+  print(done, () => `${name} has left the cluster; its agent is stopping\n`);
 }
 
-async function pause({ client, options, tell }: Context): Promise<void> {
+async function pause({ client, options, print }: Context): Promise<void> {
   const { reason = '', for: forMs = null } = options as { reason?: string; for?: number };
   const json = { owner: ownerOf(), reason, forMs };
   const state = await client.call<PauseState>('PUT', '/v1/pause', { json });
   const until = state.until === null ? 'until somebody resumes' : `until ${state.until}`;
-  tell(state, () => `automatic actions are paused ${until}, by ${state.by}\n`);
+  print(state, () => `automatic actions are paused ${until}, by ${state.by}\n`);
 }
 
-const turnMsDefault = 60_000;
+const reservationMsDefault = 60_000;
 const waitMsDefault = 600_000;
 
 interface StopOptions {
@@ -195,14 +195,14 @@ interface StopOptions {
   readonly release?: true;
 }
 
-async function safeToStop({ client, options, tell }: Context): Promise<void> {
+async function safeToStop({ client, options, print }: Context): Promise<void> {
   const { reserve, wait: waits, release } = options as StopOptions;
   if (release) {
     const done = await client.call('DELETE', '/v1/safe-to-stop');
-    tell(done, () => 'the turn is given back: this node stays\n');
+    print(done, () => 'the stop reservation is released\n');
     return;
   }
-  const json = { forMs: typeof reserve === 'number' ? reserve : turnMsDefault };
+  const json = { forMs: typeof reserve === 'number' ? reserve : reservationMsDefault };
   const ask = (): Promise<SafeToStop> =>
     reserve === undefined
       ? mayStop(client)
@@ -214,49 +214,53 @@ async function safeToStop({ client, options, tell }: Context): Promise<void> {
       answer.reasons.map(({ code, detail }) => `${code}: ${detail}`).join('\n'),
     );
   const turn = `, and nobody else for ${json.forMs / 1000} s or until it is back`;
-  const hasTurn = reserve !== undefined && answer.reserved !== false;
-  tell(answer, () => `this node may stop${hasTurn ? turn : ''}\n`);
+  const isReserved = reserve !== undefined && answer.reserved !== false;
+  print(answer, () => `this node may stop${isReserved ? turn : ''}\n`);
 }
 
 function addMemberCommands(program: Command, act: Act): void {
   program
     .command('drain')
-    .description('empties a node: no lead, no new copies, its copies are made elsewhere')
+    .description('move leadership and copies away from a node')
     .argument('[name]', 'default: this node')
-    .option('--reason <text>')
-    .option('--wait [duration]', 'until nothing relies on it (default: at most 10m)', durationMs)
+    .option('--reason <text>', 'reason to record')
+    .option(
+      '--wait [duration]',
+      'wait until the node is drained (default: at most 10m)',
+      durationMs,
+    )
     .action(act(drain));
   program
     .command('undrain')
-    .description('ends a drain')
+    .description('cancel a drain')
     .argument('[name]', 'default: this node')
     .action(
-      act(async ({ client, args: [given], tell }) => {
+      act(async ({ client, args: [given], print }) => {
         const name = given ?? (await selfOf(client)).name;
         const state = await client.call<DrainState>('DELETE', drainPath(name));
-        tell(state, () => drainText(state));
+        print(state, () => drainText(state));
       }),
     );
   program
     .command('leave')
-    .description('this node stops being a member, and its agent ends')
-    .option('--drain', 'drain it first, and wait for that')
-    .option('--force', 'even where it would be missed')
+    .description('remove this node from the cluster and stop its agent')
+    .option('--drain', 'drain the node first')
+    .option('--force', 'leave even if quorum or copies depend on this node')
     .action(act(leave));
   program
     .command('forget')
-    .description('removes a member that is gone for good; one that is not trusted: revoke')
-    .argument('<name>')
-    .option('--force', 'even though it is alive, or the last that has the authority key')
+    .description('remove a member that is permanently gone (if it is untrusted, use revoke)')
+    .argument('<name>', 'the member')
+    .option('--force', 'remove it even if it is alive or holds the last CA key')
     .action(
-      act(async ({ client, args: [name = ''], options, tell }) => {
+      act(async ({ client, args: [name = ''], options, print }) => {
         const query = { owner: ownerOf(), force: options.force === true ? 'true' : 'false' };
         const path = `/v1/members/${encodeURIComponent(name)}`;
         const done = await client.call<{ peerId: string }>('DELETE', path, { query });
         const more =
           'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +
           `also, on a master: ${programText()} revoke ${done.peerId}`;
-        tell(done, () => `${name} is forgotten\n${more}\n`);
+        print(done, () => `${name} is forgotten\n${more}\n`);
       }),
     );
 }
@@ -264,35 +268,35 @@ function addMemberCommands(program: Command, act: Act): void {
 export function addOperationCommands(program: Command, act: Act): void {
   program
     .command('switchover')
-    .description('hands the lead over; ends with 0 only when the new leader confirms it')
-    .option('--to <name>', 'the member that shall lead (default: the best candidate)')
-    .option('--dry-run', 'only asks every candidate whether it could lead now')
+    .description('transfer leadership; exits with 0 only when the new leader confirms')
+    .option('--to <name>', 'the new leader (default: the best candidate)')
+    .option('--dry-run', 'only show which candidates could lead now')
     .action(act(switchover));
   addMemberCommands(program, act);
   program
     .command('pause')
-    .description('pauses every automatic action of the cluster; elections go on')
-    .option('--reason <text>')
-    .option('--for <duration>', 'such as 30m (default: until somebody resumes)', durationMs)
+    .description('pause all automatic actions of the cluster, except elections')
+    .option('--reason <text>', 'reason to record')
+    .option('--for <duration>', 'such as 30m (default: until resumed)', durationMs)
     .action(act(pause));
   program
     .command('resume')
-    .description('ends a pause')
+    .description('resume automatic actions')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const done = await client.call('DELETE', '/v1/pause');
-        tell(done, () => 'automatic actions go on\n');
+        print(done, () => 'automatic actions are resumed\n');
       }),
     );
   program
     .command('safe-to-stop')
-    .description('whether this node may stop now; ends with 9 and the reasons if not')
+    .description('check whether this node can stop safely; exits with 9 and the reasons if not')
     .option(
       '--reserve [duration]',
-      'and nobody else until this node is back (default: 1m)',
+      'reserve the stop, so that no other node stops meanwhile (default: 1m)',
       durationMs,
     )
-    .option('--wait [duration]', 'asks again until it may (default: at most 10m)', durationMs)
-    .option('--release', 'gives the turn back')
+    .option('--wait [duration]', 'wait until it is safe (default: at most 10m)', durationMs)
+    .option('--release', 'release the reservation')
     .action(act(safeToStop));
 }

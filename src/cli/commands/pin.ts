@@ -1,6 +1,4 @@
-/**
- * `pin add|rm|ls|status`: what is to be kept in how many copies, and where the copies are.
- */
+/** The `pin` commands: set each CID's replication policy and show where its copies are. */
 import type { Command } from 'commander';
 import type { PinReport } from '../../replication/pin-reports.ts';
 import type { Client } from '../client/client.ts';
@@ -17,14 +15,14 @@ interface Written {
 }
 
 const pageSize = 500;
-/** A copy that is older than this is told as old: nobody may have heard the leader for days. */
+/** A replica older than this causes a warning; the node may have been cut off for days. */
 const staleMsMax = 5000;
-/** Whoever made a pin waits no longer to hear more of it. */
+/** How long `pin add` waits for the pin's status. */
 const pinnedMsMax = 3000;
 
 const pinPath = (cid: string | undefined): string => `/v1/pins/${encodeURIComponent(cid ?? '')}`;
 
-/** An end after so many milliseconds, or never. The agent counts them: this clock may be wrong. */
+/** The expiry is sent as a duration, because this machine's clock may be wrong. */
 const endIn = (ms: number) => (Number.isFinite(ms) ? { expiresInMs: ms } : { expiresAt: null });
 
 const confirmation = ({ confirmMany }: Readonly<Record<string, unknown>>) => ({
@@ -48,7 +46,7 @@ const labelsText = ({ labels }: PinReport): string =>
     .map(([key, value]) => `${key}=${value}`)
     .join(', ');
 
-/** One pin with its copies; labels and an end only where there are any. */
+/** One pin with its copies; labels and expiry only if it has them. */
 export function pinText(pin: PinReport): string {
   const labels = labelsText(pin);
   const head =
@@ -67,7 +65,7 @@ export function pinText(pin: PinReport): string {
   return head + tableOf(['NODE', 'STATE', 'VERIFIED', 'DONE', 'REPORTED', 'LAST ERROR'], rows);
 }
 
-/** A line for each pin; columns for labels and ends only where a pin has any. */
+/** One row per pin; the label and expiry columns appear only when needed. */
 export function pinsText(pins: readonly PinReport[]): string {
   const columns: [string, (pin: PinReport) => string | null][] = [
     ['CID', ({ cid }) => cid],
@@ -85,7 +83,7 @@ export function pinsText(pins: readonly PinReport[]): string {
   );
 }
 
-/** The pin that was just written; null: this node can't tell of it so soon. */
+/** The pin that was just written; null if this node has not applied it in time. */
 async function pinAsWritten(client: Client, written: Written): Promise<PinReport | null> {
   const ask = () => pinSince(client, written);
   try {
@@ -93,20 +91,20 @@ async function pinAsWritten(client: Client, written: Written): Promise<PinReport
     const pin = await askUntil(await ask(), { ask, done, limitMs: pinnedMsMax });
     return pin === null || 'detail' in pin ? null : pin;
   } catch {
-    return null; // it is pinned all the same
+    return null; // the write itself succeeded
   }
 }
 
-/** What whoever pins may not expect: an end that somebody set before, and that nobody has it. */
+/** Notes what the user may not expect: an earlier expiry, or that no member has the content. */
 function surprisesText(pin: PinReport): string {
   const { expiresAt, verified } = pin;
-  const end = `it ends ${expiresAt} and is removed then; with --expire-in never it stays\n`;
+  const end = `the pin expires at ${expiresAt}; use --expire-in never to keep it\n`;
   const origin = 'members copy from each other, not from public IPFS';
   const none = `${copiesText(pin)} copies yet: ${origin}\n`;
   return (expiresAt === null ? '' : end) + (verified === 0 ? none : '');
 }
 
-/** Answers from a copy that may lack changes are told as such. */
+/** Warns when the answering node's replica may lack recent changes. */
 function warnIfStale({ io }: Context, ages: readonly (number | null)[]): void {
   const oldestMs = Math.max(...ages.map((ms) => ms ?? Number.POSITIVE_INFINITY));
   if (oldestMs <= staleMsMax) return;
@@ -121,7 +119,7 @@ interface Page {
 }
 
 async function list(context: Context): Promise<void> {
-  const { client, tell } = context;
+  const { client, print } = context;
   const pins: PinReport[] = [];
   const ages: (number | null)[] = [];
   for (let after: string | undefined, more = true; more; ) {
@@ -132,23 +130,27 @@ async function list(context: Context): Promise<void> {
     after = page.next ?? undefined;
   }
   warnIfStale(context, ages);
-  tell(pins, () => pinsText(pins));
+  print(pins, () => pinsText(pins));
 }
 
 export function addPinCommands(program: Command, act: Act): void {
-  const pin = program.command('pin').description('what is kept, and in how many copies');
+  const pin = program.command('pin').description('manage pins and their replication');
   pin
     .command('add')
-    .description('pins a CID, or changes what is wanted of it')
+    .description('pin a CID, or change its policy')
     .argument('<cid>')
-    .option('--name <name>')
+    .option('--name <name>', 'name of the pin')
     .option('--min <copies>', 'repair below this many', wholeNumber)
     .option('--max <copies>', 'trim above this many', wholeNumber)
-    .option('--label <key=value>', 'replaces the labels; once for each', keyValue)
-    .option('--expire-in <duration>', 'ends then, such as 30d; never: stays', durationMsOrNever)
-    .option('--confirm-many', 'even though many pins were removed, and this one ends soon')
+    .option('--label <key=value>', 'replace the labels; repeat for each label', keyValue)
+    .option(
+      '--expire-in <duration>',
+      'expire after this time, such as 30d, or never',
+      durationMsOrNever,
+    )
+    .option('--confirm-many', 'confirm a short expiry after many recent removals')
     .action(
-      act(async ({ client, args: [cid], options, tell }) => {
+      act(async ({ client, args: [cid], options, print }) => {
         const { name, min, max, label: labels, expireIn } = options;
         const end = typeof expireIn === 'number' ? endIn(expireIn) : {};
         const done = await client.write<Written>('PUT', pinPath(cid), {
@@ -156,7 +158,7 @@ export function addPinCommands(program: Command, act: Act): void {
           json: { name, min, max, labels, ...end },
         });
         const now = await pinAsWritten(client, done);
-        tell({ ...done, expiresAt: now?.expiresAt, verified: now?.verified }, () => {
+        print({ ...done, expiresAt: now?.expiresAt, verified: now?.verified }, () => {
           const text = `pinned ${done.cid}, version ${done.version}\n`;
           return now === null ? text : text + surprisesText(now);
         });
@@ -164,28 +166,28 @@ export function addPinCommands(program: Command, act: Act): void {
     );
   pin
     .command('rm')
-    .description('unpins; the nodes delete the blocks after it')
+    .description('unpin a CID; the nodes then delete its blocks')
     .argument('<cid>')
-    .option('--confirm-many', 'even though many pins were removed within the hour')
+    .option('--confirm-many', 'confirm, although many pins were removed within the last hour')
     .action(
-      act(async ({ client, args: [cid], options, tell }) => {
+      act(async ({ client, args: [cid], options, print }) => {
         const query = confirmation(options);
         const done = await client.write<Written>('DELETE', pinPath(cid), { query });
-        tell(done, () => `unpinned ${done.cid}\n`);
+        print(done, () => `unpinned ${done.cid}\n`);
       }),
     );
-  pin.command('ls').description('every pin with its copies').action(act(list));
+  pin.command('ls').description('list pins and their copies').action(act(list));
   pin
     .command('status')
-    .description('one pin, node by node')
+    .description('show the copies of one pin, node by node')
     .argument('<cid>')
     .action(
       act(async (context) => {
-        const { client, args, tell } = context;
+        const { client, args, print } = context;
         const path = pinPath(args[0]);
         const report = await client.call<PinReport & Pick<Page, 'staleMs'>>('GET', path);
         warnIfStale(context, [report.staleMs]);
-        tell(report, () => pinText(report));
+        print(report, () => pinText(report));
       }),
     );
 }

@@ -1,7 +1,6 @@
 /**
- * The commands for the day when a majority is lost: `recover` against the running survivor, and
- * `rejoin` and `repair` on the data folder of a stopped node. They say what they will cost before
- * they do it.
+ * The commands for a lost quorum or a damaged store. `recover` calls a running survivor and shows
+ * what may be lost before it acts. `rejoin` and `repair` work on the data folder of a stopped node.
  */
 import { createInterface } from 'node:readline/promises';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -10,14 +9,14 @@ import { errorText } from '../../base/error.ts';
 import type { ForcedEpoch, RecoveryPlan } from '../../operations/recovery/api.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
-import { clientOf, told, withConnection } from '../connection.ts';
+import { clientOf, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
 
 /** How long the agent may take to stop and to lead in the new epoch. */
 const beginMsMax = 60_000;
-const lookMs = 200;
+const pollMs = 200;
 
 type Options = Readonly<Record<string, unknown>> & { readonly json?: boolean };
 
@@ -39,7 +38,7 @@ function planText(plan: RecoveryPlan): string {
   );
 }
 
-/** The old epoch's number, as it was given or as a person types it. */
+/** The old epoch's number, from the flag or from a prompt. */
 async function confirmed(plan: RecoveryPlan, options: Options, io: Io): Promise<number> {
   if (typeof options.yesOldEpoch === 'string') return Number(options.yesOldEpoch);
   io.err(`Type the number of the old epoch to begin a new one: `);
@@ -55,7 +54,7 @@ async function confirmed(plan: RecoveryPlan, options: Options, io: Io): Promise<
 /** Waits until the agent has come back and leads in the new epoch. */
 async function begun(client: Client, forced: ForcedEpoch): Promise<void> {
   const endMs = performance.now() + beginMsMax;
-  for (let last = 'nothing'; ; await wait(lookMs)) {
+  for (let last = 'nothing'; ; await wait(pollMs)) {
     try {
       const { cluster, election } = await client.call<{
         cluster: { epochId: string };
@@ -76,7 +75,7 @@ async function begun(client: Client, forced: ForcedEpoch): Promise<void> {
 
 async function recover(options: Options, io: Io) {
   if (options.forceNewEpoch !== true)
-    throw new ExitError('usage', 'recover: give --force-new-epoch; there is no other way');
+    throw new ExitError('usage', 'recover: --force-new-epoch is required');
   const client = clientOf(options, io);
   try {
     const plan = await client.call<RecoveryPlan>('GET', '/v1/recovery');
@@ -84,7 +83,7 @@ async function recover(options: Options, io: Io) {
     if (plan.quorum)
       throw new ExitError(
         'refused',
-        'a majority of the voters answers: they can decide, nothing is to be recovered',
+        'a majority of the voters answers, so there is nothing to recover',
       );
     const oldEpoch = await confirmed(plan, options, io);
     if (oldEpoch !== plan.epoch)
@@ -114,7 +113,7 @@ async function rejoin(options: Options) {
   return { value: done, text };
 }
 
-async function mend(options: Options) {
+async function repairStore(options: Options) {
   if (options.force === true && options.asNewNode !== true)
     throw new ExitError('usage', 'repair: --force goes with --as-new-node and does nothing else');
   const { repair } = await import('../../operations/recovery/repair.ts');
@@ -133,30 +132,39 @@ async function mend(options: Options) {
 export function addRecoveryCommands(program: Command, io: Io, exit: Run): void {
   const recoverCommand = program
     .command('recover')
-    .description('a new epoch with this node as its only voter, when a majority is lost for good')
-    .option('--force-new-epoch', 'what it does; it must be said')
-    .option('--yes-old-epoch <number>', 'confirms without asking: the number of the old epoch')
+    .description(
+      'start a new epoch with this node as the only voter, after quorum is lost for good',
+    )
+    .option('--force-new-epoch', 'required; confirms that a new epoch is to be forced')
+    .option('--yes-old-epoch <number>', 'skip the prompt by giving the number of the old epoch')
     .action((options: Options) =>
-      told(io, exit, options.json === true, () => recover(options, io)),
+      runAndReport(io, exit, options.json === true, () => recover(options, io)),
     );
   withConnection(recoverCommand);
   program
     .command('rejoin')
-    .description('gives up the old epoch of a stopped node: archives its log, keeps its blocks')
-    .requiredOption('--accept-epoch <id>', 'id of the epoch to join, as `status` there tells it')
+    .description('move a stopped node to a new epoch; archives its log and keeps its blocks')
+    .requiredOption(
+      '--accept-epoch <id>',
+      'id of the epoch to join, as `status` shows it on a node in that epoch',
+    )
     .requiredOption('--data <folder>', 'data folder of the stopped agent')
-    .option('--json', 'answer as JSON')
-    .action((options: Options) => told(io, exit, options.json === true, () => rejoin(options)));
+    .option('--json', 'print the result as JSON')
+    .action((options: Options) =>
+      runAndReport(io, exit, options.json === true, () => rejoin(options)),
+    );
   program
     .command('repair')
-    .description('mends the store of a stopped node as far as that is safe; keeps its blocks')
+    .description('repair the store of a stopped node where that is safe; keeps its blocks')
     .requiredOption('--data <folder>', 'data folder of the stopped agent')
     .option('--from <file>', 'a backup made by another member of this cluster')
     .option(
       '--as-new-node',
-      'where the log is lost, or the node has left: give up the key, to join anew',
+      'discard the identity to join again, if the log is lost or the node has left',
     )
-    .option('--force', 'with --as-new-node: also where nothing is wrong, to join another cluster')
-    .option('--json', 'answer as JSON')
-    .action((options: Options) => told(io, exit, options.json === true, () => mend(options)));
+    .option('--force', 'with --as-new-node: also reset a healthy node, to join another cluster')
+    .option('--json', 'print the result as JSON')
+    .action((options: Options) =>
+      runAndReport(io, exit, options.json === true, () => repairStore(options)),
+    );
 }

@@ -1,6 +1,4 @@
-/**
- * `index put|get|ls|rm|cas`: the entries of the shared index.
- */
+/** The `index` commands, which read and write entries of the shared index. */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { buffer as readBytes } from 'node:stream/consumers';
@@ -39,7 +37,7 @@ const typeHelp = `one of ${indexTypes.join(', ')}`;
 const valueHelp = 'a JSON object, @FILE, or - for standard input';
 const valueCharactersShown = 80;
 const waitMsDefault = 600_000;
-/** One request waits no longer: proxies between here and the agent end silent ones. */
+/** The limit of one long poll, since proxies close idle requests. */
 const requestMsMax = 30_000;
 
 const entryPath = (type: string | undefined, key: string | undefined): string =>
@@ -53,7 +51,7 @@ function contentOf(file: string): Buffer {
   }
 }
 
-/** The JSON as it was given: the agent judges what it can keep of it. */
+/** Returns the JSON text unchanged; the agent checks that it can store it exactly. */
 async function valueFrom(given = ''): Promise<string> {
   const bytes =
     given === '-'
@@ -72,7 +70,7 @@ async function valueFrom(given = ''): Promise<string> {
   return text;
 }
 
-async function put({ client, args, tell }: Context, given: string | undefined, version?: string) {
+async function put({ client, args, print }: Context, given: string | undefined, version?: string) {
   const [type, key] = args;
   if (version !== undefined && !/^\d+$/.test(version))
     throw new ExitError('usage', `VERSION: got '${version}'. It takes a whole number from 0`);
@@ -80,7 +78,7 @@ async function put({ client, args, tell }: Context, given: string | undefined, v
     jsonText: await valueFrom(given),
     query: { expectedVersion: version },
   });
-  tell(done, () => `${done.key} is at version ${done.version}\n`);
+  print(done, () => `${done.key} is at version ${done.version}\n`);
 }
 
 const freshText = ({ appliedIndex, staleMs }: Fresh): string =>
@@ -92,14 +90,14 @@ const consistencyOf = (options: Context['options']): string | undefined =>
 type Answer = Fresh & (Entry | { readonly detail: string });
 type Read = (wait: { unlessVersion?: number; waitMs?: number }) => Promise<Answer>;
 
-/** Asks until the entry has another version than the known one; 0: until there is one. */
+/** Polls until the entry's version differs from `known`; with 0, until the entry exists. */
 async function otherThan(known: number, limitMs: number, read: Read): Promise<Answer> {
   const endMs = performance.now() + limitMs;
   const ask = () => {
     const leftMs = Math.max(1, Math.ceil(endMs - performance.now()));
     return read({ unlessVersion: known, waitMs: Math.min(leftMs, requestMsMax) });
   };
-  // An agent whose copy is behind the known version tells an older one.
+  // A lagging agent may return a version older than the known one.
   const isOther = (now: Answer): boolean =>
     now.appliedIndex >= known && ('detail' in now ? 0 : now.version) !== known;
   const last = await askUntil(await read({}), { ask, done: isOther, limitMs });
@@ -108,7 +106,7 @@ async function otherThan(known: number, limitMs: number, read: Read): Promise<An
   throw new ExitError('not now', text);
 }
 
-async function get({ client, args: [type, key], options, tell }: Context): Promise<void> {
+async function get({ client, args: [type, key], options, print }: Context): Promise<void> {
   const { unlessVersion, wait } = options as { unlessVersion?: number; wait?: true | number };
   const read: Read = (more) => {
     const query = { consistency: consistencyOf(options), ...more };
@@ -119,15 +117,15 @@ async function get({ client, args: [type, key], options, tell }: Context): Promi
   const entry = waits ? await otherThan(unlessVersion ?? 0, limitMs, read) : await read({});
   if ('detail' in entry) throw new AgentError('not-found', entry.detail);
   const value = () => JSON.stringify(entry.value, null, 2);
-  tell(entry, () => `${value()}\nversion ${entry.version} ${freshText(entry)}\n`);
+  print(entry, () => `${value()}\nversion ${entry.version} ${freshText(entry)}\n`);
 }
 
-async function list({ client, args: [type = ''], options, tell }: Context): Promise<void> {
+async function list({ client, args: [type = ''], options, print }: Context): Promise<void> {
   const { prefix, limit, after } = options as Record<string, string | undefined>;
   const query = { prefix, limit, after, consistency: consistencyOf(options) };
   const path = `/v1/index/${encodeURIComponent(type)}`;
   const page = await client.call<Page & Fresh>('GET', path, { query });
-  tell(page, () => {
+  print(page, () => {
     const rows = page.entries.map((entry) => [
       entry.key,
       entry.version,
@@ -139,10 +137,10 @@ async function list({ client, args: [type = ''], options, tell }: Context): Prom
 }
 
 export function addIndexCommands(program: Command, act: Act): void {
-  const index = program.command('index').description('the entries of the shared index');
+  const index = program.command('index').description('read and write the shared index');
   index
     .command('put')
-    .description('writes one entry')
+    .description('write an entry')
     .argument('<type>', typeHelp)
     .argument('<key>')
     .argument('<value>', valueHelp)
@@ -150,7 +148,7 @@ export function addIndexCommands(program: Command, act: Act): void {
   index
     .command('cas')
     .description(
-      'writes one entry if it is at VERSION (0: if it does not exist); ends with 4 if not',
+      'write an entry if it is at VERSION (0: if it does not exist); exits with 4 if not',
     )
     .argument('<type>', typeHelp)
     .argument('<key>')
@@ -159,37 +157,37 @@ export function addIndexCommands(program: Command, act: Act): void {
     .action(act((context) => put(context, context.args[3], context.args[2])));
   index
     .command('get')
-    .description('reads one entry; ends with 3 if it does not exist')
+    .description('read an entry; exits with 3 if it does not exist')
     .argument('<type>', typeHelp)
     .argument('<key>')
-    .option('--linearizable', 'see every write acknowledged before: asks the leader')
-    .option('--wait [duration]', 'until it exists (default: at most 10m)', durationMs)
+    .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
+    .option('--wait [duration]', 'wait until the entry exists (default: at most 10m)', durationMs)
     .option(
       '--unless-version <version>',
-      'waits until it has another version than this one; ends with 9 if that took too long',
+      'wait until the version differs from this one; exits with 9 on timeout',
       wholeNumber,
     )
     .action(act(get));
   index
     .command('ls')
-    .description('entries in the order of their keys')
+    .description('list entries in key order')
     .argument('<type>', typeHelp)
     .option('--prefix <text>', 'only keys that start with it')
-    .option('--limit <count>', 'at most so many, up to 1000', wholeNumber, 100)
-    .option('--after <key>', 'go on after this key')
-    .option('--linearizable', 'see every write acknowledged before: asks the leader')
+    .option('--limit <count>', 'maximum number of entries, up to 1000', wholeNumber, 100)
+    .option('--after <key>', 'continue after this key')
+    .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
     .action(act(list));
   index
     .command('rm')
-    .description('removes one entry; ends with 3 if it does not exist')
+    .description('remove an entry; exits with 3 if it does not exist')
     .argument('<type>', typeHelp)
     .argument('<key>')
     .option('--if-version <version>', 'only if it is at this version', wholeNumber)
     .action(
-      act(async ({ client, args: [type, key], options, tell }) => {
+      act(async ({ client, args: [type, key], options, print }) => {
         const query = { expectedVersion: options.ifVersion as number | undefined };
         const done = await client.write<Written>('DELETE', entryPath(type, key), { query });
-        tell(done, () => `removed ${done.key}\n`);
+        print(done, () => `removed ${done.key}\n`);
       }),
     );
 }

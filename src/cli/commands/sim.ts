@@ -1,7 +1,4 @@
-/**
- * `sim`: the simulator runs from a checkout, where its sources are; elsewhere the command says how
- * to get there.
- */
+/** The `sim` command. The simulator needs the sources, so it runs only from a checkout. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
@@ -21,8 +18,8 @@ function scriptNear(file: string): string | null {
 export function addSimCommand(program: Command, io: Io, exit: Run): void {
   program
     .command('sim')
-    .description('the simulator of elections and faults (in a checkout)')
-    .argument('[options...]', 'its own options, such as --seeds 100 or --list-bugs')
+    .description('run the simulator of elections and faults (needs a checkout)')
+    .argument('[options...]', 'simulator options, such as --seeds 100 or --list-bugs')
     .allowUnknownOption()
     .helpOption(false)
     .action(async (_: unknown, __: unknown, command: Command) => {

@@ -1,6 +1,4 @@
-/**
- * Commands that look: status, members, leader.
- */
+/** The `status`, `members` and `leader` commands. */
 import type { Command } from 'commander';
 import type { LeaderAnswer } from '../../node/replica/leadership.ts';
 import type { Client, Verb } from '../client/client.ts';
@@ -19,12 +17,12 @@ interface MemberRow {
   readonly lastSeenMs: number | null;
   readonly draining?: boolean;
   readonly flapping?: boolean;
-  /** No member any more. */
+  /** No longer a member. */
   readonly departed?: true;
   readonly alarms?: readonly string[];
 }
 
-/** The parts of the status page that a person sees; the page itself is in docs/status-api.md. */
+/** The fields of `/status` that are printed. Those that an older agent lacks are optional. */
 interface Page {
   readonly mode: 'normal' | 'degraded';
   readonly degradedReason: string | null;
@@ -57,7 +55,7 @@ interface Page {
     readonly failureTolerance: number;
   };
   readonly members: readonly MemberRow[];
-  /** Left or forgotten: no members any more. */
+  /** Former members, which left or were forgotten. */
   readonly departed?: readonly MemberRow[];
   readonly paused?: {
     readonly by: string;
@@ -76,7 +74,7 @@ interface Page {
   } | null;
 }
 
-/** The page calls a member that stopped on purpose `left`; here that word is for who is none. */
+/** `/status` calls a cleanly stopped member `left`; the table keeps that for former members. */
 const stateText = ({ state, departed, draining, flapping, alarms = [] }: MemberRow): string =>
   [
     state === 'left' && !departed ? 'stopped' : state,
@@ -109,7 +107,7 @@ function statusText(page: Page): string {
   const voters = election.voters.map(({ name }) => name).join(', ');
   const lines: [string, string][] = [
     ['node', `${node.name}, ${node.role}, ${election.state}, version ${node.version}`],
-    ['can lead', node.canLead ? 'yes' : `no: ${node.cannotLeadReason ?? 'no reason told'}`],
+    ['can lead', node.canLead ? 'yes' : `no: ${node.cannotLeadReason ?? 'no reason given'}`],
     ['cluster', `${cluster.name} ${cluster.id}`],
     ['epoch', `${cluster.epoch}, id ${cluster.epochId}`],
     ...cluster.strays.map(({ name, epoch, epochId }): [string, string] => [
@@ -128,7 +126,7 @@ function statusText(page: Page): string {
     lines.push(['warning', `${detail}; ${remedy}`]);
   if (page.paused) {
     const { by, reason, until } = page.paused;
-    lines.push(['paused', `by ${by}: ${reason || 'no reason told'}; until ${until ?? 'resumed'}`]);
+    lines.push(['paused', `by ${by}: ${reason || 'no reason given'}; until ${until ?? 'resumed'}`]);
   }
   if (replication) {
     const { pins, underReplicated, fetching, failed, bytesStored, bytesFree } = replication;
@@ -141,46 +139,46 @@ function statusText(page: Page): string {
   return `${told}\n${membersTable(page.members, election.leader?.name ?? null)}`;
 }
 
-/** Asks `/leader`, whose 503 is an answer too: who leads instead. */
+/** Calls `/leader`, whose 503 response names the leader when it is another node. */
 export const leaderNow = (client: Client): Promise<LeaderAnswer> =>
   client.call('GET' satisfies Verb, '/leader', { accept: [503] });
 
 const leaderText = ({ leader, term, acting }: LeaderAnswer): string =>
   `${leader?.name} (${leader?.role}) leads in term ${term}${acting ? ', and is this node' : ''}` +
-  `${leader?.statusUrl ? `; its status port there: ${leader.statusUrl}` : ''}\n`;
+  `${leader?.statusUrl ? `; its API is at ${leader.statusUrl}` : ''}\n`;
 
 export function addStatusCommands(program: Command, act: Act): void {
   program
     .command('status')
-    .description('what this agent knows: who leads, members, log, pins')
+    .description('show the leader, members, log and pins as this agent sees them')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const page = await client.call<Page>('GET', '/status');
-        tell(page, () => statusText(page));
+        print(page, () => statusText(page));
       }),
     );
   program
     .command('members')
-    .description('every member with role, state and status port')
+    .description('list members with role, state and API URL')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const page = await client.call<Page>('GET', '/status');
         const { members, departed = [], election } = page;
         const more = { departed: true, lastSeenMs: null, statusUrl: null } as const;
         const gone = departed.map((each) => ({ ...each, ...more }));
         const all = [...members, ...gone];
-        tell(all, () => membersTable(all, election.leader?.name ?? null));
+        print(all, () => membersTable(all, election.leader?.name ?? null));
       }),
     );
   program
     .command('leader')
-    .description('who leads; ends with 5 if nobody does')
+    .description('show the leader; exits with 5 if there is none')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const answer = await leaderNow(client);
         if (answer.leader === null)
-          throw new ExitError('no leader', `nobody leads: ${answer.reason ?? 'no reason told'}`);
-        tell(answer, () => leaderText(answer));
+          throw new ExitError('no leader', `nobody leads: ${answer.reason ?? 'no reason given'}`);
+        print(answer, () => leaderText(answer));
       }),
     );
 }

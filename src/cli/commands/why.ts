@@ -1,4 +1,4 @@
-/** `why leader`, `why election N`, `why-not NAME`: the stored ballots, counted again. */
+/** The `why` and `why-not` commands, which explain elections by recounting the stored ballots. */
 import type { Command } from 'commander';
 import type { ElectionReport, LeaderReport, TermReport, WhyNot } from '../../operations/api.ts';
 import type { Client } from '../client/client.ts';
@@ -55,16 +55,16 @@ function termText({ term, election, attempts, unheard }: TermReport, nameOf: Nam
 }
 
 export function addWhyCommands(program: Command, act: Act): void {
-  const why = program.command('why').description('why somebody leads, from the stored ballots');
+  const why = program.command('why').description('explain elections from the stored ballots');
   why
     .command('leader')
-    .description('how the leader of now was elected')
+    .description('show how the current leader was elected')
     .action(
-      act(async ({ client, tell }) => {
+      act(async ({ client, print }) => {
         const account = await client.call<LeaderReport>('GET', '/v1/why/leader');
         const nameOf = await namesOf(client);
         const { leader, term, election } = account;
-        tell(account, () =>
+        print(account, () =>
           election === null
             ? `${nameOf(leader)} leads in term ${term}; its ballot is not here (yet)\n`
             : electionText(election, nameOf),
@@ -73,29 +73,29 @@ export function addWhyCommands(program: Command, act: Act): void {
     );
   why
     .command('election')
-    .description('how the election of a term went')
+    .description('show the election of a term')
     .argument('<term>')
     .action(
-      act(async ({ client, args: [term = ''], tell }) => {
+      act(async ({ client, args: [term = ''], print }) => {
         const path = `/v1/why/elections/${encodeURIComponent(term)}`;
         const account = await client.call<TermReport>('GET', path);
         const nameOf = await namesOf(client);
-        tell(account, () => termText(account, nameOf));
+        print(account, () => termText(account, nameOf));
       }),
     );
   program
     .command('why-not')
-    .description('why a member does not lead: one code')
+    .description('show why a member is not the leader')
     .argument('<name>')
     .action(
-      act(async ({ client, args: [name = ''], tell }) => {
+      act(async ({ client, args: [name = ''], print }) => {
         const answer = await client.call<WhyNot>(
           'GET',
           `/v1/why/members/${encodeURIComponent(name)}`,
         );
         const nameOf = await namesOf(client);
         const { term, winner, code } = answer;
-        tell(answer, () => `${name}: ${code} (term ${term}, ${nameOf(winner)} leads)\n`);
+        print(answer, () => `${name}: ${code} (term ${term}, ${nameOf(winner)} leads)\n`);
       }),
     );
 }

@@ -1,7 +1,4 @@
-/**
- * `demo`: checks what the command line says, then runs five agents on this machine, either until
- * Ctrl-C or through a script that ends by itself.
- */
+/** The `demo` command. It runs five agents on this machine, until Ctrl-C or through a script. */
 import type { Command } from 'commander';
 import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
@@ -20,15 +17,12 @@ export interface DemoOptions {
 export function addDemoCommand(program: Command, io: Io, exit: Run): void {
   program
     .command('demo')
-    .description('five agents on this machine: two masters, two workers, one leecher')
+    .description('run five agents on this machine: two masters, two workers, one leecher')
     .option('--files <path>', 'file or folder to replicate', 'docs')
-    .option('--daemons', 'with real kubo and ipfs-cluster on every node')
+    .option('--daemons', 'run real kubo and ipfs-cluster on every node')
     .option('--keep <folder>', 'keep the data there for the next start')
-    .option(
-      '--script <name>',
-      "run a script instead of staying up; there are 'failover' and 'daemons'",
-    )
-    .option('--json', 'answer as JSON: the last line on standard output is one object')
+    .option('--script <name>', "run the 'failover' or 'daemons' script, then exit")
+    .option('--json', 'print one JSON object as the last line of standard output')
     .action(async (given: Record<string, string | boolean | undefined>) => {
       const options: DemoOptions = {
         files: String(given.files),

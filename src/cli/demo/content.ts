@@ -1,6 +1,6 @@
 /**
- * The files of a demo: what of PATH becomes which pin, when its copies are where they belong, and
- * whether what a node gives back is what was added, byte for byte.
+ * The demo's content: splits a path into pins, waits for their copies, and compares what a node
+ * returns with the original files.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync } from 'node:fs';
@@ -15,8 +15,8 @@ import { hasCopies, upload } from '../upload.ts';
 import type { LocalNode } from './local-cluster.ts';
 import { pinOf, until } from './wait.ts';
 
-/** A folder of at most so many entries is added entry by entry, so that one sees where each is. */
-const partsMax = 16;
+/** A folder with at most this many entries gets one pin per entry. */
+const partsMax = 32;
 
 export interface Part {
   readonly path: string;
@@ -63,7 +63,7 @@ export async function addParts(
 const settled = (pin: PinReport): boolean =>
   hasCopies(pin) && (pin.verified ?? 0) >= Math.min(pin.max, pin.allocations.length);
 
-/** Waits until each pin has its copies, as `enough` judges (default: all that were allocated). */
+/** Waits until `enough` holds for each pin (default: all allocated copies are verified). */
 export async function waitForPins(
   node: () => LocalNode,
   cids: readonly string[],

@@ -1,10 +1,10 @@
 /**
- * What a node of the demo is told about its daemons: kubo everywhere, on this machine alone; the
- * service on masters, a follower elsewhere. Ports are given, so that five nodes share one machine.
+ * The daemon configuration of a demo node: a local-only kubo on each, ipfs-cluster-service on
+ * masters, and a follower elsewhere. Ports are explicit, since five nodes share one machine.
  */
 import type { Role } from '../../wire/member.ts';
 
-/** Shorter than usual, for the sake of watching. */
+/** Shorter than the defaults, to keep the demo quick. */
 const timing = { coolDownMs: 20_000, unresponsiveMs: 5000, checkMs: 500 };
 
 export async function daemonConfig(
@@ -27,7 +27,7 @@ export async function daemonConfig(
           },
         }
       : {
-          // One follower wants its usual port, whoever else may be there.
+          // One follower asks for its default port, which another process may hold.
           ipfs_cluster_follow: {
             ...managed,
             ports: await ports(name === 'worker-1' ? ['cluster'] : ['api', 'cluster']),

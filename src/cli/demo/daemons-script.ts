@@ -1,7 +1,7 @@
 /**
- * `demo --script daemons`: real kubo and ipfs-cluster under five agents; each kind of daemon is
- * killed, one is frozen, an agent is killed and started again, and a foreign ipfs-cluster-service
- * stands on the follower's usual port all the while. One JSON object tells what was measured.
+ * `demo --script daemons`: five agents with real kubo and ipfs-cluster. It kills each kind of
+ * daemon, freezes one, and restarts an agent, while an unrelated ipfs-cluster-service holds the
+ * follower's default port. It prints the measurements as one JSON object.
  */
 
 import type { DaemonType, DaemonView } from '../../daemons/api.ts';
@@ -19,7 +19,7 @@ const copies = { min: 2, max: 3 };
 const healthyMsMax = 120_000;
 const syncMsMax = 120_000;
 const healMsMax = 120_000;
-const lookEveryMs = 25;
+const probeEveryMs = 25;
 
 const rounded = (ms: number): number => Math.round(ms);
 
@@ -52,7 +52,7 @@ const working = (node: LocalNode, type: DaemonType, isIt: (view: DaemonView) => 
       const daemon = await daemonOf(node, type);
       return daemon !== null && works(daemon) && isIt(daemon) ? daemon : null;
     },
-    lookEveryMs,
+    probeEveryMs,
   );
 
 const pidOf = ({ pid, type }: DaemonView): number => {
@@ -60,7 +60,7 @@ const pidOf = ({ pid, type }: DaemonView): number => {
   return pid;
 };
 
-/** kill -9 of one daemon: how long until the agent knew, and until it worked again. */
+/** Kills one daemon, and measures the time until the agent notices and until it is healthy. */
 async function killOne(node: LocalNode, type: DaemonType) {
   const before = await working(node, type, () => true);
   const atMs = performance.now();
@@ -72,7 +72,7 @@ async function killOne(node: LocalNode, type: DaemonType) {
       const now = await daemonOf(node, type);
       return now !== null && now.pid !== before.pid ? now : null;
     },
-    lookEveryMs,
+    probeEveryMs,
   );
   const noticedMs = rounded(performance.now() - atMs);
   const after = await working(node, type, ({ pid }) => pid !== before.pid);
@@ -83,7 +83,7 @@ async function killOne(node: LocalNode, type: DaemonType) {
   };
 }
 
-/** The second kill within the cool-down: how long its healing waited. */
+/** Kills it again within the cool-down, and measures how long the restart is delayed. */
 async function killAgain(node: LocalNode, type: DaemonType) {
   const before = await working(node, type, () => true);
   process.kill(pidOf(before), 'SIGKILL');
@@ -95,7 +95,7 @@ async function killAgain(node: LocalNode, type: DaemonType) {
       const now = await daemonOf(node, type);
       return now?.state === 'cooling-down' ? now : null;
     },
-    lookEveryMs,
+    probeEveryMs,
   );
   await working(node, type, ({ pid }) => pid !== before.pid);
   return {
@@ -104,7 +104,7 @@ async function killAgain(node: LocalNode, type: DaemonType) {
   };
 }
 
-/** SIGSTOP: it is there and says nothing. */
+/** Freezes a daemon with SIGSTOP, and measures detection and healing. */
 async function freeze(node: LocalNode, type: DaemonType) {
   const before = await working(node, type, () => true);
   const atMs = performance.now();
@@ -116,7 +116,7 @@ async function freeze(node: LocalNode, type: DaemonType) {
       const now = await daemonOf(node, type);
       return now !== null && (now.state === 'unresponsive' || now.pid !== before.pid) ? now : null;
     },
-    lookEveryMs,
+    probeEveryMs,
   );
   const unresponsiveMs = rounded(performance.now() - atMs);
   const after = await working(node, type, ({ pid }) => pid !== before.pid);
@@ -127,7 +127,7 @@ async function freeze(node: LocalNode, type: DaemonType) {
 const pidsOf = (daemons: readonly DaemonView[]): Record<string, number> =>
   Object.fromEntries(daemons.map((daemon) => [daemon.type, pidOf(daemon)]));
 
-/** kill -9 of an agent: its daemons go on, and the next one takes them over. */
+/** Kills an agent. Its daemons keep running, and the next agent adopts them. */
 async function adopt({ cluster }: Stage, node: LocalNode) {
   const pidsBefore = pidsOf(await allWork(node));
   await cluster.kill(node.name);
@@ -166,7 +166,7 @@ async function eventsOf(node: LocalNode): Promise<AgentEvent[]> {
   return page.events;
 }
 
-/** The foreign service: not taken for a follower, not ended, and ours works beside it. */
+/** The unrelated service must be neither mistaken for a follower nor stopped. */
 async function checkForeign(node: LocalNode, foreign: Foreign) {
   const follower = await working(node, 'ipfs_cluster_follow', () => true);
   return {
@@ -237,7 +237,7 @@ async function perform(
 
 type ScriptReport = Awaited<ReturnType<typeof perform>>;
 
-/** What the script claims; all of it has to hold. */
+/** The script's success conditions. */
 function holds({
   killed,
   cooldown,

@@ -1,6 +1,6 @@
 /**
- * The demo that stays up: five agents, the given files replicated, and a page that tells who leads,
- * what is where and what to try. It ends with Ctrl-C and leaves no process and no port behind.
+ * The interactive demo. It starts five agents, replicates the given files, and prints the leader,
+ * the copies and commands to try. Ctrl-C stops every process that it started.
  */
 
 import type { DaemonView } from '../../daemons/api.ts';
@@ -23,7 +23,7 @@ const replicatedMsMax = 120_000;
 
 function nodesText(stage: Stage, leader: string): string {
   return tableOf(
-    ['NODE', 'ROLE', 'LEADS', 'PID', 'STATUS PORT', 'DATA'],
+    ['NODE', 'ROLE', 'LEADS', 'PID', 'API URL', 'DATA'],
     stage.cluster.nodes.map((node) => [
       node.name,
       node.role,
@@ -43,7 +43,7 @@ const pinsText = (pins: readonly PinReport[]): string =>
 
 const daemonsText = ({ cluster }: Stage, seen: readonly (readonly DaemonView[])[]): string =>
   tableOf(
-    ['NODE', 'DAEMON', 'PID', 'API', 'WHAT IT SAYS'],
+    ['NODE', 'DAEMON', 'PID', 'API', 'DETAIL'],
     cluster.nodes.flatMap(({ name }, i) =>
       (seen[i] ?? []).map((one) => [name, one.type, one.pid, one.url, one.finding?.detail ?? '']),
     ),
@@ -51,7 +51,7 @@ const daemonsText = ({ cluster }: Stage, seen: readonly (readonly DaemonView[])[
 
 type Seen = Pick<LocalNode, 'statusUrl' | 'data' | 'pid'>;
 
-/** Each command names its agent: where it is typed BELLWETHER_URL may name another cluster. */
+/** Each command names its agent, since BELLWETHER_URL may point to another cluster. */
 export function tryText(
   { first, leader, leecher }: Readonly<Record<'first' | 'leader' | 'leecher', Seen>>,
   cid: string,
@@ -66,13 +66,13 @@ export function tryText(
     `  ${program} pin status ${cid}${url}`,
     `  ${program} get ${cid} -o back --url ${leecher.statusUrl}`,
     `  ${program} index put knowledge_graph hello '{"to":"world"}'${token}`,
-    `  ${program} switchover --to ${heir}${token}   # a master takes the lead back`,
+    `  ${program} switchover --to ${heir}${token}   # a master then takes over again`,
     `  kill -9 ${leader.pid()}   # the leader; then: ${program} leader --url ${leecher.statusUrl}`,
     '',
-    `Timing as usual, but for the sake of watching: hold ${demoTiming.holdMs / 1000} s, ` +
+    `Shorter waits than the defaults: hold ${demoTiming.holdMs / 1000} s, ` +
       `voter grace ${demoTiming.voterGraceMs / 1000} s, ` +
       `repair grace ${demoTiming.repairGraceMs / 1000} s.`,
-    'Ctrl-C ends all five.',
+    'Ctrl-C stops all five agents.',
     '',
   ].join('\n');
 }
@@ -111,7 +111,7 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
           io.out(`${name} (${role}) leads in term ${term}.\n\n${nodesText(stage, name)}\n`);
           const [first, leecher] = [cluster.node('master-1'), cluster.node('leecher-1')];
           const seen = { first, leader: cluster.node(name), leecher };
-          // Only a voter can take the lead, and which of the workers is one differs.
+          // Only a voter can lead, and which worker votes varies between runs.
           const voters = (await votersOf(seen.leader)) ?? [];
           const heir = voters.findLast((voter) => voter !== name) ?? 'master-2';
           io.out(`${pinsText(reports)}\n${tryText(seen, reports[0]?.cid ?? 'CID', heir)}`);

@@ -1,6 +1,7 @@
 /**
- * Somebody else's ipfs-cluster-service on this machine, untouched: made by its own `init`, with its
- * pinning API on the port where a follower usually answers. The demo starts it and ends it.
+ * An ipfs-cluster-service that stands for someone else's installation. It has its default
+ * configuration, so its pinning API holds the follower's default port. The demo starts and stops
+ * it.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +12,7 @@ import { run } from '../../system/run.ts';
 import { ExitError } from '../exit-code.ts';
 import { asked, until } from './wait.ts';
 
-/** Of its pinning API, as its own configuration says. */
+/** The default port of its pinning API. */
 export const foreignPort = 9097;
 const startMsMax = 60_000;
 

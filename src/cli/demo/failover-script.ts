@@ -1,6 +1,7 @@
 /**
- * `demo --script failover`: loses the leader, the next one, and a worker, and shows what stays true
- * meanwhile. One JSON object tells what was measured; its shape is part of the product's surface.
+ * `demo --script failover`: kills the leader, its successor and a worker under constant writes, and
+ * checks that nothing is lost. It prints the measurements as one JSON object, whose fields are
+ * public.
  */
 import { randomBytes } from 'node:crypto';
 import type { Client } from '../client/client.ts';
@@ -10,7 +11,7 @@ import { sizeOf } from '../table.ts';
 import type { DemoOptions } from './command.ts';
 import { addParts, type PinnedPart, partsOf, sameBack, waitForPins } from './content.ts';
 import {
-  createActs,
+  createScene,
   type Killed,
   killLeader,
   repairAfterLoss,
@@ -101,7 +102,7 @@ async function checkLeecher(
   };
 }
 
-/** The script on a flock that has a leader, whoever runs its agents. */
+/** Runs the script on a cluster that has a leader; the container testbed uses it too. */
 export async function performFailover(
   stage: Stage,
   parts: Awaited<ReturnType<typeof partsOf>>,
@@ -110,7 +111,7 @@ export async function performFailover(
   const { pins, told: replication } = await replicate(stage, parts);
   say(`${sizeOf(replication.bytes)} have ${replication.minReplicas} verified copies or more`);
   const writer = createWriter(stage.cluster.node('worker-1'), randomBytes(4).toString('hex'));
-  const scene = createActs(stage, { pins, copies, writer, say });
+  const scene = createScene(stage, { pins, copies, writer, say });
   writer.start();
   scene.watchLeecher();
   try {
@@ -152,7 +153,7 @@ export async function performFailover(
 
 type ScriptReport = Awaited<ReturnType<typeof performFailover>>;
 
-/** What the script claims; all of it has to hold. */
+/** The script's success conditions. */
 export function failoverHolds(told: ScriptReport): boolean {
   const { leaderBefore, leaderAfter, workerLed, takeover, writes, leecher } = told;
   return (

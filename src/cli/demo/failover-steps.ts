@@ -1,7 +1,7 @@
 /**
- * The acts of the fail-over script: kill the leader, let the first one take the lead back, lose a
- * worker for good. Before each kill the nodes that stay must suffice: voters without a failed one,
- * and enough verified copies among them.
+ * The steps of the failover script: kill the leader, let a master take over again, and lose a
+ * worker permanently. Before each kill, the remaining nodes must have a quorum and enough verified
+ * copies.
  */
 import { randomBytes } from 'node:crypto';
 import type { PinReport } from '../../replication/pin-reports.ts';
@@ -25,7 +25,7 @@ import type { Writer } from './writer.ts';
 const copiesMsMax = 45_000;
 const leaderMsMax = 15_000;
 const takeBackMsMax = 45_000;
-/** Asking more often would take the machine from the election that is measured. */
+/** Faster polling would take CPU from the election that is being measured. */
 const pollMs = 25;
 /** Small pins with exactly the minimum of copies: losing a node leaves some of them short. */
 const sparePins = 8;
@@ -50,7 +50,7 @@ export interface Scene {
   end(): Promise<void>;
 }
 
-export function createActs(
+export function createScene(
   stage: Stage,
   given: Pick<Scene, 'pins' | 'copies' | 'writer' | 'say'>,
 ): Scene {
@@ -87,9 +87,9 @@ const stayers = ({ stage }: Scene, victim: string): Set<string> =>
   );
 
 /**
- * Waits for `min` verified copies of every pin on the nodes that stay. Where only the copy on the
- * victim makes up the minimum, nothing would be repaired before the kill; then one more is asked
- * for until after it, as an operator would.
+ * Waits for `min` verified copies of every pin on the remaining nodes. If a pin needs the victim's
+ * copy for its minimum, nothing would repair it before the kill, so its minimum is raised by one
+ * until afterwards.
  */
 async function secureCopies(scene: Scene, leader: LocalNode, victim: string): Promise<string[]> {
   const raised: string[] = [];
@@ -120,8 +120,8 @@ const otherLeader = (scene: Scene, not: string): Promise<Leader> =>
   );
 
 /**
- * Rank decides who leads in the end: on a busy machine a worker may be elected although a master is
- * there, and gives way to it after the hold.
+ * Waits for a master to lead. On a busy machine a worker may win the election first, and the master
+ * takes over after the hold time.
  */
 async function highestRank({ stage }: Scene, first: Leader): Promise<Leader> {
   const hasMaster = stage.cluster.living().some(({ role }) => role === 'master');
@@ -163,12 +163,12 @@ export async function killLeader(scene: Scene, victim: Leader): Promise<Killed> 
   return killed;
 }
 
-/** Starts a master again and waits until it has taken the lead from the worker. */
+/** Restarts a master and waits until it has taken over from the worker. */
 export async function takeBack(scene: Scene, name: string, from: Leader) {
   const { cluster } = scene.stage;
   cluster.start(name);
   const leader = await until(
-    `${name} has the lead back`,
+    `${name} leads again`,
     takeBackMsMax,
     async () => {
       const now = await actingLeader(cluster);
@@ -183,7 +183,7 @@ export async function takeBack(scene: Scene, name: string, from: Leader) {
   );
   const longestWriteGapMs = scene.writer.longestGapMs(atMs - 1000, performance.now());
   scene.say(
-    `${name} took the lead from ${from.name} in term ${leader.term}; ` +
+    `${name} took over from ${from.name} in term ${leader.term}; ` +
       `longest gap between writes ${Math.round(longestWriteGapMs)} ms`,
   );
   return { leader, longestWriteGapMs };
@@ -207,7 +207,7 @@ async function addSpares(leader: LocalNode): Promise<string[]> {
   return cids;
 }
 
-/** Loses a node for good: how many pins it leaves short, and when all have their minimum again. */
+/** Kills a node permanently, and measures the repair of the pins that it leaves short. */
 export async function repairAfterLoss(scene: Scene, victim: string, leaderName: string) {
   const { cluster } = scene.stage;
   const leader = cluster.node(leaderName);

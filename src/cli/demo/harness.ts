@@ -1,7 +1,6 @@
 /**
- * What every way to run the demo has in common: find a place, start five agents, wait for a leader,
- * do the work, and end with nothing left behind, whether the work succeeded, failed or was
- * interrupted.
+ * The set-up and clean-up of every demo: prepare a workspace, start five agents, wait for a leader,
+ * run the work, and stop everything after success, failure or an interrupt.
  */
 import type { Role } from '../../wire/member.ts';
 import { ExitError } from '../exit-code.ts';
@@ -22,7 +21,7 @@ export interface Stage {
   /** From the start of the first process to the first leader that acts. */
   readonly electionMs: number;
   readonly leader: Leader;
-  /** Waits for the signal that asks us to end, which from here on is no failure. */
+  /** Waits for a stop signal, which from here on is not a failure. */
   readonly untilInterrupted: () => Promise<string>;
 }
 
@@ -62,8 +61,8 @@ function watchSignals(): { interrupted: Promise<string>; unwatch: () => void } {
 }
 
 /**
- * Starts all of them. Until the one that makes the cluster listens, the others have nobody to join
- * and only take its processor time, so a new cluster's founder goes first.
+ * Starts all agents. In a new cluster the founder starts first, since the others cannot join before
+ * it listens and would only compete for CPU.
  */
 async function startAll(
   cluster: LocalCluster,
@@ -79,20 +78,20 @@ async function startAll(
   for (const { name } of cluster.nodes) if (name !== founder) cluster.start(name);
 }
 
-/** Waits for the first leader; an agent that ends meanwhile ends the wait with its last words. */
+/** Waits for the first leader. If an agent exits meanwhile, throws with its last log line. */
 async function started(cluster: LocalCluster, lost: ReadonlyMap<string, string>): Promise<Leader> {
   return until('a leader', leaderMsMax, async () => {
     const [gone] = lost;
     if (gone)
       throw new ExitError(
         'failure',
-        `${gone[0]} ended (${gone[1]}): ${clean(cluster.node(gone[0]).lastWords())}`,
+        `${gone[0]} ended (${gone[1]}): ${clean(cluster.node(gone[0]).lastLogLine())}`,
       );
     return actingLeader(cluster);
   });
 }
 
-/** Runs `work` on a flock that has a leader and sees all its members. */
+/** Runs `work` on a cluster that has a leader and sees all its members. */
 export async function onStage<T>(
   options: StageOptions,
   io: Io,

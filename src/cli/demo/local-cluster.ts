@@ -1,6 +1,6 @@
 /**
- * Five agents as five processes of this machine. Whatever way the demo ends, they end: each watches
- * a pipe that the kernel closes with us. Only processes started here are ever signalled.
+ * Runs agents as child processes. Each watches a pipe that the kernel closes when this process
+ * exits, so none outlives the demo. Only processes started here are signalled.
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -31,8 +31,8 @@ export interface LocalNode extends NodePlan {
   client(): Client;
   pid(): number;
   alive(): boolean;
-  /** The end of what it logged, for a person to read. */
-  lastWords(): string;
+  /** The last line of its log. */
+  lastLogLine(): string;
 }
 
 export interface LocalCluster {
@@ -51,7 +51,7 @@ export interface LocalClusterOptions {
   /** The program to start agents with; this one. */
   readonly program: string;
   readonly plans: readonly NodePlan[];
-  /** Told when an agent ends that nobody here ended. */
+  /** Called when an agent exits unexpectedly. */
   readonly onLost: (name: string, how: string) => void;
 }
 
@@ -113,14 +113,14 @@ function createNode(plan: NodePlan, first: NodePlan, options: LocalClusterOption
       known ??= createClient(statusUrl, tokenIn(join(plan.data, tokenFileName)));
       return known;
     },
-    lastWords: () => readFileSync(log, 'utf8').trimEnd().split('\n').at(-1) ?? '',
+    lastLogLine: () => readFileSync(log, 'utf8').trimEnd().split('\n').at(-1) ?? '',
   };
   return {
     node,
     start() {
       const out = openSync(log, 'a');
       ending = false;
-      // A process group of its own: Ctrl-C reaches us alone, and we end them in order.
+      // A separate process group, so that Ctrl-C reaches only the demo, which stops them in order.
       child = execa(process.execPath, argumentsFor(plan, first, options), {
         // execa takes any descriptor, although its types name only the standard ones.
         stdio: ['pipe', out as 1, out as 2],
@@ -132,7 +132,7 @@ function createNode(plan: NodePlan, first: NodePlan, options: LocalClusterOption
       child.on('exit', (code, signal) => {
         if (!ending) options.onLost(plan.name, signal ?? `exit code ${code}`);
       });
-      // The agent may close its end first; that is how its death shows, nothing more.
+      // A broken pipe is expected once the agent has exited.
       child.stdin?.on('error', (error: Error) => {
         if (alive()) options.onLost(plan.name, error.message);
       });
@@ -165,7 +165,7 @@ function createNode(plan: NodePlan, first: NodePlan, options: LocalClusterOption
 
 export function createLocalCluster(options: LocalClusterOptions): LocalCluster {
   const [first] = options.plans;
-  if (!first) throw new ExitError('usage', 'a flock needs a node');
+  if (!first) throw new ExitError('usage', 'a cluster needs a node');
   const handles = new Map(
     options.plans.map((plan) => [plan.name, createNode(plan, first, options)] as const),
   );

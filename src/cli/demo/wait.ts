@@ -1,6 +1,6 @@
 /**
- * What the demo asks its agents and waits for. Every wait has a deadline and says what it waited
- * for; the agents are asked over HTTP only, as anybody could.
+ * The conditions that the demo waits for. Each wait has a deadline and names its condition when it
+ * fails. Agents are queried only through the public HTTP API.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { AgentError } from '../../base/error.ts';
@@ -19,7 +19,7 @@ export interface Leader {
   readonly term: number;
 }
 
-/** Asks until there is an answer other than null; `what` ends the sentence of the failure. */
+/** Polls until the result is not null; `what` names the condition in the error. */
 export async function until<T>(
   what: string,
   deadlineMs: number,
@@ -36,7 +36,7 @@ export async function until<T>(
   }
 }
 
-/** The answer of a node that may not be there (yet, or any more): null then. */
+/** Returns null if the node is down or refuses the request. */
 export async function asked<T>(ask: () => Promise<T>): Promise<T | null> {
   try {
     return await ask();
@@ -49,7 +49,7 @@ export async function asked<T>(ask: () => Promise<T>): Promise<T | null> {
 export const leaderOf = (node: LocalNode): Promise<LeaderAnswer | null> =>
   asked(() => node.client().call<LeaderAnswer>('GET', '/leader', { accept: [503] }));
 
-/** The node that leads and acts right now, as it says itself. */
+/** The node that reports itself as the acting leader. */
 export async function actingLeader(cluster: LocalCluster): Promise<Leader | null> {
   const answers = await Promise.all(cluster.living().map(leaderOf));
   const acting = answers.find((answer) => answer?.acting === true);
@@ -78,8 +78,8 @@ interface Event {
 }
 
 /**
- * Whether the voters are being changed right now: then both the old and the new ones have to agree,
- * and one loss among two old voters would be one too many. Null: the node doesn't answer.
+ * Whether a joint configuration is in force. It needs both the old and the new majority, so losing
+ * one of two old voters would block it. null if the node does not respond.
  */
 async function changing(node: LocalNode): Promise<boolean | null> {
   let last: Event | null = null;
@@ -107,7 +107,7 @@ export async function settleVoters(cluster: LocalCluster, leader: LocalNode): Pr
   });
 }
 
-/** Waits until every running master votes: one that came later takes a worker's place by rank. */
+/** Waits until every running master votes; a late one replaces a worker by rank. */
 export async function mastersVote(cluster: LocalCluster, leader: LocalNode): Promise<void> {
   await until('every running master among the voters', votersMsMax, async () => {
     const voters = await votersOf(leader);
@@ -116,7 +116,7 @@ export async function mastersVote(cluster: LocalCluster, leader: LocalNode): Pro
   });
 }
 
-/** Whether the leader sees every node of the flock alive. */
+/** Whether the leader sees every running node as alive. */
 export async function allThere(cluster: LocalCluster, leader: LocalNode): Promise<true | null> {
   const page = await pageOf(leader);
   const alive = new Set(

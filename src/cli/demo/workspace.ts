@@ -1,6 +1,6 @@
 /**
- * Where a demo lives: its folder, its ports, its nodes' keys and certificates, and the lock that
- * keeps a second one away. Everything that can be wrong before an agent is started is found here.
+ * Prepares a demo's folder, ports, keys and certificates, and the lock against a second demo.
+ * Problems are reported here, before any agent starts.
  */
 import {
   existsSync,
@@ -16,6 +16,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { errorText, systemCode } from '../../base/error.ts';
 import { makeFolder } from '../../system/make-folder.ts';
+import { readProcFile, statFields } from '../../system/process-identity.ts';
 import type { Role } from '../../wire/member.ts';
 import { ExitError } from '../exit-code.ts';
 import { sizeOf } from '../table.ts';
@@ -42,18 +43,18 @@ const spareBytes = 256 * 1024 * 1024;
 export interface Workspace {
   readonly folder: string;
   readonly plans: readonly NodePlan[];
-  /** Who makes the cluster; null: it was made in an earlier demo. */
+  /** The node that creates the cluster; null if an earlier demo did. */
   readonly founder: string | null;
   /** Removes the folder unless it is kept. */
   leave(): void;
 }
 
-/** A port nobody listens on: the wished one if it is free, or any. */
-async function freePort(wished: number): Promise<number | null> {
+/** Returns the port if it is free, or any free port for 0; otherwise null. */
+async function freePort(preferred: number): Promise<number | null> {
   const server = createServer();
   const { promise, resolve: settle } = Promise.withResolvers<number | null>();
   server.on('error', () => settle(null));
-  server.listen({ host: '127.0.0.1', port: wished, exclusive: true }, () => {
+  server.listen({ host: '127.0.0.1', port: preferred, exclusive: true }, () => {
     const address = server.address();
     const port = typeof address === 'object' && address ? address.port : null;
     server.close(() => settle(port));
@@ -61,8 +62,8 @@ async function freePort(wished: number): Promise<number | null> {
   return promise;
 }
 
-async function portFor(wished: number | null, taken: Set<number>): Promise<number> {
-  for (const port of wished === null ? [0, 0, 0] : [wished, 0, 0, 0]) {
+async function portFor(preferred: number | null, taken: Set<number>): Promise<number> {
+  for (const port of preferred === null ? [0, 0, 0] : [preferred, 0, 0, 0]) {
     const free = taken.has(port) ? null : await freePort(port);
     if (free === null || taken.has(free)) continue;
     taken.add(free);
@@ -77,7 +78,7 @@ function checkDisk(folder: string, bytes: number): void {
   if (bavail * bsize < wanted)
     throw new ExitError(
       'failure',
-      `not enough room in ${folder}: ${sizeOf(wanted)} wanted, ${sizeOf(bavail * bsize)} free`,
+      `not enough free space in ${folder}: ${sizeOf(wanted)} wanted, ${sizeOf(bavail * bsize)} free`,
     );
 }
 
@@ -127,7 +128,7 @@ export async function prepareWorkspace(options: WorkspaceOptions): Promise<Works
         data: join(folder, name),
       });
     }
-    // Loaded here alone: whoever talks to an agent over HTTP needs none of it.
+    // Loaded on demand: commands that only call the HTTP API do not need it.
     const { bootstrapMembers } = await import('../../node/trust/bootstrap.ts');
     const folders = plans.map((plan) => ({
       ...plan,
@@ -141,16 +142,8 @@ export async function prepareWorkspace(options: WorkspaceOptions): Promise<Works
   }
 }
 
-/** When the process started, as the kernel counts it; tells a reused pid from the old process. */
-function startOf(pid: number): string | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    return stat.slice(stat.lastIndexOf(')')).split(' ')[20] ?? null;
-  } catch (thrown) {
-    if (thrown instanceof Error && 'code' in thrown) return null;
-    throw thrown;
-  }
-}
+const startOf = (pid: number): string | null =>
+  statFields(readProcFile(`/proc/${pid}/stat`) ?? '')[19] ?? null;
 
 /** Whether the process of a lock is still there. */
 function holds(pid: number, start: string): boolean {
@@ -165,8 +158,8 @@ function holds(pid: number, start: string): boolean {
 }
 
 /**
- * One demo at a time for each user of this machine. A lock whose process is gone counts for
- * nothing. Answers the function that releases it.
+ * Allows one demo per user at a time; a lock whose process is gone is ignored. Returns the function
+ * that releases it.
  */
 export function lockDemo(folder: string = tmpdir()): () => void {
   const file = join(folder, `bellwether-demo-${process.getuid?.() ?? 0}.lock`);
@@ -183,9 +176,13 @@ export function lockDemo(folder: string = tmpdir()): () => void {
         const [pid = '0', start = ''] = readFileSync(file, 'utf8').split(' ');
         if (!holds(Number(pid), start)) rmSync(file, { force: true });
         else
-          throw new ExitError('failure', `a demo runs already, as process ${pid}; stop it first`, {
-            cause,
-          });
+          throw new ExitError(
+            'failure',
+            `a demo is already running as process ${pid}; stop it first`,
+            {
+              cause,
+            },
+          );
       }
     }
     throw new ExitError('failure', `the lock ${file} can't be had`);

@@ -1,6 +1,6 @@
 /**
- * Writes index entries through one node without pause and remembers what was acknowledged and when,
- * so that afterwards every acknowledged write can be looked for on every node: there, and once.
+ * Writes index entries continuously through one node and records each acknowledgement. An audit
+ * then checks that every node has each acknowledged write exactly once.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { AgentError } from '../../base/error.ts';
@@ -11,7 +11,7 @@ const indexType = 'knowledge_graph';
 /** Writers that each wait for one answer before the next write. */
 const lanes = 2;
 const retryMs = 5;
-/** Rarely enough not to be what is measured: each costs both sides a millisecond or two. */
+/** Slow enough not to distort the measurement: each write costs a millisecond or two. */
 const probeEveryMs = 20;
 const probesMax = 64;
 const pageSize = 1000;
@@ -42,12 +42,12 @@ export interface Writer {
   firstAckFromNow(): Promise<number>;
   /** The longest time without an acknowledgement between two instants. */
   longestGapMs(fromMs: number, toMs: number): number;
-  /** Looks for every acknowledged write on a node's own copy. */
+  /** Checks every acknowledged write against a node's own replica. */
   audit(node: LocalNode): Promise<Audit>;
 }
 
 export function createWriter(node: LocalNode, run: string): Writer {
-  /** Number of the write to the version that its acknowledgement told. */
+  /** The acknowledged version of each write, by its number. */
   const acknowledged = new Map<number, number>();
   const ackMs: number[] = [];
   let next = 1;
@@ -80,7 +80,7 @@ export function createWriter(node: LocalNode, run: string): Writer {
 
   function begin(work: Promise<unknown>): void {
     working.add(work);
-    // A failure is told by `stop`, which awaits the same promise.
+    // `stop` awaits the same promise and reports a failure.
     const forget = (): void => void working.delete(work);
     work.then(forget, () => undefined);
   }
@@ -139,7 +139,7 @@ export function createWriter(node: LocalNode, run: string): Writer {
       for (const [n, version] of acknowledged) {
         const versions = found.get(`${run}-${n}`);
         if (versions === undefined) lost += 1;
-        // A write that was done twice would stand at a later version than was acknowledged.
+        // A write that was applied twice has a later version than was acknowledged.
         else if (versions.length > 1 || versions[0] !== version) doubled += 1;
       }
       return { lost, doubled };

@@ -1,7 +1,7 @@
 /**
- * What is on this machine already: folders of earlier installs, daemons that run, units that start
- * them. Makes a proposal for the `daemons:` section out of it and changes nothing: what runs is
- * proposed as external, what only lies there as managed, with its own folder.
+ * Finds existing daemon installations (folders, processes and systemd units) and proposes a
+ * `daemons:` section. It changes nothing. A running daemon is proposed as external; an idle folder
+ * as managed.
  */
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
@@ -18,7 +18,7 @@ export interface Install {
   readonly processes: readonly { readonly pid: number; readonly command: string }[];
   /** Units of the system's manager that start it. */
   readonly units: readonly string[];
-  /** Where its API answers by its own files; null: they don't say. */
+  /** Its API address according to its files, or null. */
   readonly url: string | null;
 }
 
@@ -48,7 +48,7 @@ async function textIn(path: string): Promise<string | null> {
   try {
     return await readFile(path, 'utf8');
   } catch (thrown) {
-    // Not there, or not ours to read: then it says nothing.
+    // Missing or not readable by this user.
     if (thrown instanceof Error && 'code' in thrown) return null;
     throw thrown;
   }
@@ -75,7 +75,7 @@ async function addressIn(type: DaemonType, folder: string | null): Promise<strin
   return urlOf(pattern.exec(text ?? '')?.[1] ?? '');
 }
 
-/** The words of a process line that a daemon of this kind has, beside its program. */
+/** The subcommand that makes a process of each program a daemon. */
 const words: Readonly<Record<DaemonType, string | null>> = {
   ipfs: 'daemon',
   ipfs_cluster_service: 'daemon',
@@ -125,7 +125,7 @@ const usualUrl: Readonly<Record<DaemonType, string>> = {
   lotus: 'http://127.0.0.1:1234',
 };
 
-/** Somebody else starts it: it stays theirs, and the agent watches. */
+/** Someone else starts it, so the agent only monitors it. */
 const isTheirs = ({ processes, units }: Install): boolean =>
   processes.length > 0 || units.length > 0;
 

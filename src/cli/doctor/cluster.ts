@@ -1,12 +1,12 @@
 /**
- * What the agent's pages say that somebody should do something about: the mode, this node's health,
- * members that are away, links that are missing, identities and connections that were refused.
+ * Turns the agent's status into findings with remedies: degraded mode, this node's health, failed
+ * members, missing links, identity clashes and refused connections.
  */
 import { asAgentError } from '../../base/error.ts';
 import { type Client, isAbsent } from '../client/client.ts';
 import type { Finding } from './machine.ts';
 
-/** Older ones are on the status page, and no news. */
+/** Older refusals remain on the status page but are not reported here. */
 const refusedRecentMs = 10 * 60_000;
 
 export interface Page {
@@ -118,19 +118,19 @@ function linksFindings(members: readonly Member[]): Finding[] {
   );
 }
 
-/** Where the trouble is this node's own; anything else is about members that don't answer. */
+/** Remedies for local causes. Any other cause is about unreachable members. */
 const remedies: Readonly<Record<string, string>> = {
   'store-failed':
-    "the agent's log says what could not be written: free room on the disk (80 MiB) or mend it, " +
-    'and the agent starts itself anew; if its data folder was removed, start it by hand',
+    "the agent's log says what could not be written: free 80 MiB on the disk or repair it, " +
+    'and the agent restarts itself; if its data folder was removed, start it by hand',
   corrupt:
     "its log contradicts a leader's: stop it, forget it on another member, and let it join with " +
     'a new token and a new data folder',
   'identity-clash': 'see the identity below',
-  version: 'the others run a newer program: install that here, and start the agent anew',
+  version: 'the others run a newer program: install it here and restart the agent',
 };
 
-/** Everything that the pages tell, in the order in which it is looked at. */
+/** All findings, in display order. */
 export function findingsOf(
   page: Page,
   members: readonly Member[],
@@ -145,15 +145,15 @@ export function findingsOf(
   };
   const remedy =
     remedies[degradedReason ?? ''] ??
-    'bring back members that are failed below, and make room on the disks of unhealthy ones; ' +
-      'see mode in docs/status-api.md';
+    'bring back members that are failed below, and free disk space on unhealthy ones; ' +
+      'see docs/troubleshooting.md';
   const undecided = problem('cluster', `nothing is decided: ${degradedReason}`, remedy);
   return [
     ...(mode === 'degraded' ? [up, undecided] : [up]),
     ...health.reasons.map(({ component, code, detail }) =>
       problem(component, detail, `see ${code} in docs/health.md`),
     ),
-    // Who can't be dialled is told below, with by whom.
+    // Undialable members are reported below, with the peers that tried.
     ...(page.warnings ?? [])
       .filter(({ code }) => code !== 'not-dialable')
       .map(({ code, detail, remedy }) => problem(code, detail, remedy)),
@@ -171,7 +171,7 @@ export async function checkCluster(client: Client): Promise<readonly Finding[]> 
     const { message: detail } = asAgentError(thrown);
     if (!isAbsent(thrown))
       return [problem('agent', detail, 'its log says more, and /readyz what it waits for')];
-    const remedy = 'bellwether agent starts one; --url names the status port of another';
+    const remedy = 'bellwether agent starts one; --url selects another';
     return [{ state: 'missing', what: 'agent', detail, remedy }];
   }
   const members = await Promise.all(

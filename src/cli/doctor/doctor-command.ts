@@ -1,7 +1,7 @@
 /**
- * `doctor`: what is there, what is missing, who holds which port, who reaches whom, and the remedy
- * for each problem. `--adopt` looks for earlier installs and proposes a configuration. Works with
- * and without a running agent, and changes nothing.
+ * The `doctor` command. It checks the machine and the cluster, and gives a remedy for each problem.
+ * `--adopt` finds existing daemons and proposes a configuration. It works without a running agent
+ * and changes nothing.
  */
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -47,10 +47,10 @@ function installsText(
 export function addDoctorCommand(program: Command, act: Act): void {
   program
     .command('doctor')
-    .description('what is there, what is missing, who holds which port, and what to do about it')
-    .option('--adopt', 'looks for earlier installs and proposes a configuration; changes nothing')
+    .description('check this machine and the cluster, and suggest remedies')
+    .option('--adopt', 'find existing daemons and propose a configuration; changes nothing')
     .action(
-      act(async ({ client, tell, options, io }) => {
+      act(async ({ client, print, options, io }) => {
         const home = io.env.HOME ?? homedir();
         if (options.adopt === true) {
           const installs = await findInstalls({
@@ -63,7 +63,7 @@ export function addDoctorCommand(program: Command, act: Act): void {
             ],
           });
           const proposal = proposalOf(installs);
-          tell({ installs, ...proposal }, () => installsText(installs, proposal));
+          print({ installs, ...proposal }, () => installsText(installs, proposal));
           return;
         }
         let folder = resolve(
@@ -80,7 +80,7 @@ export function addDoctorCommand(program: Command, act: Act): void {
         ]);
         const findings = [...machine, ...cluster];
         const problems = findings.filter(({ state }) => state === 'problem').length;
-        tell({ problems, findings }, () => findingsText(findings));
+        print({ problems, findings }, () => findingsText(findings));
       }),
     );
 }

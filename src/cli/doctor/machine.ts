@@ -1,6 +1,6 @@
 /**
- * What this machine has that an agent needs: programs with their versions, ports and who holds
- * them, room, a configuration that holds. Only looks; every problem comes with its remedy.
+ * Checks what an agent needs from this machine: daemon programs, ports and free disk space. It
+ * changes nothing, and gives a remedy for each problem.
  */
 import { statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -71,7 +71,7 @@ async function programFinding(type: DaemonType, env: Env): Promise<Finding> {
     return { state: 'ok', what, detail: `${path}: ${version}`, remedy: null };
   } catch (thrown) {
     const detail = errorText(thrown);
-    return { state: 'problem', what, detail, remedy: 'install it anew, or remove it from PATH' };
+    return { state: 'problem', what, detail, remedy: 'reinstall it, or remove it from PATH' };
   }
 }
 
@@ -82,7 +82,7 @@ async function portFinding(
   const what = `port ${port}${protocol === 'udp' ? '/udp' : ''} (${user})`;
   if (!listening[protocol].has(port)) return { state: 'ok', what, detail: 'free', remedy: null };
   const holder = await holderOf(port, protocol);
-  // A service runs as root, and who that is can't be seen from here.
+  // A service may run as root, whose processes this user cannot inspect.
   if (holder === null && user === 'agent') {
     const detail = 'taken by a process of another user: the agent, if it runs as a service';
     const remedy = `if no agent runs here, choose another port: ${setting}`;
@@ -93,7 +93,7 @@ async function portFinding(
       state: 'problem',
       what,
       detail: 'taken by a process of another user',
-      remedy: `look as root who it is, or choose another port: ${setting}`,
+      remedy: `find the process as root, or choose another port: ${setting}`,
     };
   const { pid, argv } = holder;
   const command = argv.join(' ').slice(0, 120);

@@ -127,7 +127,7 @@ describe('commands that look', () => {
     const { out } = await run(['leader']);
     expect(out).toContain('master-1 (master) leads in term 3');
     // Most ports answer on their own machine alone.
-    expect(out).toContain('; its status port there: http://127.0.0.1:9099');
+    expect(out).toContain('; its API is at http://127.0.0.1:9099');
     agent.answer = { acting: false, leader: null, term: 4, since: null, reason: 'election' };
     const none = await run(['leader', '--json']);
     expect(none.code).toBe(exitCodes['no leader']);
@@ -425,7 +425,7 @@ test('pins: add, ls, status, rm', async () => {
   expect(agent.proposals.at(-1)?.command).toEqual({ type: 'pin.rm', cid, expectedVersion: null });
 });
 
-test('pins: a copy that is old, or nobody knows how old, is told as such', async () => {
+test('pins: a copy that is old, or age unknown, is told as such', async () => {
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   await run(['pin', 'add', cid]);
   const { freshness } = agent;
@@ -438,7 +438,7 @@ test('pins: a copy that is old, or nobody knows how old, is told as such', async
   };
   expect(await told(200)).toBe('');
   expect(await told(3 * 86_400_000)).toMatch(/^bellwether: .* as of 72 h ago.*\n$/);
-  expect(await told(null)).toMatch(/^bellwether: .* nobody knows how old.*\n$/);
+  expect(await told(null)).toMatch(/^bellwether: .* age unknown.*\n$/);
 });
 
 test('pins: labels and an end are set, shown, kept and taken away', async () => {

@@ -16,7 +16,7 @@ afterEach(async () => {
 });
 
 /** Only for agents that never answer: a busy machine must not make a living one look silent. */
-const short = { lookEveryMs: 20, livezMs: 200 };
+const short = { probeEveryMs: 20, livezMs: 200 };
 
 async function clientOf(server: Server, patience?: LivenessTimeouts): Promise<Client> {
   const sockets = new Set<Socket>();

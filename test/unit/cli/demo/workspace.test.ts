@@ -15,7 +15,7 @@ const lockFile = () => join(folder, `bellwether-demo-${process.getuid?.()}.lock`
 
 test('a second demo is told which process runs the first', () => {
   const unlock = lockDemo(folder);
-  expect(() => lockDemo(folder)).toThrow(`a demo runs already, as process ${process.pid}`);
+  expect(() => lockDemo(folder)).toThrow(`a demo is already running as process ${process.pid}`);
   unlock();
   lockDemo(folder)();
   expect(readdirSync(folder)).toEqual([]);
@@ -53,7 +53,9 @@ test('a place has ten different ports, five certified folders and the timing; it
 test('without room on the disk it says how much is wanted, and leaves nothing', async () => {
   const before = readdirSync(tmpdir()).filter((name) => name.startsWith('bellwether-demo-'));
   const wish = { keep: null, bytes: 1e18, usualPorts: false, daemons: false };
-  await expect(prepareWorkspace(wish)).rejects.toThrow(/not enough room in .*3000.0 PB wanted/);
+  await expect(prepareWorkspace(wish)).rejects.toThrow(
+    /not enough free space in .*3000.0 PB wanted/,
+  );
   const after = readdirSync(tmpdir()).filter((name) => name.startsWith('bellwether-demo-'));
   expect(after.filter((name) => !before.includes(name))).toEqual([]);
 });

@@ -1,0 +1,86 @@
+/** Generates docs/cli.md from the command definitions: `npm run docs`. A test keeps it current. */
+import { writeFileSync } from 'node:fs';
+import { Command, type Option } from 'commander';
+import { withConnection } from '../src/cli/connection.ts';
+import { type ExitName, exitCodes } from '../src/cli/exit-code.ts';
+import { processIo } from '../src/cli/io.ts';
+import { createProgram } from '../src/cli/program.ts';
+
+const exitMeanings: Readonly<Record<ExitName, string>> = {
+  ok: 'success',
+  failure: 'any error not listed below',
+  usage: 'an invalid option, field or configuration',
+  'not found': 'no such member, pin, entry, content or file',
+  conflict:
+    'a version mismatch, a daemon that is not managed, or a removal that needs confirmation',
+  'no leader': 'no leader is known, or it has no quorum; nothing was done',
+  refused: 'a wrong token, certificate or network key, or a write to a leecher',
+  'outcome unknown': 'the request may or may not have taken effect',
+  'no agent': 'no responsive agent at the URL',
+  'not now': 'a temporary condition or a timeout; the same command may succeed later',
+  'not built': 'the feature is not available in this build',
+};
+
+function table(headings: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+  return [headings, headings.map(() => '---'), ...rows].map(line).join('\n');
+}
+
+const help = new Command().createHelp();
+const optionRow = (option: Option): string[] => [
+  `\`${option.flags}\``,
+  `${option.mandatory ? 'required: ' : ''}${help.optionDescription(option)}`,
+];
+const connectionOptions = withConnection(new Command()).options;
+
+const nameOf = (command: Command): string =>
+  command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
+
+const leavesOf = (command: Command): Command[] =>
+  command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
+
+function section(command: Command): string {
+  const connects = command.options.some(({ long }) => long === '--url');
+  const isOwn = ({ flags }: Option): boolean =>
+    !connects || !connectionOptions.some((common) => common.flags === flags);
+  const rows = [
+    ...command.registeredArguments
+      .filter(({ description }) => description !== '')
+      .map((argument) => [`\`${argument.name()}\``, argument.description]),
+    ...command.options.filter(isOwn).map(optionRow),
+  ];
+  const text = command.description().replace(/^./, (first) => first.toUpperCase());
+  return [
+    `### ${nameOf(command)}`,
+    `\`bellwether ${nameOf(command)} ${command.usage()}\``,
+    `${text}.${connects ? ' Takes the [connection options](#connection-options).' : ''}`,
+    ...(rows.length > 0 ? [table(['argument', 'meaning'], rows)] : []),
+  ].join('\n\n');
+}
+
+export function cliDocs(): string {
+  const commands = leavesOf(createProgram(processIo, () => undefined));
+  const exits = Object.entries(exitMeanings).map(([name, meaning]) => [
+    String(exitCodes[name as ExitName]),
+    name,
+    meaning,
+  ]);
+  const parts = [
+    '# Command line',
+    'This page is generated from the commands by `npm run docs`.',
+    'Results go to standard output; progress, notices and errors go to standard error. With `--json`, ' +
+      'a failure prints `{"ok": false, "code", "detail", "exit"}`.',
+    '## Connection options',
+    table(['option', 'meaning'], connectionOptions.map(optionRow)),
+    'The token is taken from `--token`, `--token-file`, `--data` or `$BELLWETHER_TOKEN`, in this order. ' +
+      'Without these, a call to this machine uses the token in `$BELLWETHER_DATA` or `~/.bellwether`.',
+    '## Exit codes',
+    table(['code', 'name', 'meaning'], exits),
+    '## Commands',
+    ...commands.map(section),
+  ];
+  return `${parts.join('\n\n')}\n`;
+}
+
+if (import.meta.main) writeFileSync(new URL('../docs/cli.md', import.meta.url), cliDocs());
