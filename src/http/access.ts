@@ -1,7 +1,7 @@
 /**
- * Who may call: the name in `Host` must be ours (a page of another site can't reach us by DNS
- * rebinding), a browser's cross-site request changes nothing, and the token is asked for wherever
- * something changes or the port listens beyond loopback. Checked before a body is read.
+ * Access control, checked before a body is read. `Host` must be one of this node's names, which
+ * defeats DNS rebinding. Cross-site browser requests cannot write. The token is required for
+ * writes, and for everything when the server listens beyond loopback.
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { BlockList, isIP } from 'node:net';
@@ -34,7 +34,7 @@ export interface AccessRules {
   /** More names under which it may be called. */
   readonly names: readonly string[];
   readonly token: string;
-  /** Whether everybody may ask the probes and metrics, under any name. */
+  /** Serve probes and metrics without a token, under any host name. */
   readonly openProbes: boolean;
 }
 
@@ -45,14 +45,14 @@ export interface Access {
 
 const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
 
-/** What `openProbes` opens: how this node is and who leads, for those who have no token of ours. */
+/** The paths that `openProbes` opens. */
 const probe = /^\/(livez|readyz|leader|metrics)\/?(\?|$)/;
 
 function refuseCrossSite(request: FastifyRequest): void {
   const { origin, host } = request.headers;
   const site = request.headers['sec-fetch-site'];
   const crossing = site === 'cross-site' || site === 'same-site';
-  // By https where a proxy speaks TLS before this port; the name in `host` is known to be ours.
+  // The origin is https behind a TLS proxy. `host` has already been checked.
   const strange = origin !== undefined && origin.replace(/^https:/, 'http:') !== `http://${host}`;
   if (crossing || strange)
     throw new AgentError(
@@ -65,7 +65,7 @@ function refuseCrossSite(request: FastifyRequest): void {
 const bearerOf = (header: string | undefined): string | undefined =>
   /^Bearer +(\S+)$/i.exec(header ?? '')?.[1];
 
-/** Programs that only know URLs send the token as the password; the user's name has no meaning. */
+/** Programs that only take a URL send the token as the password; the user name is ignored. */
 function passwordOf(header: string | undefined): string | undefined {
   const encoded = /^Basic +([A-Za-z0-9+/=]+)$/i.exec(header ?? '')?.[1];
   const text = encoded === undefined ? '' : Buffer.from(encoded, 'base64').toString('utf8');
@@ -73,7 +73,7 @@ function passwordOf(header: string | undefined): string | undefined {
 }
 
 export function createAccess(rules: AccessRules): Access {
-  // The name that the port listens on stands in the URL that this agent tells others.
+  // The listen name is part of the URL that this agent advertises.
   const own = isIP(rules.host) === 0 ? [rules.host] : [];
   const names = new Set([...own, ...rules.names].map((name) => name.toLowerCase()));
   const beyondLoopback = !isLoopback(rules.host);
@@ -83,8 +83,8 @@ export function createAccess(rules: AccessRules): Access {
     const name = hostNameOf(host);
     if (name === null) return false;
     if (name === 'localhost' || names.has(name) || isLoopback(name)) return true;
-    // An address can't be rebound: the one this connection came in on is as good as a name. A port
-    // on `::` is told IPv4 addresses in their IPv6 form.
+    // An address cannot be rebound, so the connection's local address is accepted too. A server on
+    // `::` sees IPv4 addresses in their IPv6 form.
     return beyondLoopback && name === localAddress?.replace(/^::ffff:/, '');
   }
 

@@ -1,6 +1,6 @@
 /**
- * `Range` of a request for a file, as RFC 9110 has it: one range of bytes is answered alone. What
- * is no such range, several of them, and a part of something else (`If-Range`) get the whole file.
+ * `Range` requests (RFC 9110). One byte range is served as a partial response. An invalid range,
+ * several ranges or a failed `If-Range` get the whole file.
  */
 import type { Span } from '../content/api.ts';
 import { ProblemError } from './problem.ts';
@@ -8,12 +8,12 @@ import type { Exchange } from './route.ts';
 
 const oneRange = /^bytes=(?:(\d+)-(\d*)|-(\d+))$/i;
 
-/** The part of a file that is asked for; undefined: all of it. 416 if nothing of it is there. */
+/** The requested span, or undefined for the whole file. Throws 416 if it is out of range. */
 export function spanOf({ request, reply }: Exchange, etag: string, size: number): Span | undefined {
   const { method, headers } = request;
   const range = oneRange.exec(headers.range ?? '');
   const ifRange = headers['if-range'] ?? etag;
-  // Programs that always ask for a range ask for one of an empty file, too: it has nothing to cut.
+  // Some clients always send a range, even for an empty file.
   if (range === null || method !== 'GET' || ifRange !== etag || size === 0) return undefined;
   const [, from, to, last] = range;
   const offset = from === undefined ? Math.max(0, size - Number(last)) : Number(from);

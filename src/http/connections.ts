@@ -1,7 +1,7 @@
 /**
- * What goes wrong before a route is asked, told like everything else: bytes that are no request, a
- * path that can't be read, a body that doesn't come to its end. And a caller that has closed its
- * own side after asking (`printf ... | nc`) still gets its answer.
+ * Connection-level handling before a route runs: malformed requests, bodies that never end,
+ * half-closed clients (`printf ... | nc`) and pipelining. Errors are problem documents, as
+ * everywhere.
  */
 import { maxHeaderSize, type Server, STATUS_CODES } from 'node:http';
 import { Socket } from 'node:net';
@@ -11,7 +11,7 @@ import { problemAnswer, problemOf, sendProblem } from './problem.ts';
 
 /** A JSON body must be whole by then; streams take as long as they take. */
 const bodyMsMax = 60_000;
-/** An upload of which nothing comes for so long is over. */
+/** An upload that is idle for this long is aborted. */
 const streamSilentMsMax = 3_600_000;
 
 function refusalOf(error: Error & { readonly code?: string }): AgentError {
@@ -19,13 +19,13 @@ function refusalOf(error: Error & { readonly code?: string }): AgentError {
   if (code === 'HPE_HEADER_OVERFLOW')
     return new AgentError('too-large', `path and headers hold at most ${maxHeaderSize} bytes`);
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
-    return new AgentError('bad-request', 'the head of the request did not come to its end');
-  return new AgentError('bad-request', `this is no HTTP request: ${message}`);
+    return new AgentError('bad-request', 'the request headers did not arrive in time');
+  return new AgentError('bad-request', `this is not an HTTP request: ${message}`);
 }
 
-/** Answers bytes that HTTP can't read, and ends the connection. */
+/** Responds to bytes that are not valid HTTP, and closes the connection. */
 export function refuseBytes(error: Error & { readonly code?: string }, socket: Socket): void {
-  // An answer that is under way, or still to come, is another request's: it must not get this one.
+  // A pending response belongs to an earlier request, which must not receive this error.
   const answering = Reflect.get(socket, '_httpMessage') ?? null;
   if (error.code === 'ECONNRESET' || !socket.writable || answering !== null) {
     socket.destroy();
@@ -40,25 +40,25 @@ export function refuseBytes(error: Error & { readonly code?: string }, socket: S
   socket.end(`${start}\r\n${body}`, () => socket.destroy());
 }
 
-/** What Node's own server would do in its own way, or not at all. */
+/** Overrides two defaults of Node's server that leave clients without a response. */
 export function answerEverybody(server: Server): void {
-  // It has no type: without it, who closes its side before a slow answer is there gets none.
+  // Undocumented option: without it, a half-closed client gets no slow response.
   Object.assign(server, { httpAllowHalfOpen: true });
-  // Whoever expects more than `100-continue` is answered as if it did not.
+  // Unknown `Expect` values are ignored.
   server.on('checkExpectation', (request, reply) => server.emit('request', request, reply));
 }
 
-/** Ends a request whose body drips; `streams`: it may take its time until it is answered. */
+/** Aborts a request whose body arrives too slowly. An upload (`streams`) has no total limit. */
 export function limitBody(request: FastifyRequest, reply: FastifyReply, streams: boolean): void {
   const { raw } = request;
   const { 'content-length': length, 'transfer-encoding': encoding } = raw.headers;
   if (length === undefined && encoding === undefined) return;
   const timer = setTimeout(() => {
-    // An answer that is under way ends first, as one that sends events until the caller goes.
+    // A response in progress, such as an event stream, is left alone.
     if (raw.complete || (!reply.sent && (streams || reply.raw.headersSent))) return;
     if (reply.sent) raw.destroy();
     else {
-      const text = `the body was not whole after ${bodyMsMax / 1000} s`;
+      const text = `the body was incomplete after ${bodyMsMax / 1000} s`;
       sendProblem(
         reply.header('connection', 'close'),
         problemOf(new AgentError('bad-request', text)),
@@ -67,9 +67,10 @@ export function limitBody(request: FastifyRequest, reply: FastifyReply, streams:
   }, bodyMsMax);
   timer.unref();
   raw.once('close', () => clearTimeout(timer));
-  // What is left of a refused upload is read so much longer, for who sends all before it listens.
+  // The rest of a refused upload is read for this long again, for clients that send before they
+  // read.
   reply.raw.once('finish', () => timer.refresh());
-  // While an upload runs nothing is deleted here, so one that stands still has to end some time.
+  // Garbage collection waits for running uploads, so a stalled one must end.
   if (streams && raw.socket instanceof Socket) raw.socket.setTimeout(streamSilentMsMax);
 }
 

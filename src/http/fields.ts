@@ -1,6 +1,6 @@
 /**
- * Fields that several routes share: content ids, versions for compare-and-set, deadlines, cursors,
- * freshness. What a caller sends becomes a value here or is refused by name.
+ * Request fields that several routes share: CIDs, versions for compare-and-set, timeouts, cursors
+ * and freshness. An invalid value is refused with the field's name.
  */
 import { hash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -54,8 +54,8 @@ export const noNumber = ({ code }: { readonly code?: string | undefined }): stri
   code === 'invalid_type' ? 'It takes a whole number' : undefined;
 
 /**
- * A whole number as a path or query has it: digits and nothing else. What is left empty is no 0,
- * which means something of its own to `expectedVersion`.
+ * A whole number in a path or query: digits only. An empty value is not 0, since 0 has a meaning
+ * for `expectedVersion`.
  */
 export const wholeNumber = (min: number, max: number = Number.MAX_SAFE_INTEGER) =>
   z.preprocess(
@@ -69,7 +69,7 @@ export const limit = wholeNumber(1, 1000).default(100);
 export const after = z.string().max(1024).optional();
 export const expectedVersion = wholeNumber(0).optional();
 
-/** What every answer from this node's own copy says about its age. */
+/** The freshness fields of every response from this node's own replica. */
 export const freshness = {
   appliedIndex: z.int().min(0),
   staleMs: z.number().nullable(),
@@ -126,9 +126,8 @@ export function idempotencyKeyOf(request: FastifyRequest): string | null {
 }
 
 /**
- * Proposes for the caller and answers with the result of applying it, refused or not. `asked` is
- * all that the request asks for, by which a repeat is known: another deadline makes no other
- * request.
+ * Proposes a command and returns the result of applying it. `asked` identifies the request for
+ * idempotency; the timeout is not part of it.
  */
 export function proposeFor(
   agent: Agent,
@@ -145,7 +144,7 @@ export function proposeFor(
   });
 }
 
-/** A refusal by the catalog as the problem that it is. */
+/** Converts the catalog's refusal to a problem. */
 export function refusalOf(result: Extract<CommandResult, { ok: false }>): ProblemError {
   const { code, detail, version } = result;
   return new ProblemError(code, detail, version === undefined ? {} : { currentVersion: version });

@@ -1,8 +1,7 @@
 /**
- * JSON bodies are taken only if they can be told again as they came. Numbers are doubles here as in
- * JavaScript (1.0 comes back as 1, which is the same number): an integer that none of them equals,
- * a number out of their range, and text that is no Unicode are refused, with the field, instead of
- * being stored as something else.
+ * Accepts a JSON body only if it can be returned unchanged. Numbers are doubles, so 1.0 comes back
+ * as 1. An integer that no double equals, a number out of range and invalid Unicode are refused,
+ * with the field's name.
  */
 import { isUtf8 } from 'node:buffer';
 import type { FastifyInstance } from 'fastify';
@@ -14,10 +13,10 @@ import { nestingMax } from '../wire/command.ts';
  * surrogate pairs, and what a decoder puts in the place of bytes that are no UTF-8.
  */
 const fragile = /[^.\d]\d{16}|\d[eE][+-]?\d{3}|\\u[dD][89a-fA-F]|\ufffd/;
-/** The same and long fractions as well, in a third of the time: most texts have none of it. */
+/** A cheaper pre-filter that also matches long fractions; most texts have no match. */
 const fragileAtFirst = /\d{16}|\d[eE][+-]?\d{3}|\\u[dD][89a-fA-F]|\ufffd/;
 
-/** Whether this JSON needs the closer look of `lossOf`. */
+/** Whether this JSON needs the exact check of `lossOf`. */
 const isFragile = (text: string): boolean => fragileAtFirst.test(text) && fragile.test(text);
 
 /** Digits and exponent without zeros on either side: the same for the same number. */
@@ -48,7 +47,7 @@ function pathTo(from: unknown, wanted: unknown): string[] | null {
   return null;
 }
 
-/** What JSON.parse tells of a value that is no object. */
+/** The context that JSON.parse passes to a reviver for a primitive value. */
 interface Source {
   readonly source?: string;
 }
@@ -63,7 +62,7 @@ interface Loss {
 const numbers = 'a number that a double holds exactly; send longer ones as text';
 const unicode = 'Unicode text without halves of surrogate pairs';
 
-/** What of this JSON would come back as something else, first: `field: got X. It takes Y`. */
+/** Describes the first value that would come back changed, or returns null. */
 export function lossOf(text: string): string | null {
   if (!isFragile(text)) return null;
   let loss: Loss | null = null;
@@ -89,8 +88,8 @@ export function lossOf(text: string): string | null {
 }
 
 /**
- * Whether JSON nests deeper than any command may; found without recursion, because whatever walks
- * such a value, if only to refuse it, runs out of stack.
+ * Whether JSON nests deeper than a command may. It does not recurse, since such a value would
+ * overflow the stack.
  */
 export function isTooDeep(text: string): boolean {
   // So few characters can't open and close that many levels.
@@ -109,14 +108,14 @@ export function isTooDeep(text: string): boolean {
   return false;
 }
 
-/** Puts the check before the server's own parser, which says what is wrong with what is no JSON. */
+/** Installs these checks around fastify's JSON parser. */
 export function takeJson(app: FastifyInstance): void {
   const parse = app.getDefaultJsonParser('error', 'error');
   app.addContentTypeParser<Buffer>(
     'application/json',
     { parseAs: 'buffer' },
     (request, body, done) => {
-      // Many programs name the type in every request; whether a body is needed, its route says.
+      // Many clients send the content type without a body; the route decides whether it needs one.
       if (body.length === 0) {
         done(null, undefined);
         return;

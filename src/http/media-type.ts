@@ -1,7 +1,4 @@
-/**
- * Content types by the end of a file name, for the few kinds a person opens; everything else is
- * bytes. Nothing is guessed from content.
- */
+/** Content types by file extension, for common formats. The content is never sniffed. */
 const byEnding: Readonly<Record<string, string>> = {
   csv: 'text/csv; charset=utf-8',
   css: 'text/css; charset=utf-8',

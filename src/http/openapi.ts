@@ -1,7 +1,4 @@
-/**
- * /openapi.json from the table of routes and their schemas: what validates a request is what
- * describes it.
- */
+/** Builds /openapi.json from the route table, with the same schemas that validate requests. */
 import { z } from 'zod';
 import type { Route } from './route.ts';
 
@@ -20,7 +17,7 @@ function jsonSchema(schema: z.ZodType, io: 'input' | 'output'): Json {
     io,
     unrepresentable: 'any',
     override: ({ jsonSchema: made }) => {
-      // An answer may gain fields; programs that are made from this would refuse them.
+      // Responses may gain fields, and generated clients must not reject them.
       if (io === 'output' && made.additionalProperties === false) delete made.additionalProperties;
     },
   });
@@ -101,7 +98,7 @@ export function openApiOf(routes: readonly Route[], version: string): Json {
       summary: route.summary,
       parameters: parametersOf(route),
       responses: answersOf(route),
-      // A read may want it, too: beyond loopback, and where its body changes something.
+      // A read needs the token beyond loopback, and when its body requests a change.
       security: route.access === 'read' ? [{}, { token: [] }] : [{ token: [] }],
     };
     const requestBody = bodyOf(route);
@@ -110,7 +107,7 @@ export function openApiOf(routes: readonly Route[], version: string): Json {
   }
   return {
     openapi: '3.1.0',
-    info: { title: 'Bellwether status port', version },
+    info: { title: 'Bellwether HTTP API', version },
     paths,
     components: {
       schemas: { Problem: jsonSchema(problem, 'output') },

@@ -1,6 +1,6 @@
 /**
- * Errors as the status port tells them: RFC 9457 problem documents with our `code`. One table maps
- * codes to HTTP statuses; a text always says what to do, and a stack never leaves the process.
+ * HTTP errors as RFC 9457 problem documents with our `code`. One table maps codes to statuses. A
+ * stack trace never leaves the process.
  */
 import type { FastifyReply } from 'fastify';
 import { AgentError, asAgentError, type ErrorCode, errorText } from '../base/error.ts';
@@ -78,7 +78,7 @@ export interface Problem {
   readonly [member: string]: unknown;
 }
 
-/** Fastify's own refusals carry a 4xx `statusCode`; they are the caller's doing and keep it. */
+/** The status of fastify's own 4xx errors, or null. */
 function clientStatusOf(thrown: unknown): number | null {
   if (!(thrown instanceof Error) || !('statusCode' in thrown)) return null;
   const { statusCode } = thrown;
@@ -96,7 +96,7 @@ export const typeRefusal = (): ProblemError =>
     { status: 415 },
   );
 
-/** The refusal of a body that is compressed: it would be stored, and read, as it came. */
+/** A compressed body is refused, because it would be stored compressed. */
 export const encodingRefusal = (encoding: string): ProblemError =>
   new ProblemError(
     'bad-request',
@@ -105,8 +105,8 @@ export const encodingRefusal = (encoding: string): ProblemError =>
   );
 
 /**
- * Refuses a body that is only a part, as `curl -C` sends it to go on with an upload: it would be
- * stored as if it were all (RFC 9110, 14.5).
+ * Refuses a partial body, as `curl -C` sends it to resume an upload. It would be stored as the
+ * whole file (RFC 9110, 14.5).
  */
 export function refusePart(range: string): void {
   const [, last, size] = /^bytes 0-(\d{1,15})\/(\d{1,15})$/.exec(range) ?? [];
@@ -125,7 +125,7 @@ function asRefusal(thrown: unknown): AgentError {
   return new AgentError(status === 413 ? 'too-large' : 'bad-request', told, { cause: thrown });
 }
 
-/** The document for whatever was thrown. Of an internal error only a neutral text is told. */
+/** The document for any thrown value. An internal error gets a neutral text. */
 export function problemOf(thrown: unknown): Problem {
   const error = asRefusal(thrown);
   const { status, title } = problemKinds[error.code];

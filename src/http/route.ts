@@ -1,6 +1,6 @@
 /**
- * What a route is: its path, who may call it, what it takes and answers, and its handler. The one
- * table of routes feeds the server, the validation and /openapi.json, so they can't disagree.
+ * The definition of a route: path, access, schemas and handler. One route table feeds the server,
+ * the validation and /openapi.json, so they cannot disagree.
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
@@ -25,20 +25,20 @@ interface RouteBase {
    */
   readonly access: 'read' | 'write' | 'local-write';
   /**
-   * Of a write that means this very node: what a leecher says to do instead. Sent to `where` as it
-   * is, it would hit the node there.
+   * For a write that targets this node: the advice that a leecher gives. Resending the request to
+   * `where` unchanged would affect that node instead.
    */
   readonly fromLeecher?: (where: string) => string;
-  /** Of a read by its access: bodies that make it change something, so that it needs the token. */
+  /** For a read route: whether this body requests a change, and so needs the token. */
   readonly writesIf?: (body: unknown) => boolean;
   /**
-   * Load balancers ask it in their own ways: OPTIONS is answered like GET, without a body, and a
-   * slash at the end changes nothing.
+   * For load balancers: OPTIONS is answered like GET without a body, and a trailing slash is
+   * ignored.
    */
   readonly probe?: true;
   /** Content types of a body that the handler reads as a stream. */
   readonly streams?: readonly string[];
-  /** Request headers worth telling: name to what it does. */
+  /** Request headers to document, with their descriptions. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly answers: Readonly<Record<number, Answer>>;
 }
@@ -76,7 +76,7 @@ export function route<
     ...definition,
     handle: (exchange) => {
       const { params, query, body } = exchange.request;
-      // The validator of the server has replaced them by what the schemas made of them.
+      // The validator has already replaced them with the parsed values.
       return handle(
         { params: params as z.infer<P>, query: query as z.infer<Q>, body: body as z.infer<B> },
         exchange,

@@ -1,7 +1,7 @@
 /**
- * The status port: one HTTP server over the agent's facade. It owns the order in which a request is
- * judged (access, then role, then its fields) and how every failure is told. Handlers only ask the
- * agent; a failure of one request never ends the process.
+ * The HTTP server. It checks each request for access, then role, then fields, and turns every
+ * failure into a problem document. Handlers only call the agent, and a failed request never stops
+ * the process.
  */
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
@@ -45,10 +45,10 @@ export interface HttpServerOptions {
   readonly port: number;
   /** More names that `Host` may carry. */
   readonly names: readonly string[];
-  /** Whether everybody may ask `/livez`, `/readyz`, `/leader` and `/metrics`. @default false */
+  /** Serve `/livez`, `/readyz`, `/leader` and `/metrics` without a token. @default false */
   readonly openProbes?: boolean;
   readonly version: string;
-  /** Told of every error that is a bug of ours; the caller of the port gets a neutral text. */
+  /** Called for every internal error; the client gets a neutral text. */
   readonly onBug: (error: unknown, request: string) => void;
 }
 
@@ -63,22 +63,19 @@ export interface HttpServer {
 
 const pathOf = (request: FastifyRequest): string => request.url.split('?')[0] ?? '';
 
-/** A leecher only reads; the text says where writes are taken. */
+/** A leecher only reads; the error names a node that takes writes. */
 function refuseByRole(agent: Agent, { fromLeecher }: Route): void {
   const { name, statusUrl } = agent.leader().leader ?? {};
   const where = statusUrl
     ? `the leader at ${statusUrl} on ${name}`
     : (name ?? 'a master or worker');
   const instead = fromLeecher?.(where) ?? `send it to ${where}`;
-  throw new AgentError(
-    'forbidden',
-    `this node is a leecher: it reads and keeps no say in the cluster; ${instead}`,
-  );
+  throw new AgentError('forbidden', `this node is a leecher: it is read-only; ${instead}`);
 }
 
 /**
- * The server takes every type that some path takes; this is about the one that was asked. No path
- * takes a compressed body, or a part of one.
+ * Checks the content type for this route; the server itself accepts the types of all routes. No
+ * route takes a compressed or partial body.
  */
 function refuseByType(request: FastifyRequest, { streams, body }: Route, all: Set<string>): void {
   const { 'content-encoding': encoding = 'identity' } = request.headers;
@@ -129,14 +126,14 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
 const fastifyPath = (url: string): string =>
   url.replace(/\{\*\w+\}/, '*').replace(/\{(\w+)\}/g, ':$1');
 
-/** Bytes of another type, which nobody reads, say nothing either. */
+/** An unread stream of another content type counts as no body. */
 const isNothing = (body: unknown): boolean =>
   body === undefined || body === null || body instanceof Readable || Object.keys(body).length === 0;
 const noBody = z.custom(isNothing, 'This path takes no body');
 
 /**
- * What a path of ours doesn't take is refused, not passed over: `expectedVersion` in the body of a
- * removal, or a name in the query of a hand-over, would be thought to count.
+ * Routes under /v1/ refuse unknown input instead of ignoring it. A client would otherwise believe
+ * that, say, `expectedVersion` in the body of a DELETE had been checked.
  */
 function schemaOf({ method, url, params, query, body, streams }: Route): Record<string, z.ZodType> {
   const isOurs = url.startsWith('/v1/');
@@ -161,7 +158,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
   };
   const app = Fastify({
     logger: false,
-    // Who sends no Host is told so by our own check.
+    // Our access check reports a missing Host header.
     http: { requireHostHeader: false },
     clientErrorHandler: refuseBytes,
     frameworkErrors: (thrown, request, reply) => {
@@ -197,7 +194,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
   const unknownPath = metrics.observer('unknown');
   const answerUnknown = createUnknown(routes);
   app.setNotFoundHandler((request, reply) => {
-    // Who may not call learns nothing about what there is.
+    // An unauthorised client must not learn which paths exist.
     access.check(request, false);
     answerUnknown(request, reply);
     unknownPath(reply.statusCode, reply.elapsedTime / 1000);

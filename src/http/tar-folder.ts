@@ -1,7 +1,7 @@
 /**
- * Folders as tar streams, both ways: entries of an uploaded archive become what the content engine
- * adds, and a stored tree becomes an archive. One entry at a time with backpressure, so memory does
- * not grow with the folder; names that would leave the folder, and links, are refused.
+ * Converts between folders and tar streams. Entries are processed one at a time with backpressure,
+ * so memory does not grow with the folder. Links, and names that would escape the folder, are
+ * refused.
  */
 import { PassThrough, type Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -27,7 +27,7 @@ export function pathInside(name: string): string | null {
 
 const storedTypes: ReadonlySet<string | null> = new Set(['file', 'contiguous-file', 'directory']);
 
-/** Refuses what would be stored as something else than it is. */
+/** Refuses entries that cannot be stored faithfully. */
 function mustBePlain({ name, pax, ...header }: tar.Header): void {
   const type: string | null = header.type; // null: none that the parser knows
   const isSparse = Object.keys(pax ?? {}).some((field) => field.startsWith('GNU.sparse.'));
@@ -50,8 +50,8 @@ function brokenOff(thrown: unknown): AgentError {
 const endMarkBytes = 1024;
 
 /**
- * An archive ends with 1024 zero bytes. The parser takes one that was cut between two entries for
- * whole; this doesn't.
+ * Requires the 1,024 zero bytes that end an archive. The parser alone accepts one that was cut
+ * between two entries.
  */
 function endMarkCheck(): Transform {
   let zeros = 0;
@@ -88,12 +88,12 @@ function contentOf(entry: AsyncIterable<Uint8Array>) {
 }
 
 /**
- * The entries of an archive in its order. A folder is told only if nothing in the archive lies in
- * it (an archive names a folder before its files).
+ * Yields the entries of an archive in order. A folder is yielded only if it is empty; an archive
+ * names a folder before its files.
  */
 export async function* readTar(source: Readable): AsyncIterable<AddEntry> {
   const extract = tar.extract();
-  // Its types name the streams it is made of; it works with those of Node.
+  // tar-stream is typed for streamx, but works with Node's streams.
   const feeding = pipeline(source, endMarkCheck(), extract as unknown as NodeJS.WritableStream);
   // The loop below throws the same error; this keeps it from being "unhandled" meanwhile.
   const fed = feeding.then(

@@ -1,6 +1,6 @@
 /**
- * What is wrong with a request, told the same way everywhere: which field, what it got, what it
- * takes. Validation by schema and the checks that handlers make by hand both end here.
+ * Formats invalid input uniformly: the field, the value received and what is accepted. Both schema
+ * validation and the handlers' own checks use it.
  */
 import { z } from 'zod';
 import { ProblemError } from './problem.ts';
@@ -29,7 +29,7 @@ const refusalOf = (errors: readonly Issue[]): ProblemError =>
 export const wrongField = (field: string, got: unknown, takes: string): ProblemError =>
   refusalOf([issueOf(field, got, takes)]);
 
-/** The fields of the object at `path`, which is `input`; none where the schema doesn't tell. */
+/** The field names that the schema allows at `path`, whose value is `input`. */
 function fieldsAt(schema: unknown, path: readonly PropertyKey[], input: unknown): string[] {
   const [name, ...below] = path;
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodNullable)
@@ -57,7 +57,7 @@ function issueIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): Iss
     const text = `${field}: ${issue.message}; it takes ${known === '' ? 'none' : known}`;
     return { field, got: issue.keys.join(', '), text };
   }
-  // Of a name that is wrong the reason stands one level below.
+  // For an invalid key the reason is nested one level down.
   const reason = issue.code === 'invalid_key' ? issue.issues[0]?.message : undefined;
   return issueOf(field, issue.input, reason ?? issue.message);
 }

@@ -1,7 +1,6 @@
 /**
- * Which verbs a path answers, and what a request is told that no route takes: a known path that was
- * asked with another verb is 405 and names its verbs, as does the answer to OPTIONS; every other
- * path is 404.
+ * Handles requests that match no route. A known path with another method gets 405 and an `Allow`
+ * header, which OPTIONS also returns. Any other path gets 404.
  */
 import type { FastifyReply, FastifyRequest, onSendHookHandler } from 'fastify';
 import { AgentError } from '../base/error.ts';
@@ -32,7 +31,7 @@ export function createUnknown(routes: readonly Route[]) {
     const path = url.split('?')[0] ?? '';
     const verbs = known.flatMap((each) => (each.pattern.test(path) ? each.verbs : []));
     if (verbs.length === 0) {
-      const text = `there is no ${method} ${path}; /openapi.json names what there is`;
+      const text = `there is no ${method} ${path}; /openapi.json lists the routes`;
       return sendProblem(reply, problemOf(new AgentError('not-found', text)));
     }
     const allow = [...new Set([...verbs, 'OPTIONS'])].join(', ');

@@ -1,6 +1,6 @@
 /**
- * Starting, stopping and restarting by the dashboard's words. What a daemon did is told by its view
- * afterwards; what it refuses (external, cooling down) is the caller's to know and stays an error.
+ * Start, stop and restart in the format of the compatibility API. The result is derived from the
+ * daemon's state afterwards. A refusal (external, cooling down) stays an error.
  */
 import type { DaemonView } from '../../daemons/api.ts';
 import { asOf, isResponsive } from './backends.ts';

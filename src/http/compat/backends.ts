@@ -1,13 +1,13 @@
 /**
- * A backend as the dashboard shows it, made of what the agent knows already. What a stopped daemon
- * cannot tell is `unavailable`, 0 or null as its callers expect, never left out.
+ * Builds the compatibility API's backend objects from state that the agent already has. Fields of a
+ * stopped daemon are `unavailable`, 0 or null, as callers expect, and are never left out.
  */
 import type { DaemonView } from '../../daemons/api.ts';
 import { gradeOf, healthyFrom } from '../../health/rules/grade.ts';
 import { type BackendName, type CompatDeps, daemonOf } from './names.ts';
 import type { Page } from './page.ts';
 import type { Backend } from './schemas.ts';
-import { silentInfo } from './unavailable-info.ts';
+import { unavailableInfo } from './unavailable-info.ts';
 
 const titles: Readonly<Record<BackendName, string>> = {
   embedded: 'Embedded block store',
@@ -20,8 +20,8 @@ const titles: Readonly<Record<BackendName, string>> = {
 
 type Health = Backend['health'];
 
-/** A fact that is a list or an object travels as JSON. */
-function factValue(value: string | number | boolean | null): unknown {
+/** Lists and objects in a probe result are encoded as JSON text. */
+function probeValue(value: string | number | boolean | null): unknown {
   if (typeof value !== 'string' || !/^[[{]/.test(value)) return value;
   try {
     return JSON.parse(value);
@@ -31,11 +31,11 @@ function factValue(value: string | number | boolean | null): unknown {
   }
 }
 
-/** It runs and can be asked: its last look got an answer. */
+/** The daemon runs and answered its last probe. */
 export const isResponsive = (view: DaemonView): boolean =>
   view.state === 'running' && view.checkError === null && view.finding !== null;
 
-/** As of when its figures are; a look without an answer keeps the old ones. */
+/** The time of its figures; a failed probe keeps the previous ones. */
 export const asOf = ({ findingAt, lastCheckAt }: DaemonView): string | null =>
   findingAt ?? lastCheckAt;
 
@@ -81,14 +81,14 @@ export function healInfoOf(view: DaemonView | null) {
   };
 }
 
-/** What its adapter found, by the names of the contract; silent fields where it can't be asked. */
+/** The probe result under the API's field names, with defaults for a daemon that is down. */
 function infoOf(view: DaemonView): Record<string, unknown> {
-  const silent = silentInfo[view.type];
+  const silent = unavailableInfo[view.type];
   const runs = view.state === 'running' || view.state === 'unresponsive';
   const facts = runs ? (view.finding?.facts ?? {}) : {};
   const told = Object.fromEntries(
     Object.entries(facts)
-      .map(([name, value]) => [name, factValue(value)] as const)
+      .map(([name, value]) => [name, probeValue(value)] as const)
       .filter(([, value]) => value !== null),
   );
   const shaped = view.type === 'ipfs_cluster_follow' ? followInfo(view, told) : told;
@@ -110,7 +110,7 @@ function infoOf(view: DaemonView): Record<string, unknown> {
 const listOf = (text: unknown): string[] =>
   typeof text === 'string' ? text.split(' ').filter((part) => part !== '') : [];
 
-/** The follower's facts are flat; its callers read lists and one object about the pinset. */
+/** A follower's probe result is flat; callers expect lists and a `pinset` object. */
 function followInfo(view: DaemonView, told: Record<string, unknown>): Record<string, unknown> {
   const { pinset_expected, pinset_pinned, pinset_missing, ...rest } = told;
   const { pinset_in_sync, pinset_last_synced, ...others } = rest;
@@ -137,7 +137,7 @@ function followInfo(view: DaemonView, told: Record<string, unknown>): Record<str
   };
 }
 
-/** Whoever can't be asked is not healthy, and whoever doesn't run is at 0, whatever it was. */
+/** An unresponsive daemon is never healthy, and a stopped one scores 0. */
 function scoreOf(view: DaemonView, page: Page): number | null {
   const told = page.daemons[view.type]?.score ?? null;
   if (view.mode === 'off') return null;

@@ -1,7 +1,7 @@
 /**
- * The settings files of the cluster daemons, for people: read without secrets, changed by a merge
- * that keeps a copy of what was there, made by the daemon's own `init`. What the agent itself sets
- * (secret, peers, ports) goes over them at every start.
+ * Reads, changes and creates the `service.json` of the ipfs-cluster daemons. Reads hide secrets,
+ * and a change keeps a copy of the old file. The agent reapplies its own settings (secret, peers,
+ * ports) at every start.
  */
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -131,7 +131,7 @@ export interface CreateOptions {
   readonly bootstrapPeer: string | undefined;
 }
 
-/** What the caller asks for and the agent decides by other means, one sentence each. */
+/** Lists the requested options that were ignored because the agent sets them. */
 function notTaken(view: DaemonView, source: FollowSource, options: CreateOptions): string[] {
   const { clusterName, bootstrapPeer } = options;
   const follows = view.type === 'ipfs_cluster_follow';

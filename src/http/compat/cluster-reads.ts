@@ -1,8 +1,7 @@
 /**
- * What the cluster daemons' own APIs tell for the dashboard: `/id`, `/peers` and `/pins`. A read
- * never waits on a hung daemon: it takes what the daemon answers within a moment, and otherwise
- * shows what it told last, with the time of that and what is wrong; the question goes on aside. One
- * question of a kind is under way at a time, whoever asks.
+ * Proxies `/id`, `/peers` and `/pins` of the ipfs-cluster daemons. A read waits only briefly; then
+ * it returns the previous result with its time, while the request continues in the background. At
+ * most one request of each kind is in flight.
  */
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
@@ -10,7 +9,7 @@ import { asAgentError } from '../../base/error.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { type CompatDeps, nowText } from './names.ts';
 
-/** A daemon that has not answered by then has failed this question. */
+/** The timeout of the background request. */
 const askMsMax: Ms = 5000;
 /** A read takes 50 ms at most, this and what it costs itself. */
 const waitMsMax: Ms = 35;
@@ -24,12 +23,12 @@ export const typeOf = (name: Which) =>
 
 export type Read<T> = T & {
   readonly success: boolean;
-  /** When the daemon told what is shown; null: it never did. */
+  /** When the daemon returned this result; null if it never did. */
   readonly last_check: string | null;
   readonly error?: string;
 };
 
-type Told = { peers: unknown[] } | { pins: unknown[] } | Record<string, unknown>;
+type DaemonAnswer = { peers: unknown[] } | { pins: unknown[] } | Record<string, unknown>;
 
 interface Last<T> {
   readonly url: string;
@@ -54,9 +53,9 @@ async function atMost(ms: Ms, done: Promise<void>): Promise<void> {
 }
 
 export function createClusterReads(deps: CompatDeps): ClusterReads {
-  const lasts = new Map<string, Last<Told>>();
+  const lasts = new Map<string, Last<DaemonAnswer>>();
 
-  async function read<T extends Told>(
+  async function read<T extends DaemonAnswer>(
     kind: 'id' | 'peers' | 'pins',
     name: Which,
     silent: T,
@@ -76,7 +75,7 @@ export function createClusterReads(deps: CompatDeps): ClusterReads {
       known?.url === endpoint.url
         ? known
         : { url: endpoint.url, value: null, at: null, error: null, underWay: null };
-    lasts.set(key, last as Last<Told>);
+    lasts.set(key, last as Last<DaemonAnswer>);
     last.underWay ??= (async () => {
       const client = createDaemonClient(endpoint);
       try {

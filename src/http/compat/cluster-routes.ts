@@ -1,6 +1,6 @@
 /**
- * The cluster daemons' own status, peers, pins and settings. Status and lists come from the
- * daemon's API with a deadline; settings from its files, never with a secret.
+ * Compatibility routes for the ipfs-cluster daemons. Status, peers and pins come from the daemon's
+ * API; settings come from its files, without secrets.
  */
 import { z } from 'zod';
 import { type Route, route } from '../route.ts';
@@ -12,13 +12,13 @@ import { enveloped } from './schemas.ts';
 const params = z.object({ which });
 const errors = z.array(z.string());
 const settings = { service_config: anything.nullable(), identity_config: anything.nullable() };
-/** `last_check`: when the daemon told this; `error`: why it tells nothing newer. */
-const asTold = {
+/** `last_check`: when the daemon returned this; `error`: why there is nothing newer. */
+const answerFields = {
   success: z.boolean(),
   last_check: z.string().nullable(),
   error: z.string().optional(),
 };
-const fresh = 'What the daemon answers within a moment, else what it told last and when';
+const fresh = 'What the daemon answers within a moment, else its last answer and the time of it';
 
 function createReadRoutes(reads: ClusterReads): Route[] {
   const list = (kind: 'peers' | 'pins') =>
@@ -31,7 +31,7 @@ function createReadRoutes(reads: ClusterReads): Route[] {
       answers: {
         200: {
           description: fresh,
-          schema: enveloped(z.object({ ...asTold, [kind]: z.array(anything) })),
+          schema: enveloped(z.object({ ...answerFields, [kind]: z.array(anything) })),
         },
       },
       handle: async ({ params: { which: name } }) => {
@@ -49,7 +49,7 @@ function createReadRoutes(reads: ClusterReads): Route[] {
       answers: {
         200: {
           description: fresh,
-          schema: enveloped(z.looseObject(asTold)),
+          schema: enveloped(z.looseObject(answerFields)),
         },
       },
       handle: async ({ params: { which: name } }) => {

@@ -1,7 +1,7 @@
 /**
- * `POST /api/v0/ipfs/daemon/status`: whether the daemons of this node run, looked up at the call,
- * with one line of what each told at the last check, or at a new one with a given deadline. A
- * daemon that is stopped or can't be looked at is an answer, never an error of the call.
+ * `POST /api/v0/ipfs/daemon/status`: whether this node's daemons run now, with the result of the
+ * last probe, or of a new one if a timeout is given. A stopped or unreachable daemon is a normal
+ * response.
  */
 import { randomUUID } from 'node:crypto';
 import { asAgentError } from '../../base/error.ts';
@@ -19,7 +19,7 @@ export interface StatusRequest {
 
 type Outcome = { readonly status: DaemonStatus; readonly error: Error | null };
 
-async function lookAt(
+async function probeStatus(
   daemon: ApiDaemon,
   request: StatusRequest,
   correlationId: string,
@@ -65,7 +65,7 @@ async function outcomeOf(
   ) as Record<DaemonType, string>;
   const required = isRequired(type, deps.role, modes);
   try {
-    const seen = await lookAt(deps.daemons.one(type), request, correlationId);
+    const seen = await probeStatus(deps.daemons.one(type), request, correlationId);
     return { status: { ...seen, required }, error: null };
   } catch (thrown) {
     const error = asAgentError(thrown);

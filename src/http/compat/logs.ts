@@ -1,4 +1,6 @@
-/** Log lines by backend: a daemon's own output, or the agent's events for what has no process. */
+/**
+ * Log lines by backend: a daemon's output, or the agent's events for a backend without a process.
+ */
 import { type BackendName, type CompatDeps, daemonOf } from './names.ts';
 
 /** All that the agent has in memory: a page from the start would end before the newest. */
@@ -13,7 +15,7 @@ interface Line {
   readonly extra: Record<string, unknown>;
 }
 
-/** What a line tells of itself, in whatever format its daemon writes. */
+/** Extracts time and level from a line in any daemon's format. */
 function lineOf(text: string): Line {
   const found = stamp.exec(text)?.[1];
   const parsed = found === undefined ? Number.NaN : Date.parse(found);

@@ -1,6 +1,5 @@
 /**
- * Names that callers of /api/ use: backends and daemons in both spellings, and what the routes
- * under it need of the agent.
+ * The backend and daemon names of the compatibility API, and what its routes need from the agent.
  */
 import { z } from 'zod';
 import type { StatusPage } from '../../agent/status-document.ts';

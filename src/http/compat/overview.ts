@@ -1,6 +1,6 @@
 /**
- * The dashboard's pages as data: all backends, the cluster section, replication, alerts, and the
- * figures that are asked for most often. Pure over one snapshot of what the agent knows.
+ * Builds the overview and real-time documents of the compatibility API from one snapshot of the
+ * agent's state.
  */
 import type { DaemonView } from '../../daemons/api.ts';
 import { holdersOf, listeningPorts } from '../../daemons/port-table.ts';
@@ -103,7 +103,7 @@ function alertsOf({ backends, page, at }: Snapshot): Alert[] {
   return alerts;
 }
 
-/** Only a leader knows of all copies: while none has told, every figure is null. */
+/** Only the leader knows all copies; until it has reported, every figure is null. */
 function pinFigures(told: Page['replication']): Omit<Overview['replication'], 'backend_usage'> {
   if (told === null) {
     const counts = { total_pins: null, under_replicated: null, over_replicated: null };

@@ -1,4 +1,4 @@
-/** The parts of the node's own status page that the dashboard is made of. */
+/** The fields of the status page that the compatibility API uses. */
 import { z } from 'zod';
 
 const figure = z.number().nullable().catch(null);

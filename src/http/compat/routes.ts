@@ -1,6 +1,6 @@
 /**
- * `/api/...`: the paths that existing callers use, with their names, fields and verbs. Reads answer
- * from the last look at each daemon; only `force_check` and a given `timeout` run a new one.
+ * The compatibility routes under `/api/`, with the names, fields and methods that existing callers
+ * use. Reads return the last probe of each daemon; only `force_check` and `timeout` run a new one.
  */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
@@ -32,7 +32,7 @@ import {
   realtime,
 } from './schemas.ts';
 
-/** A new look at all backends may take so long. */
+/** The timeout of a forced probe. */
 const checkMsMax = 10_000;
 
 const refusals = {
@@ -155,7 +155,7 @@ function createReads(deps: CompatDeps): Route[] {
     route({
       method: 'POST',
       url: '/api/dashboard/health/check',
-      summary: 'The health of the backends; with `force_check` after a new look',
+      summary: 'The health of the backends; with `force_check` after a new probe',
       access: 'read',
       body: z
         .strictObject({
@@ -197,7 +197,7 @@ function createActs(deps: CompatDeps, reads: ClusterReads): Route[] {
     route({
       method: 'POST',
       url: '/api/dashboard/daemon/action',
-      summary: 'Starts, stops or restarts a daemon, or tells how it stands',
+      summary: 'Starts, stops or restarts a daemon, or returns its state',
       access: 'read',
       writesIf: acts,
       body: actionBody,

@@ -1,4 +1,4 @@
-/** The answers under /api/ as schemas: the server describes them, tests validate by them. */
+/** The response schemas of the compatibility API, used for /openapi.json and by the tests. */
 import { z } from 'zod';
 
 const time = z.string().regex(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/);

@@ -1,7 +1,7 @@
-/** What `detailed_info` says of a daemon that can't be asked: every field of the contract. */
+/** The default `detailed_info` of each daemon, with every field that callers expect. */
 import type { DaemonType } from '../../daemons/api.ts';
 
-export const silentInfo: Readonly<Record<DaemonType, Readonly<Record<string, unknown>>>> = {
+export const unavailableInfo: Readonly<Record<DaemonType, Readonly<Record<string, unknown>>>> = {
   ipfs: {
     version: null,
     repo_size: null,

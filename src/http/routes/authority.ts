@@ -1,6 +1,6 @@
 /**
- * The cluster's authority: which keys count, who is certified by which, another one, and the end of
- * the former ones. Keys are named by fingerprint, the beginning of the public key.
+ * Routes that list, rotate and retire the CA's keys. A key is named by its fingerprint, the start
+ * of its public key.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
@@ -15,7 +15,7 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
     route({
       method: 'GET',
       url: '/v1/authority',
-      summary: 'Which authority keys count, and by which one each member is certified',
+      summary: 'The CA keys, and which one certified each member',
       access: 'read',
       answers: {
         200: {
@@ -42,7 +42,7 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
     route({
       method: 'POST',
       url: '/v1/authority/rotate',
-      summary: 'Makes a new authority key that signs from here on; only a master can',
+      summary: 'Creates a new signing key; masters only',
       access: 'write',
       answers: {
         200: {
@@ -55,7 +55,7 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
             tokensEnded: z.number(),
           }),
         },
-        403: { description: 'This node is no master' },
+        403: { description: 'This node is not a master' },
         409: {
           description: 'No other master has it, another one was first, or too many keys count',
         },
@@ -65,7 +65,7 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
     route({
       method: 'POST',
       url: '/v1/authority/retire',
-      summary: 'Former authority keys count no more; only a master can',
+      summary: 'Retires the older CA keys; masters only',
       access: 'write',
       body: z.strictObject({ force: z.boolean().default(false) }).nullish(),
       answers: {
@@ -73,7 +73,7 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
           description: 'What the former keys signed gives no rights any more',
           schema: z.object({ fingerprint, retired: z.array(fingerprint), behind: names }),
         },
-        403: { description: 'This node is no master' },
+        403: { description: 'This node is not a master' },
         409: { description: 'There is no former key, or members are certified by one' },
       },
       handle: ({ body }) => agent.identity().retireAuthority(body?.force ?? false),

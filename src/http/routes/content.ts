@@ -1,7 +1,6 @@
 /**
- * Content in and out by streaming: a single file or a folder as tar goes in, is stored and pinned;
- * bytes or a tar come out. Memory stays bounded, a slow reader slows the source, and a caller who
- * leaves ends the work.
+ * Routes that upload and download content: a file as bytes, a folder as tar. Both directions stream
+ * with backpressure, and a client that disconnects cancels the work.
  */
 import { PassThrough, Readable } from 'node:stream';
 import { z } from 'zod';
@@ -62,8 +61,8 @@ async function* oneFile(name: string, content: AsyncIterable<Uint8Array>): Async
 }
 
 /**
- * An archive is what a folder holds. The engine takes the only top entry for the root, so a folder
- * around all of them keeps one with a single entry, or with none, what it was.
+ * Wraps the entries in one folder. The engine takes a single top entry as the root, which would
+ * change a folder with one entry or none.
  */
 async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEntry> {
   let isEmpty = true;
@@ -74,7 +73,7 @@ async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEn
   if (isEmpty) yield { path: 'folder', content: null };
 }
 
-/** A body that breaks off is the caller's doing, not a bug of ours. */
+/** A truncated body is the client's error, not an internal one. */
 async function* whole(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   try {
     yield* content;
@@ -101,15 +100,14 @@ async function started(source: AsyncIterable<Uint8Array>): Promise<Readable> {
     }
   }
   const bytes = Readable.from(rest(), { objectMode: false });
-  // Whoever left before it was begun: then `rest` runs no `finally`.
+  // A generator that never started does not run its `finally`.
   bytes.once('close', () => void iterator.return?.());
   return bytes;
 }
 
 /**
- * Hands on a body apart from its request, which whoever stops reading would leave standing. What is
- * refused midway is read on for nobody: many callers send all before they look at the answer, and
- * ask the next question on the same connection.
+ * Passes the body on as a separate stream, and drains the request if the reader stops early. Many
+ * clients send the whole body before they read the response, and then reuse the connection.
  */
 async function reading<T>(request: Readable, use: (body: Readable) => Promise<T>): Promise<T> {
   const body = new PassThrough();
@@ -147,13 +145,15 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     }),
   );
   const { version, index, value } = appliedOf(result);
-  // A pin that was there keeps what was left out: the first command of the batch tells it.
+  // An existing pin keeps the fields that were left out; the batch's first result has them.
   const [policy] = (value as { values: [{ min: number; max: number }] }).values;
   reply.code(201).header('location', `/v1/pins/${stored.cid}`);
   return { ...stored, name: query.name, ...policy, version, index, task };
 }
 
-/** Stored bytes are foreign: a browser must neither guess their type nor run them as our page. */
+/**
+ * Stored bytes are untrusted: a browser must neither sniff their type nor run them in our origin.
+ */
 function guard({ reply }: Exchange): void {
   reply.header('x-content-type-options', 'nosniff');
   reply.header('content-security-policy', "sandbox; default-src 'none'");
@@ -173,7 +173,7 @@ async function get(
   if (at.list) return { cid, path, items };
   guard(exchange);
   const [only] = items;
-  // A stream would be read to its end, and perhaps fetched from afar, for nobody.
+  // For HEAD, do not open a stream: it would be read to its end, perhaps from other nodes.
   const isHead = request.method === 'HEAD';
   if (items.length === 1 && only?.path === '' && only.type === 'file') {
     const span = spanOf(exchange, etag, only.bytes);
@@ -204,7 +204,7 @@ export function createContentRoutes(agent: Agent): Route[] {
       headers: { 'Idempotency-Key': 'A repeat with the same content pins it only once' },
       answers: {
         201: { description: 'Stored here and its pin is committed', schema: added },
-        507: { description: 'No room on this node' },
+        507: { description: 'Not enough free space on this node' },
       },
       handle: ({ query }, exchange) => add(agent, query, exchange),
     }),

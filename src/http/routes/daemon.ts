@@ -1,7 +1,6 @@
 /**
- * The daemons of this node: what each is doing, its output, and the wishes of a person. Reads come
- * from the last look and never wait for a daemon; only a given `timeoutMs` runs a new look, with
- * that deadline.
+ * Routes for this node's daemons: state, logs, start, stop and restart. Reads return the last
+ * probe's result and never wait for a daemon, unless `timeoutMs` asks for a new probe.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
@@ -83,7 +82,7 @@ export function createDaemonRoutes(agent: Agent): Route[] {
       body: actBody,
       answers: {
         200: {
-          description: 'How it stands once that came about, failed, or the time was over',
+          description: 'The daemon after success, failure or timeout',
           schema: daemon,
         },
         ...refusals,
@@ -100,7 +99,7 @@ export function createDaemonRoutes(agent: Agent): Route[] {
     route({
       method: 'GET',
       url: '/v1/daemons',
-      summary: 'The daemons of this node, from the last look at each',
+      summary: 'The daemons of this node, as of their last probe',
       access: 'read',
       answers: {
         200: { description: 'Daemons', schema: z.object({ daemons: z.array(daemon) }) },
@@ -110,7 +109,7 @@ export function createDaemonRoutes(agent: Agent): Route[] {
     route({
       method: 'GET',
       url: '/v1/daemons/{type}',
-      summary: 'One daemon; with `timeoutMs` after a new look that may take so long',
+      summary: 'One daemon; with `timeoutMs` after a new probe with that timeout',
       access: 'read',
       params,
       query: z.strictObject({ timeoutMs: wholeNumber(1, 60_000).optional() }),

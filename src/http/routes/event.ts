@@ -1,6 +1,6 @@
 /**
- * What happened on this node, as a list or as a stream that follows. A follower who doesn't read is
- * dropped at a fixed backlog instead of growing the agent; it comes back with `Last-Event-ID`.
+ * This node's events, as a list or as server-sent events. A client that does not read is
+ * disconnected at a fixed backlog, and resumes with `Last-Event-ID`.
  */
 import { PassThrough } from 'node:stream';
 import { z } from 'zod';
@@ -33,7 +33,7 @@ function startOf({ request }: Exchange, after: number | undefined): number | nul
   return after ?? null;
 }
 
-/** Told first to who asks for more than this node ever had; its number lets one go on from here. */
+/** Sent first to a client whose position is beyond this node's history. */
 const restartOf = (after: number): AgentEvent => ({
   seq: 0,
   at: new Date().toISOString(),
@@ -54,7 +54,7 @@ export function createEventRoutes(agent: Agent): Route[] {
     reply.header('content-type', 'text/event-stream').header('cache-control', 'no-store');
     // nginx would keep the events until it has a buffer full of them.
     reply.header('x-accel-buffering', 'no');
-    // The head of a stream that has no end is all there is to tell.
+    // A HEAD request must not open an endless stream.
     if (request.method === 'HEAD') return reply.send(null);
     if (followers >= followersMax)
       throw new AgentError('overloaded', `${followersMax} callers follow the events already`);
@@ -62,7 +62,7 @@ export function createEventRoutes(agent: Agent): Route[] {
     const stream = new PassThrough({ highWaterMark: backlogBytesMax });
     let sent = from ?? 0;
     let isLive = from === null;
-    /** The agent starts: what happened since `from` can be told once the history is open. */
+    /** During start-up, events since `from` can be sent only once the history is open. */
     let isEarly = from !== null && agent.nextEvent() === null;
     const send = (each: AgentEvent): void => {
       if (!isLive || stream.destroyed) return;
@@ -75,7 +75,7 @@ export function createEventRoutes(agent: Agent): Route[] {
       sent = each.seq;
       if (!stream.write(frame(each)) && stream.writableLength >= backlogBytesMax) stream.destroy();
     };
-    /** What happened before goes out as fast as it is read; only then what happens. */
+    /** Sends past events as fast as the client reads, then switches to live ones. */
     const catchUp = async (): Promise<void> => {
       isLive = false;
       if (isForeign(sent)) {
@@ -84,7 +84,7 @@ export function createEventRoutes(agent: Agent): Route[] {
       }
       for (;;) {
         const found = agent.eventsSince(sent, pageEventsMax);
-        // What is in memory is taken at once: nothing happens between the last page and now.
+        // A page from memory is used synchronously, so no event falls between it and going live.
         const page = found instanceof Promise ? await found : found;
         isLive = page.length === 0;
         if (isLive || stream.destroyed) return;
@@ -99,14 +99,14 @@ export function createEventRoutes(agent: Agent): Route[] {
     const goOn = (): void => {
       catchUp().catch((thrown: unknown) => stream.destroy(asAgentError(thrown)));
     };
-    // Who loses the connection before the first event must know where to go on as well.
+    // A client that disconnects before the first event must know where to resume.
     const next = from === null ? agent.nextEvent() : null;
     stream.write(next === null ? ': follows\n\n' : `: follows\nid: ${next - 1}\n\n`);
     const stop = agent.onEvent(send);
     if (!isLive) goOn();
     const keepAlive = setInterval(() => stream.write(': still here\n\n'), keepAliveMs);
     keepAlive.unref();
-    // Here nothing is left to be answered to somebody who has closed its side.
+    // A half-closed client of an endless stream is treated as gone.
     request.raw.socket.once('end', () => stream.destroy());
     stream.on('close', () => {
       clearInterval(keepAlive);

@@ -1,6 +1,6 @@
 /**
- * The configuration that ipfs-cluster-follow starts from, as every agent serves it. It holds the
- * secret of the cluster, so it asks for the node's token, also as the password of a URL.
+ * Serves the configuration that ipfs-cluster-follow starts from. It holds the cluster secret, so it
+ * requires the node's token, which may be the password of the URL.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';

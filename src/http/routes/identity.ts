@@ -1,6 +1,6 @@
 /**
- * Join tokens and revocations. A token's text is in the answer that makes it and nowhere else; the
- * list shows what each allows and whether it is used.
+ * Routes for join tokens, roles and revocations. A token's text appears only in the response that
+ * creates it.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
@@ -39,7 +39,7 @@ export function createIdentityRoutes(agent: Agent): Route[] {
           description: 'The token; it is shown once',
           schema: z.object({ token: z.string(), ...tokenFields }),
         },
-        403: { description: 'This node is no master' },
+        403: { description: 'This node is not a master' },
       },
       handle: async ({ body }, { reply }) => {
         const { token, id, role, name, expiresAtMs } = await agent.identity().createToken({
@@ -99,7 +99,7 @@ export function createIdentityRoutes(agent: Agent): Route[] {
             handedOver: z.boolean(),
           }),
         },
-        403: { description: 'This node is no master' },
+        403: { description: 'This node is not a master' },
         404: { description: 'No such member' },
         409: { description: 'It would leave no master, or nobody who may lead' },
       },

@@ -1,6 +1,6 @@
 /**
- * Waiting for a change of one index entry. Nothing tells of single entries, so whoever waits looks
- * again, but only after something was applied here, and not more often than a few times a second.
+ * Long polling for a change of one index entry. There are no per-entry notifications, so a waiter
+ * reads the entry again after the applied index has moved, at most ten times a second.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Agent, Fresh } from '../../agent/api.ts';
@@ -9,9 +9,9 @@ import { AgentError } from '../../base/error.ts';
 
 export const waitMsMax: Ms = 60_000;
 const waitersMax = 256;
-const lookEveryMs: Ms = 100;
+const pollEveryMs: Ms = 100;
 
-interface Look {
+interface EntryRead {
   readonly fresh: Omit<Fresh<unknown>, 'value'>;
   readonly entry: { readonly version: LogIndex } | null;
 }
@@ -22,31 +22,31 @@ interface Wait {
   readonly waitMs: Ms;
 }
 
-/** Versions are log indexes: a copy that is behind the caller's has nothing new to tell. */
-const isNews = ({ fresh, entry }: Look, unlessVersion: LogIndex): boolean =>
+/** Versions are log indexes, so a replica that is behind the caller has nothing new. */
+const isNews = ({ fresh, entry }: EntryRead, unlessVersion: LogIndex): boolean =>
   fresh.appliedIndex >= unlessVersion && (entry?.version ?? 0) !== unlessVersion;
 
-/** Who only closed its own side still gets its answer, but may as well be gone. */
+/** A half-closed client still gets a response, but does not keep waiting. */
 const hasHungUp = ({ socket }: IncomingMessage): boolean =>
   socket.readableEnded || socket.destroyed;
 
 export function createIndexWait(agent: Agent) {
   let waiters = 0;
 
-  /** Waits until more than `seen` is applied; false: the time is over, or nobody waits any more. */
+  /** Waits until more than `seen` is applied; false on timeout or disconnect. */
   async function hasMoved(seen: LogIndex, endMs: Ms, caller: IncomingMessage): Promise<boolean> {
     for (;;) {
       const leftMs = Math.max(0, endMs - performance.now());
-      await new Promise((resolve) => setTimeout(resolve, Math.min(lookEveryMs, leftMs)));
+      await new Promise((resolve) => setTimeout(resolve, Math.min(pollEveryMs, leftMs)));
       if (performance.now() >= endMs || hasHungUp(caller)) return false;
       if (agent.freshness().appliedIndex > seen) return true;
     }
   }
 
-  /** The first look that shows another version, or what there is when the waiting ends. */
-  return async function untilOther<T extends Look>(
+  /** Returns the first read with another version, or the last read when the wait ends. */
+  return async function untilOther<T extends EntryRead>(
     first: T,
-    look: () => Promise<T>,
+    read: () => Promise<T>,
     { unlessVersion, waitMs }: Wait,
     caller: IncomingMessage,
   ): Promise<T> {
@@ -58,7 +58,7 @@ export function createIndexWait(agent: Agent) {
       const endMs = performance.now() + waitMs;
       for (let last = first; ; ) {
         const goesOn = await hasMoved(last.fresh.appliedIndex, endMs, caller);
-        last = await look();
+        last = await read();
         if (!goesOn || isNews(last, unlessVersion)) return last;
       }
     } finally {

@@ -1,6 +1,6 @@
 /**
- * The private network's keys: which are accepted and sent, who has followed, and the three steps of
- * a rotation. Answers name keys by fingerprint; a key itself is in none of them.
+ * Routes that show and rotate the private network's keys. Responses contain only fingerprints,
+ * never a key.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';

@@ -1,6 +1,6 @@
 /**
- * Maintenance: who leads by whose will, drains, pauses, leaving and forgetting, whether this node
- * may stop, and why somebody leads. Everything asks the agent; nothing here decides.
+ * The maintenance routes: leadership transfer, drain, pause, leave, forget, safe-to-stop and
+ * election reports. The agent makes all decisions.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
@@ -15,7 +15,7 @@ const owner = z.string().min(1).max(128).default('unknown');
 const why = z.string().max(500).default('');
 const by = z.strictObject({ owner, reason: why }).nullish();
 const someone = { owner: 'unknown', reason: '' };
-const turnMsDefault = 60_000;
+const reservationMsDefault = 60_000;
 const forMsMax = 30 * 86_400_000;
 
 const candidate = z.object({
@@ -62,12 +62,12 @@ function leadershipRoutes(agent: Agent): Route[] {
     route({
       method: 'POST',
       url: '/v1/leader/transfer',
-      summary: 'Hands the lead over, after asking the candidates whether they can lead now',
+      summary: 'Transfers leadership, after checking that the candidate can lead',
       access: 'write',
       body: z
         .strictObject({
           to: z.string().min(1).max(128).optional(),
-          /** Only asks. */
+          /** Only checks the candidates. */
           dryRun: z.boolean().default(false),
         })
         .nullish(),
@@ -90,7 +90,7 @@ function leadershipRoutes(agent: Agent): Route[] {
     route({
       method: 'GET',
       url: '/v1/why/leader',
-      summary: 'Why the leader leads: its ballot, counted again',
+      summary: 'The ballot that elected the leader, recounted',
       access: 'read',
       answers: { 200: { description: 'Leader, term and ballot', schema: account } },
       handle: () => agent.operations.whyLeader(),
@@ -107,8 +107,7 @@ function leadershipRoutes(agent: Agent): Route[] {
     route({
       method: 'GET',
       url: '/v1/why/elections/{term}',
-      summary:
-        'How the election of a term went: the winner, what came to nothing, all counted again',
+      summary: 'The ballots of a term, won and lost, recounted',
       access: 'read',
       params: z.object({ term: wholeNumber(0) }),
       answers: {
@@ -134,7 +133,7 @@ function memberRoutes(agent: Agent): Route[] {
     route({
       method: 'PUT',
       url: '/v1/drains/{name}',
-      summary: 'Drains a member: no lead, no new copies, its copies are made elsewhere',
+      summary: 'Drains a member: moves leadership and copies away from it',
       access: 'write',
       fromLeecher: (where) => `name the node and send it to ${where}: drain NAME`,
       params: name,
@@ -178,7 +177,7 @@ function memberRoutes(agent: Agent): Route[] {
       answers: {
         200: { description: 'It has left', schema: done },
         409: {
-          description: 'It would be missed, or nobody else has the authority key or can lead',
+          description: 'Quorum, copies, the CA key or leadership depend on this node',
         },
       },
       handle: async ({ body }) => {
@@ -248,17 +247,17 @@ function stopRoutes(agent: Agent): Route[] {
     route({
       method: 'POST',
       url: '/v1/safe-to-stop',
-      summary: 'The same, and nobody else is told that it may stop until this node is back',
+      summary: 'Checks and reserves a stop; no other node may stop until this one is back',
       access: 'local-write',
       body: z
-        .strictObject({ forMs: z.int().min(1000).max(stopTurnMsMax).default(turnMsDefault) })
+        .strictObject({ forMs: z.int().min(1000).max(stopTurnMsMax).default(reservationMsDefault) })
         .nullish(),
       answers: {
-        200: { description: 'It may stop now, and has the turn for that time', schema: safety },
+        200: { description: 'It may stop now, and holds the reservation', schema: safety },
         503: { description: 'It should not: the reasons', schema: safety },
       },
       handle: async ({ body }, { reply }) => {
-        const answer = await agent.operations.safeToStop(body?.forMs ?? turnMsDefault);
+        const answer = await agent.operations.safeToStop(body?.forMs ?? reservationMsDefault);
         if (!answer.safe) reply.code(503);
         return answer;
       },
@@ -266,10 +265,10 @@ function stopRoutes(agent: Agent): Route[] {
     route({
       method: 'DELETE',
       url: '/v1/safe-to-stop',
-      summary: 'Gives the turn back: this node stays',
+      summary: 'Releases the stop reservation',
       access: 'local-write',
       answers: {
-        200: { description: 'Another one may have the turn', schema: done },
+        200: { description: 'Another node may reserve a stop', schema: done },
         404: { description: 'It had none' },
       },
       handle: async () => {

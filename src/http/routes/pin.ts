@@ -1,6 +1,6 @@
 /**
- * Pins: what is to be kept, in how many copies, and where the copies are. Desired state is changed
- * by proposals; where copies are is what the answering node knows, with the age of each report.
+ * The pin routes. Writes change the desired state through the log. Reads show the copies that the
+ * answering node knows of, with the age of each report.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
@@ -30,7 +30,7 @@ import { ProblemError } from '../problem.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 import { wrongField } from '../validation.ts';
 
-/** To end a pin that soon is to remove it, as far as the guard against mistakes goes. */
+/** An expiry this soon counts as a removal for the mass-unpin guard. */
 const soonMs: Ms = 3_600_000;
 /** Three thousand years; far beyond them there are no dates. */
 const expiresInMsMax = 1e14;
@@ -38,7 +38,7 @@ const labelsMax = 64;
 const takesTime = 'It takes a time such as 2030-01-31T12:00:00Z, or null';
 
 const copies = z.int().min(1).max(100);
-const wish = {
+const policy = {
   name: z.string().max(512).optional(),
   min: copies.optional(),
   max: copies.optional(),
@@ -46,12 +46,12 @@ const wish = {
     .record(z.string().max(63), z.string().max(255))
     .refine((labels) => Object.keys(labels).length <= labelsMax, `It takes ${labelsMax} at most`)
     .optional(),
-  /** RFC 3339; the pin ends then. null: it stays for good. */
+  /** RFC 3339; null for a pin that never expires. */
   expiresAt: z.iso.datetime({ offset: true, error: takesTime }).nullable().optional(),
-  /** Instead of it: the pin ends so long after now, whatever the caller's clock shows. */
+  /** An alternative to `expiresAt` that does not depend on the caller's clock. */
   expiresInMs: z.int().min(1).max(expiresInMsMax).optional(),
 };
-const pinRequest = z.strictObject(wish);
+const pinRequest = z.strictObject(policy);
 type PinRequestBody = z.infer<typeof pinRequest>;
 
 const pinReport = z.object({
@@ -62,7 +62,7 @@ const pinReport = z.object({
   min: z.int(),
   max: z.int(),
   labels: z.record(z.string(), z.string()),
-  /** null: it stays for good. */
+  /** null if it never expires. */
   expiresAt: z.string().nullable(),
   createdAt: z.string(),
   version: z.int(),
@@ -90,10 +90,7 @@ async function pinNow(agent: Agent, cid: string): Promise<PinReport | null> {
   }
 }
 
-/**
- * What makes the leader count a removal: that there is a pin, and that it would stay beyond
- * `untilMs`.
- */
+/** Makes the leader count this as a removal if the pin exists and would last beyond `untilMs`. */
 async function countedOf(agent: Agent, cid: string, expected: number | null, untilMs: Ms) {
   const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
   const pin = (await agent.query('pins.get', { cid }, local)).value as PinRecord | null;
@@ -109,7 +106,7 @@ interface End {
   readonly isSoon: boolean;
 }
 
-/** When a pin is to end, as a wish has it; what is over already is refused. */
+/** The requested expiry; one in the past is refused. */
 function endOf({ expiresAt, expiresInMs }: PinRequestBody, clusterWallMs: () => Ms): End {
   if (expiresInMs !== undefined) {
     if (expiresAt === undefined)
@@ -140,9 +137,9 @@ export function createPinRoutes(agent: Agent): Route[] {
     const isRemoval = typeof atMs === 'number' && isSoon && !query.confirmMany;
     const counted = isRemoval ? await countedOf(agent, cid, expected, atMs) : {};
     const { name, min, max, labels } = wanted;
-    const wish = { name, min, max, labels, expiresAtMs: atMs };
-    const command = pinPut(cid, wish, { expectedVersion: expected, ...counted });
-    // How many pins there are changes; what is asked for does not.
+    const policy = { name, min, max, labels, expiresAtMs: atMs };
+    const command = pinPut(cid, policy, { expectedVersion: expected, ...counted });
+    // The pin count changes between retries, so it is not part of the request's identity.
     const asked = { pin: cid, wanted, expected };
     const result = appliedOf(await proposeFor(agent, request, command, query.timeoutMs, asked));
     return { cid, version: result.version, index: result.index };
@@ -162,7 +159,7 @@ export function createPinRoutes(agent: Agent): Route[] {
         },
       },
       handle: async ({ query }, { reply }) => {
-        // Taken first: the answer is at least as new as it says.
+        // Read first, so that the response is at least as new as it claims.
         const fresh = agent.freshness();
         const page = await agent.pins(query.after ?? null, query.limit);
         return withFreshness(reply, fresh, page);
@@ -192,7 +189,7 @@ export function createPinRoutes(agent: Agent): Route[] {
     route({
       method: 'PUT',
       url: '/v1/pins/{cid}',
-      summary: 'Pins a CID, or changes what is wanted of it',
+      summary: 'Pins a CID, or changes its policy',
       access: 'write',
       params: cidParams,
       query: countedQuery,
@@ -207,7 +204,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       summary: 'Pins a CID named in the body',
       access: 'write',
       query: countedQuery,
-      body: z.strictObject({ cid: z.string().min(1).max(200), ...wish }),
+      body: z.strictObject({ cid: z.string().min(1).max(200), ...policy }),
       headers: writeHeaders,
       answers: { 200: { description: 'Committed and applied', schema: written } },
       handle: ({ query, body: { cid, ...wanted } }, exchange) => put(cid, wanted, query, exchange),

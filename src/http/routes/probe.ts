@@ -1,6 +1,6 @@
 /**
- * The probes, for load balancers, Kubernetes and systemd: the status code is the answer. `/livez`
- * depends on nothing but this process turning; none of them waits for a peer or a daemon.
+ * Probes for load balancers, Kubernetes and systemd; the status code is the answer. `/livez` needs
+ * only a responsive process, and no probe waits for a peer or a daemon.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
@@ -35,7 +35,7 @@ export function createProbeRoutes(agent: Agent): Route[] {
       method: 'GET',
       url: '/livez',
       probe: true,
-      summary: 'The process turns; depends on nothing else',
+      summary: 'The process is responsive',
       access: 'read',
       answers: { 200: { description: 'Alive', schema: z.object({ alive: z.literal(true) }) } },
       handle: () => ({ alive: true }),

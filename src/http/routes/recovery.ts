@@ -1,6 +1,6 @@
 /**
- * Backups out of a running agent, and what is asked of it before and for a new epoch. A backup
- * holds everything that the cluster knows, so it wants the token although it changes nothing.
+ * Routes for backups and for forcing a new epoch. A backup holds all cluster state, so it requires
+ * the token although it changes nothing.
  */
 import { Readable } from 'node:stream';
 import { z } from 'zod';
@@ -38,7 +38,7 @@ export function createRecoveryRoutes(agent: Agent): Route[] {
       answers: { 200: { description: 'The backup', types: [backupType] } },
       handle: async ({ query }, { request, reply }) => {
         reply.header('content-type', backupType);
-        // It would be made to its end, for nobody.
+        // Do not make a backup for a HEAD request.
         if (request.method === 'HEAD') return reply.send(null);
         const bytes = await agent.recovery.backup(query.blocks === 'true');
         return reply.send(Readable.from(bytes, { objectMode: false }));

@@ -1,6 +1,6 @@
 /**
- * The shared index: entries by type and key, each with a version. Everyone reads its own copy and
- * sees how fresh it is; writes go through the leader and may be compare-and-set.
+ * Routes of the shared index: versioned entries by type and key. Reads come from this node's
+ * replica and report its freshness. Writes go through the leader and may be compare-and-set.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
@@ -40,7 +40,7 @@ const typeParams = z.object({ type: z.enum(indexTypes) });
 const keyParams = z.object({ type: z.enum(indexTypes), key });
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
 const written = z.object({ key: z.string(), version: z.int().nullable(), index: z.int() });
-/** Left out: whatever is there. 0 alone means that it must not exist; null would be a guess. */
+/** Absent: any version. 0: the entry must not exist. null is refused as ambiguous. */
 const inBody = { key, expectedVersion: z.int({ error: noNumber }).min(0).optional() };
 const operation = z.discriminatedUnion('op', [
   z.strictObject({ op: z.literal('put'), value, ...inBody }),
@@ -78,7 +78,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
     return { fresh, entry: found.parse(fresh.value) };
   }
 
-  /** The entry as it is, or as soon as it is not what the caller knows. */
+  /** Reads the entry, or with `waitMs` waits until its version differs from the caller's. */
   async function readOrWait(
     params: IndexKey,
     query: z.infer<typeof readQuery>,
@@ -93,9 +93,9 @@ export function createIndexRoutes(agent: Agent): Route[] {
       );
     const first = await read(params, query.consistency, query.timeoutMs);
     if (waitMs === undefined) return first;
-    // This copy only gets newer than it was at the first look.
-    const look = () => read(params, 'local', query.timeoutMs);
-    return untilOther(first, look, { unlessVersion, waitMs }, request.raw);
+    // After the first read a local read suffices: the replica only gets newer.
+    const readAgain = () => read(params, 'local', query.timeoutMs);
+    return untilOther(first, readAgain, { unlessVersion, waitMs }, request.raw);
   }
 
   async function write(params: IndexKey, command: Command, timeout: number, { request }: Exchange) {

@@ -1,6 +1,6 @@
 /**
- * What the node knows of itself and the cluster: the status page, members, metrics and
- * tasks. All answer from snapshots that the agent keeps.
+ * Routes for the status page, members, metrics and tasks. They answer from local state and never
+ * ask a peer.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
@@ -29,7 +29,7 @@ export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] 
       method: 'GET',
       url: '/status',
       probe: true,
-      summary: 'The page every peer asks for: cluster, election, members, log, replication',
+      summary: 'The status of this node: cluster, election, members, log, replication',
       access: 'read',
       answers: { 200: { description: 'The status page', schema: anyObject } },
       handle: () => agent.status(),
@@ -48,7 +48,7 @@ export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] 
     route({
       method: 'GET',
       url: '/v1/members',
-      summary: 'Every member with role, addresses, state and age of the last word from it',
+      summary: 'Every member with role, addresses, state and the time since it was last seen',
       access: 'read',
       answers: {
         200: {
@@ -58,8 +58,7 @@ export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] 
       },
       handle: async (_, { reply }) => {
         const { members } = await agent.status();
-        const list = { members: Array.isArray(members) ? members : [] };
-        return withFreshness(reply, agent.freshness(), list);
+        return withFreshness(reply, agent.freshness(), { members });
       },
     }),
     route({
@@ -85,7 +84,7 @@ export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] 
     route({
       method: 'GET',
       url: '/v1/tasks',
-      summary: 'Long work of this node: what runs and what ended lately',
+      summary: 'Running and recent uploads and downloads',
       access: 'read',
       answers: { 200: { description: 'Tasks', schema: z.object({ tasks: z.array(task) }) } },
       handle: () => ({ tasks: agent.tasks() }),

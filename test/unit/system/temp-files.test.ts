@@ -37,10 +37,10 @@ test.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)('a process ended by %s', asy
   // As a backup does that is being read back: one within the other.
   const program = `
     import { mkdirSync, writeFileSync } from 'node:fs';
-    import { passing } from ${JSON.stringify(source)};
+    import { withTempFiles } from ${JSON.stringify(source)};
     const [draft, folder] = ${JSON.stringify([draft, folder])};
     setInterval(() => undefined, 1000);
-    await passing(draft, () => passing(folder, () => new Promise(() => {
+    await withTempFiles(draft, () => withTempFiles(folder, () => new Promise(() => {
       writeFileSync(draft, 'keys');
       mkdirSync(folder);
       console.log('ready');
