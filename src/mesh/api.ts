@@ -1,6 +1,6 @@
 /**
- * What the agent asks of the mesh: links to peers, ordered frames for consensus, requests, byte
- * streams and signed gossip. Only this room knows libp2p; peer ids and addresses cross as text.
+ * The interface of the mesh: links to peers, ordered frames for consensus, requests, byte streams
+ * and signed gossip. Callers never see libp2p types; peer ids and addresses cross as text.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 
@@ -25,29 +25,29 @@ export interface MeshLink {
   readonly oneSided: boolean;
 }
 
-/** What was done to mend the mesh. */
+/** What a repair of the mesh did. */
 export interface MeshHealing {
   /** Peers dialled at once. */
   readonly redialled: readonly PeerId[];
-  /** Peers whose records were compared with ours, for what and whom we had not heard of. */
+  /** Peers with which gossip records were compared. */
   readonly asked: readonly PeerId[];
   /** Peers whose gossip stream was opened anew. */
   readonly rejoined: readonly PeerId[];
 }
 
-/** Two runs of one key at the same time, proved (wire/instance.ts). */
+/** Proof that two processes run with one key at the same time (wire/instance.ts). */
 export interface Clash {
   readonly peer: PeerId;
   /** The key is this node's own. */
   readonly self: boolean;
-  /** Where the runs' connections come from; of this node's own key only the other run's. */
+  /** The source addresses of both processes; for this node's own key, only the other's. */
   readonly addresses: readonly (string | null)[];
-  /** Who proved it to this node; null: it was seen here. */
+  /** The peer that supplied the proof; null if it was observed here. */
   readonly toldBy: PeerId | null;
 }
 
 export interface MeshHandlers {
-  /** Whether this key is a member's; anybody else gets few connections, and for a short time. */
+  /** Whether this key is a member's. Other peers get few connections, for a short time. */
   knows(peer: PeerId): boolean;
   /** One frame of a peer's consensus stream; in order per connection. */
   onFrame(from: PeerId, frame: Uint8Array): void;
@@ -61,26 +61,26 @@ export interface MeshHandlers {
     header: Uint8Array,
     source: AsyncIterable<Uint8Array>,
   ): Promise<void>;
-  /** Whether this speaker's record counts; asked before it is held, delivered or passed on. */
+  /** Whether this publisher is accepted; called before a record is stored, delivered or relayed. */
   mayGossip(from: PeerId, topic: string, body: Uint8Array): Promise<boolean>;
   /**
-   * A gossip message whose signature, size and type were checked; `atMs`: the speaker's wall time
-   * when it said so.
+   * A gossip message whose signature, size and type were checked. `atMs` is the publisher's wall
+   * time.
    */
   onGossip(from: PeerId, topic: string, body: Uint8Array, atMs: Ms): void;
-  /** Two machines run with one key; said again every few seconds while it lasts. */
+  /** Two machines run with one key; repeated every few seconds while it lasts. */
   onClash(clash: Clash): void;
-  /** Somebody dialled this node and did not get through the handshake: another network key. */
+  /** An inbound connection failed the handshake, which means another network key. */
   onHandshakeFailed(address: string): void;
-  /** A connection was ended because its key is no member's and it stayed on, or with too many. */
+  /** A non-member's connection was closed for exceeding its time or connection limit. */
   onTurnedAway(peer: PeerId, address: string): void;
 }
 
 export interface Mesh {
   readonly peerId: PeerId;
   /**
-   * Grows with every start of this node, also when its wall clock went back, and while it runs when
-   * another machine with its key had a higher one and is gone.
+   * Increases with every start, even if the wall clock went back. It also increases at run time, to
+   * exceed that of a clone of this node that has stopped.
    */
   readonly incarnation: number;
   start(): Promise<void>;
@@ -88,14 +88,13 @@ export interface Mesh {
   /** Addresses others can dial. */
   addresses(): string[];
   /**
-   * Who belongs to the mesh; voters link to all voters, others to a refreshed handful. This node
-   * is in the list too: that tells whether it votes.
+   * Sets the members, this node included. Voters link to all voters, others to a few that rotate.
    */
   setPeers(peers: readonly MeshPeer[]): void;
   /**
-   * Connects to a multiaddr without knowing who is there and answers who is. Throws `unavailable`
-   * when nobody answers, `network-key-mismatch` when the handshake is refused,
-   * `conflict` when it is this node itself. Any peer with the network key can be asked and may ask.
+   * Connects to a multiaddr and returns the peer id found there. Throws `unavailable` if nothing
+   * answers, `network-key-mismatch` if the handshake is refused, and `conflict` if it is this node.
+   * Any peer with the network key can then exchange requests.
    */
   dial(address: string, options: { timeoutMs: Ms }): Promise<PeerId>;
   /** Whether the peer can be dialled at its known addresses, by a connection of its own. */
@@ -123,8 +122,8 @@ export interface Mesh {
     source: AsyncIterable<Uint8Array>,
   ): Promise<void>;
   /**
-   * Publishes to everybody; never throws for want of subscribers (it counts that). `again`: it says
-   * nothing new, so that in a large cluster it may take its time.
+   * Publishes to all members; a lack of subscribers is counted, not thrown. `again` marks an
+   * unchanged record, which may spread slowly in a large cluster.
    */
   publish(topic: string, body: Uint8Array, again?: boolean): Promise<void>;
   links(): MeshLink[];
@@ -132,7 +131,7 @@ export interface Mesh {
   protocols(): string[];
   /** Bytes on the wire since the start, all connections together. */
   traffic(): { readonly sent: number; readonly received: number };
-  /** Redials, asks around and rejoins gossip now; tells what it did. */
+  /** Redials, exchanges records and rejoins gossip now. */
   heal(): Promise<MeshHealing>;
   /** Counters end in `_total`, the rest are gauges; bounded names, none of them a peer id. */
   stats(): Record<string, number>;

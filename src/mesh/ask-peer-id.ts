@@ -1,6 +1,6 @@
 /**
- * Who answers at an address: dials it without knowing the peer, takes the id that its handshake
- * proves, and hangs up. Used for peers of foreign clusters that are given as host and port.
+ * Finds the peer id at an address by dialling it and completing the handshake. Used for peers of
+ * external ipfs-clusters that are configured as host and port.
  */
 import { noise } from '@chainsafe/libp2p-noise';
 import { yamux } from '@chainsafe/libp2p-yamux';

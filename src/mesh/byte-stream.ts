@@ -1,8 +1,8 @@
 /**
- * Long byte streams (snapshots): a stream of its own with name and header first, chunks as frames,
- * an empty frame at the end and the taker's verdict back. A stream that ends without its end frame
- * is an error at the taker, so a cut-off snapshot is never taken for a whole one. Both sides hold a
- * bounded number of bytes, and both give up when nothing moves.
+ * Long byte streams, used for snapshots. The sender opens a stream and sends name and header, the
+ * chunks as frames, and an empty end frame; the receiver replies with its result. A missing end
+ * frame is an error, so a truncated snapshot is never accepted. Both sides buffer a bounded amount
+ * and time out on a stall.
  */
 import type { Stream } from '@libp2p/interface';
 import { pipe } from 'it-pipe';
@@ -19,17 +19,17 @@ import {
 import { createPace } from './pace.ts';
 
 const chunkBytesMax = 32 * 1024;
-/** In flight at most, whatever the line allows. */
+/** The most bytes in flight, however fast the link is. */
 const flightBytesMax = 256 * 1024;
-/** Bytes held for a slow taker before the sender is told to pause. */
+/** Bytes buffered for a slow receiver before the stream is paused. */
 const heldBytesMax = 256 * 1024;
 const headerBytesMax = 1024 * 1024;
 /** Nothing moved for this long: the stream is given up. */
 const stallMs = 30_000;
-/** The taker brings all to its disk before it answers: that may take long, but not for ever. */
+/** The receiver syncs everything to disk before it replies, which may take minutes. */
 const verdictMs = 600_000;
 
-/** Sends `source` and resolves when the taker has taken all. */
+/** Sends `source` and resolves when the receiver has accepted all of it. */
 export async function sendBytes(
   stream: Stream,
   name: string,
@@ -113,7 +113,7 @@ function drained(stream: Stream): Promise<void> {
   });
 }
 
-/** Settles with the taker's verdict; chunk by chunk before that, `onTaken`. */
+/** Settles with the receiver's result, and calls `onTaken` for each acknowledged chunk. */
 function readVerdict(stream: Stream, onTaken: () => void): Promise<void> {
   const decoder = createFrameDecoder(8192);
   return new Promise((resolve, reject) => {
@@ -182,7 +182,7 @@ function refuse(stream: Stream, error: AgentError): void {
   }
 }
 
-/** The chunks; each is acknowledged when the taker comes back for the next. */
+/** Yields the chunks; each is acknowledged when the consumer asks for the next. */
 async function* bytesOf(
   stream: Stream,
   frames: FrameSource,

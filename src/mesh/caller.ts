@@ -1,7 +1,6 @@
 /**
- * Requests and answers over one long-lived stream per direction of asking: the asker's stream
- * carries its requests out and their answers back, tied together by ids. Both sides bound what is
- * in flight; a broken stream fails what waits on it at once, and never the process.
+ * Request and response over one long-lived stream per direction, matched by id. Both sides bound
+ * the requests in flight. A broken stream fails its pending requests at once.
  */
 import type { Stream } from '@libp2p/interface';
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -33,7 +32,7 @@ interface Waiting {
   readonly timer: NodeJS.Timeout;
 }
 
-/** The asking side of one peer. */
+/** The client side of the calls to one peer. */
 export interface Asker {
   request(name: string, body: Uint8Array, timeoutMs: Ms): Promise<Uint8Array>;
   /** Resolves when the peer's event loop has answered. */

@@ -1,7 +1,7 @@
 /**
- * One long-lived outgoing stream to one peer for one protocol, reopened when it breaks as long as a
- * connection is there. Frames written before it is open wait in the bounded queue, so a caller may
- * send from the moment that a link is reported as opened.
+ * One long-lived outgoing stream to a peer for one protocol, reopened while a connection exists.
+ * Frames wait in a bounded queue until it is open, so a caller may send as soon as the link is
+ * reported.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import { createStreamWriter } from './stream-writer.ts';

@@ -1,7 +1,7 @@
 /**
- * Dials peers by their known addresses, and bare addresses to learn who is there. Success is a
- * connection, whatever error a failed attempt surfaced as: a refused redial comes under several
- * names.
+ * Dials peers by their known addresses, and bare addresses to learn the peer id. Success is decided
+ * by whether a connection exists afterwards, because libp2p reports a refused dial under several
+ * error names.
  */
 import { connect } from 'node:net';
 import { peerIdFromString } from '@libp2p/peer-id';
@@ -11,21 +11,21 @@ import { AgentError, errorText } from '../base/error.ts';
 import { addressDialTimeoutMs, type Host } from './host.ts';
 import { dialTargets } from './pnet/dial-options.ts';
 
-/** Nothing came back from an address so often: nobody is there. */
+/** After this many attempts without any response, the address counts as unreachable. */
 const silencesMax = 2;
 
 export const withoutPeer = (address: string): string => address.replace(/\/p2p\/[^/]+$/, '');
 
 /**
- * Those of another node's addresses that don't lead back to this one: on every machine agents
- * listen on loopback, and on the bridge of its containers, by the same address.
+ * Drops a peer's addresses that lead back to this node. Loopback and container bridge addresses are
+ * the same on every machine.
  */
 export function awayFrom(host: Host, addresses: readonly string[]): string[] {
   const own = new Set(host.services.ownAddresses.list().map(withoutPeer));
   return addresses.filter((address) => !own.has(withoutPeer(address)));
 }
 
-/** Connects to `peer`; a list without usable addresses falls back to what identify told. */
+/** Connects to `peer`; without usable addresses it falls back to those from identify. */
 export async function dialPeer(
   host: Host,
   peer: PeerId,
@@ -49,15 +49,15 @@ export async function reachesPeer(
     await connection.close();
     return true;
   } catch {
-    // Whatever stood in the way: it can't be dialled from here.
+    // Whatever the cause, it cannot be dialled from here.
     return false;
   }
 }
 
 /**
- * Dials an address without knowing who is there, and answers who is. libp2p gives an address up
- * after a moment and reports the interrupted handshake as a failed one: a busy node, not another
- * network, and worth another try while there is time. Silence is worth one more.
+ * Dials an address and returns the peer id there. libp2p reports a handshake that it timed out as a
+ * failed one. That means a busy node, not another network, so it is retried while time remains. An
+ * address that does not respond at all is retried once.
  */
 export async function dialAddress(host: Host, address: string, timeoutMs: Ms): Promise<PeerId> {
   let target: Multiaddr;
@@ -95,8 +95,8 @@ export async function dialAddress(host: Host, address: string, timeoutMs: Ms): P
 }
 
 /**
- * Whether every one of these addresses refuses TCP connections: a process that is gone has no
- * listening socket. It tells so in a millisecond, where dialling takes several for each attempt.
+ * Whether all these addresses refuse TCP connections, which shows that the process is gone. This
+ * takes a millisecond, while each libp2p dial takes several.
  */
 export async function allRefuse(addresses: readonly string[], timeoutMs: Ms): Promise<boolean> {
   const targets = addresses.flatMap((address) => {
@@ -114,9 +114,9 @@ export async function allRefuse(addresses: readonly string[], timeoutMs: Ms): Pr
 }
 
 /**
- * What a TCP connection to `target` comes to; closed at once. Taken is one that says `sign`: both
- * sides of a private network begin by sending a nonce, while a port forwarder before an agent that
- * is not up yet takes the connection and says nothing.
+ * Opens a TCP connection to `target` and closes it at once. It counts as accepted when `sign`
+ * happens. Waiting for data tells an agent, which sends a nonce, from a port forwarder that accepts
+ * the connection and sends nothing.
  */
 function probeTcp(
   target: Multiaddr,

@@ -1,8 +1,8 @@
 /**
- * Signed, bounded, typed gossip: publishing through gossipsub, checking what comes, and
- * anti-entropy over direct requests, so that nothing depends on one message arriving (a restarted
- * peer's gossipsub mesh can stay one-sided for long). What is delivered is always a record newer
- * than the last one of that speaker.
+ * Signed, size-limited, typed gossip. Records are pushed through gossipsub and repaired by
+ * anti-entropy over direct requests, so nothing depends on one message arriving (a restarted peer's
+ * gossipsub mesh can stay one-sided for long). A delivered record is always newer than the
+ * publisher's previous one.
  */
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub';
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -21,7 +21,7 @@ import {
   gossipTopicNames,
   isGossipTopic,
 } from '../wire/gossip.ts';
-import { pushedMembersMax, sayAgainMsMax } from '../wire/gossip-pace.ts';
+import { pushedMembersMax, republishMsMax } from '../wire/gossip-pace.ts';
 import type { Host } from './host.ts';
 import { differing } from './record-buckets.ts';
 import type { Records, Verdict } from './records.ts';
@@ -33,11 +33,11 @@ export const exchangePauseMs = (prng: Prng): Ms => prng.range(exchangeMs / 2, ex
 const exchangeTimeoutMs: Ms = 3000;
 /** A new link exchanges this soon after opening, spread by half. */
 const greetMs: Ms = 200;
-/** How often it is looked whether an own record was not said for too long. */
-const repeatMs: Ms = sayAgainMsMax / 4;
+/** How often this node checks whether its own records are due to be republished. */
+const repeatMs: Ms = republishMsMax / 4;
 /** Peers asked when this node has reason to think that it missed something. */
 const catchUpPeers = 3;
-/** Pushed records that may wait to be looked at; what comes beyond is left to the exchange. */
+/** Pushed records that may wait for validation; the rest is left to anti-entropy. */
 const waitingMax = 256;
 /** Records sent in one answer of an exchange. */
 const recordsPerExchangeMax = 128;
@@ -45,7 +45,7 @@ const recordsPerExchangeMax = 128;
 /** The exchange: hashes of buckets first, then what differs, both ways at once. */
 const summaryRequest = 'mesh.summary';
 const syncRequest = 'mesh.sync';
-/** The same with everybody's whole digest, as versions before 0.1.0 do it. */
+/** The exchange with whole digests, which versions before 0.1.0 use. */
 const digestRequest = 'mesh.digest';
 const recordsRequest = 'mesh.records';
 const requests = new Set([summaryRequest, syncRequest, digestRequest, recordsRequest]);
@@ -60,7 +60,7 @@ export interface Gossiper {
   stop(): void;
   /** A link opened: one side of it exchanges digests soon. */
   opened(peer: PeerId): void;
-  /** `again`: it says nothing new. */
+  /** `again`: the record is unchanged. */
   publish(topic: string, body: Uint8Array, again?: boolean): Promise<void>;
   /** Exchanges digests with a few peers now; with whom. */
   catchUp(): Promise<PeerId[]>;
@@ -128,7 +128,7 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
     }
     const verdict = await take(message.data, relay);
     if (verdict === 'new') return TopicValidatorResult.Accept;
-    // Old news is not an offence; a record that nobody could have made in good faith is.
+    // A stale record is harmless; a malformed or forged one counts against the peer.
     return verdict === 'malformed' || verdict === 'forged'
       ? TopicValidatorResult.Reject
       : TopicValidatorResult.Ignore;
@@ -150,7 +150,7 @@ export function createGossiper(deps: GossiperDeps): Gossiper {
   async function repeatOwn(): Promise<void> {
     if (deps.monoMs() - repeatedMs < repeatMs) return;
     repeatedMs = deps.monoMs();
-    const oldMs = deps.wallMs() - sayAgainMsMax;
+    const oldMs = deps.wallMs() - republishMsMax;
     for (const { topic, body, atMs } of records.own())
       if (atMs <= oldMs) await say(topic, body, true);
   }

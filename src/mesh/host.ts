@@ -1,7 +1,7 @@
 /**
- * The libp2p host of the mesh: TCP, the pre-shared key, noise, yamux, identify, ping and gossipsub,
- * with the limits that a flock behind one address needs. Nothing here dials, redials or monitors by
- * itself; the reconnector decides that.
+ * The libp2p host of the mesh: TCP, the pre-shared key, Noise, yamux, identify, ping and gossipsub.
+ * Its limits allow many agents behind one address. The host never dials by itself; the reconnector
+ * does.
  */
 import { hash } from 'node:crypto';
 import { yamux } from '@chainsafe/libp2p-yamux';
@@ -25,7 +25,7 @@ import { createProtector, type Traffic } from './pnet/protector.ts';
 const connectionsMax = 2 * membersMax;
 /** New connections a second from one address: a NAT or a container network is one address. */
 const inboundPerSecondMax = 200;
-/** Of all addresses together; each has a share (pnet/porch.ts). */
+/** Across all addresses; each has its own limit too (pnet/handshake-limiter.ts). */
 const inboundPendingMax = 1024;
 /** Of all addresses of a peer together. */
 const dialTimeoutMs = 9000;
@@ -43,8 +43,8 @@ export const addressDialTimeoutMs = 3000;
 const streamWindowBytes = 256 * 1024;
 const gossipHeartbeatMs = 1000;
 /**
- * Each record goes to some five neighbours, whatever the number of links, and hardly any is offered
- * to others: what is lost comes with the next exchange (gossip.ts).
+ * Each record is pushed to about five neighbours, and rarely offered to others. A lost one arrives
+ * with the next exchange (gossip.ts).
  */
 export const gossipDegree = {
   D: 4,
@@ -88,8 +88,9 @@ const silent: Logger = Object.assign(() => undefined, {
 const silentLogger: ComponentLogger = { forComponent: () => silent };
 
 /**
- * What a pushed message is known by before it is looked at: most come three to four times, by each
- * neighbour once. Its topic belongs to it, or somebody could say a record on the wrong one first.
+ * The id by which duplicates are dropped before validation; most messages arrive three or four
+ * times. It includes the topic, or a peer could suppress a record by sending it on the wrong topic
+ * first.
  */
 export const messageId = ({ topic, data }: { topic: string; data: Uint8Array }): Buffer =>
   hash('sha256', Buffer.concat([Buffer.from(`${topic}\n`), data]), 'buffer');
@@ -131,8 +132,8 @@ export function createHost(options: HostOptions): Promise<Host> {
       reconnectRetries: 0,
     },
     connectionMonitor: { enabled: false },
-    // Who is forgotten while linked keeps its place in gossipsub's mesh after it has left: libp2p
-    // tells the end of a link only to the protocols that it remembers of the peer.
+    // Peers must not expire while linked: libp2p reports a disconnect only to the protocols that it
+    // remembers for the peer, so gossipsub would keep the peer in its mesh.
     peerStore: { maxPeerAge: Number.POSITIVE_INFINITY },
     // A private network has only private addresses; the default would deny nothing here either,
     // but a later default must not.
@@ -150,20 +151,20 @@ export function createHost(options: HostOptions): Promise<Host> {
       identify: identify({ maxInboundStreams: 4, maxOutboundStreams: 4 }),
       ping: ping(),
       pubsub: gossipsub({
-        // Every record is signed by its speaker (records.ts): twice would cost twice.
+        // Records are already signed by their publisher (records.ts).
         globalSignaturePolicy: StrictNoSign,
         fallbackToFloodsub: false,
         allowPublishToZeroTopicPeers: true,
         ignoreDuplicatePublishError: true,
         msgIdFn: messageId,
-        // To ward off a copy costs more than the copy.
+        // For small records an IDONTWANT costs more than the duplicate.
         idontwantMinDataSize: 2 * gossipRecordBytesMax,
         heartbeatInterval: gossipHeartbeatMs,
         ...gossipDegree,
         maxInboundDataLength: 4 * gossipRecordBytesMax,
         maxOutboundBufferSize: 1024 * 1024,
         doPX: false,
-        // Forty agents on one address are a flock, not an attack.
+        // Many agents may share one address, so this must not lower their score.
         scoreParams: { IPColocationFactorWeight: 0 },
       }),
     },

@@ -1,7 +1,7 @@
 /**
- * The node's identity: one Ed25519 key in one file, from which its peer id follows. A file that
- * doesn't parse, or whose checksum or peer id doesn't match, is damage and never replaced by a new
- * key.
+ * The node's Ed25519 key, from which its peer id is derived, and its incarnation number. A key file
+ * that fails parsing, its checksum or its peer id is reported as damaged and is never replaced by a
+ * new key.
  */
 import { chmod } from 'node:fs/promises';
 import { join } from 'node:path';

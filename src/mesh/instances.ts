@@ -1,9 +1,8 @@
 /**
- * Tells two runs of one key apart. Two connections of one peer are usually one run that was dialled
- * from both sides; where they answer with different instance ids, each run is asked to sign that it
- * was told of the other (wire/instance.ts). Two such words prove a clash, to whoever holds them:
- * the observer here, and either run, which hears it over its own connection. An answer that doesn't
- * come proves nothing and is asked for again.
+ * Detects two processes that use one key. Two connections to a peer are usually one process,
+ * dialled from both sides. If they report different instance ids, each process is asked to sign the
+ * other's id (wire/instance.ts). Two such statements prove the clash, and are passed to both
+ * processes. A missing answer proves nothing and is retried.
  */
 import { randomBytes } from 'node:crypto';
 import type { Connection, Ed25519PrivateKey } from '@libp2p/interface';
@@ -36,9 +35,9 @@ export type AskOver<C> = (connection: C, name: string, body: Uint8Array) => Prom
 export interface Instances {
   /** This run's own. */
   readonly id: string;
-  /** A peer has more than one connection: whose are they? Never rejects. */
+  /** Checks whether a peer's connections lead to different processes. Never rejects. */
   examine(peer: PeerId): Promise<void>;
-  /** Looks again at every peer that still has several connections. */
+  /** Checks again every peer that still has several connections. */
   round(peers: readonly PeerId[]): void;
   /** Answers the two requests; throws on anything else. */
   answer(from: PeerId, name: string, body: Uint8Array): Promise<Uint8Array>;
@@ -131,7 +130,7 @@ export function createInstances<C extends object>(deps: InstancesDeps<C>): Insta
     try {
       await deps.ask(run.connection, clashRequest, encodeInstance({ other, address }));
     } catch (thrown) {
-      // It is proved here whether or not the run hears it; the next round tells it again.
+      // The proof holds even if it was not delivered; the next round sends it again.
       deps.log?.({ type: 'clash-not-told', reason: asAgentError(thrown).message });
     }
   }

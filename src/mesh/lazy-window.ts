@@ -1,7 +1,7 @@
 /**
- * Fewer packets for small frames: yamux 8 answers every data frame with a window update, so each
- * heartbeat would cost an encrypted packet back. A stream treated here sends the update only once
- * half of its window is used up; the sender can't stall, as it still has the other half.
+ * Patches a yamux stream to send a window update only when half of its window is used. yamux 8
+ * otherwise answers every data frame, so each heartbeat would cost an encrypted packet back. The
+ * sender cannot stall, since it still has the other half.
  */
 import type { Stream } from '@libp2p/interface';
 

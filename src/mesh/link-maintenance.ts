@@ -1,8 +1,7 @@
 /**
- * The slow round over all links: measures round trips, gives up connections whose peer doesn't
- * answer, closes idle surplus connections, and mends gossip. Gossipsub opens its stream to a peer
- * once per identify; when that stream is lost while a connection remains, nothing opens it again,
- * so the peer is identified anew.
+ * Periodic maintenance of all links: measures round trips, drops unresponsive connections, closes
+ * idle duplicates and repairs gossip. Gossipsub opens its stream only once per identify, so a peer
+ * whose stream was lost is identified again.
  */
 import type { Connection } from '@libp2p/interface';
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -14,7 +13,7 @@ const roundMs: Ms = 5000;
 const pingTimeoutMs: Ms = 4000;
 /** Beyond this a time-out came late, and so may the answer have. */
 const lateMsMax: Ms = 250;
-/** Who has more links than this measures them in turn: a leader is linked to nearly everybody. */
+/** With more links than this they are measured in rotation; a leader has links to most members. */
 const measuredMax = 16;
 /** Unanswered pings in a row until the connections are given up. */
 const silentRoundsMax = 2;
@@ -31,7 +30,7 @@ export interface Upkeep {
   /** Peers that answered no ping, or took no gossip, in the last round. */
   oneSided(): ReadonlySet<PeerId>;
   /** Opens the gossip stream to everybody who lacks it, now; to whom. */
-  mendAll(): Promise<PeerId[]>;
+  repairGossip(): Promise<PeerId[]>;
   stats(): { pings_lost_total: number; gossip_mended_total: number; surplus_closed_total: number };
 }
 
@@ -41,7 +40,7 @@ export interface UpkeepDeps {
   readonly self: PeerId;
   readonly asker: (peer: PeerId) => Asker;
   readonly monoMs: () => Ms;
-  /** Whatever else is looked at with every round. */
+  /** Other work that runs with every round. */
   readonly onRound?: (peers: readonly PeerId[]) => void;
 }
 
@@ -59,7 +58,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
     const from = turn % peers.length;
     turn = from + measuredMax;
     const exclusive = [...peers.slice(from), ...peers.slice(0, from)].slice(0, measuredMax);
-    // A lost ping can't wait for its turn, nor a second connection: the first one may be dead.
+    // A lost ping is retried at once, and so is a peer whose first connection may be dead.
     const urgent = peers.filter(
       (peer) => silent.has(peer) || (links.state(peer)?.connections.length ?? 0) > 1,
     );
@@ -74,7 +73,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
       silent.delete(peer);
     } catch {
       counts.pings_lost_total += 1;
-      // This node stood still: the answer may lie there unread.
+      // This process was stalled, so the reply may be waiting unread.
       if (deps.monoMs() - startedMs > pingTimeoutMs + lateMsMax) return;
       const rounds = (silent.get(peer) ?? 0) + 1;
       silent.set(peer, rounds);
@@ -92,7 +91,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
       ),
     );
 
-  async function mendGossip(peer: PeerId): Promise<void> {
+  async function reopenGossip(peer: PeerId): Promise<void> {
     if (takesGossip(peer)) {
       mute.delete(peer);
       return;
@@ -135,7 +134,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
       for (const peer of seen.keys()) if (!peers.includes(peer)) seen.delete(peer);
     for (const peer of peers) closeSurplus(peer);
     deps.onRound?.(peers);
-    await Promise.all([...next(peers).map(measure), ...peers.map(mendGossip)]);
+    await Promise.all([...next(peers).map(measure), ...peers.map(reopenGossip)]);
   }
 
   function schedule(): void {
@@ -155,7 +154,7 @@ export function createUpkeep(deps: UpkeepDeps): Upkeep {
     },
     round,
     oneSided: () => new Set([...silent.keys(), ...mute.keys()]),
-    mendAll: async () => {
+    repairGossip: async () => {
       const lacking = links.peers().filter((peer) => !takesGossip(peer));
       await Promise.all(lacking.map(identifyAnew));
       return lacking;

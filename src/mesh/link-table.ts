@@ -1,7 +1,4 @@
-/**
- * The links as the rest of the agent sees them, and how many connections and streams they are made
- * of.
- */
+/** Lists the links for the rest of the agent, and counts their connections and streams. */
 import type { PeerId } from '../base/brand.ts';
 import type { MeshLink } from './api.ts';
 import type { Links } from './links.ts';

@@ -1,7 +1,6 @@
 /**
- * Which peers are connected, from the host's connection events. A link is open while at least one
- * connection to the peer is; `closed` is said the moment the last one is gone, and closing a
- * surplus connection says nothing.
+ * Tracks the connected peers from the host's events. A link is open while it has at least one
+ * connection. It is reported as closed as soon as the last one ends.
  */
 import type { Connection } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
@@ -29,7 +28,7 @@ export interface Links {
   /** The open connections to a peer, the oldest first. */
   open(peer: PeerId): Connection[];
   all(): Connection[];
-  /** Ends what strangers hold for too long or beyond their share. */
+  /** Closes unauthenticated connections that exceed their time or their share. */
   sendAway(): void;
 }
 

@@ -1,7 +1,6 @@
 /**
- * Puts the mesh together: host, links, lines to each peer, reconnector, gossip and upkeep behind
- * the `Mesh` interface. Nothing listens or dials before `start`, and `stop` leaves no timer, stream
- * or socket behind.
+ * Implements `Mesh` from the host, links, peer streams, reconnector, gossip and link maintenance.
+ * Nothing listens or dials before `start`, and `stop` leaves no timer, stream or socket behind.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import type { ClusterId, Ms, PeerId } from '../base/brand.ts';
@@ -28,15 +27,17 @@ import { createReconnector } from './reconnector.ts';
 import { createRecords } from './records.ts';
 import { serve } from './serving.ts';
 
-/** One of the handful of a node that doesn't vote is changed this often ... */
+/** A non-voter replaces one of its neighbours this often. */
 const refreshMs: Ms = 5 * 60 * 1000;
-/** ... while it has fewer links than this: links stay, and would end up going to everybody. */
+/**
+ * It stops at this many links, since old links stay open and would end up going to every member.
+ */
 const linksEnough = 3 * handfulSize;
 const openStreamTimeoutMs: Ms = 5000;
-/** A dial for the sake of a frame is waited for no longer. */
+/** The timeout of an on-demand dial for a frame. */
 const visitMsMax: Ms = 5000;
 /** Beyond the wait after which a closed link counts as gone anyway, and short beside a dial. */
-const knockTimeoutMs: Ms = 250;
+const tcpProbeTimeoutMs: Ms = 250;
 
 export interface MeshDeps {
   readonly handlers: MeshHandlers;
@@ -85,7 +86,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
   const laterRuns = createNewerIncarnations({
     incarnation: await nextIncarnation(options.dir, clock.wallMs()),
     take: (atLeast) => nextIncarnation(options.dir, atLeast),
-    // Whoever is linked to both can prove that two machines have this key.
+    // A voter that is linked to both processes can prove the clash.
     onSuspicion: () => choose(false),
     monoMs,
     log: deps.log,
@@ -115,7 +116,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
     dial,
     onFailed: (peer) => handlers.onLink(peer, 'redial-failed'),
   });
-  const visits = createOnDemandLinks({
+  const onDemand = createOnDemandLinks({
     monoMs,
     connected: links.connected,
     dial: (peer) => dial(peer, false),
@@ -161,7 +162,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
   const isRemote = (peer: PeerId): boolean =>
     peers.has(peer) && !neighbours.includes(peer) && !links.connected(peer);
 
-  /** Lines exist while a link does; to anybody else they refuse at once. */
+  /** Streams exist while a link does; for any other peer they refuse at once. */
   function linesTo(peer: PeerId): PeerStreams {
     const existing = lines.get(peer);
     if (existing) return existing;
@@ -192,7 +193,7 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
   async function dial(peer: PeerId, urgent: boolean): Promise<void> {
     const addresses = awayFrom(host, peers.get(peer)?.addresses ?? []);
     try {
-      if (urgent && (await allRefuse(addresses, knockTimeoutMs))) return;
+      if (urgent && (await allRefuse(addresses, tcpProbeTimeoutMs))) return;
       await dialPeer(host, peer, addresses);
     } catch (error) {
       // Whether it failed is decided by whether there is a connection now, not by the error.
@@ -255,12 +256,12 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
       if (sent) counts.frames_sent_total += 1;
       else counts.frames_dropped_total += 1;
       // Consensus repeats what a voter did not answer.
-      if (!sent && isRemote(to) && peers.get(to)?.votes) void visits.to(to, visitMsMax);
+      if (!sent && isRemote(to) && peers.get(to)?.votes) void onDemand.to(to, visitMsMax);
       return sent;
     },
     async request(to, name, body, { timeoutMs, linkedOnly }) {
       const begunMs = monoMs();
-      if (linkedOnly !== true && isRemote(to)) await visits.to(to, timeoutMs);
+      if (linkedOnly !== true && isRemote(to)) await onDemand.to(to, timeoutMs);
       const leftMs = Math.max(1, timeoutMs - (monoMs() - begunMs));
       return linesTo(to).asker.request(name, body, leftMs);
     },

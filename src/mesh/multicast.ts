@@ -1,8 +1,6 @@
 /**
- * The sockets of multicast DNS: one for each network card and version of IP, so that what is said
- * is heard on every network of this machine. Cards come, go and change; a firewall may forbid it;
- * another program may keep the port to itself. What fails is told, tried again with the next look,
- * and ends nothing.
+ * The mDNS sockets, one per network interface and IP version. Interfaces change, and a firewall or
+ * another program may block the port, so a failure is reported and retried at the next refresh.
  */
 import { createSocket, type Socket } from 'node:dgram';
 import type { NetworkInterfaceInfo } from 'node:os';
@@ -21,21 +19,21 @@ export interface MulticastDeps {
 }
 
 export interface Multicast {
-  /** Listens on these cards, as `os.networkInterfaces()` tells them, and on no others. */
+  /** Listens on exactly these interfaces, given as by `os.networkInterfaces()`. */
   look(cards: Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>): void;
-  /** Says a packet on all of them. */
+  /** Sends a packet on all of them. */
   send(packet: Uint8Array): void;
   close(): void;
 }
 
-interface Place {
+interface Endpoint {
   readonly type: 'udp4' | 'udp6';
   readonly group: string;
   /** The card as the system calls it: by an address, or by its name. */
   readonly via: string;
 }
 
-function placesOf(cards: Parameters<Multicast['look']>[0]): Place[] {
+function endpointsOf(cards: Parameters<Multicast['look']>[0]): Endpoint[] {
   return networkedCards(cards).flatMap(([name, addresses]) => {
     const ip4 = addresses.find(({ family }) => family === 'IPv4');
     const ip6 = addresses.find(({ family }) => family === 'IPv6');
@@ -46,8 +44,8 @@ function placesOf(cards: Parameters<Multicast['look']>[0]): Place[] {
   });
 }
 
-/** Again and again: a card that was taken away and put back has lost its members. */
-function join(socket: Socket, { group, via }: Place): void {
+/** Repeated, because an interface that was removed and added again has left its groups. */
+function join(socket: Socket, { group, via }: Endpoint): void {
   socket.setMulticastInterface(via);
   try {
     socket.addMembership(group, via);
@@ -58,17 +56,17 @@ function join(socket: Socket, { group, via }: Place): void {
 }
 
 export function createMulticast({ onPacket, onFailure }: MulticastDeps): Multicast {
-  const open = new Map<string, { readonly socket: Socket; readonly place: Place }>();
+  const open = new Map<string, { readonly socket: Socket; readonly place: Endpoint }>();
 
-  const tell = ({ via }: Place, error: unknown): void =>
+  const tell = ({ via }: Endpoint, error: unknown): void =>
     onFailure(`mDNS does not work on ${via}`, error);
 
-  function drop({ via }: Place): void {
+  function drop({ via }: Endpoint): void {
     open.get(via)?.socket.close();
     open.delete(via);
   }
 
-  function tryToJoin(socket: Socket, place: Place): void {
+  function tryToJoin(socket: Socket, place: Endpoint): void {
     try {
       join(socket, place);
     } catch (error) {
@@ -77,7 +75,7 @@ export function createMulticast({ onPacket, onFailure }: MulticastDeps): Multica
     }
   }
 
-  function listen(place: Place): void {
+  function listen(place: Endpoint): void {
     const { type, via } = place;
     const socket = createSocket({ type, reuseAddr: true, ipv6Only: type === 'udp6' });
     open.set(via, { socket, place });
@@ -91,7 +89,7 @@ export function createMulticast({ onPacket, onFailure }: MulticastDeps): Multica
 
   return {
     look: (cards) => {
-      const places = new Map(placesOf(cards).map((place) => [place.via, place]));
+      const places = new Map(endpointsOf(cards).map((place) => [place.via, place]));
       for (const { place } of open.values()) if (!places.has(place.via)) drop(place);
       for (const place of places.values()) {
         const known = open.get(place.via);

@@ -1,7 +1,7 @@
 /**
- * Whom this node keeps links to: a voter to all voters, everybody else to a handful drawn at random
- * and changed one by one, never everybody to the same few. At least two of the handful are voters,
- * so that the log reaches everybody.
+ * Chooses the peers to keep links to. A voter links to all voters. Any other node links to a few
+ * random members, replaced one at a time, so that there are no hubs. At least two of them are
+ * voters, so that the log reaches every node.
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';

@@ -1,7 +1,6 @@
 /**
- * The file of the private network's key, in the format that kubo and libp2p share, so that the
- * daemons can use the same file. Whoever has the key may talk to the mesh; roles are decided
- * elsewhere.
+ * Reads and creates the network key file, in the swarm key format that kubo and libp2p share. The
+ * key only admits connections; certificates decide roles.
  */
 import { randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';

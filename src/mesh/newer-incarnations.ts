@@ -1,28 +1,27 @@
 /**
- * Later runs with this node's key, which all others hear instead of this one: by incarnation their
- * word is the newer one. While one speaks, two machines may have the key. When it is silent, this
- * run is what is left of the node and takes an incarnation above it; otherwise nobody would hear it
- * again before its next start.
+ * Tracks gossip from a higher incarnation of this node's own key, which peers prefer to this
+ * process's records. While it publishes, two machines may share the key. Once it is silent, this
+ * process takes a higher incarnation; otherwise peers would ignore it until its next start.
  */
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
 import { compareAge, type GossipRecord } from '../wire/gossip.ts';
 import { republishIntervalMs } from '../wire/gossip-pace.ts';
 
-/** After a word of a later run, two machines may have the key for this long. */
+/** After a record of a higher incarnation, a clash is suspected for this long. */
 const suspicionMs: Ms = 10 * 60 * 1000;
-/** In a small cluster, who runs says something new well within this. */
+/** In a small cluster, a running node publishes a new record well within this time. */
 const silentMs: Ms = 30_000;
-/** Above any clock, and far below where counting ends: who stole the key may say anything. */
+/** Above any clock value and far below the integer limit: a stolen key may claim any number. */
 const incarnationMax = 2 ** 52;
 
-type Word = Pick<GossipRecord, 'incarnation' | 'seq'>;
+type RecordVersion = Pick<GossipRecord, 'incarnation' | 'seq'>;
 
 export interface NewerIncarnations {
   /** This run's own; it may rise. */
   incarnation(): number;
-  /** A word of a later run came; the same one comes again with every exchange of records. */
-  heard(word: Word): void;
+  /** A record of a higher incarnation arrived. The same one recurs with every exchange. */
+  heard(word: RecordVersion): void;
   suspected(): boolean;
   /** Outbids a later run that has fallen silent; called now and then, never rejects. */
   round(members: number): Promise<void>;
@@ -39,7 +38,7 @@ export function createNewerIncarnations(deps: {
 }): NewerIncarnations {
   const { monoMs } = deps;
   let own = deps.incarnation;
-  let last: Word = { incarnation: own, seq: Number.POSITIVE_INFINITY };
+  let last: RecordVersion = { incarnation: own, seq: Number.POSITIVE_INFINITY };
   let heardMs: Ms = Number.NEGATIVE_INFINITY;
   let taking = false;
 

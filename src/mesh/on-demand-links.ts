@@ -1,7 +1,7 @@
 /**
- * Links on demand: in a large cluster a node that doesn't vote keeps links to a handful of members,
- * and the leader may not be among them. Whoever is asked or sent something without a link is
- * dialled, once at a time and not again right after a failure; the link then stays like others.
+ * Dials a member when there is something to send and no link. In a large cluster a non-voter has
+ * only a few links, and the leader may not be among them. There is one dial per peer at a time,
+ * with a pause after a failure.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 

@@ -1,7 +1,7 @@
 /**
- * How much of a long byte stream may be in flight. Heartbeats share the connection with it, so what
- * is queued before them must stay within some 20 ms: each chunk's time to its acknowledgement is
- * compared with the shortest one seen, and the allowance shrinks when the difference grows.
+ * Limits the bytes of a long stream that are in flight. Heartbeats share the connection, so
+ * queueing must stay within about 20 ms. The window shrinks when a chunk's round trip exceeds the
+ * shortest one seen by more than that.
  */
 import type { Ms } from '../base/brand.ts';
 

@@ -1,6 +1,6 @@
 /**
- * What this node keeps open to one peer: a channel for consensus frames and one for calls. They are
- * streams of their own, so a large answer never stands before a heartbeat in one stream's queue.
+ * The two long-lived streams to a peer, one for consensus frames and one for calls. They are
+ * separate so that a large response never delays a heartbeat.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import type { PeerId } from '../base/brand.ts';
@@ -53,7 +53,7 @@ export function createPeerStreams(
   };
 }
 
-/** Reads the consensus frames of one incoming stream, in order, in the turn they arrive in. */
+/** Reads the consensus frames of one incoming stream, in order and without deferring. */
 export function readFrames(
   stream: Stream,
   from: PeerId,

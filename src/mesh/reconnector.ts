@@ -1,8 +1,8 @@
 /**
- * Keeps links to the peers that must have one. When such a link closes, two redials follow at once
- * (their failure is what tells consensus that a process is dead), later ones back off with jitter.
- * Whether a dial failed is decided by one fact: afterwards there is no connection. All dials
- * together are bounded per minute, however many addresses are dead.
+ * Keeps the required links open. When one closes, two redials follow at once, and their failure
+ * tells consensus that the process is dead. Later redials back off with jitter. A dial has failed
+ * if no connection exists afterwards. The total dial rate is bounded, however many addresses are
+ * dead.
  */
 
 import type { Ms, PeerId } from '../base/brand.ts';

@@ -1,8 +1,8 @@
 /**
- * What a holder of records has, in a size that does not grow with their number: records fall into
- * buckets by topic and speaker, and of each bucket one hash is told. Two holders compare the hashes
- * and list only the buckets that differ. The hash need not resist an adversary: all that a clash
- * does is to leave a record to the next change of its bucket, and records are signed.
+ * A fixed-size summary of gossip records for anti-entropy. Records fall into buckets by topic and
+ * publisher, with one hash per bucket; two nodes compare the hashes and list only the buckets that
+ * differ. The hash need not be cryptographic: records are signed, and a collision only delays one
+ * until its bucket changes.
  */
 import type { PeerId } from '../base/brand.ts';
 import { bucketHashBytes, type Digest, summaryBuckets, summaryBytes } from '../wire/gossip.ts';

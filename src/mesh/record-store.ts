@@ -1,8 +1,7 @@
 /**
- * Holds the newest record of every speaker on every topic and tells which of them another holder
- * lacks. What was not renewed for half an hour is of somebody who left, and is not offered to a
- * store that holds nothing of the speaker: it would refuse it each time, and those who are there
- * would not get their turn.
+ * Stores the newest record of each publisher and topic, and finds those that a peer lacks. A record
+ * that was not renewed for half an hour is not offered to a peer that knows nothing of its
+ * publisher. The peer would refuse it each time, and it would crowd out current records.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import {
@@ -15,17 +14,17 @@ import {
 import { recordAgeMsMax } from '../wire/gossip-pace.ts';
 import { type Mark, markOf, summarize } from './record-buckets.ts';
 
-/** Records held, all speakers and topics together; the oldest makes room. */
+/** The most records held; beyond it the oldest is evicted. */
 const recordsMax = 4096;
 
 export interface RecordStore {
-  /** Takes the place of what is held of this speaker on this topic. */
+  /** Replaces the publisher's record on this topic. */
   hold(signed: SignedRecord): void;
   last(topic: string, from: PeerId): GossipRecord | null;
   all(): GossipRecord[];
-  /** Hashes of what is held of those who still speak. */
+  /** Bucket hashes of the current records. */
   summary(): Uint8Array;
-  /** What is held of those who still speak, in these buckets or in all. */
+  /** The current records, in these buckets or in all. */
   digest(buckets?: readonly number[]): Digest;
   /** Records that a holder of `digest` lacks, as they travel, at most `max`; of these buckets. */
   newerThan(digest: Digest, max: number, buckets?: readonly number[]): Uint8Array[];
@@ -39,7 +38,7 @@ export interface RecordStore {
 interface Held {
   readonly signed: SignedRecord;
   readonly mark: Mark;
-  /** Monotonic: the speaker's clock may be wrong, and so may ours. */
+  /** Monotonic, since either wall clock may be wrong. */
   readonly renewedMs: Ms;
 }
 
@@ -102,7 +101,8 @@ export function createRecordStore(deps: {
         if (newer.length >= max) break;
         const { record } = one.signed;
         const other = theirs.get(keyOf(record.topic, record.from));
-        // Who knows the speaker takes what is newer, however old: it may be its own last run.
+        // A peer that knows the publisher takes any newer record, which may be from its own last
+        // run.
         const lacks = other ? compareAge(record, other) > 0 : isCurrent(one);
         if (lacks) newer.push(encodeSignedRecord(one.signed));
       }

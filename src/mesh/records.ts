@@ -1,11 +1,11 @@
 /**
- * Signs this node's records and judges those of others. A record counts only when its signature
- * verifies with the key inside the speaker's own peer id and it is newer, by (incarnation, seq),
- * than what is held: it doesn't matter who relayed it, and a replay changes nothing. Where nothing
- * is held of the speaker, what others relay of it counts only within half an hour by its clock, so
- * that an empty store isn't fooled by an old record; speakers say theirs again well before that. A
- * clock may be wrong, the speaker's or ours: what two relays have counts, too, since each hands on
- * only what was renewed lately by a clock that nobody sets.
+ * Signs this node's gossip records and validates those of others. A record is accepted only if its
+ * signature matches the publisher's peer id and its (incarnation, seq) is newer than the stored
+ * one, so relaying is safe and a replay has no effect.
+ *
+ * A relayed record of an unknown publisher must be less than half an hour old, so that an empty
+ * store does not accept a stale one. Because wall clocks may be wrong, it is also accepted if two
+ * relays offer it: each relays only what was renewed recently by its monotonic clock.
  */
 import type { Ed25519PrivateKey } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
@@ -33,11 +33,11 @@ export type Verdict =
 
 export interface Records
   extends Pick<RecordStore, 'summary' | 'digest' | 'newerThan' | 'missing' | 'pick' | 'size'> {
-  /** Signs and holds this node's own word. */
+  /** Signs and stores this node's own record. */
   say(topic: GossipTopic, body: Uint8Array): Promise<Uint8Array>;
   /** Checks a record that this peer handed on; `record` is set unless it was malformed. */
   offer(bytes: Uint8Array, by?: PeerId): Promise<{ verdict: Verdict; record: GossipRecord | null }>;
-  /** This node's own records, to be said again. */
+  /** This node's own records, for republishing. */
   own(): GossipRecord[];
 }
 
@@ -49,7 +49,7 @@ export interface RecordsDeps {
   readonly cluster: () => string | null;
   readonly wallMs: () => Ms;
   readonly monoMs: () => Ms;
-  /** Whether the speaker's word counts at all. */
+  /** Whether records of this publisher are accepted at all. */
   readonly mayGossip: (from: PeerId, topic: string, body: Uint8Array) => Promise<boolean>;
 }
 
@@ -58,7 +58,7 @@ async function verify(signed: SignedRecord): Promise<boolean> {
   return (await publicKey?.verify(signed.statement, signed.signature)) ?? false;
 }
 
-/** Speakers whose word one relay has handed on and a second one has not yet. */
+/** Publishers whose record came from one relay and awaits a second. */
 const vouchersMax = 4096;
 
 export function createRecords(deps: RecordsDeps): Records {
@@ -74,15 +74,15 @@ export function createRecords(deps: RecordsDeps): Records {
     const last = store.last(record.topic, record.from);
     if (last && compareAge(record, last) <= 0) return 'known';
     if (record.from === deps.self && record.incarnation <= deps.incarnation()) return 'known';
-    // What is newer than the last word needs no clock: the speaker's may be hours behind.
-    // Nor does what the speaker itself brings, over its own link.
-    // Nor does a later run of this node's own key, however long ago it spoke: it is to be outbid.
+    // No age check for a known publisher, whose clock may be hours behind, or for one that sends
+    // its record directly. Nor for this node's own key: a higher incarnation must be exceeded,
+    // however old it is.
     const known = last !== null || [by, deps.self].includes(record.from);
     if (!known && record.atMs < deps.wallMs() - recordAgeMsMax) return 'stale';
     return 'new';
   }
 
-  /** Whether another relay has handed on something of this speaker before. */
+  /** Whether another relay has handed on something of this publisher before. */
   function isVouched({ topic, from }: GossipRecord, by: PeerId): boolean {
     const key = `${topic}|${from}`;
     const first = vouchers.get(key) ?? by;

@@ -1,6 +1,6 @@
 /**
- * What the mesh answers to others: consensus frames, calls and byte streams. Calls about gossip and
- * about instances of a key are the mesh's own; everything else goes to the agent.
+ * The handlers of inbound protocols: consensus frames, calls and byte streams. The mesh answers
+ * gossip and instance calls itself, and passes everything else to the agent.
  */
 import type { PeerId } from '../base/brand.ts';
 import { type FrameLimit, frameBytesMax } from '../wire/frame.ts';
@@ -22,8 +22,10 @@ const framesInMax = 4;
 /** The long-lived one, and questions about the run at the other end of a connection. */
 const callsInMax = 4;
 const bytesInMax = 8;
-/** Whoever has no certificate here is heard by it only once a frame is whole. */
-const strangerFrameBytesMax = 128 * 1024;
+/**
+ * A smaller limit for peers without a certificate, who are checked only once a frame is complete.
+ */
+const unauthenticatedFrameBytesMax = 128 * 1024;
 
 export interface Serving {
   readonly lines: (peer: PeerId) => PeerStreams;
@@ -43,9 +45,9 @@ export async function serve(host: Host, handlers: MeshHandlers, serving: Serving
   const limitOf =
     (from: PeerId): FrameLimit =>
     (length) =>
-      length <= strangerFrameBytesMax || handlers.knows(from)
+      length <= unauthenticatedFrameBytesMax || handlers.knows(from)
         ? frameBytesMax
-        : strangerFrameBytesMax;
+        : unauthenticatedFrameBytesMax;
   const onFrame: MeshHandlers['onFrame'] = (from, frame) => {
     counts.frames_received_total += 1;
     handlers.onFrame(from, frame);

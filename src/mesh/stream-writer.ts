@@ -1,7 +1,7 @@
 /**
- * Writes frames to one libp2p stream in order: everything queued within one turn of the event loop
- * leaves as one write, at once when the turn ends (a microtask, no timer), and waits only while the
- * stream says that it is full. The queue is bounded in bytes; what doesn't fit is refused.
+ * Writes frames to one libp2p stream in order. Frames queued in one event-loop tick leave as one
+ * write, from a microtask, and wait only for backpressure. The queue is bounded in bytes and
+ * refuses what does not fit.
  */
 import type { Stream } from '@libp2p/interface';
 import { encodeFrames } from '../wire/frame.ts';

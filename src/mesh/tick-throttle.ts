@@ -1,9 +1,9 @@
 /**
- * Lets work through one piece a turn of the event loop. What comes from outside in masses would
- * otherwise be done in one go, while the heartbeats that came behind it wait unread.
+ * Runs one queued job per event-loop iteration, so that a burst of input does not delay the
+ * heartbeats behind it.
  */
 export interface TickThrottle {
-  /** Resolves when it is this one's turn. */
+  /** Resolves when the caller may run. */
   turn(): Promise<void>;
   /** How many wait. */
   readonly waiting: number;

@@ -1,8 +1,8 @@
 /**
- * The network key alone lets anybody connect: a machine that joins has nothing else yet. So whoever
- * is no member keeps a connection only as long as joining takes, and all of them together hold a
- * small share of the connections; members, whose keys are proved, always find room. Where strangers
- * crowd, the address with the most of them gives way first.
+ * Decides which connections without a member's certificate must be closed. A joining machine has
+ * only the network key, so such connections are allowed, but only for as long as a join takes and
+ * up to a small total. Members can therefore always connect. Over the limit, the address with the
+ * most connections loses one first.
  */
 import type { Connection } from '@libp2p/interface';
 import type { Ms } from '../base/brand.ts';

@@ -1,6 +1,6 @@
 /**
- * Runs a short command to its end, without a shell. execa is imported on first use, so commands that
- * start no process do not pay for loading it.
+ * Runs a short command to its end, without a shell. execa is imported on first use, so commands
+ * that start no process do not pay for loading it.
  */
 import type { Ms } from '../base/brand.ts';
 

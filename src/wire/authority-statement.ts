@@ -1,6 +1,6 @@
 /**
- * What the authority says about itself and about keys that count no more: signed statements that
- * the log brings to everybody in one order. Each kind is in its signed header (certificate.ts).
+ * Signed statements of the CA: succession, retirement of keys, and revocation. The log delivers
+ * them to every node in the same order. Each one's kind is in its signed header (certificate.ts).
  */
 import { z } from 'zod';
 import { generationMax, statementCharactersMax } from './certificate.ts';
@@ -20,7 +20,7 @@ export const chainSchema = z.array(z.string().min(1).max(statementCharactersMax)
 /** Public keys that one retirement ends. */
 const retiredMax = 16;
 
-/** Signed by `from`; `proof` is signed by `to`: no key follows whose secret nobody has. */
+/** Signed by `from`. `proof` is signed by `to`, which shows that its secret key exists. */
 export const successionSchema = z.looseObject({
   ...common,
   from: publicKeySchema,
@@ -36,14 +36,14 @@ export const possessionSchema = z.looseObject({
 });
 export type Possession = Readonly<z.infer<typeof possessionSchema>>;
 
-/** Signed by the newest authority: what these keys sign counts for nothing from here on. */
+/** Signed by the newest CA key; signatures of these keys are no longer accepted. */
 export const retirementSchema = z.looseObject({
   ...common,
   keys: z.array(publicKeySchema).min(1).max(retiredMax),
 });
 export type Retirement = Readonly<z.infer<typeof retirementSchema>>;
 
-/** Certificates of this key below the generation count for nothing. */
+/** Invalidates this key's certificates below the generation. */
 export const revocationSchema = z.looseObject({
   ...common,
   sub: z.string().min(1).max(128),

@@ -1,6 +1,6 @@
 /**
- * A ballot as it stands in the catalog and in the event store. What an older program did not record
- * is filled in as unknown, so that every ballot ever stored can be read.
+ * The stored form of a ballot, in the catalog and in events. Fields that older versions did not
+ * record get defaults, so every stored ballot stays readable.
  */
 import { z } from 'zod';
 import { peerId } from './fields.ts';
@@ -23,9 +23,9 @@ export const ballotSchema = z.looseObject({
   lastIndex: whole,
   voters: peers,
   outgoing: peers.nullable(),
-  /** The leader of before asked for it. */
+  /** The previous leader requested this election. */
   transfer: z.boolean().default(false),
-  /** A majority was there, and a promise or reason of its own kept the candidate back. */
+  /** The candidate had a majority, but a promise or its own state held it back. */
   heldBack: z.boolean().default(false),
   standings: z
     .array(z.looseObject({ peer: peerId, rank: whole, leads: z.boolean() }))

@@ -1,7 +1,7 @@
 /**
- * Finds the end of a CBOR value that is in the one form in which this program writes it, without
- * decoding it. Such bytes may be kept as they are: decoding and encoding them again would give the
- * same ones. Everything else answers -1, and the caller decodes it the usual way.
+ * Finds the end of a canonical CBOR value without decoding it. Such bytes can be stored as they
+ * are, since decoding and re-encoding would not change them. For any other form it returns -1, and
+ * the caller decodes normally.
  */
 import { isUtf8 } from 'node:buffer';
 

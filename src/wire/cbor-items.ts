@@ -1,7 +1,6 @@
 /**
- * How many values a piece of CBOR holds, counted without decoding it. One byte can stand for a
- * value that takes a hundred times as much memory, and a moment: a message of four megabytes of
- * them would hold up the event loop for longer than a lease.
+ * Counts the items in CBOR without decoding it. One byte can decode to a value a hundred times its
+ * size, and a 4 MB message of those would block the event loop for longer than a lease.
  */
 import { AgentError } from '../base/error.ts';
 

@@ -1,7 +1,7 @@
 /**
- * How deep a piece of CBOR nests, found without recursion and before it is decoded. Decoders
- * recurse: without this limit hostile nesting would overflow the stack, on one replica at another
- * depth than on the next, and they would disagree about the same entry.
+ * Measures the nesting depth of CBOR without recursion, before it is decoded. Hostile nesting would
+ * overflow a decoder's stack at a different depth on each replica, and they would disagree about
+ * the entry.
  */
 const unknownLength = Number.MAX_SAFE_INTEGER;
 

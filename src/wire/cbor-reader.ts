@@ -1,6 +1,6 @@
 /**
- * Reads the CBOR that our own values are made of. What it does not know it does not judge: it
- * stops, and `isWhole` says that somebody else must decide.
+ * A fast decoder for the CBOR subset that this program writes. It stops at anything else, and
+ * `isWhole` then tells the caller to use `cborg`.
  */
 
 /** Names of fields come again and again: a slot remembers the last text with its hash. */
@@ -21,7 +21,7 @@ export class CborReader {
   readonly #buffer: Buffer;
   readonly #nestingMax: number;
   #at = 0;
-  /** It met something that it leaves to others. */
+  /** It met something outside the subset. */
   #stopped = false;
 
   constructor(bytes: Uint8Array, nestingMax: number) {
@@ -64,7 +64,7 @@ export class CborReader {
     return undefined;
   }
 
-  /** Moves on by so many bytes; where they begin. A stop leaves the place where it is. */
+  /** Advances by `length` bytes and returns their start. It does not advance when it stops. */
   #take(length: number): number {
     const from = this.#at;
     if (from + length > this.#bytes.length) this.#stopped = true;

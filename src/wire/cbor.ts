@@ -1,9 +1,8 @@
 /**
- * CBOR for messages, log entries and rows: the bytes are exactly those of `cborg` (canonical order
- * of keys, shortest numbers), written and read several times faster. Everything that our own
- * values are made of takes the short way here; whatever else there may be (tags, integers beyond
- * 2^53, other keys than ASCII, malformed bytes) is left to `cborg`, so that what is accepted,
- * refused and written stays its decision. Whatever is read can be written again.
+ * CBOR for messages, log entries and rows, with a fast path for the subset that this program
+ * writes. Its bytes equal those of `cborg` (canonical key order, shortest numbers). Tags, integers
+ * beyond 2^53, non-ASCII keys and malformed input go to `cborg`. Every decoded value can be encoded
+ * again.
  */
 import { decode as decodeSlowly, encode as encodeSlowly } from 'cborg';
 import { CborReader } from './cbor-reader.ts';
@@ -12,8 +11,8 @@ const scratchBytesMin = 64 * 1024;
 /** A larger scratch is given back after its one use. */
 const scratchBytesMax = 1024 * 1024;
 /**
- * Nobody writes lists without a length. Where they are allowed, `cborg` takes the mark of their end
- * for a value of any map, and can't write that value: applying such an entry would throw.
+ * Indefinite lengths are refused. `cborg` would decode a stray end mark to a value that it cannot
+ * encode, and applying such an entry would throw.
  */
 const readOptions = { allowIndefinite: false };
 /** Deeper values are left to `cborg`, circular ones among them. */

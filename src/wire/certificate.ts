@@ -1,9 +1,8 @@
 /**
- * What a certificate says: which key is which member of which cluster, in which role and until
- * when. It travels as a compact JWS (Ed25519) of the cluster's authority; the signature is checked
- * where there is a verifier, everything else here. Clocks may be wrong by more than an hour, so
- * both ends of the validity are taken with a tolerance, and nothing but the validity depends on a
- * clock.
+ * The claims of a certificate: which key is which member of which cluster, in which role and until
+ * when. It is a compact JWS (Ed25519) signed by the cluster's CA; the verifier checks the
+ * signature, this file everything else. Both ends of the validity have a tolerance, because clocks
+ * may be hours apart.
  */
 import { z } from 'zod';
 import type { ClusterId, Ms, PeerId } from '../base/brand.ts';
@@ -21,7 +20,7 @@ export const certificateLifeMs: Ms = 90 * 86_400_000;
 const backdatedS = 86_400;
 /** With less than this left, a node asks for the next one. */
 export const renewBeforeMs: Ms = 30 * 86_400_000;
-/** A floor above every generation: nothing of that key counts any more. */
+/** Above every generation: it revokes all certificates of a key. */
 export const generationMax = 2 ** 31;
 
 const seconds = z
@@ -52,7 +51,7 @@ const claimsSchema = z.looseObject({
   iat: seconds,
   nbf: seconds,
   exp: seconds,
-  /** Raised when the member's rights change; lower ones then count for nothing. */
+  /** Raised when the member's rights change, which invalidates lower generations. */
   gen: z
     .int()
     .min(1)
@@ -140,7 +139,7 @@ export const isEarly = ({ nbf }: Claims, wallMs: Ms): boolean =>
 
 const hours = (ms: Ms): string => `${(ms / 3_600_000).toFixed(1)} hours`;
 
-/** Why the claims don't count for this peer, here and now; null: they do. */
+/** Why the claims are invalid for this peer now, or null. */
 export function refusalOf(claims: Claims, question: ClaimsQuestion): Refusal | null {
   const { peer, clusterId, wallMs, floor } = question;
   const { name } = claims;

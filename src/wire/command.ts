@@ -1,7 +1,7 @@
 /**
- * What a `command` entry of the log may say, and what applying it answers. Times and random values
- * are in the entry: applying reads no clock. Unknown fields are kept; an unknown command type is
- * refused before it enters the log.
+ * The commands of the log and their results. Times and random values are part of the entry, so
+ * applying it is deterministic. Unknown fields are kept; an unknown command type is refused before
+ * it enters the log.
  */
 import { z } from 'zod';
 import { AgentError, type ErrorCode } from '../base/error.ts';
@@ -54,8 +54,8 @@ const pinRemove = z.looseObject({
   /** The leader's own decision (it expired), not a person's. */
   automatic: z.boolean().optional(),
   /**
-   * A person's, and not confirmed: how many pins there were for the node that was asked. The leader
-   * counts these before it takes them; applying does not look at it.
+   * For an unconfirmed removal by a user: the pin count at the node that was asked. The leader's
+   * mass-unpin guard uses it; applying ignores it.
    */
   ofPins: z.int().min(0).optional(),
 });
@@ -93,7 +93,7 @@ const ballotPut = z.looseObject({
   ballot: z.record(z.string(), z.unknown()),
 });
 
-/** How a hand-over by rank went; the cool-down that follows from it survives every leader. */
+/** The result of a take-over by rank. Its cool-down survives a change of leader. */
 const takeoverPut = z.looseObject({
   type: z.literal('takeover.put'),
   from: peerId,

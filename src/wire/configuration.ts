@@ -1,7 +1,7 @@
 /**
- * The configuration of a cluster: who belongs to it and who votes. It is the data of a `config`
- * entry and part of every snapshot. While `outgoing` is set a joint change is under way and every
- * decision needs a majority of both halves.
+ * The cluster configuration: members and voters. It is the data of a `config` entry and part of
+ * every snapshot. While `outgoing` is set, a joint change is under way and every decision needs a
+ * majority of both halves.
  */
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
@@ -18,7 +18,7 @@ export interface Configuration {
   readonly outgoing: readonly PeerId[] | null;
   /** Members that stop being members when the joint change ends. */
   readonly leaving?: readonly PeerId[] | undefined;
-  /** Who is no member any more, oldest first; none of them is admitted unless it joins anew. */
+  /** Former members, oldest first. Each must join again to be admitted. */
   readonly departed?: readonly Departure[] | undefined;
   /** Ends of the keys that departed before those, oldest first; see `departedKeysMax`. */
   readonly departedKeys?: readonly string[] | undefined;
@@ -43,7 +43,7 @@ const departureSchema = z.looseObject({
   role: z.enum(roles),
   /** `left` by itself, or `forgotten` by a person while it was away. */
   how: z.enum(['left', 'forgotten']),
-  /** Wall time of whoever asked. */
+  /** Wall time of the requester. */
   atMs: z.number(),
   by: z.string().max(128),
 });
@@ -52,9 +52,8 @@ export type Departure = Readonly<z.infer<typeof departureSchema>>;
 /** Departures that are remembered with all that is known of them. */
 export const departedMax = 256;
 /**
- * Of those before only the end of the key is kept, which no other key shares: 13 bytes each.
- * Whoever is older still has neither its join token in the catalog, which keeps fewer, nor, after
- * 90 days, a certificate that counts.
+ * For older departures only the last 13 bytes of the key are kept. A member that left before those
+ * has no join token in the catalog, which keeps fewer, and its certificate expires within 90 days.
  */
 export const departedKeysMax = 8192;
 export const endOfKey = (peer: PeerId): string => peer.slice(-12);

@@ -1,7 +1,7 @@
 /**
- * Every message of the consensus room. Each carries the protocol version, cluster id, epoch id and
- * a term, so that nothing of another cluster or epoch is ever taken for ours. Decoding checks
- * shape and limits; a frame that fails is refused here and never reaches the step machine.
+ * The consensus messages. Each carries the protocol version, cluster id, epoch id and term, so a
+ * message of another cluster or epoch is never accepted. Decoding checks shape and limits; an
+ * invalid frame never reaches the consensus core.
  */
 import type { ClusterId, EpochId, LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -80,7 +80,7 @@ interface Answer extends Header, LogEnd {
 export interface PreVoteReply extends Answer {
   readonly type: 'pre-vote-reply';
   readonly round: number;
-  /** The vote of that term is the sender's already, durably; see consensus/pledge.ts. */
+  /** The sender has already voted durably in that term; see consensus/advance-vote.ts. */
   readonly pledged?: boolean | undefined;
 }
 
@@ -99,7 +99,7 @@ export interface Heartbeat extends Header {
   readonly serving: boolean;
   readonly rttMs: Ms | null;
   readonly rank: number;
-  /** The receiver is about to be given the lead: it collects pledges now. */
+  /** Leadership is about to be transferred to the receiver, which now collects advance votes. */
   readonly prepare?: boolean | undefined;
 }
 
@@ -192,7 +192,7 @@ export interface FetchReply extends Header {
   readonly entries: readonly Entry[];
   readonly commit: LogIndex;
   readonly leader: PeerId | null;
-  /** How long ago that leader last spoke as far as the sender knows; older programs don't say. */
+  /** How long ago the sender last heard from that leader; older versions omit it. */
   readonly silentMs?: Ms | undefined;
 }
 

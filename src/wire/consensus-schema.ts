@@ -1,6 +1,6 @@
 /**
- * The shapes of the consensus messages as schemas, with their limits. Unknown fields are kept and
- * ignored, so that a newer peer can be heard by an older one; unknown types are refused.
+ * Schemas and limits of the consensus messages. Unknown fields are kept and ignored, so that an
+ * older node understands a newer one. Unknown types are refused.
  */
 import { z } from 'zod';
 import type { Entry } from './entry.ts';

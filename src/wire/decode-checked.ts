@@ -1,6 +1,6 @@
 /**
- * Foreign bytes into a checked value: CBOR, then a schema. What is wrong is told in a few words,
- * whatever the input, because refusals are logged, kept as results and sent back.
+ * Decodes untrusted bytes: CBOR first, then a schema. Error texts are short for any input, because
+ * they are logged, stored as results and sent back.
  */
 import type { z } from 'zod';
 import { AgentError } from '../base/error.ts';
@@ -36,8 +36,8 @@ export function fromPeer(what: string, bytes: Uint8Array): unknown {
 }
 
 /**
- * For `safeParse` of foreign values: it ends at the first thing that is wrong. A list of empty maps
- * has several for each byte, and all of them together would take more memory than there is.
+ * Makes `safeParse` stop at the first issue. A list of empty maps has several issues per byte,
+ * which could exhaust memory.
  */
 export const briefly: z.core.ParseContextInternal<z.core.$ZodIssue> = { abortEarly: true };
 

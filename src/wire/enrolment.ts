@@ -1,6 +1,6 @@
 /**
- * What a machine that wants in, or whose certificate runs out, says to a master, and the answers.
- * The bearer of a token may ask without a certificate; everybody else shows one.
+ * The requests that join a cluster or renew a certificate, and a master's responses. Only the
+ * bearer of a join token may ask without a certificate.
  */
 import { z } from 'zod';
 import { chainSchema, publicKeySchema } from './authority-statement.ts';
@@ -31,7 +31,7 @@ export type Enrol = z.infer<typeof enrolSchema>;
 export const authorityPairSchema = z.looseObject({ x: key, d: key });
 export type AuthorityPair = z.infer<typeof authorityPairSchema>;
 
-/** A master shows that it has the secret of this authority: a statement that the secret signed. */
+/** A master proves that it holds this CA's secret key, with a statement signed by it. */
 export const keeperSchema = z.looseObject({ x: key, proof: statement });
 type Keeper = z.infer<typeof keeperSchema>;
 
@@ -39,7 +39,7 @@ export const enrolledSchema = z.looseObject({
   certificate: statement,
   /** Public keys whose signatures count; the newest, which signs, comes last. */
   trusted: z.array(key).min(1).max(trustedMax),
-  /** See PublicAuthority; a program that knows of no succession tells neither. */
+  /** See PublicAuthority. Versions without CA rotation omit both. */
   root: key.optional(),
   unsignedUntil: z.int().min(0).optional(),
   /** The signing key; a master gets it, nobody else. */

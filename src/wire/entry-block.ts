@@ -1,8 +1,7 @@
 /**
- * Many log entries as one byte string. A message on the hot path carries hundreds of entries; as
- * one block they cost a copy and no per-entry CBOR. Indexes are consecutive and not repeated.
- *
- * Layout of one entry: u32 length of data, u8 kind, u48 term, 32 bytes of chain hash, data.
+ * Packs consecutive log entries into one byte string, so that a message with hundreds of entries
+ * needs no CBOR per entry. Each entry is: u32 data length, u8 kind, u48 term, 32 bytes of chain
+ * hash, data.
  */
 import { AgentError } from '../base/error.ts';
 import { type Entry, type EntryKind, entryBytesMax, entryKinds } from './entry.ts';

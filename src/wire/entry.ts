@@ -1,7 +1,6 @@
 /**
- * A log entry and the chain that ties it to its past. The hash covers the stored bytes, never a
- * re-encoding, together with epoch, index, term and the previous hash: equal (index, term) with
- * another hash is corruption.
+ * A log entry and its hash chain. The hash covers the stored bytes, never a re-encoding, with the
+ * epoch, index, term and previous hash. The same (index, term) with another hash means corruption.
  */
 import { hash as digest } from 'node:crypto';
 import type { EpochId, LogIndex, Term } from '../base/brand.ts';

@@ -1,6 +1,6 @@
 /**
- * Entries about the ipfs-cluster that the agents run together (the federation): its
- * secret, made once, and the daemon of each node with its addresses.
+ * Log commands for the federation, the ipfs-cluster that the agents run: its secret, created once,
+ * and each node's daemon with its addresses.
  */
 import { z } from 'zod';
 import { peerId } from './fields.ts';

@@ -1,6 +1,6 @@
 /**
- * What nodes tell the leader about their ipfs-cluster daemons, and what followers ask it: the pins
- * that its service wants them to hold. Foreign bytes, so everything has a limit.
+ * Requests to the leader about the federation: a node's ipfs-cluster daemon, the pins that a
+ * follower should hold, and the restart lock. Every field has a limit.
  */
 import { z } from 'zod';
 import { cid, peerId } from './fields.ts';

@@ -1,4 +1,4 @@
-/** Fields that many messages and log entries have. */
+/** Field schemas that many messages and log entries share. */
 import { z } from 'zod';
 
 export const peerId = z.string().min(1).max(128);

@@ -1,8 +1,7 @@
 /**
- * Frames on a byte stream, and the calls (request, answer, ping) that travel in them. A frame is a
- * four-byte big-endian length and that many bytes; a decoder takes chunks of any shape. A length
- * above the limit is refused as soon as its four bytes are there, so a hostile peer never makes
- * this node reserve memory, and the work is linear in the bytes received.
+ * Frames on a byte stream, and the calls (request, answer, ping) that they carry. A frame is a
+ * four-byte big-endian length followed by that many bytes. An excessive length is refused before
+ * anything is buffered, and decoding time is linear in the bytes received.
  */
 import { AgentError, type ErrorCode } from '../base/error.ts';
 
@@ -49,7 +48,7 @@ export function createFrameDecoder(limit: number | FrameLimit = frameBytesMax): 
   let pending = 0;
   /** How many of the last parts came one by one and were not joined yet. */
   let loose = 0;
-  /** Bytes that must be there before the next look: a header, or a header and its body. */
+  /** Bytes needed before decoding can continue: a header, or a header and its body. */
   let wanted = lengthBytes;
 
   function drain(frames: Uint8Array[]): void {

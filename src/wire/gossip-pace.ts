@@ -1,25 +1,25 @@
 /**
- * How often a node says again what has not changed. Everybody hears everybody, so in a larger
- * cluster each says it less often and the load of a node stays what it is in a small one. News is
- * said at once whatever the size: repeats only mend what was lost, and the exchange does that too.
+ * How often a node republishes an unchanged record. The interval grows with the cluster, so the
+ * load per node stays constant. A change is always published at once; repeats only make up for lost
+ * messages.
  */
 import type { Ms } from '../base/brand.ts';
 
-/** Older records are refused, so each is said again well within this. */
+/** Older records are refused, so each is republished well within this time. */
 export const recordAgeMsMax: Ms = 30 * 60 * 1000;
 
-/** No record is left unsaid for longer than this. */
-export const sayAgainMsMax: Ms = recordAgeMsMax / 3;
+/** The longest interval between two publications of a record. */
+export const republishMsMax: Ms = recordAgeMsMax / 3;
 
 /** Up to so many members the usual pause holds; beyond, it grows with them. */
 const membersUsual = 5;
 
 /**
- * Up to so many members what is said again goes to everybody at once, like news. Beyond, it waits
- * for the exchange of records, which brings it to each of them once and not by each neighbour.
+ * Up to this many members a repeat is pushed like a change. Beyond it, anti-entropy delivers it
+ * once to each member instead of once per neighbour.
  */
 export const pushedMembersMax = 16;
 
 export function republishIntervalMs(usualMs: Ms, members: number): Ms {
-  return Math.min(sayAgainMsMax, usualMs * Math.max(1, members / membersUsual));
+  return Math.min(republishMsMax, usualMs * Math.max(1, members / membersUsual));
 }

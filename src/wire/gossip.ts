@@ -1,7 +1,7 @@
 /**
- * What may be gossiped: a table of topics and types, each with its schema and size, deny by
- * default. A record carries who said it, in which incarnation and with which sequence number, and
- * is signed by the speaker's key, so that it can be relayed by anybody and replayed by nobody.
+ * The gossip format: a table of allowed topics, each with a schema and a size limit. A record names
+ * its publisher, incarnation and sequence number, and is signed by the publisher. So any node can
+ * relay it and none can replay it.
  */
 import { z } from 'zod';
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -15,7 +15,7 @@ import { roles } from './member.ts';
 
 const address = z.string().min(1).max(256);
 
-/** Who I am and where I can be reached; hints, never authority. */
+/** A member's identity and addresses. These are hints and grant no rights. */
 export const memberGossipSchema = z.looseObject({
   type: z.literal('member'),
   name: z.string().regex(/^[a-z0-9][a-z0-9.-]{0,62}$/),
@@ -24,13 +24,13 @@ export const memberGossipSchema = z.looseObject({
   statusUrl: z.string().max(512).nullable(),
   /** Where the node's content host listens; null while it has none. */
   content: z.looseObject({ peerId, addresses: z.array(address).max(16) }).nullable(),
-  /** The speaker's certificate: what makes its records count where it is not linked. */
+  /** The publisher's certificate, by which nodes without a link to it accept its records. */
   certificate: z.string().min(1).max(statementCharactersMax).optional(),
 });
 export type MemberGossip = z.infer<typeof memberGossipSchema>;
 
 export type Gossip = MemberGossip | HealthGossip;
-/** As a speaker gives it: what has a default may be left out. */
+/** The input form, in which fields with defaults are optional. */
 type Sayable = z.input<typeof memberGossipSchema> | z.input<typeof healthGossipSchema>;
 
 /** Deny by default: what is not in here is dropped and counted. */
@@ -55,7 +55,7 @@ export function encodeGossip(topic: GossipTopic, message: Sayable): Uint8Array {
   return bytes;
 }
 
-/** A record's message is asked for by whoever checks, judges and keeps it: it is read once. */
+/** A cache, since validation, delivery and storage each need the decoded message. */
 const messages = new WeakMap<Uint8Array, { readonly topic: string; readonly message: Gossip }>();
 
 /** The message, checked against the table; throws `bad-request` or `too-large`. */
@@ -75,7 +75,7 @@ function readGossip(topic: string, bytes: Uint8Array): Gossip {
   return checked<Gossip>(`gossip ${topic}`, schema, fromCbor('gossip', bytes));
 }
 
-/** The signed part of a record. `seq` counts within one incarnation of the speaker. */
+/** The signed part of a record. `seq` counts within one incarnation of the publisher. */
 const statementSchema = z.object({
   v: z.literal(1),
   topic: z.string().max(32),
@@ -83,7 +83,7 @@ const statementSchema = z.object({
   cluster: z.string().max(32).nullable(),
   incarnation: z.int().min(0),
   seq: z.int().min(0),
-  /** The speaker's wall clock, ms since the Unix epoch; bounds how old a replay may be. */
+  /** The publisher's wall clock, ms since the Unix epoch; bounds how old a replay may be. */
   atMs: z.number(),
   body: z.instanceof(Uint8Array),
 });
@@ -91,7 +91,7 @@ const statementSchema = z.object({
 export interface GossipRecord {
   readonly topic: GossipTopic;
   readonly from: PeerId;
-  /** Cluster of the speaker, null while it belongs to none. */
+  /** Cluster of the publisher, null while it belongs to none. */
   readonly cluster: string | null;
   readonly incarnation: number;
   readonly seq: number;

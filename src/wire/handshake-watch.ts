@@ -1,7 +1,7 @@
 /**
- * Notices incoming connections that never got through the handshake: with another network key the
- * bytes of the other side mean nothing here. The dialler is told by its own failure; this tells the
- * listening side. A connection that sent nothing (a knock whether the port is open) is no attempt.
+ * Detects inbound connections that fail the handshake, as they do with another network key. The
+ * dialler sees its own failure; this informs the listener. A connection that sent nothing, such as
+ * a TCP probe, is ignored.
  */
 
 /** What is used of a connection. */

@@ -1,7 +1,7 @@
 /**
- * How a node says it is, as gossip: its score with reasons and components, its machine, its
- * daemons, and whom it cannot reach. Its size does not grow with the cluster. Fields that an older
- * speaker leaves out get values that say nothing.
+ * The health record that a node gossips: its score with reasons and components, its machine, its
+ * daemons, and the peers that it cannot reach. Its size does not grow with the cluster. Fields that
+ * older versions omit get neutral defaults.
  */
 import { z } from 'zod';
 import { fingerprintSchema, networkKeysMax } from './network-key.ts';
@@ -28,7 +28,7 @@ export type Gpu = z.infer<typeof gpuSchema>;
 
 /** How a machine is used now. */
 export const resourcesSchema = z.looseObject({
-  /** null before the second look. */
+  /** null before the second sample. */
   cpuPercent: percent.nullable(),
   memoryPercent: percent,
   diskPercent: percent.nullable(),
@@ -39,7 +39,7 @@ export const resourcesSchema = z.looseObject({
 });
 export type Resources = z.infer<typeof resourcesSchema>;
 
-/** What a speaker says at most, so that the whole record fits into its message. */
+/** Limits that keep the record within the size of a gossip message. */
 export const reasonsSaidMax = 8;
 export const detailCharactersMax = 160;
 
@@ -49,7 +49,7 @@ export const healthGossipSchema = z.looseObject({
   /** Counts the records of this incarnation. */
   beat: z.int().min(0).default(0),
   score: score.nullable(),
-  /** After hysteresis, so that everybody shows the same word. */
+  /** After hysteresis, so that every node shows the same grade. */
   grade: z.enum(['healthy', 'degraded', 'unhealthy']).nullable().default(null),
   reasons: z
     .array(
@@ -90,7 +90,7 @@ export const healthGossipSchema = z.looseObject({
       file: z.string().max(256).nullable(),
     })
     .optional(),
-  /** It stops on purpose and says so with its last word. */
+  /** Set in the last record of a node that stops on purpose. */
   leaving: z.boolean().default(false),
   /** Whom it cannot reach, up to which of their own records. */
   accused: z

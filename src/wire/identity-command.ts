@@ -1,6 +1,6 @@
 /**
- * Commands about who is let in and what everybody counts as. What they bring is signed by the
- * cluster's authority; the log decides order and single use, never rights.
+ * Log commands for join tokens, certificates and CA keys. Their content is signed by the CA; the
+ * log only provides order and single use, and never grants rights.
  */
 import { z } from 'zod';
 import { generationMax, statementCharactersMax } from './certificate.ts';
@@ -27,18 +27,18 @@ const tokenUse = z.looseObject({
   peer: peerId,
 });
 
-/** Certificates of this key below the generation count for nothing from here on. */
+/** Invalidates this key's certificates below the generation. */
 const certificateRevoke = z.looseObject({
   type: z.literal('certificate.revoke'),
   peer: peerId,
   name: z.string().max(63),
   floor: z.int().min(1).max(generationMax),
   reason: z.string().max(200),
-  /** Signed by the authority; programs of before signed none, and theirs go on counting. */
+  /** Signed by the CA. Older versions did not sign, and their revocations stay valid. */
   statement: statement.optional(),
 });
 
-/** The authority has a successor, or former ones count no more; judged by the signature alone. */
+/** A succession or retirement of CA keys, accepted by its signature alone. */
 const authorityPut = z.looseObject({
   type: z.literal('authority.put'),
   kind: z.enum(['succession', 'retirement']),
@@ -46,8 +46,8 @@ const authorityPut = z.looseObject({
 });
 
 /**
- * The authority certified a member anew, by generation: whatever this key shows of a lower one
- * counts no more. It is judged by its signature; the log only brings it to everybody.
+ * A member's new certificate, which invalidates its lower generations. It is accepted by its
+ * signature; the log only distributes it.
  */
 const certificatePut = z.looseObject({
   type: z.literal('certificate.put'),

@@ -1,8 +1,8 @@
 /**
- * The commonest entries of the log, writes to the shared index, read straight from their bytes: an
- * envelope as this program writes it, without idempotency key, that holds one `index.put` or
- * `index.rm` or a batch of them. Values stay the bytes that they are. Whatever has another shape,
- * be it only a field more, answers null and is for `decodeEnvelope`, which knows everything.
+ * Reads index writes, the most common log entries, directly from their bytes. It accepts a
+ * canonical envelope without an idempotency key that holds one `index.put` or `index.rm`, or a
+ * batch of them; values stay encoded. For any other shape it returns null, and the caller uses
+ * `decodeEnvelope`.
  */
 import type { SessionId } from '../base/brand.ts';
 import { argumentEnd, isAscii, readArgument, skipCanonical } from './canonical-scan.ts';

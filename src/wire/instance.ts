@@ -1,8 +1,8 @@
 /**
- * How one run of a node proves that it runs: a signed word that names its own instance (a random
- * id, drawn anew at every start) and the other one that it was told of. A word that names an id was
- * signed after that id was drawn, so two words of one key that name each other prove that two runs
- * overlapped: two machines with one key. No clock takes part, and a restart can't look like it.
+ * The proof that two processes share one key. Each process draws a random instance id at start, and
+ * can sign a statement with its own id and another one that it was shown. A statement is signed
+ * after the ids in it were drawn, so two statements that name each other prove that the processes
+ * overlapped. No clock is involved, and a restart cannot produce such a pair.
  */
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
@@ -21,11 +21,11 @@ export type InstanceQuestion = z.infer<typeof questionSchema>;
 
 const wordSchema = z.looseObject({
   instance,
-  /** The other run that it was told of; null: of none. */
+  /** The other instance that it was shown, or null. */
   met: instance.nullable(),
   signature: z.instanceof(Uint8Array).refine(({ length }) => length === 64, '64 bytes'),
 });
-/** What a run says of itself, signed by its node's key. */
+/** A process's statement, signed with its node's key. */
 export type InstanceStatement = z.infer<typeof wordSchema>;
 
 const noticeSchema = z.looseObject({
@@ -43,7 +43,7 @@ export function instanceStatement(
   return encodeCbor(['bellwether-instance', 1, peer, word.instance, word.met]);
 }
 
-/** Whether two words, signatures aside, prove that two runs of one key overlapped. */
+/** Whether two statements, signatures aside, prove that two processes with one key overlapped. */
 export function provesClash(
   a: Pick<InstanceStatement, 'instance' | 'met'>,
   b: Pick<InstanceStatement, 'instance' | 'met'>,

@@ -1,7 +1,7 @@
 /**
- * The text that lets one machine into a cluster: where to dial, the network key, whom to trust
- * there, and a secret that counts once. Base64url of CBOR with a checksum, so that a text that was
- * cut or mistyped is told as such and never half used.
+ * The join token: addresses to dial, the network key, the CA's public key and a single-use secret.
+ * It is base64url of CBOR with a checksum, so a truncated or mistyped token is detected before it
+ * is used.
  */
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';

@@ -1,9 +1,8 @@
 /**
- * What members say to each other by multicast DNS: an answer that nobody asked for (RFC 6762,
- * section 8.3), with one TXT record. Its name is derived from the network key and its text sealed
- * by it: strangers learn neither who speaks nor where it listens, and agents of other clusters pass
- * it over. It proves that somebody has the key and no more; whoever records it may say it again. So
- * it is a hint where to dial, and who is there has to prove who it is.
+ * The mDNS packet by which members find each other: an unsolicited response (RFC 6762, section 8.3)
+ * with one TXT record. Its name is derived from the network key and its text is encrypted with it,
+ * so outsiders learn neither peer ids nor addresses. A packet can be replayed, so it is only a hint
+ * where to dial.
  */
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
 import { z } from 'zod';
@@ -14,7 +13,7 @@ import { peerId } from './fields.ts';
 const wordSchema = z.object({
   v: z.literal(1),
   from: peerId,
-  /** It knows no leader: whoever hears it shall say where they are. */
+  /** The sender knows no leader, and asks the others to announce themselves. */
   asks: z.boolean(),
   addresses: z.array(z.string().min(1).max(256)).max(16),
 });
@@ -91,7 +90,7 @@ export function decodeMdns(packet: Buffer, keys: readonly string[]): MdnsMessage
     const { v: _, ...word } = checked('mDNS', wordSchema, fromPeer('mDNS', bytes));
     return word;
   } catch {
-    // Made by somebody who has seen the name, cut on its way, or of a later version.
+    // Forged, truncated, or from a later version.
     return null;
   }
 }

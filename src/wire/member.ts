@@ -1,7 +1,6 @@
 /**
- * Who a node is: its role and what the role allows. A role orders nodes by rank; a state (leader,
- * candidate, follower, learner) is something else. The record is what the node's signed
- * certificate says (certificate.ts); the configuration keeps it.
+ * Roles, their rights and ranks, and the member record that a certificate holds (certificate.ts). A
+ * role is not a state: leader, candidate, follower and learner are states.
  */
 import { z } from 'zod';
 

@@ -1,7 +1,7 @@
 /**
- * Which consensus message a certificate allows. Whoever may not lead sends nothing that only a
- * candidate or leader says; whoever may not vote sends no vote and proposes nothing. Everything
- * else (fetching, reading, acknowledging) every member may.
+ * The consensus messages that a certificate allows. A node that may not lead cannot send candidate
+ * or leader messages. One that may not vote cannot vote or propose. Every member may fetch, read
+ * and acknowledge.
  */
 import type { Message } from './consensus-message.ts';
 import type { Certificate } from './member.ts';
@@ -21,10 +21,10 @@ export function lacksRight(certificate: Certificate, message: Message): string |
   const { name, role, leads, votes } = certificate;
   if (leaderSpeech.has(message.type) && !leads)
     return `${name} is certified as ${role} and may not lead: ${message.type}`;
-  // Its own port refuses writes, too; a proposal may be any command, or put others out.
+  // Its HTTP API refuses writes too. A proposal could be any command, or remove members.
   if (message.type === 'propose' && !votes)
     return `${name} is certified as ${role} and may only read: ${message.type}`;
-  // Whoever may not vote answers that it doesn't; only a grant is a claim.
+  // A non-voter may refuse a vote; only a grant needs the right.
   if (voterSpeech.has(message.type) && !votes && 'granted' in message && message.granted)
     return `${name} is certified as ${role} and may not vote: ${message.type}`;
   return null;

@@ -1,7 +1,7 @@
 /**
- * Commands by which the private network's key is changed while everything runs: one is added and
- * accepted by everybody, then sent by everybody, and at last the older ones are dropped. The key
- * itself is in the entry, since every member has to know it; it leaves the log for nowhere else.
+ * Log commands that rotate the network key without downtime: a key is added and accepted, then used
+ * for dialling, and finally the older keys are dropped. The entry contains the key, since every
+ * member needs it; no API returns it.
  */
 import { z } from 'zod';
 import { fingerprintSchema, networkKeyHex } from './network-key.ts';
@@ -10,7 +10,7 @@ const owner = z.string().min(1).max(128);
 
 const networkKeyAdd = z.looseObject({
   type: z.literal('network-key.add'),
-  /** Keys of another cluster count for nothing, as after a restore, and make room. */
+  /** Keys of another cluster, as after a restore, are discarded. */
   cluster: z.string().min(1).max(64),
   /** The key that is sent now: the log may not know it yet. */
   current: networkKeyHex,

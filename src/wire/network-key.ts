@@ -1,7 +1,7 @@
 /**
- * The pre-shared key of the private network: its text forms, the fingerprint by which people and
- * other nodes call it, and the few keys that count at one time. One is sent, all are accepted, so
- * that a key can be changed while everything runs. A key is never shown; its fingerprint is.
+ * The private network's pre-shared key: its text forms, its fingerprint, and the set of keys in
+ * force. One key is used for dialling and all are accepted, which allows rotation. Only
+ * fingerprints are ever shown.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -16,9 +16,9 @@ export const fingerprintSchema = z.string().regex(/^[0-9a-f]{8}$/);
 
 /** Each as 64 hex digits. */
 export interface NetworkKeys {
-  /** Whoever is dialled hears this one. */
+  /** The key for outbound connections. */
   readonly sending: string;
-  /** Whoever dials may use any of these; `sending` is one of them. */
+  /** The keys accepted from inbound connections, `sending` among them. */
   readonly accepted: readonly string[];
 }
 

@@ -1,7 +1,7 @@
 /**
- * What nodes say to each other beside consensus, as requests with answers: who are you (`hello`),
- * let me in (`admit`), this is what I hold (`report`), and a leader's orders. Foreign bytes become
- * values here, with limits; an order carries (epoch, term) and is executed only past the fence.
+ * Requests between nodes outside consensus: `hello`, `admit`, pin reports, health probes and the
+ * leader's orders. Every field has a limit. An order carries (epoch, term) and is executed only if
+ * it passes the fence.
  */
 import { z } from 'zod';
 import { chainSchema } from './authority-statement.ts';
@@ -46,24 +46,24 @@ export const reportPinsMax = 2000;
 
 const address = z.string().min(1).max(256);
 
-/** The same shape in both directions: the asker says who it is, too. */
+/** Request and response have the same shape. */
 export const helloSchema = z.looseObject({
   protocol: z.looseObject({ min: z.int().min(1), max: z.int().min(1) }),
-  /** The speaker's certificate as its authority signed it; null: it has none yet. */
+  /** The sender's signed certificate; null if it has none yet. */
   certificate: z.string().min(1).max(statementCharactersMax).nullable(),
   /** null: in no cluster yet. */
   clusterId: hex32.nullable(),
   epoch: hex32.nullable(),
-  /** 0: the speaker came into its epoch by `rejoin` and has not heard the number yet. */
+  /** 0: the publisher came into its epoch by `rejoin` and has not heard the number yet. */
   epochNumber: z.int().min(0).default(0),
   parentEpoch: hex32.nullable().default(null),
   version: z.string().max(64),
   statusUrl: z.string().max(512).nullable(),
   addresses: z.array(address).max(16),
   leader: peerId.nullable(),
-  /** Whom the speaker knows, so that a newcomer reaches everybody before the first gossip. */
+  /** Whom the publisher knows, so that a newcomer reaches everybody before the first gossip. */
   members: z.array(z.looseObject({ peerId, addresses: z.array(address).max(16) })).max(256),
-  /** How the authority of the speaker's certificate came to be; absent: it is the first one. */
+  /** How the authority of the publisher's certificate came to be; absent: it is the first one. */
   chain: chainSchema.optional(),
 });
 export type Hello = z.infer<typeof helloSchema>;
@@ -133,7 +133,7 @@ export const reportAnswerSchema = z.looseObject({
     })
     .nullable()
     .default(null),
-  /** Whoever reports keeps coming and going: for so long it is to lead only as a last resort. */
+  /** The reporting node is flapping; for this long it should lead only as a last resort. */
   flapsForMs: z.number().min(0).default(0),
 });
 export type ReportAnswer = z.infer<typeof reportAnswerSchema>;
@@ -172,7 +172,7 @@ export const orderSchema = z.looseObject({
   epoch: hex32,
   term: z.int().min(0),
   order: z.discriminatedUnion('type', [
-    /** Look at the catalog now: these pins wait for you. */
+    /** Sync with the catalog now: these pins are allocated to the receiver. */
     z.looseObject({ type: z.literal('hurry'), cids: z.array(cid).max(1000) }),
     /** Prove that you hold this block of the DAG. */
     z.looseObject({
@@ -195,7 +195,7 @@ export const orderAnswerSchema = z.looseObject({
 });
 export type OrderAnswer = z.infer<typeof orderAnswerSchema>;
 
-/** Is your loop turning? The answer is empty, too. */
+/** A liveness probe; request and response are empty. */
 export const probeRequest = 'health.probe';
 /** Do you reach this peer? */
 export const reachRequest = 'health.reach';

@@ -1,8 +1,6 @@
 /**
- * Commands by which people maintain a cluster: a drain empties a node of lead and copies, a pause
- * stops every automatic action of the whole cluster; both name who asked and why. A turn to stop is
- * given to one member at a time. All stand in the log, so that they survive a restart of every node
- * and hold wherever the lead goes.
+ * Log commands for maintenance: drain, pause and stop reservation. They are in the log so that they
+ * survive restarts and changes of leader. A drain and a pause record who asked and why.
  */
 import { z } from 'zod';
 
@@ -22,18 +20,18 @@ const pauseSet = z.looseObject({
 });
 const pauseClear = z.looseObject({ type: z.literal('pause.clear') });
 
-/** Longest time for which a member may be told that it is its turn to stop. */
+/** The longest stop reservation. */
 export const stopTurnMsMax = 600_000;
 
 /**
- * One member at a time is told that it may stop. The leader judges whether the turn before is over
- * and names the entry that gave it, so that of two at once one is refused.
+ * Reserves the right to stop for one member at a time. The leader decides that the previous
+ * reservation is over and names its entry, so one of two concurrent requests is refused.
  */
 const stopReserve = z.looseObject({
   type: z.literal('stop.reserve'),
   peer,
   forMs: z.number().min(1).max(stopTurnMsMax),
-  /** The entry that gave the turn which this one replaces; 0: nobody had one. */
+  /** The entry of the reservation that this one replaces; 0 if there was none. */
   expectedVersion: z.int().min(0),
 });
 const stopRelease = z.looseObject({ type: z.literal('stop.release'), peer });

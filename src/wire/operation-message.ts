@@ -1,8 +1,7 @@
 /**
- * What nodes ask each other before somebody maintains one of them: could you lead now
- * (`electable`), and would the cluster stand it if this member stopped (`safety`, asked of the
- * leader, which hears everybody). And what each remembers of an election (`ballots`), as only the
- * winner's ballot is in the log.
+ * Requests for maintenance. `electable` asks whether a node could lead now. `safety` asks the
+ * leader whether a member may stop. `ballots` asks for lost ballots, since only the winner's is in
+ * the log.
  */
 import { z } from 'zod';
 import { ballotSchema } from './ballot-record.ts';
@@ -24,7 +23,7 @@ export type Electable = z.infer<typeof electableSchema>;
 
 export const safetySchema = z.looseObject({
   peer: peerId,
-  /** Gives the member the turn to stop for so long, if it may; left out: only asks. */
+  /** Reserves the stop for this long if it is safe; absent: only checks. */
   reserveMs: z.number().min(1).max(stopTurnMsMax).optional(),
 });
 export type SafetyQuestion = z.infer<typeof safetySchema>;
@@ -43,7 +42,7 @@ export const safetyAnswerSchema = z.looseObject({
   allocated: z.int().min(0),
   /** The member itself leads. */
   leads: z.boolean(),
-  /** It was given the turn that was asked for. */
+  /** The requested reservation was granted. */
   reserved: z.boolean().optional(),
 });
 export type SafetyAnswer = z.infer<typeof safetyAnswerSchema>;
@@ -65,7 +64,7 @@ export const leaveRequest = 'leave';
 export const leaveSchema = z.looseObject({
   /** The person who asks, for the log. */
   by: z.string().max(128),
-  /** false: only if no copy would be missed. Left out by older programs, which judged before. */
+  /** false: leave only if no pin depends on it. Older versions omit it and check beforehand. */
   force: z.boolean().optional(),
 });
 export type Leave = z.infer<typeof leaveSchema>;

@@ -1,6 +1,6 @@
 /**
- * The commonest answer of the catalog, read straight from its bytes: a success with a version and
- * no value. Every other one is for the decoder.
+ * Reads the catalog's most common result, a success with a version and no value, directly from its
+ * bytes. Any other result goes to the decoder.
  */
 import { argumentEnd, readArgument } from './canonical-scan.ts';
 

@@ -40,7 +40,7 @@ const typeParams = z.object({ type: z.enum(indexTypes) });
 const keyParams = z.object({ type: z.enum(indexTypes), key });
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
 const written = z.object({ key: z.string(), version: z.int().nullable(), index: z.int() });
-/** Absent: any version. 0: the entry must not exist. null is refused as ambiguous. */
+/** Without it every version matches. 0: the entry must not exist. null is refused. */
 const inBody = { key, expectedVersion: z.int({ error: noNumber }).min(0).optional() };
 const operation = z.discriminatedUnion('op', [
   z.strictObject({ op: z.literal('put'), value, ...inBody }),

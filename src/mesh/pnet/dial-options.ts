@@ -1,7 +1,6 @@
 /**
- * How peers are dialled by libp2p. It tries the addresses of a peer one after the other, and some
- * are of networks that can't be reached from here: nothing comes back from those, and each would
- * take the time that a whole handshake may take.
+ * Dial options and address order for libp2p. It tries a peer's addresses in sequence, and an
+ * unreachable one would otherwise take the full handshake timeout.
  */
 import { BlockList, isIP } from 'node:net';
 import os from 'node:os';
@@ -25,7 +24,7 @@ export const dialOpts = { noDelay: true, timeout: connectMsMax };
 
 let ownNetworks: BlockList | null = null;
 
-/** The networks of this machine's cards. A sort asks for each pair, and ends within its turn. */
+/** This machine's networks, cached for one event-loop tick, since a sort asks for each pair. */
 function readNetworks(): BlockList {
   if (ownNetworks !== null) return ownNetworks;
   const networks = new BlockList();
@@ -43,7 +42,7 @@ function readNetworks(): BlockList {
 }
 
 /** The lower, the earlier it is dialled. */
-function placeOf(address: Multiaddr): number {
+function priorityOf(address: Multiaddr): number {
   if (isLoopback(address)) return 3;
   if (!isPrivate(address)) return 1;
   const [, , host = ''] = `${address}`.split('/');
@@ -58,7 +57,7 @@ function placeOf(address: Multiaddr): number {
  * private ones come after the public ones: most are of the peer's own containers, and silent.
  */
 export const addressSorter = (a: Address, b: Address): -1 | 0 | 1 =>
-  Math.sign(placeOf(a.multiaddr) - placeOf(b.multiaddr)) as -1 | 0 | 1;
+  Math.sign(priorityOf(a.multiaddr) - priorityOf(b.multiaddr)) as -1 | 0 | 1;
 
 /**
  * An address of a peer as libp2p takes it; none if it doesn't parse or names somebody else. Most

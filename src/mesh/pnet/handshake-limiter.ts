@@ -1,10 +1,10 @@
 /**
- * Incoming connections that are nobody's yet: a host takes a limited number at once, and whoever
- * connects and says nothing takes places from its own address alone.
+ * Limits pending inbound handshakes per source address, so that one silent client cannot use up the
+ * host's total limit.
  */
 import type { MultiaddrConnection } from '@libp2p/interface';
 
-/** Under way from one address; a flock behind one address starts at once. */
+/** Per address; a whole cluster behind one address may start at once. */
 const handshakesMax = 128;
 
 /** Ports differ with each connection. */
@@ -14,7 +14,7 @@ export const hostOf = ({ remoteAddr }: Pick<MultiaddrConnection, 'remoteAddr'>):
 export interface HandshakeLimiter {
   /** Whether this connection may begin its handshake. */
   admits(connection: MultiaddrConnection): boolean;
-  /** It is somebody's. */
+  /** The connection has completed its handshake. */
   passed(connection: MultiaddrConnection): void;
 }
 

@@ -1,10 +1,11 @@
 /**
- * The cipher of a private network within the socket's own stream. @libp2p/pnet puts a second stream
- * on top of it, and each message then passes the lists and events of both. The cipher lives in one
- * WebAssembly memory per thread. That memory grows with the largest piece ciphered at once and with
- * every state ever made, and after its first growth it grows again at each switch between states,
- * until it throws. So pieces are kept far below the memory's first size, and a closed connection
- * gives its two states back.
+ * Applies the private network's cipher inside the socket's own stream. @libp2p/pnet adds a second
+ * stream, and every message would pass the buffers and events of both.
+ *
+ * The cipher has one WebAssembly memory per thread. It grows with the largest chunk and with every
+ * cipher state, and once it has grown it grows again at each switch between states, until it
+ * throws. So chunks stay far below its initial size, and a closed connection releases its two
+ * states.
  */
 import type { MultiaddrConnection } from '@libp2p/interface';
 import type { AbstractMultiaddrConnection } from '@libp2p/utils';
@@ -13,7 +14,7 @@ import { assert } from '../../base/assert.ts';
 
 /** Ciphered at once; reads of a socket are no larger. */
 const pieceBytesMax = 64 * 1024;
-/** A socket may still tell what it had read when it was destroyed. */
+/** A destroyed socket may still emit data that it had read. */
 const releaseAfterMs = 30_000;
 
 export interface Ciphers {
@@ -38,7 +39,7 @@ function hasInside(connection: object): connection is Inside {
   );
 }
 
-/** With a release of libp2p that passes bytes elsewhere no connection comes about, in any test. */
+/** Throws if a libp2p release changes these internals, so that every mesh test fails. */
 export function socketStreamOf(connection: MultiaddrConnection): SocketStream {
   assert(hasInside(connection), 'a socket passes its bytes through sendData and onData');
   return connection;

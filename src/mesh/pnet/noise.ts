@@ -1,8 +1,7 @@
 /**
- * Noise as libp2p has it, less an exception for each piece that comes. Its decoder looks for the
- * length of a next frame until there is none, and says so by throwing; the stack trace of that is a
- * good part of what a small frame costs. Here a length that is not there yet is one that is longer
- * than what came, which the decoder waits for just the same.
+ * libp2p's Noise, patched to avoid an exception per received chunk. Its decoder detects a missing
+ * length prefix by throwing, and the stack trace is a large part of a small frame's cost. The patch
+ * returns a length beyond the buffered bytes instead, so the decoder waits in the same way.
  */
 import { noise } from '@chainsafe/libp2p-noise';
 import type { SecuredConnection } from '@libp2p/interface';

@@ -1,8 +1,7 @@
 /**
- * Where a host can be dialled: what it announces, else each address that it listens on. libp2p's
- * own list leaves out public ones until somebody outside has dialled them back (AutoNAT). Nobody
- * does that in a private network, so a machine with a public address on its network card would
- * name none but loopback.
+ * A host's dialable addresses: those that it announces, or else all that it listens on. libp2p's
+ * own list omits public addresses until AutoNAT confirms them, which never happens in a private
+ * network.
  */
 import type { ServiceFactoryMap } from 'libp2p';
 
@@ -25,7 +24,7 @@ export const ownAddresses: ServiceFactoryMap<{ ownAddresses: OwnAddresses }>['ow
         const texts = found.map(({ multiaddr }) => `${multiaddr}`);
         last = [...new Set(texts.map((text) => (text.endsWith(end) ? text : text + end)))];
       } catch {
-        // Looking at the network cards takes a file descriptor, and none is free: as they were.
+        // Listing interfaces needs a file descriptor; with none free, keep the last list.
       }
       return last;
     },

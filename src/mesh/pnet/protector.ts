@@ -1,10 +1,11 @@
 /**
- * The private network's protector: on the wire the same as @libp2p/pnet and kubo (a nonce from each
- * side, then each direction under the network's key and its nonce), with several keys at once. Who
- * dials uses the key that is sent now, both ways. Who is dialled says nothing before it has seen by
- * the other side's first words which of its accepted keys was used, and answers in that one: so a
- * node that knows only an older key is let in as long as that key is accepted. The keys are asked
- * for at every connection; those that are open go on as they began.
+ * The private network's connection protector, with support for several keys. On the wire it equals
+ * @libp2p/pnet and kubo: each side sends a nonce, then each direction is encrypted with the key and
+ * its nonce.
+ *
+ * The dialler uses the current sending key. The listener finds the key among those it accepts by
+ * decrypting the first bytes, and replies with it, so a node with an older key can still connect.
+ * Open connections keep the key that they began with.
  */
 import type { AbortOptions, ConnectionProtector, MultiaddrConnection } from '@libp2p/interface';
 import { byteStream } from '@libp2p/utils';
@@ -15,8 +16,8 @@ import type { NetworkKeys } from '../../wire/network-key.ts';
 import { cipherInline, type SocketStream, socketStreamOf } from './inline-cipher.ts';
 
 const nonceBytes = 24;
-/** With what every dialler begins (multistream-select): its length, then the line. */
-const firstWords = Buffer.from('\x13/multistream/1.0.0\n', 'latin1');
+/** What every dialler sends first: the multistream-select header. */
+const firstBytes = Buffer.from('\x13/multistream/1.0.0\n', 'latin1');
 /** Of a whole exchange, where the caller sets no limit of its own. */
 const exchangeMsMax = 10_000;
 
@@ -59,7 +60,7 @@ export function createProtector(
       cipherInline(bytes.unwrap(), ciphers);
       return stream;
     }
-    const words = await read(bytes, firstWords.length, options);
+    const words = await read(bytes, firstBytes.length, options);
     const { accepted } = keys();
     const used = accepted.find((key) => isOpenedBy(key, remote, words));
     if (used === undefined)
@@ -67,7 +68,7 @@ export function createProtector(
         'network-key-mismatch',
         `${connection.remoteAddr} used none of the ${accepted.length} network keys accepted here`,
       );
-    // Whoever reads next wants them too.
+    // The next reader needs these bytes too.
     bytes.unwrap().unshift(words);
     cipherInline(stream, { inbound: cipherOf(remote, used), outbound: cipherOf(local, used) });
     return stream;
@@ -79,15 +80,18 @@ async function read(bytes: Bytes, length: number, options: AbortOptions): Promis
   return (await bytes.read({ bytes: length, ...options })).subarray();
 }
 
-/** A state is given back at once: a stranger costs nothing that stays. */
+/** The cipher state is released at once, so a failed attempt leaves nothing behind. */
 function isOpenedBy(key: string, nonce: Uint8Array, words: Uint8Array): boolean {
   const cipher = cipherOf(nonce, key);
-  const opened = firstWords.equals(cipher.update(words));
+  const opened = firstBytes.equals(cipher.update(words));
   cipher.finalize();
   return opened;
 }
 
-/** Below the cipher, so handshakes count too. A listener would pass for the one who reads. */
+/**
+ * Counts below the cipher, so handshakes are included. An event listener would be taken for a
+ * reader.
+ */
 function count(stream: SocketStream, traffic: Traffic): void {
   const write = stream.sendData.bind(stream);
   const take = stream.onData.bind(stream);

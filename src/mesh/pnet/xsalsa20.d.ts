@@ -1,4 +1,4 @@
-/** The stream cipher of a private network; its package brings no types. */
+/** Types for the private network's stream cipher, whose package has none. */
 declare module 'xsalsa20' {
   export interface Xor {
     update(input: Uint8Array): Uint8Array;

@@ -7,34 +7,34 @@ describe('dialling on demand', () => {
     let nowMs = 0;
     let isLinked = false;
     const dials: (() => void)[] = [];
-    const visits = createOnDemandLinks({
+    const onDemand = createOnDemandLinks({
       monoMs: () => nowMs,
       connected: () => isLinked,
       dial: () => new Promise((resolve) => dials.push(resolve)),
     });
-    const both = [visits.to('a', 60_000), visits.to('a', 60_000)];
+    const both = [onDemand.to('a', 60_000), onDemand.to('a', 60_000)];
     expect(dials).toHaveLength(1);
     dials[0]?.();
     await Promise.all(both);
-    await visits.to('a', 60_000);
+    await onDemand.to('a', 60_000);
     expect(dials).toHaveLength(1);
     nowMs = 1000;
-    const again = visits.to('a', 60_000);
+    const again = onDemand.to('a', 60_000);
     expect(dials).toHaveLength(2);
     isLinked = true;
     dials[1]?.();
     await again;
-    await visits.to('a', 60_000);
+    await onDemand.to('a', 60_000);
     expect(dials).toHaveLength(2);
   });
 
   test('who waits is not kept longer than it wants', async () => {
-    const visits = createOnDemandLinks({
+    const onDemand = createOnDemandLinks({
       monoMs: () => 0,
       connected: () => false,
       dial: () => new Promise(() => undefined),
     });
-    await visits.to('a', 5);
+    await onDemand.to('a', 5);
   });
 });
 

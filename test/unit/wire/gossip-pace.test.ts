@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import {
   recordAgeMsMax,
   republishIntervalMs,
-  sayAgainMsMax,
+  republishMsMax,
 } from '../../../src/wire/gossip-pace.ts';
 
 test.each([
@@ -11,12 +11,12 @@ test.each([
   [10_000, 5, 10_000],
   [10_000, 25, 50_000],
   [10_000, 100, 200_000],
-  [10_000, 1000, sayAgainMsMax],
-  [60_000, 100, sayAgainMsMax],
+  [10_000, 1000, republishMsMax],
+  [60_000, 100, republishMsMax],
 ])('%d ms among %d members become %d', (usualMs, members, ms) => {
   expect(republishIntervalMs(usualMs, members)).toBe(ms);
 });
 
 test('two repeats may be lost before a record is too old', () => {
-  expect(3 * sayAgainMsMax).toBeLessThanOrEqual(recordAgeMsMax);
+  expect(3 * republishMsMax).toBeLessThanOrEqual(recordAgeMsMax);
 });

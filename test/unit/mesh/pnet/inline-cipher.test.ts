@@ -11,7 +11,7 @@ import { createPrng } from '../../../../src/base/prng.ts';
 import { createProtector } from '../../../../src/mesh/pnet/protector.ts';
 
 const key = 'a1'.repeat(32);
-const firstWords = Buffer.from('\x13/multistream/1.0.0\n', 'latin1');
+const firstBytes = Buffer.from('\x13/multistream/1.0.0\n', 'latin1');
 const silent: Logger = Object.assign(() => undefined, {
   error: () => undefined,
   trace: () => undefined,
@@ -52,9 +52,9 @@ async function connect(): Promise<Pair> {
   const signal = AbortSignal.timeout(60_000);
   const dialled: unknown = await transport.dial(address, { upgrader, signal });
   const dialler = dialled as MultiaddrConnection;
-  dialler.send(firstWords);
+  dialler.send(firstBytes);
   const listener = await arrived.promise;
-  expect((await drink(listener, firstWords.length)).equals(firstWords)).toBe(true);
+  expect((await drink(listener, firstBytes.length)).equals(firstBytes)).toBe(true);
   return { dialler, listener };
 }
 
@@ -137,5 +137,5 @@ test('an abort ends both sides at once, whatever waits', async () => {
     'aborted',
     'aborted',
   ]);
-  expect(() => dialler.send(firstWords)).toThrow();
+  expect(() => dialler.send(firstBytes)).toThrow();
 });
