@@ -1,9 +1,8 @@
 /**
- * The replicated state behind one SQLite connection. `apply` is deterministic: the same entries
- * give
- * the same rows, results and digest on every node. Everything time-like or random comes in the
- * entry.
- * The catalog never opens files or threads; the store does and hands the connection in.
+ * The interface of the catalog: the replicated state behind one SQLite connection. `apply` is
+ * deterministic: the same entries give the same rows, results and digest on every node, because all
+ * times and random values come in the entry. The catalog opens no files or threads; the store does
+ * that and passes in the connection.
  */
 import type { LogIndex } from '../base/brand.ts';
 import type { Entry } from '../wire/entry.ts';
@@ -23,25 +22,22 @@ export interface Catalog {
   apply(entries: readonly Entry[]): AppliedResult[];
   appliedIndex(): LogIndex;
   /**
-   * The last entry applied through this object that was more than writes to the shared index; 0:
-   * none was.
+   * The last entry applied through this object that was not only shared-index writes; 0 if none.
    */
   changedIndex(): LogIndex;
   /** Incremental digest over all rows, 64 hex digits: equal states have equal digests. */
   digest(): string;
-  /**
-   * The whole state as chunks of at most 64 KiB, in one deterministic order; engine-
-   * independent.
-   */
+  /** The whole state as chunks of at most 64 KiB, in a deterministic, engine-independent format. */
   dump(): Iterable<Uint8Array>;
   /**
-   * Replaces the whole state by a dump; atomic; throws AgentError `damaged` if the dump is not
-   * whole.
+   * Atomically replaces the whole state with a dump. Throws AgentError `damaged` if the dump is
+   * corrupt or incomplete.
    */
   restore(chunks: Iterable<Uint8Array>): void;
   /**
-   * Makes an older state one to go on from (revival.ts), not by an entry: only for a state that no
-   * other replica applies entries to. Answers how many pins end later by it.
+   * Makes an older state safe to continue from (restore-fixup.ts). This bypasses the log, so use it
+   * only on a state to which no other replica applies entries. Returns the number of pins whose
+   * expiry was postponed.
    */
   revive(how: RestoreFixup): number;
 }

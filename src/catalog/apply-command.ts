@@ -1,6 +1,6 @@
 /**
- * One decoded command: the switch over its types, and batches, which are applied whole or not at
- * all. A refusal changes nothing; it is an answer like any other and is kept like one.
+ * Dispatches one decoded command by type. A batch is applied entirely or not at all. A refusal
+ * changes nothing, and is stored like any other result.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { unreachable } from '../base/assert.ts';
@@ -33,7 +33,7 @@ import {
 import { applyAllocation, applyPinPut, applyPinRemove } from './apply-pins.ts';
 import { applyBallot, applyTakeover } from './apply-records.ts';
 
-/** What only the leader decides by itself; a pause stops it here, on every replica alike. */
+/** Whether the leader issued the command by itself. A pause refuses these on every replica. */
 const isAutomatic = (command: SimpleCommand): boolean =>
   command.type === 'allocation.set' ||
   ((command.type === 'pin.rm' || command.type === 'network-key.send') &&
@@ -108,7 +108,7 @@ export function createApplyCommand(db: DatabaseSync): ApplyCommand {
   const release = db.prepare('RELEASE batch');
   const rollback = db.prepare('ROLLBACK TO batch');
 
-  /** All of the members, or none. */
+  /** Applies all commands of a batch, or none. */
   function inBatch<T>(
     context: ApplyContext,
     members: readonly T[],

@@ -1,4 +1,4 @@
-/** What one command sees while it is applied, and the ways it can end. */
+/** The context in which one command is applied, and constructors for its results. */
 import type { LogIndex } from '../base/brand.ts';
 import type { ErrorCode } from '../base/error.ts';
 import type { CommandResult } from '../wire/command.ts';
@@ -21,7 +21,7 @@ export function refused(context: ApplyContext, code: ErrorCode, detail: string):
   return { ok: false, index: context.index, code, detail };
 }
 
-/** The outcome of a failed compare-and-set: names the version that is there (0: none). */
+/** The result of a failed compare-and-set. It carries the current version (0 if absent). */
 export function conflict(context: ApplyContext, what: string, version: number): CommandResult {
   const detail = version === 0 ? `${what} does not exist` : `${what} is at version ${version}`;
   return { ok: false, index: context.index, code: 'conflict', detail, version };

@@ -1,6 +1,6 @@
 /**
- * The federation's secret, and the daemons of its members. The secret is made once, by
- * whoever comes first in the log; rows of a member go when the member goes.
+ * Applies commands for the federation's secret and its members' daemons. The secret is set once, by
+ * the first such command in the log. A member's rows are removed with the member.
  */
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
 import { type ApplyContext, conflict, done, refused } from './apply-context.ts';

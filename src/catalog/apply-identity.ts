@@ -1,7 +1,7 @@
 /**
- * Join tokens, certificates and revocations. A token is used once in the whole cluster because its
- * use is an entry of the log; whether it has expired is decided by the time that the entry carries.
- * A floor only ever rises.
+ * Applies commands for join tokens, certificates and revocations. A token can be used only once in
+ * the whole cluster because its use is a log entry, and the time in that entry decides whether it
+ * has expired. A revocation floor never decreases.
  */
 import { present } from '../base/assert.ts';
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
@@ -41,7 +41,7 @@ export function applyTokenUse(context: ApplyContext, command: Of<'token.use'>): 
   return done(context, index, { grant: found.grant_text });
 }
 
-/** Whether it counts is for whoever verifies it; here it gets its place in the one order. */
+/** Stores a signed statement in log order. Its readers verify the signature. */
 function keepStatement(
   context: ApplyContext,
   kind: 'revocation' | 'succession' | 'retirement',
@@ -79,7 +79,7 @@ export function applyRevocation(
       'overloaded',
       `${limits.revocationsMax} certificates are revoked; rotate the authority instead`,
     );
-  // Also where an unsigned one was there before: that one may count for nothing.
+  // Store it even if an unsigned revocation exists, since that one may not be honoured.
   const kept = statement === undefined ? null : keepStatement(context, 'revocation', statement);
   if (kept?.ok === false) return kept;
   if (known !== null && known.floor >= floor) return done(context, known.at_index);
@@ -89,8 +89,8 @@ export function applyRevocation(
 }
 
 /**
- * Generations rise in the whole cluster, not only per key: a key that comes back after its row made
- * room still gets one above all that it ever had.
+ * Generations increase across the whole cluster, not per key. A key that returns after its row was
+ * evicted therefore still gets a higher generation than it ever had.
  */
 export function applyCertificate(
   context: ApplyContext,

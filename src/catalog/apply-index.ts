@@ -13,7 +13,7 @@ type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 const derived = (context: ApplyContext): CommandResult =>
   refused(context, 'bad-request', 'replication_state is derived from the pins; it is not written');
 
-/** A put of the bytes that are to be kept, the CBOR of its value. */
+/** A put whose value is already encoded as CBOR. */
 type Put = IndexWrite & { readonly value: Uint8Array };
 type Remove = Omit<IndexWrite, 'value'>;
 
@@ -35,7 +35,7 @@ function put(context: ApplyContext, { index: type, key, value, expectedVersion }
   const { tables, index } = context;
   if (type === 'replication_state') return derived(context);
   const row = { type, key, version: index, at_ms: context.atMs, value };
-  // Most keys are new: trying that first saves looking for the row that is not there.
+  // Most keys are new, so inserting first saves a lookup.
   const absent = expected(expectedVersion, 0) && tables.index.insert(row);
   if (!absent) {
     const old = tables.index.get(type, key);
@@ -66,8 +66,8 @@ function drop({ tables }: ApplyContext, row: IndexRow): void {
 }
 
 /**
- * The pin of this content is removed: what adding the content wrote of it goes, too. Only that has
- * `addedAtMs` (plan/metadata.ts); what somebody wrote himself is his to remove.
+ * Removes the metadata that `add` wrote for a pin that is being removed. Only that metadata has
+ * `addedAtMs` (replication/plan/metadata.ts); rows that users wrote are theirs to remove.
  */
 export function dropAddedMetadata(context: ApplyContext, cid: string): void {
   const row = context.tables.index.get('content_metadata', cid);

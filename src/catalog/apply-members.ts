@@ -1,7 +1,7 @@
 /**
- * The members as the committed configuration names them, for queries and for the rule that a
- * leecher holds no copies. The configuration that consensus decides by is its own; this is a copy
- * that travels with the rest of the catalog.
+ * Copies the members of the committed configuration into the catalog, for queries and for the rule
+ * that a leecher holds no copies. Consensus keeps its own configuration and does not use this copy,
+ * which travels with the rest of the catalog.
  */
 import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';
 import type { Configuration } from '../wire/configuration.ts';

@@ -1,7 +1,7 @@
 /**
- * The private network's keys: at most one was added and is not sent yet, exactly one is sent, and
- * all that stand here are accepted. Each change gives the row that it leaves in charge the index
- * of its entry, so that the highest index in the table tells which of two states is the newer one.
+ * Applies commands that rotate the private network's key. At most one key is `added`, exactly one
+ * is `sending`, and members accept every key in the table. Each change stamps the deciding row with
+ * the index of its entry, so the highest index in the table shows which of two states is newer.
  */
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
 import { networkKeyFingerprint, networkKeysMax } from '../wire/network-key.ts';
@@ -10,7 +10,7 @@ import type { NetworkKeyRow } from './identity-schema.ts';
 
 type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 
-/** A list of its own: rows change while it is gone through. */
+/** Returns a copy, because callers change rows while they iterate. */
 const rowsOf = ({ tables }: ApplyContext): NetworkKeyRow[] => [...tables.networkKeys.rows()];
 
 export function applyNetworkKeyAdd(

@@ -1,7 +1,7 @@
 /**
- * Drains, pauses and the turn to stop. The check that a pause stops automatic commands is made
- * where they are applied, against the time that the entry carries: nothing that follows the pause
- * in the log gets past it, whatever its proposer believed.
+ * Applies drains, pauses and stop reservations. A pause is enforced at apply time, against the time
+ * in the entry. No automatic command that follows the pause in the log can get past it, whatever
+ * its proposer knew.
  */
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
 import { type ApplyContext, done, refused } from './apply-context.ts';
@@ -9,9 +9,9 @@ import type { PauseRow } from './schema.ts';
 
 type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 
-/** What is paused. */
+/** The scope of the cluster-wide pause. */
 export const clusterScope = 'cluster';
-/** The turn to stop is a row of the same table: its owner is the member that has it. */
+/** The stop reservation is a row of the same table; its owner is the member that holds it. */
 export const stopScope = 'stop';
 
 export const isOver = (expiresAtMs: number | null, wallMs: number): boolean =>
@@ -30,7 +30,7 @@ export function applyDrain(context: ApplyContext, command: Of<'drain.set'>): Com
   if (tables.members.get(peer) === null)
     return refused(context, 'not-found', `${peer} is not a member`);
   const old = tables.drains.get(peer);
-  // A second drain keeps the beginning of the first.
+  // A repeated drain keeps the start time of the first.
   const since = old ?? { at_index: index, at_ms: atMs };
   const row = { peer, at_index: since.at_index, at_ms: since.at_ms, owner, reason };
   tables.drains.put(row, old);

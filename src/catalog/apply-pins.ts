@@ -1,11 +1,13 @@
 /**
- * Pins and their allocations. Copies are deleted only because of an entry applied here, so the
- * rules that protect the last copy stand here and not only in the planner: an allocation changes
- * by compare-and-set on its own version, and peers leave it only if the entry names enough
- * verified copies that stay. What an allocation relied on is kept until the next one: a node
- * outside the allocation may drop its copy only while that names enough others (a node that has
- * just added content holds the only copy and is not allocated yet). A removed pin leaves a
- * tombstone: absence alone is no proof for a node that it may delete.
+ * Applies commands for pins and their allocations. Copies are deleted only because of an entry
+ * applied here, so the rules that protect the last copy are enforced here as well as in the
+ * planner:
+ * - An allocation changes by compare-and-set on its own version. Peers leave it only if the entry
+ *   names enough verified copies that remain.
+ * - The copies that an allocation relied on are recorded until the next one. A node outside the
+ *   allocation may drop its copy only while that record names enough others: a node that has just
+ *   added content holds the only copy and is not allocated yet.
+ * - A removed pin leaves a tombstone, because absence alone does not prove that a node may delete.
  */
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
@@ -22,7 +24,7 @@ export function applyPinPut(context: ApplyContext, asked: PinPut): CommandResult
   const { tables, index } = context;
   const { cid } = asked;
   const old = tables.pins.get(cid);
-  // One whose time is over is as good as removed: what is asked for now is a new pin.
+  // An expired pin counts as removed, so this request creates a new pin.
   const isThere = old !== null && !isOver(old.expires_at_ms, context.atMs);
   const command = isThere ? withKept(asked, policyOf(old)) : asked;
   if (command.min > command.max)
@@ -113,7 +115,7 @@ export function applyAllocation(
   return done(context, index);
 }
 
-/** Why this allocation may not be, or null. `peers` is free of duplicates. */
+/** Why this allocation is invalid, or null. `peers` has no duplicates. */
 function allocationProblem(
   context: ApplyContext,
   old: PinRow,

@@ -1,6 +1,6 @@
 /**
- * Ballots and take-overs: what the cluster remembers of its own elections, bounded, newest kept.
- * One ballot a term: a second one for the same term is a conflict, whoever proposes it.
+ * Records ballots and take-overs, the cluster's election history. Both tables are bounded and keep
+ * the newest rows. Each term has one ballot; a second one is a conflict, whoever proposes it.
  */
 import { encode as encodeCbor } from '../wire/cbor.ts';
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';

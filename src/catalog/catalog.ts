@@ -1,10 +1,11 @@
 /**
- * The replicated state machine. One call of `apply` is one transaction that ends with the applied
- * index, so a crash leaves the catalog at an entry's end and the log replays the rest.
- * A committed entry that can't be decoded or makes no sense is answered with a refusal and changes
- * nothing: it must not stop every replica in turn. A throw out of `apply` means trouble with the
- * disk (or a broken invariant), and leaves the state of before the call. It is never made a
- * refusal: this replica may be alone with it, and would go on with another catalog than the others.
+ * The replicated state machine. Each call of `apply` is one transaction that also writes the
+ * applied index, so a crash leaves the catalog at an entry boundary and the log replays the rest.
+ *
+ * A committed entry that is undecodable or invalid gets a refusal and changes nothing; it must not
+ * crash every replica. If `apply` throws, the disk failed or an invariant broke, and the state is
+ * rolled back. Such an error never becomes a refusal: it may affect only this replica, which would
+ * then diverge.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { crc32 } from 'node:zlib';
@@ -35,7 +36,7 @@ import { createSessions } from './sessions.ts';
 import { createTables, recomputeDigest, type Tables } from './tables.ts';
 
 export interface CheckedCatalog extends Catalog {
-  /** The digest from scratch, by reading every row; for tests and for doctors. */
+  /** Recomputes the digest from every row; for tests and integrity checks. */
   recomputedDigest(): string;
 }
 
@@ -49,7 +50,7 @@ export function openCatalog(
   const tables = createTables(db);
   const meta = createMeta(db);
   const applyEntry = createApplyEntry(db, tables, limits);
-  /** What the memory of this connection belongs to; another writer makes it stale. */
+  /** The applied index that the in-memory caches reflect; another writer makes them stale. */
   let memoryAt: LogIndex | null = null;
 
   const load = (): LogIndex => {
@@ -149,7 +150,7 @@ function createMeta(db: DatabaseSync): Meta {
 type Decoded =
   | { readonly type: 'config'; readonly configuration: Configuration }
   | { readonly type: 'command'; readonly envelope: Envelope }
-  /** A command, too, in its commonest shape. */
+  /** The most common command, decoded by the fast path. */
   | { readonly type: 'writes'; readonly writes: IndexWrites }
   | { readonly type: 'refused'; readonly code: ErrorCode; readonly detail: string };
 
@@ -186,7 +187,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
     return done(context, null);
   };
 
-  /** Runs what this sequence of the session asks for, unless it ran before. */
+  /** Runs the command unless this session has already run this sequence number. */
   const answerOnce = (
     context: ApplyContext,
     { session, seq }: Pick<Envelope, 'session' | 'seq'>,
@@ -196,7 +197,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
     const refuse = (code: ErrorCode, detail: string) =>
       encodeResult(refused(context, code, detail));
     if (seq === 0) return refuse('bad-request', 'sequence 0 opens a session');
-    // Whoever repeats a command sends the same bytes.
+    // A retried command has the same bytes.
     const command = { session, seq, mark: crc32(data) };
     const turn = sessions.turn(command, context.index);
     if (turn.type === 'repeated') return turn.result;

@@ -1,7 +1,8 @@
 /**
- * Small running totals (pins, pins below their minimum, rows per index, sessions, ...), so that a
- * status page never counts a million rows and evictions know when a table is full. Derived: a
- * restore recounts them. Kept in memory while a transaction runs, written before it commits.
+ * Running totals (pins, pins below their minimum, rows per index, sessions, ...). They spare the
+ * status page from counting a million rows, and show eviction when a table is full. They are
+ * derived, so a restore recounts them. A transaction updates them in memory and writes them before
+ * it commits.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { indexTypes } from '../wire/command.ts';

@@ -1,9 +1,8 @@
 /**
- * An incremental digest of a set of rows: the sum, in eight lanes modulo 2^32, of the SHA-256 of
- * each row. The order of changes doesn't matter, so equal states have equal digests however they
- * came about, and one changed row costs two hashes. Primary keys keep a row from being in the set
- * twice.
- * It shows divergence between honest replicas; it is no defence against a forger.
+ * An incremental digest of a set of rows: the sum of each row's SHA-256, in eight 32-bit lanes. The
+ * order of changes does not matter, so equal states have equal digests, and changing a row costs
+ * two hashes. Primary keys ensure that no row is in the set twice. The digest detects divergence
+ * between honest replicas; it does not resist forgery.
  */
 import { hash } from 'node:crypto';
 import { assert } from '../base/assert.ts';
@@ -28,7 +27,7 @@ function latin1(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
 }
 
-/** The SHA-256 of one row, a character a byte: such a text costs half of what a buffer does. */
+/** The SHA-256 of one row as a binary string, which costs half as much as a buffer. */
 export type RowHash = string;
 
 function laneOf(row: RowHash, lane: number): number {

@@ -1,9 +1,9 @@
 /**
- * The whole state as bytes and back. A stream of frames (4 bytes of length, then CBOR): a header
- * with the version, per table its name and its rows in key order, a trailer with row counts, the
- * digest and a hash of all before it; cut into chunks without regard to frames, since one row may
- * be larger than a chunk. Nothing of SQLite is in it. A restore reads all of it and compares
- * counts and digest before the transaction around it may commit.
+ * Serializes and restores the whole catalog, independently of SQLite. A dump is a stream of frames
+ * (a 4-byte length, then CBOR): a header with the version, each table's name and its rows in key
+ * order, and a trailer with row counts, the digest and a hash of all earlier frames. Chunk
+ * boundaries ignore frames, because a row may be larger than a chunk. A restore reads the whole
+ * dump and checks counts and digest before its transaction may commit.
  */
 import { createHash } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
@@ -18,7 +18,7 @@ import type { Row, Table } from './table.ts';
 import type { Tables } from './tables.ts';
 
 export const chunkBytesMax = 64 * 1024;
-/** A row holds at most one entry (1 MiB), which grows where a text in it is no UTF-8 or escaped. */
+/** A row holds at most one entry (1 MiB), which can grow through escaping or invalid UTF-8. */
 const frameBytesMax = 8 * 1024 * 1024;
 const dumpVersion = 1;
 
@@ -37,8 +37,8 @@ const trailerSchema = z.looseObject({
 const rowsSchema = z.looseObject({ table: z.string(), columns: z.array(z.string()) });
 
 /**
- * Frames with their lengths, in order. Throws before the end if the rows aren't those that were
- * written: whoever has a damaged row must find it, not the one who is sent it.
+ * Yields the length-prefixed frames. Throws before the trailer if the rows do not match the stored
+ * digest, so that the sender detects a damaged row, not the receiver.
  */
 function* frames(tables: Tables, meta: Meta): Generator<Uint8Array> {
   const counts: Record<string, number> = {};
@@ -76,7 +76,7 @@ function* frames(tables: Tables, meta: Meta): Generator<Uint8Array> {
   yield framed({ end: true, rows: counts, digest: kept, sha256: sum });
 }
 
-/** Reads inside one transaction, so that a writer on another connection doesn't show. */
+/** Reads in one transaction, so that writes on other connections are not visible. */
 export function* dumpState(db: DatabaseSync, tables: Tables, meta: Meta): Generator<Uint8Array> {
   const own = !db.isTransaction;
   if (own) db.exec('BEGIN');
@@ -202,7 +202,7 @@ function insertRow(table: Table<Row>, values: SqlValue[]): void {
   try {
     table.put(row, null);
   } catch (cause) {
-    if (!isConstraint(cause)) throw cause; // the disk's trouble, not the snapshot's
+    if (!isConstraint(cause)) throw cause; // a disk error, not a bad snapshot
     throw new AgentError('damaged', `the catalog snapshot has a row that ${name} refuses`, {
       cause,
     });

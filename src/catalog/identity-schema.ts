@@ -20,7 +20,9 @@ export type RevocationRow = {
   at_ms: number;
 };
 
-/** What the authority last made of a member since it joined; empty: it is a member no more. */
+/**
+ * The latest certificate that the CA issued to a member since it joined; empty once it has left.
+ */
 export type CertificateRow = {
   peer: string;
   generation: number;
@@ -28,7 +30,7 @@ export type CertificateRow = {
   at_index: number;
 };
 
-/** A key of the private network that members accept; one of them is sent, one may be added. */
+/** A private-network key that members accept. One is `sending`, and at most one is `added`. */
 export type NetworkKeyRow = {
   fingerprint: string;
   key: string;
@@ -40,8 +42,8 @@ export type NetworkKeyRow = {
 };
 
 /**
- * What the authority signed about itself and about revoked keys. The text is the key: a worthless
- * statement takes no other one's place.
+ * A statement that the CA signed about itself or a revoked key. The text is the primary key, so an
+ * invalid statement cannot displace a valid one.
  */
 export type StatementRow = {
   statement: string;

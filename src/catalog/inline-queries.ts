@@ -1,6 +1,6 @@
 /**
- * Catalog queries that the thread that writes may answer in between: they take a moment however
- * large the catalog is, for they read single rows or tables that grow with the members alone.
+ * The catalog queries that the writer thread may answer between batches. They are fast for any
+ * catalog size, because they read single rows or tables that grow only with the number of members.
  */
 export const briefQueries: ReadonlySet<string> = new Set([
   'members.list',
@@ -18,7 +18,7 @@ export const briefQueries: ReadonlySet<string> = new Set([
   'stats',
 ]);
 
-/** These read up to a thousand scattered rows, which a slow disk may take a second for. */
+/** Inline only on a small catalog: 1000 scattered rows can take a second on a slow disk. */
 export const briefWhereSmall: ReadonlySet<string> = new Set([
   'pins.getMany',
   'pins.changed',

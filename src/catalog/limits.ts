@@ -1,6 +1,7 @@
 /**
- * Every bound of the catalog that grows with use. They are part of the state machine: replicas
- * with different limits would evict differently, so they change only with the schema version.
+ * The limits on everything in the catalog that grows with use. They are part of the state machine:
+ * replicas with different limits would evict differently, so they change only with the schema
+ * version.
  */
 export interface CatalogLimits {
   /** K: sequences kept with their results per session, and the most that may be in flight. */
@@ -16,15 +17,15 @@ export interface CatalogLimits {
   readonly ballotsMax: number;
   readonly takeoversMax: number;
   readonly tokensMax: number;
-  /** More than members: those of former members keep their generation for a while. */
+  /** Larger than the member limit, so that former members keep their generation for a while. */
   readonly certificatesMax: number;
   /** Revocations are never dropped: beyond this another one is refused. */
   readonly revocationsMax: number;
-  /** Signed ones; a key may be revoked by more than one. Never dropped. */
+  /** Signed revocations; one key may have several. Never dropped. */
   readonly revocationStatementsMax: number;
-  /** Successions and retirements of the authority; never dropped. */
+  /** CA successions and retirements; never dropped. */
   readonly authorityStatementsMax: number;
-  /** Old rows are looked for whenever the log index is a multiple of this. */
+  /** Old rows are swept whenever the log index is a multiple of this. */
   readonly sweepEntries: number;
 }
 

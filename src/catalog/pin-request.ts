@@ -1,31 +1,31 @@
 /**
- * What somebody wants of a pin, as the command for it. What is left out stays as it is: that is
- * found out where the command is applied, so no change is undone by one that was made at the same
- * time, or on a node that had not heard of it yet.
+ * Builds a `pin.put` command from a partial request. Omitted fields keep their current values.
+ * Those values are resolved at apply time, so a concurrent request, or one made on a lagging node,
+ * never undoes another change.
  */
 import type { CidText, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
 
 export type PinPut = Extract<SimpleCommand, { type: 'pin.put' }>;
 
-/** What people set of a pin. */
+/** The fields of a pin that users set. */
 export interface PinPolicy {
   readonly name: string;
   readonly min: number;
   readonly max: number;
   readonly labels: Readonly<Record<string, string>>;
-  /** null: it stays for good. */
+  /** Null if the pin never expires. */
   readonly expiresAtMs: Ms | null;
 }
 
 export type PinRequest = { readonly [K in keyof PinPolicy]?: PinPolicy[K] | undefined };
 
-/** Copies of a new pin that says nothing of them. */
+/** The copies of a new pin whose request specifies none. */
 const copiesDefault = { min: 2, max: 3 };
 
 const fields = ['name', 'min', 'max', 'labels', 'expiresAtMs'] as const;
 
-/** The command for this wish; whoever applies it asks `withKept` what the pin there keeps. */
+/** Builds the command for a request. At apply time, `withKept` fills in the omitted fields. */
 export function pinPut(
   cid: CidText,
   wish: PinRequest,
@@ -48,7 +48,9 @@ export function pinPut(
   };
 }
 
-/** The same command with what the pin there keeps; a bound that is kept gives way to a new one. */
+/**
+ * Fills in the fields that the existing pin keeps. A kept bound yields to a conflicting new one.
+ */
 export function withKept(command: PinPut, old: PinPolicy): PinPut {
   const kept = new Set<string>(command.keeps);
   const of = <K extends keyof PinPolicy>(field: K): PinPolicy[K] =>

@@ -1,8 +1,8 @@
 /**
- * Everything that may be asked of a catalog by name, on any connection. Arguments are checked;
- * lists are pages: `after` is the last key of the page before, `next` the one to ask with, null at
- * the end. Every page costs its own length and not the table's: an index stands behind each of
- * them.
+ * The named queries of the catalog, which run on any connection and validate their arguments. Lists
+ * are paged: `after` is the last key of the previous page, and `next` is the value for the
+ * following request, or null at the end. Every list has an index, so the cost of a page does not
+ * depend on the table's size.
  */
 import type { Query } from './query.ts';
 import { federationGet } from './query-federation.ts';

@@ -1,9 +1,9 @@
-/** The federation as the catalog has it; for daemons and followers only: it holds the secret. */
+/** Queries the federation record. It contains the secret, so only daemons and followers get it. */
 import { z } from 'zod';
 import { defineQuery, statement } from './query.ts';
 
 export interface FederationRecord {
-  /** null: the leader has not made it yet. */
+  /** Null until the leader has created it. */
   readonly secret: string | null;
   readonly peers: readonly {
     readonly node: string;

@@ -12,11 +12,11 @@ export interface Revocation {
   readonly floor: number;
   readonly reason: string;
   readonly atMs: number;
-  /** The entry that brought it. */
+  /** The index of the entry that recorded it. */
   readonly atIndex: number;
 }
 
-/** A signed statement of the authority that is in the log, worth whatever its signature is. */
+/** A CA statement from the log. Its signature has not been verified. */
 export interface LoggedStatement {
   readonly kind: 'succession' | 'retirement' | 'revocation';
   readonly statement: string;
@@ -60,11 +60,11 @@ export interface CertificateRecord {
   readonly peer: PeerId;
   readonly generation: number;
   readonly certificate: string;
-  /** The entry that brought it. */
+  /** The index of the entry that recorded it. */
   readonly atIndex: number;
 }
 
-/** What the authority made since members joined; `highest` counts former members too. */
+/** The certificates issued to members after they joined; `highest` includes former members. */
 export const certificatesList = defineQuery(z.object({}), (db) => {
   const rows = statement(db, 'SELECT * FROM certificates ORDER BY peer').all();
   const all = rows.map(
@@ -117,7 +117,7 @@ export function tokenRefusal(token: TokenRow | null, asked: TokenQuestion): Refu
   return { code: 'token-expired', detail: `the join token expired ${lateS} s ago; ${another}` };
 }
 
-/** What the log would answer to its use, as far as it is applied here. */
+/** The refusal that using the token would get, according to the entries applied here. */
 export const tokensRefusal = defineQuery(tokenQuestion, (db, asked) => {
   const row = statement(db, 'SELECT * FROM tokens WHERE id = ?').get(asked.id);
   return { refusal: tokenRefusal((row as TokenRow | undefined) ?? null, asked) };
@@ -125,18 +125,18 @@ export const tokensRefusal = defineQuery(tokenQuestion, (db, asked) => {
 
 export interface NetworkKeyRecord {
   readonly fingerprint: string;
-  /** 64 hex digits; for the network's guard alone, never for an answer. */
+  /** 64 hex digits. Only the connection protector may see it; never put it in a response. */
   readonly key: string;
   readonly cluster: string;
   readonly state: 'added' | 'sending' | 'accepted';
   readonly atIndex: number;
   /** Since when it is in this state. */
   readonly sinceMs: number;
-  /** Who asked for that; empty: it is the first one. */
+  /** Who requested that state; empty for the first key. */
   readonly owner: string;
 }
 
-/** Of whichever cluster; empty: the key was never rotated. The newest change comes first. */
+/** The keys of any cluster, newest change first; empty if the key was never rotated. */
 export const networkKeysList = defineQuery(z.object({}), (db) => ({
   keys: statement(db, 'SELECT * FROM network_keys ORDER BY fingerprint')
     .all()

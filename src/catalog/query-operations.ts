@@ -1,4 +1,4 @@
-/** What is drained, whether the cluster is paused, and whose turn it is to stop; small tables. */
+/** Queries drains, the cluster-wide pause and the stop reservation. All are small tables. */
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
@@ -9,7 +9,7 @@ export interface Drain {
   readonly peer: PeerId;
   readonly owner: string;
   readonly reason: string;
-  /** Wall time of whoever asked. */
+  /** Wall time on the requesting node. */
   readonly sinceMs: number;
 }
 
@@ -21,20 +21,20 @@ export interface Pause {
   readonly expiresAtMs: number | null;
 }
 
-/** A member that was told that it may stop. */
+/** A member's reservation to stop. */
 export interface StopReservationRow {
   readonly peer: PeerId;
-  /** The entry that gave the turn. */
+  /** The index of the entry that granted the reservation. */
   readonly version: number;
-  /** How long it was given for; whoever asks measures that with its own clock. */
+  /** The reservation's duration, which the caller measures on its own clock. */
   readonly forMs: number;
 }
 
 export interface OperationRecords {
   readonly drains: readonly Drain[];
-  /** Also when it has expired: whoever asks compares with its clock. */
+  /** Returned even if expired; the caller compares with its clock. */
   readonly pause: Pause | null;
-  /** Also when its time is over. */
+  /** Returned even if expired. */
   readonly stopping: StopReservationRow | null;
 }
 

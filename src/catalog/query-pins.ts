@@ -46,7 +46,7 @@ export function mayDrop(pin: PinRecord, peer: PeerId): boolean {
 }
 
 const cid = z.string().min(1).max(128);
-/** Characters sort after every CID; the least string above a prefix. */
+/** A string that sorts after every CID with this prefix. */
 const above = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 function pinRecord(raw: Record<string, unknown>): PinRecord {
@@ -115,7 +115,7 @@ export const allocationsCount = defineQuery(z.object({ peer: z.string() }), (db,
   return { count: Number(row?.total ?? 0) };
 });
 
-/** Pins whose time is over at `atMs`, oldest first. */
+/** Pins that have expired at `atMs`, oldest first. */
 export const pinsExpired = defineQuery(
   z.object({ atMs: z.number(), limit: pageArgs.limit }),
   (db, { atMs, limit }) => ({
@@ -129,7 +129,7 @@ export const pinsExpired = defineQuery(
   }),
 );
 
-/** What one peer is to hold, by CID. */
+/** The pins allocated to one peer, by CID. */
 export const allocationsForPeer = defineQuery(
   z.object({ ...pageArgs, peer: z.string().min(1).max(128) }),
   (db, { peer, after, limit }) => {
@@ -175,7 +175,7 @@ export const tombstonesList = defineQuery(
   },
 );
 
-/** A pin that was put, allocated anew or removed by the entry at this index. */
+/** A pin that was put, reallocated or removed by the entry at this index. */
 export interface PinChange {
   readonly cid: CidText;
   readonly index: LogIndex;

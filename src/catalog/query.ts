@@ -43,14 +43,14 @@ export const pageArgs = {
 
 export interface Page<T> {
   readonly items: T[];
-  /** Ask with it as `after`; null: this was the last page. */
+  /** Pass it as `after` to get the next page; null on the last page. */
   readonly next: string | null;
 }
 
 /** A page ends with the item that reaches this: a thousand large values would fill the memory. */
 const pageBytesMax = 8 * 1024 * 1024;
 
-/** Runs `sql` with a limit of one more than asked, which tells whether there is a next page. */
+/** Runs `sql` with a limit one higher than requested, to detect whether there is a next page. */
 export function pageOf<T>(
   db: DatabaseSync,
   sql: string,
@@ -59,7 +59,7 @@ export function pageOf<T>(
     readonly limit: number;
     readonly item: (row: Record<string, unknown>) => T;
     readonly keyOf: (item: T) => string;
-    /** Of rows that can be large. */
+    /** The size of a row, for tables whose rows can be large. */
     readonly bytesOf?: (row: Record<string, unknown>) => number;
   },
 ): Page<T> {

@@ -1,9 +1,9 @@
 /**
- * An older state that a cluster goes on from, after a restore or in a new epoch: the entries that
- * followed it are lost. What it knows as removed may have been added again by one of them, and what
- * ends by it may have been prolonged, while machines come back with the blocks: on its word they
- * would delete them everywhere. So its removals are forgotten, and no pin ends until people had the
- * time to look. It is done before the first entry that follows; other replicas get a snapshot.
+ * Makes an older state safe to continue from, after a restore or in a forced epoch. The entries
+ * that followed it are lost, and they may have re-added removed pins or extended expiries. Nodes
+ * that return with those blocks would delete them everywhere if they trusted the old state. So the
+ * fix-up drops all tombstones and postpones expiries until operators have had time to review them.
+ * It runs before the first new entry; other replicas get a snapshot.
  */
 import type { StatementSync } from 'node:sqlite';
 import type { Ms } from '../base/brand.ts';
@@ -12,15 +12,15 @@ import type { PinRow, TombstoneRow } from './schema.ts';
 import type { Tables } from './tables.ts';
 
 export interface RestoreFixup {
-  /** Wall time before which no pin ends. */
+  /** Wall time before which no pin expires. */
   readonly endsAtMsMin: Ms;
-  /** Whether a pause is over by it, too. */
+  /** Whether to clear the cluster-wide pause too. */
   readonly endsPause: boolean;
 }
 
 const pageRows = 1000;
 
-/** Every row that it finds, page by page: the caller changes each so that it is found no more. */
+/** Yields matching rows page by page. The caller must change each so that it no longer matches. */
 function* leaving<R>(statement: StatementSync, ...args: number[]): Generator<R> {
   for (;;) {
     const rows = statement.all(...args) as R[];
@@ -29,7 +29,7 @@ function* leaving<R>(statement: StatementSync, ...args: number[]): Generator<R> 
   }
 }
 
-/** Answers how many pins end later by it. */
+/** Returns the number of pins whose expiry was postponed. */
 export function fixUpAfterRestore(
   tables: Tables,
   { endsAtMsMin, endsPause }: RestoreFixup,

@@ -1,8 +1,8 @@
 /**
- * The kept results of sessions that are in use, in memory: a window of K slots per session, read
- * once from its table and written back before every commit, each changed slot once. Only so many
- * windows stay in memory; which ones has no bearing on what any command answers.
- * A stored result begins with the mark of its command, four bytes.
+ * Caches the stored results of active sessions. Each session has a window of K slots, which is read
+ * once from its table. Changed slots are written back once, before each commit. The number of
+ * cached windows is bounded, and eviction never affects a command's result. A stored result begins
+ * with the four-byte `mark` of its command.
  */
 import type { SessionId } from '../base/brand.ts';
 import type { RowHash } from './digest.ts';
@@ -12,7 +12,7 @@ import type { Table } from './table.ts';
 /** Windows that stay in memory after a commit, the last used ones. */
 const windowsMax = 16;
 
-/** A command by its place in a session; `mark`, a checksum, tells two apart that took one place. */
+/** Identifies a command. The checksum `mark` distinguishes two commands with the same sequence. */
 export interface Numbered {
   readonly session: SessionId;
   readonly seq: number;

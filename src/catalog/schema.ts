@@ -1,8 +1,7 @@
 /**
- * The tables of the catalog. State tables are what every replica must agree on: they are in the
- * digest and in every dump. Derived tables (allocated, counters, full text) follow from them and
- * are rebuilt by a restore. Rows are keyed without rowids, so that nothing depends on the order of
- * insertion.
+ * The tables of the catalog. All replicas must agree on the state tables, which are in the digest
+ * and in every dump. Derived tables (allocated, counters, full text) follow from them, and a
+ * restore rebuilds them. Rows are keyed without rowids, so that nothing depends on insertion order.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { AgentError } from '../base/error.ts';
@@ -16,7 +15,6 @@ import {
 } from './identity-schema.ts';
 import type { TableSpec } from './table.ts';
 
-/** Every change of the tables is a step of its own at the end of `steps`, taken once. */
 
 export type MemberRow = { peer: string; certificate: Uint8Array; voter: number; outgoing: number };
 
@@ -80,7 +78,7 @@ export type BallotRow = { term: number; at_index: number; at_ms: number; ballot:
 
 export type TakeoverRow = { at_index: number; at_ms: number; record: Uint8Array };
 
-/** A node that is being emptied: no lead, no new copies, its copies are made elsewhere. */
+/** A draining node: it avoids leadership, gets no new copies, and its copies move elsewhere. */
 export type DrainRow = {
   peer: string;
   at_index: number;
@@ -241,12 +239,15 @@ CREATE TABLE federation_peers (node TEXT PRIMARY KEY, kind TEXT NOT NULL, peer_i
   addresses TEXT NOT NULL, at_index INTEGER NOT NULL) WITHOUT ROWID, STRICT;
 `;
 
-/** What has changed since, for those who look at it again and again. */
+/** Supports incremental scans for changed pins. */
 const changeIndex = `
 CREATE INDEX pins_by_change ON pins (max(version, allocation_version), cid);
 `;
 
-/** In order, never changed once released: a catalog of version n has taken the first n. */
+/**
+ * The migrations, in order; a catalog of version n has run the first n. Add every schema change as
+ * a new step at the end, and never edit a released one.
+ */
 const steps: readonly string[] = [
   firstTables,
   operationTables,
@@ -259,7 +260,7 @@ const steps: readonly string[] = [
 ];
 export const schemaVersion = steps.length;
 
-/** Takes the steps that this database lacks; one from a newer program is refused. */
+/** Runs the migrations that this database lacks. Refuses a database from a newer version. */
 export function ensureSchema(db: DatabaseSync): void {
   const row = db.prepare('PRAGMA user_version').get() as { user_version: SqlValue };
   const found = Number(row.user_version);

@@ -34,9 +34,9 @@ export function createSearchText(db: DatabaseSync): SearchText {
   const touch = db.prepare('REPLACE INTO search_docs (doc, key) VALUES (?, ?)');
 
   /**
-   * FTS5 notes a deletion in a row whose id is above 2^53, and leaves that as the connection's last
-   * rowid. `run` tells the last rowid, and Node 26 throws on such a one: here, and at every later
-   * write. So it is `get`, and then an insert with a small id.
+   * FTS5 records a deletion in a row whose id is above 2^53, which becomes the connection's last
+   * rowid. `run` returns the last rowid, and Node 26 throws on such a value, here and on every
+   * later write. So this deletes with `get` and then inserts a row with a small id.
    */
   function unindex(doc: number, key: string): void {
     remove.get(doc);

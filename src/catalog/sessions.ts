@@ -1,15 +1,15 @@
 /**
- * Exactly-once for proposers. A session is one process incarnation, opened by an entry; each of
- * its commands has a sequence. The last K sequences are kept with their results:
- * - a repeated command answers its stored result and changes nothing;
- * - a new sequence runs if it is above `highest - K`, in whatever order they arrive;
- * - everything else (unknown or evicted session, sequence out of the window) is `session-expired`
- *   and never runs: whether it ran before can't be known any more;
- * - so is another command under a sequence that was used. A process that was set back with its
- *   memory (a virtual machine's snapshot) numbers its commands as it did before, and must not be
- *   told that they were done.
- * Sequence s lives in slot s mod K, so the window costs one row written per command.
- * Eviction goes by log index, so that every replica evicts at the same entry.
+ * Exactly-once execution for proposers. A session is one process incarnation, opened by an entry,
+ * and each of its commands has a sequence number. The last K sequences are kept with their results:
+ * - A repeated command returns its stored result and changes nothing.
+ * - A new sequence runs if it is above `highest - K`, in any order of arrival.
+ * - A command of an unknown or evicted session, or outside the window, gets `session-expired` and
+ *   never runs, because it may have run before.
+ * - So does a different command with a used sequence. A process that was rolled back with its
+ *   memory (a VM snapshot) reuses sequences, and must not get the old commands' results.
+ *
+ * Sequence s uses slot s mod K, so each command writes one row. Eviction depends on the log index,
+ * so every replica evicts at the same entry.
  */
 import type { LogIndex, SessionId } from '../base/brand.ts';
 import type { CatalogLimits } from './limits.ts';
@@ -25,7 +25,7 @@ export type SequenceCheck =
 export interface Sessions {
   open(id: SessionId, node: string, index: LogIndex): { ok: true } | { ok: false; detail: string };
   turn(command: Numbered, index: LogIndex): SequenceCheck;
-  /** Keeps the result of a command whose turn was `run`. */
+  /** Stores the result of a command for which `check` returned `run`. */
   keep(command: Numbered, index: LogIndex, result: Uint8Array): void;
   sweep(index: LogIndex): void;
   /** Writes what is only in memory; called before every commit. */

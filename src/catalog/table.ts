@@ -1,7 +1,7 @@
 /**
- * One state table: every write goes through here, so the digest follows the rows by construction.
- * Statements are prepared once. Callers hand in the old row where they know it; a write that gets
- * a wrong old row would spoil the digest, which the tests recompute from the rows.
+ * One state table. Every write goes through this file, so the digest always matches the rows.
+ * Statements are prepared once. Callers pass in the old row; a wrong one would corrupt the digest,
+ * which the tests detect by recomputing it.
  */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { RowHash, SetDigest, SqlValue } from './digest.ts';
@@ -20,9 +20,9 @@ export interface Table<R extends Row> {
   get(...key: SqlValue[]): R | null;
   /** Inserts or replaces; `old` is the row that is there now, or null. */
   put(row: R, old: R | null): void;
-  /** Inserts where no row with this key is; false: there is one, and nothing was done. */
+  /** Inserts the row. Returns false, and changes nothing, if its key exists. */
   insert(row: R): boolean;
-  /** Inserts or replaces; `old` is the hash of the row that is there. Answers the new one's. */
+  /** Inserts or replaces; `old` is the hash of the current row. Returns the new row's hash. */
   replace(row: R, old: RowHash | null): RowHash;
   /** What the digest counts for a row. */
   hashOf(row: R): RowHash;

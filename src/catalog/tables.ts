@@ -55,7 +55,7 @@ export interface Tables {
   readonly counters: Counters;
   readonly digest: SetDigest;
   readonly search: SearchText;
-  /** Who is to hold what: derived from the pins, for "the pins of this peer". */
+  /** Maintains `allocated`, the derived index from a peer to its pins. */
   allocate(peer: string, cid: string): void;
   release(peer: string, cid: string): void;
   clear(): void;
@@ -127,7 +127,7 @@ export function createTables(db: DatabaseSync): Tables {
   };
 }
 
-/** The digest computed anew from every row; equals the incremental one, or a write went past it. */
+/** Recomputes the digest from every row. It differs only if a write bypassed `Table`. */
 export function recomputeDigest(tables: Tables): string {
   const digest = createSetDigest();
   for (const table of tables.state)

@@ -1,11 +1,13 @@
 /**
- * Votes that are given in advance. While a leader still leads and takes writes, the target of its
- * hand-over asks the voters under the leader's consent, and each writes its vote of the next term
- * for it: on disk it has voted, in memory it goes on following the leader. With a majority of such
- * pledges the target leads as soon as the leader says so, without a ballot and its fsyncs.
+ * Advance votes, which make a leadership transfer fast. While the leader still accepts writes, the
+ * transfer target runs a pre-vote with the leader's consent, and each voter persists its vote for
+ * the target in the next term. On disk the voter has voted; in memory it still follows the leader.
+ * With a majority of advance votes, the target leads as soon as it gets TimeoutNow, without a vote
+ * round and its fsyncs.
  *
- * Invariant: a pledge is for the term after this node's own, and is never given to another. It says
- * nothing of logs; the leader does, by its TimeoutNow: the target's log is all of that term.
+ * Invariant: an advance vote (`pledge`) is for the term after this node's own and never goes to a
+ * second candidate. It does not compare logs: the leader's TimeoutNow guarantees that the target
+ * holds the whole log of that term.
  */
 import type { PeerId, Term } from '../base/brand.ts';
 import type { Release } from '../wire/consensus-message.ts';
@@ -21,26 +23,27 @@ export interface AdvanceVote {
   readonly job: number;
 }
 
-/** The job of a pledge that was found at the start. */
+/** The job id of an advance vote that was restored from disk. */
 const ofPastLife = 0;
 
 export const releaseOf = (leader: PeerId, term: Term): Release => ({ leader, term });
 
-/** Changes what this node must not forget. */
+/** Updates and persists the hard state, including any advance vote. Returns the persist job. */
 export function saveHardState(core: RaftState, change: Partial<HardState>): number {
   core.hard = { ...core.hard, ...change };
   const { hard, pledge } = core;
   return core.out.saveHardState(pledge ? pledged(hard, pledge) : hard);
 }
 
-/** As if the vote had been given; `before` is where this node still is. */
+/** The stored form: as if the vote had been cast. `before` holds the actual term and vote. */
 function pledged(hard: HardState, { term, to }: Pick<AdvanceVote, 'term' | 'to'>): HardState {
   return { ...hard, term, vote: to, before: { term: hard.term, vote: hard.vote } };
 }
 
 /**
- * What a restarted node goes on with. Entering the pledged term wrote nothing, so only an entry of
- * it shows that this node was there; without one it follows the leader that it has, as before.
+ * Restores the hard state and the advance vote after a restart. Entering the term of an advance
+ * vote writes nothing, so only a log entry of that term proves that this node entered it. Without
+ * one, the node keeps following its current leader.
  */
 export function recall(stored: HardState, lastTerm: Term): Pick<RaftState, 'hard' | 'pledge'> {
   const { before, ...hard } = stored;
@@ -49,7 +52,7 @@ export function recall(stored: HardState, lastTerm: Term): Pick<RaftState, 'hard
   return { hard: { ...hard, ...before }, pledge };
 }
 
-/** Pledges the vote of `term`; answers the job that writes it, or null if it can't be given. */
+/** Casts an advance vote for `term`. Returns its persist job, or null if it is not allowed. */
 export function castAdvanceVote(core: RaftState, to: PeerId, term: Term): number | null {
   if (term !== core.hard.term + 1) return null;
   if (core.pledge) return core.pledge.to === to ? core.pledge.job : null;
@@ -59,8 +62,8 @@ export function castAdvanceVote(core: RaftState, to: PeerId, term: Term): number
 }
 
 /**
- * The term that this node would stand for: not one whose vote it has pledged to another, nor one
- * that it may have led before a restart.
+ * The term in which this node would campaign. It skips a term whose vote it gave to another node in
+ * advance, and a term that it may have led before a restart.
  */
 export function nextTerm(core: RaftState): Term {
   const { hard, pledge, id } = core;
@@ -69,10 +72,11 @@ export function nextTerm(core: RaftState): Term {
 }
 
 /**
- * Enters a later term, where a pledged vote is given; answers the job that makes it durable. Who
- * votes or stands against a leader that may be alive has to write it, or would take that leader's
- * entries again after a restart. `settled`: the term has its leader, or the old one gave its lead
- * away and adds nothing to its log, so the pledge is enough.
+ * Enters a later term, in which any advance vote for that term becomes the vote. Returns the job
+ * that makes this durable. A node that votes or campaigns against a leader that may be alive must
+ * persist the term, or it would accept that leader's entries again after a restart. `settled` means
+ * that the term has a leader, or that the old leader transferred leadership and appends no more;
+ * the stored advance vote is then enough.
  */
 export function enterTerm(
   core: RaftState,
@@ -87,15 +91,16 @@ export function enterTerm(
   return pledge.job;
 }
 
-/** The pre-vote that was won for this very hand-over. */
+/** The pre-vote that was won for this particular transfer, or null. */
 function preparedFor({ election }: RaftState, { leader, term }: Release): Campaign | null {
   const { prepared } = election;
   return prepared?.release?.leader === leader && prepared.release.term === term ? prepared : null;
 }
 
 /**
- * The term in which this node stands when it is handed the lead. Those who granted and didn't
- * pledge may have pledged the next term to the target of a hand-over that came to nothing.
+ * The term in which this node campaigns when leadership is transferred to it. Voters that granted
+ * the pre-vote without an advance vote may have given the next term to the target of a failed
+ * transfer.
  */
 export function termOfTransfer(core: RaftState, transfer: Release): Term {
   const prepared = preparedFor(core, transfer);
@@ -104,10 +109,10 @@ export function termOfTransfer(core: RaftState, transfer: Release): Term {
   return enough ? nextTerm(core) : core.hard.term + 2;
 }
 
-/** Counts what was pledged for this very hand-over as votes. */
+/** Counts the advance votes for this particular transfer as votes. */
 export function countAdvanceVotes(core: RaftState, campaign: Campaign, transfer: Release): void {
   const prepared = preparedFor(core, transfer);
-  // The leader vouches for the log against its own term alone.
+  // The leader vouches for the target's log only with respect to its own term.
   if (prepared?.term !== campaign.term || campaign.term !== transfer.term + 1) return;
   for (const peer of prepared.pledges) {
     const answer = prepared.answers.get(peer);

@@ -1,13 +1,13 @@
 /**
- * The face of the consensus room: what goes in (events), what comes out (ready), what may be asked.
- * The caller owns one queue and one consumer: it calls `step` for each event, then takes `ready()`
- * and does the work it names; completions come back as events.
+ * The interface of the consensus module: input events, the `Ready` output, and queries. The caller
+ * owns one queue with one consumer. It calls `step` for each event, then takes `ready()` and does
+ * the work listed there; completions come back as events.
  *
- * Contract of the caller:
- * - persist jobs are executed in order; several may share one fsync, `persisted` comes after it.
- *   Messages that depend on a write are held back in here and appear in a later `ready`.
- * - `apply` entries go to the catalog in order; `applied` carries their results.
- * - `step` is called with `tick` no later than `nextWakeMs()` of the node's monotonic clock.
+ * The caller must:
+ * - run persist jobs in order. Several may share one fsync, and `persisted` follows it. The core
+ *   holds back messages that depend on a write and emits them in a later `ready`.
+ * - pass `apply` entries to the catalog in order; `applied` carries their results.
+ * - step `tick` no later than `nextWakeMs()` on the node's monotonic clock.
  */
 import type { ClusterId, EpochId, LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
@@ -23,7 +23,7 @@ export type { Configuration, ConfigurationChange } from '../wire/configuration.t
 export type { Ballot, ConsensusEvent, NodeState } from './event.ts';
 export type { Objection, Refusal } from './refusal.ts';
 
-/** Durable with every vote and every lengthening of the lease. */
+/** Persisted with every vote and whenever the lease gets longer. */
 export interface HardState {
   readonly term: Term;
   readonly vote: PeerId | null;
@@ -31,7 +31,7 @@ export interface HardState {
   readonly leaseMsLongest: Ms;
   /** Highest term of an order executed in this epoch; durable before that order is executed. */
   readonly fence: Term;
-  /** Set while the vote is only pledged: the term that the node is still in, and its vote there. */
+  /** Set while the vote is an advance vote: the node's actual term, and its vote in that term. */
   readonly before?: { readonly term: Term; readonly vote: PeerId | null } | undefined;
 }
 
@@ -60,7 +60,7 @@ export interface PersistJob {
   readonly installSnapshot: { readonly meta: SnapshotMeta; readonly ref: string } | null;
 }
 
-/** The end of a proposal; exactly one per `ref`. */
+/** The result of a proposal; exactly one per `ref`. */
 export type Outcome =
   | {
       readonly type: 'applied';
@@ -79,7 +79,7 @@ export type ReadOutcome =
 
 export type Event =
   | { readonly type: 'tick' }
-  /** `certificate` is what the mesh knows of the sender, null if nothing. */
+  /** `certificate` is the sender's certificate as known to the mesh, or null. */
   | {
       readonly type: 'message';
       readonly from: PeerId;
@@ -93,9 +93,11 @@ export type Event =
       readonly change: 'opened' | 'closed' | 'redial-failed';
     }
   | { readonly type: 'persisted'; readonly id: number }
-  /** A persist job or apply failed for good (disk); the node stops leading and voting. */
+  /** A persist job or apply failed permanently (disk); the node stops leading and voting. */
   | { readonly type: 'store-failed'; readonly detail: string }
-  /** Another machine runs with this node's key: it says nothing any more that counts as a vote. */
+  /**
+   * Another machine runs with this node's key; the node sends nothing more that counts as a vote.
+   */
   | { readonly type: 'identity-clash' }
   /** Applied up to and including `index`; `results` has one item per applied entry, in order. */
   | {
@@ -120,7 +122,7 @@ export type Event =
       readonly deadlineMs: Ms;
     }
   | { readonly type: 'read'; readonly ref: number; readonly deadlineMs: Ms }
-  /** Hand the lead over: to `to`, or to the best candidate. The outcome has an empty result. */
+  /** Transfers leadership to `to`, or to the best candidate. The outcome has an empty result. */
   | {
       readonly type: 'transfer';
       readonly ref: number;
@@ -129,7 +131,7 @@ export type Event =
     }
   /** May an order of this (epoch, term) be executed here? Answered in `ready().orders`. */
   | { readonly type: 'order'; readonly ref: number; readonly epoch: EpochId; readonly term: Term }
-  /** A streamed snapshot arrived whole and its bytes match; `ref` names it for the store. */
+  /** A streamed snapshot arrived complete and verified; `ref` identifies it to the store. */
   | {
       readonly type: 'snapshot-received';
       readonly from: PeerId;
@@ -146,18 +148,18 @@ export type Event =
   /** Catalog state up to `index` is known to be fsynced; the log may be cut up to there. */
   | { readonly type: 'compact'; readonly index: LogIndex }
   | { readonly type: 'local'; readonly facts: LocalConditions }
-  /** This node was certified anew: its role may be another one from here on. */
+  /** This node has a new certificate, which may change its role. */
   | { readonly type: 'certified'; readonly certificate: Certificate };
 
-/** What the node knows of itself that bears on whether it can lead. */
+/** Local conditions that affect whether this node can lead. */
 export interface LocalConditions {
   readonly storeWritable: boolean;
   readonly draining: boolean;
-  /** Nobody who tried could dial it, or that is not known yet: it is not made a voter. */
+  /** No peer could dial this node, or that is not known yet; it is not made a voter. */
   readonly undialable: boolean;
-  /** A person paused the cluster: no take-over by rank, no change of voters by rule. */
+  /** An operator paused the cluster: no take-over by rank and no automatic voter change. */
   readonly paused: boolean;
-  /** Why it can't do a leader's duty although it could be one (`disk-full`, ...), or null. */
+  /** What impairs this node as a leader although it is eligible (`disk-full`, ...), or null. */
   readonly trouble: string | null;
   /** 0..100, or null while nothing measures it (then it does not count). */
   readonly health: number | null;
@@ -169,7 +171,7 @@ export interface Ready {
   readonly persist: readonly PersistJob[];
   readonly messages: readonly { readonly to: PeerId; readonly message: Message }[];
   readonly apply: readonly Entry[];
-  /** Somebody here waits for what is applied; otherwise it may gather for some milliseconds. */
+  /** A caller waits for these entries; otherwise they may be batched for a few milliseconds. */
   readonly applySoon: boolean;
   readonly outcomes: readonly { readonly ref: number; readonly outcome: Outcome }[];
   readonly reads: readonly { readonly ref: number; readonly outcome: ReadOutcome }[];
@@ -199,7 +201,7 @@ export interface Status {
   readonly leaseMsRemaining: Ms;
   /** Why this node can't lead, or would only as a last resort; or null. */
   readonly cannotLeadReason: string | null;
-  /** It leads although it should not, and why; nobody better is there. */
+  /** Why this node leads although it is unfit (no better node is available), or null. */
   readonly degraded: string | null;
   readonly configuration: Configuration;
   readonly firstIndex: LogIndex;
@@ -212,14 +214,14 @@ export interface Status {
     readonly match: LogIndex;
     readonly lastAckMs: Ms;
     readonly rttMs: Ms | null;
-    /** Why it can't lead or should not, by its own word; `unheard` before its first one. */
+    /** Why the peer cannot or should not lead, as it reports; `unheard` before its first reply. */
     readonly cannotLead: string | null;
-    /** Since when it is heard, caught up and fit to lead without a break; null: it is not. */
+    /** Since when the peer has been responsive, caught up and fit to lead, or null. */
     readonly steadySinceMs: Ms | null;
   }[];
 }
 
-/** The right to act, at the instant it was asked for; every effect carries it. */
+/** The right to act, valid at the instant of the query. Every side effect carries it. */
 export interface ActingRight {
   readonly epoch: EpochId;
   readonly term: Term;
@@ -255,12 +257,12 @@ export interface ConsensusOptions {
   readonly epoch: EpochId;
   readonly timing: Timing;
   readonly prng: Prng;
-  /** True for the first start of the one node that makes the cluster. */
+  /** True for the first start of the node that creates the cluster. */
   readonly bootstrap: boolean;
   readonly restored: Restored;
   readonly now: Now;
   readonly limits?: Limits;
-  /** The newest state that this node's program understands. @default stateVersionKnown */
+  /** The newest state version that this build understands. @default stateVersionKnown */
   readonly stateVersion?: number;
   readonly objection?: Objection;
 }
@@ -275,14 +277,14 @@ export interface Limits {
 
 export interface Consensus {
   step(now: Now, event: Event): void;
-  /** What is to be done since the last call; taking it commits to doing it. */
+  /** The work that accrued since the last call. The caller must do all of it. */
   ready(): Ready;
   /** Monotonic instant by which `tick` must be stepped. */
   nextWakeMs(): Ms;
-  /** The right to act now, or null; asked at the moment of every effect. */
+  /** The right to act now, or null. Call it immediately before every side effect. */
   mayAct(now: Now): ActingRight | null;
   status(now: Now): Status;
-  /** How long ago this copy had all that was committed; null: never, as far as is known. */
+  /** How long ago this replica had applied everything committed; null if never, as far as known. */
   staleMs(now: Now): Ms | null;
   /** Describes a snapshot of the catalog at exactly `index`; null: the log does not reach it. */
   snapshotMeta(index: LogIndex): SnapshotMeta | null;

@@ -1,6 +1,6 @@
 /**
- * A campaign's end as a fact: the ballot with everything that was weighed, so that the counting can
- * be repeated later.
+ * Reports the end of a campaign as a ballot event. The ballot holds every input of the count, so
+ * that the count can be repeated later.
  */
 import { ballotOf, type Campaign, type RankTimeout } from './ballot.ts';
 import { votersOf } from './quorum.ts';

@@ -1,9 +1,8 @@
 /**
- * One attempt to be elected and what it collects: answers, vetoes, and the longest promise among
- * those who granted. It ends as a ballot, a record from which `why` recomputes the outcome.
- *
- * A veto counts as a grant when its budget is used up, or when no pre-vote of the vetoer, sent at
- * or after the veto, arrives within two round trips.
+ * A campaign is one attempt to be elected. It collects answers, vetoes and the longest promise
+ * among the voters that granted. It ends as a ballot, the record from which `why` recomputes the
+ * outcome. A veto counts as a grant once the rank timeout has passed, or if the vetoing node sends
+ * no pre-vote of its own, at or after the veto, within two round trips.
  */
 import type { EpochId, Ms, PeerId, Term } from '../base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '../wire/consensus-message.ts';
@@ -27,17 +26,17 @@ export interface Campaign {
   readonly lastIndex: number;
   readonly release: Release | null;
   /**
-   * Whoever votes on this attempt, as the log said when it began. The log may learn of other voters
-   * while the ballot is open; a majority of those could be one beside that of another leader.
+   * The configuration when the campaign began. The log may gain other voters while the ballot is
+   * open, and a majority of those need not overlap the majority of another leader.
    */
   readonly configuration: Configuration;
   readonly answers: Map<PeerId, Ballot['answers'][number]>;
   readonly vetoes: Map<PeerId, Veto>;
-  /** Who has given its real vote along with the answer to a pre-vote. */
+  /** Voters that cast an advance vote with their pre-vote reply. */
   readonly pledges: Set<PeerId>;
   /** Persist job after which this node's own vote counts. */
   readonly selfJob: number;
-  /** This node's clock: when the longest promise of those who granted has run out. */
+  /** When the longest promise among the granting voters expires, on this node's clock. */
   promiseUntilMs: Ms;
   ended: boolean;
 }
@@ -48,7 +47,7 @@ export interface RankTimeout {
   readonly patienceMs: Ms;
   /** After this long a veto that was not followed by a pre-vote is void. */
   readonly voidAfterMs: Ms;
-  /** Peers whose link is closed: an answer from there is not waited for. */
+  /** Whether the link to a peer is closed; the campaign does not wait for such a peer. */
   readonly silent: (peer: PeerId) => boolean;
 }
 
@@ -61,7 +60,7 @@ function vetoCounts(veto: Veto, patience: RankTimeout): boolean {
 type Counted = Pick<Campaign, 'answers'> & { readonly vetoes: ReadonlyMap<PeerId, Veto> };
 type Halves = Pick<Configuration, 'voters' | 'outgoing'>;
 
-/** yes, no or open (null) of one voter. */
+/** One voter's answer: yes, no, or null while it is undecided. */
 function answerOf(campaign: Counted, peer: PeerId, patience: RankTimeout): boolean | null {
   const answer = campaign.answers.get(peer);
   if (!answer) return null;
@@ -75,7 +74,7 @@ export function count(campaign: Counted, configuration: Halves, patience: RankTi
   return verdict(configuration, (peer) => answerOf(campaign, peer, patience));
 }
 
-/** Lost already, unless somebody answers whose link is closed. */
+/** Whether the campaign is lost unless a peer with a closed link answers. */
 export function isHopeless(campaign: Campaign, patience: RankTimeout): boolean {
   const answer = (peer: PeerId): boolean | null =>
     answerOf(campaign, peer, patience) ??
@@ -83,7 +82,7 @@ export function isHopeless(campaign: Campaign, patience: RankTimeout): boolean {
   return verdict(campaign.configuration, answer) === 'lost';
 }
 
-/** When the next veto stops counting by time alone. */
+/** When the next veto expires. */
 export function vetoWakeMs(campaign: Campaign, patience: RankTimeout): Ms {
   let wake = Number.POSITIVE_INFINITY;
   for (const veto of campaign.vetoes.values()) {

@@ -1,7 +1,8 @@
 /**
- * Changes of the configuration. One at a time, only after the leader committed an entry of its own
- * term; a change of voters goes through a joint configuration, which needs majorities of both
- * halves until it is left, and begins only while majorities of both answered within the last lease.
+ * Configuration changes. The leader makes one at a time, and only after it has committed an entry
+ * of its own term. A change of voters uses joint consensus, which needs a majority of both halves
+ * until the joint configuration is left. It starts only if both majorities answered within the last
+ * lease.
  */
 
 import type { PeerId } from '../base/brand.ts';
@@ -26,9 +27,9 @@ import type { RaftState } from './state.ts';
 import { isVoteless } from './voter-liveness.ts';
 import { nextVoters, type VoterQuestion, votersWithout } from './voters.ts';
 
-/** Changes that wait for their turn. */
+/** Maximum number of queued changes. */
 const changesMax = 64;
-/** A change whose conditions are not met waits this long for its turn, then it is refused. */
+/** A change whose conditions are not met waits this long and is then refused. */
 const changeMsMax = 10_000;
 
 type Refused = { code: Refusal; detail: string };
@@ -59,7 +60,7 @@ function busy(core: RaftState, lead: LeaderState): boolean {
   return !lead.committedOwn || index > core.commit || configuration.outgoing !== null;
 }
 
-/** The leader's commit moved: leave a joint configuration, take the next change. */
+/** Called when the commit index moves: leaves a joint configuration and starts the next change. */
 export function onOwnCommit(core: RaftState, lead: LeaderState): void {
   const { index, configuration } = core.log.configured;
   if (lead.committedOwn && configuration.outgoing !== null && index <= core.commit) {
@@ -90,11 +91,11 @@ function write(
     progressOf(core, lead, peerId);
     heartbeatTo(core, lead, peerId, lead.direct.includes(peerId));
   }
-  // Alone, nobody's answer will move the commit index.
+  // A single voter gets no reply that would advance the commit index.
   advanceAsLeader(core, lead);
 }
 
-/** Takes waiting changes, then asks the automatic rule. */
+/** Starts queued changes, then applies the automatic voter rule. */
 export function driveChanges(core: RaftState, lead: LeaderState): void {
   while (lead.changes.length > 0 && !busy(core, lead) && !lead.handover && !lead.leaseDropped) {
     const next = lead.changes[0];
@@ -110,7 +111,7 @@ export function driveChanges(core: RaftState, lead: LeaderState): void {
     if (refused) settleOrigin(core, next.origin, { type: 'refused', ...refused });
   }
   if (lead.changes.length > 0 || busy(core, lead) || lead.handover || lead.leaseDropped) return;
-  // A paused cluster keeps the voters that it has, unless a person changes them.
+  // A paused cluster keeps its voters unless an operator changes them.
   if (core.local.paused) return;
   const change = nextVoters(questionOf(core, lead, core.log.configuration.members));
   if (change && answered(core, lead, change.voters)) enterJoint(core, lead, null, change.voters);
@@ -132,7 +133,7 @@ function candidateOf(core: RaftState, lead: LeaderState, peer: PeerId) {
   const progress = lead.progress.get(peer);
   if (!progress) return { alive: true, ready: false, steady: false };
   const isVoter = core.log.configuration.voters.includes(peer);
-  // Who answers and takes part in no decision (its store has failed, say) counts as silent.
+  // A peer that answers but cannot vote (after a store failure, say) counts as silent.
   const quietMs = nowMs - (progress.votelessSinceMs ?? progress.lastAckMs);
   const past = lead.commits.findLast((item) => item.atMs <= nowMs - electionMsMax);
   const heard = progress.cannotLead !== 'unheard';
@@ -152,7 +153,7 @@ function answered(core: RaftState, lead: LeaderState, voters: readonly PeerId[])
   const heardMs = reached(halves, (peer) => {
     if (peer === core.id) return nowMs;
     const progress = lead.progress.get(peer);
-    // Before its first word in this lead a peer has answered nothing, however young the lead is.
+    // A peer that has not replied in this term has not answered, however new the term is.
     if (!progress || progress.cannotLead === 'unheard') return 0;
     return isVoteless(progress.cannotLead) ? 0 : progress.lastAckMs;
   });
@@ -256,8 +257,8 @@ function forget(
 }
 
 /**
- * Another role of a member. Its record changes with the entry that begins the change of voters:
- * from there on it asks for no vote and is not counted among those who could take its place.
+ * Changes a member's role. Its record changes in the entry that starts the voter change. From then
+ * on it does not campaign and is not a candidate for its own replacement.
  */
 function setRole(
   core: RaftState,

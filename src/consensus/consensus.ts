@@ -1,9 +1,8 @@
 /**
- * The step machine: one event in, then `ready()` says what is to be done. It routes events to the
- * files that own the rules, drives everything that is due by time, and refuses whatever belongs to
- * another cluster, epoch or protocol version before anybody looks at it.
- *
- * Nothing in here waits, reads a clock or draws a random number of its own.
+ * The consensus core: it takes one event at a time, and `ready()` returns the resulting work. This
+ * file routes events to the files that own the rules and drives all timeouts. It rejects messages
+ * from another cluster, epoch or protocol version before any rule sees them. The core never waits,
+ * reads a clock or uses randomness of its own.
  */
 
 import { assert, unreachable } from '../base/assert.ts';
@@ -92,7 +91,7 @@ import { validateTiming } from './timing.ts';
 import { encodeTransfer, onTimeoutNow, transferWakeMs } from './transfer.ts';
 import { answerEarly, onPreVote, onVote } from './voting.ts';
 
-/** Entries handed to the catalog and not yet answered. */
+/** Maximum number of entries passed to the catalog and not yet applied. */
 const applyingMax = 8192;
 const applyBatchMax = 1024;
 const applyBatchBytesMax = 4 * 1024 * 1024;
@@ -148,7 +147,7 @@ function dispatch(core: RaftState, event: Event): void {
     case 'link':
       onLinkChange(core.links, event.peer, event.change, core.now.monoMs);
       if (event.change === 'opened' && core.lead) greetSoon(core, core.lead, event.peer);
-      // A closed link shows it before the silence does.
+      // A closed link reveals a restart sooner than a timeout does.
       if (event.change === 'closed' && core.lead) noteRestart(core.lead, event.peer);
       if (event.change === 'closed') onNoAnswer(core, event.peer);
       answerEarly(core, event.change);
@@ -224,7 +223,7 @@ function onPersisted(core: RaftState, id: number): void {
   if (core.lead) advanceAsLeader(core, core.lead);
 }
 
-/** What of a message's frame does not belong here, or null. */
+/** Which field of the message header does not match this node, or null. */
 function mismatch(
   core: RaftState,
   message: Message,
@@ -265,7 +264,7 @@ function onMessage(
   if (impossible || (!votes && exceedsRights(core, message))) {
     if (impossible) refuse(core, from, 'impossible-term', message.type);
     else refuse(core, from, 'forbidden', `${message.type} of a member that may not vote`);
-    // Whoever knows no voters yet may have asked it; the next one is asked soon.
+    // A node that knows no voters yet may have fetched from this peer; try the next one soon.
     if (message.type === 'fetch-reply') onNoAnswer(core, from);
     return;
   }
@@ -337,7 +336,7 @@ function route(core: RaftState, from: PeerId, message: Routed, shown: Certificat
   }
 }
 
-/** An answer from a later term ends this lead. */
+/** A reply from a later term ends this node's leadership. */
 function noteHigherTerm(core: RaftState, message: Message): void {
   if (message.term > core.hard.term) becomeFollower(core, message.term, null, 'higher-term');
 }
@@ -352,7 +351,7 @@ function takeReady(core: RaftState): Ready {
   return core.out.take(takeApply(core), applySoon(core), core.now.monoMs);
 }
 
-/** Who leads, or is about to, answers with what was applied; so does a read that waits here. */
+/** A leader or candidate needs apply results to answer proposals, and so does a pending read. */
 function applySoon(core: RaftState): boolean {
   return core.state !== 'follower' && core.state !== 'learner'
     ? true
@@ -387,7 +386,7 @@ function nextWakeMs(core: RaftState): Ms {
   if (!lead) return wake;
   const regularMs = regularDueMs(lead, core.options.timing.heartbeatMs);
   wake = Math.min(wake, regularMs, lead.flushAtMs, transferWakeMs(core, lead));
-  // So that acting begins and ends as facts at the right instant.
+  // Wake up so that `acting-changed` is emitted at the right instant.
   if (core.acting) return Math.min(wake, core.actingUntilMs);
   return lead.actAfterMs > core.now.monoMs ? Math.min(wake, lead.actAfterMs) : wake;
 }
@@ -402,7 +401,7 @@ function noteActing(core: RaftState): void {
   const why = whyNotActing(core, core.now, untilMs);
   const acting = why === null;
   const { monoMs } = core.now;
-  // A process that was stopped notices late: its right ended with the lease that it last saw.
+  // A suspended process notices late; its right to act ended with the last lease it saw.
   const atMs = acting ? monoMs : Math.min(monoMs, core.actingUntilMs);
   if (acting) core.actingUntilMs = untilMs;
   if (acting === core.acting) return;

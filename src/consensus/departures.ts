@@ -1,6 +1,6 @@
 /**
- * Who is no member any more, as part of the configuration: however many left or were forgotten,
- * none of them is admitted again unless it joins anew.
+ * Former members, recorded in the configuration. However many members have left or were forgotten,
+ * none is admitted again unless it rejoins.
  */
 import type { PeerId } from '../base/brand.ts';
 import {
@@ -15,7 +15,7 @@ type Gone = Pick<Configuration, 'departed' | 'departedKeys'>;
 
 const textOf = { left: 'has left this cluster', forgotten: 'was forgotten' };
 
-/** Why this peer is not admitted; null: it never was a member, or is one. */
+/** Why this peer is not admitted; null if it is a member or never was one. */
 export function whyGone({ departed = [], departedKeys = [] }: Gone, peer: PeerId): string | null {
   const gone = departed.find(({ peerId }) => peerId === peer);
   if (gone !== undefined) return `${gone.name} ${textOf[gone.how]}: it must join anew`;
@@ -23,7 +23,7 @@ export function whyGone({ departed = [], departedKeys = [] }: Gone, peer: PeerId
   return `${peer} left this cluster or was forgotten: it must join anew`;
 }
 
-/** Without this peer, which joined anew. */
+/** The departures without this peer, which has rejoined. */
 export function returned({ departed = [], departedKeys = [] }: Gone, peer: PeerId): Gone {
   return {
     departed: departed.filter(({ peerId }) => peerId !== peer),
@@ -31,7 +31,7 @@ export function returned({ departed = [], departedKeys = [] }: Gone, peer: PeerI
   };
 }
 
-/** Departures with one more; who departs again counts by the last time. */
+/** Adds a departure. For a peer that departs twice, the latest departure counts. */
 export function departedAfter(configuration: Gone, departure: Departure | null): Gone {
   if (departure === null) return {};
   const { departed = [], departedKeys = [] } = returned(configuration, departure.peerId);

@@ -1,6 +1,6 @@
 /**
- * When a node tries to be elected: at its election timeout, at once when its link to the leader is
- * gone (in the order of rank), and again as soon as a refusal allows it.
+ * Decides when a node campaigns: at its election timeout, immediately (staggered by rank) when its
+ * link to the leader is gone, and again as soon as a refusal allows a retry.
  */
 import type { Ms } from '../base/brand.ts';
 import { vetoWakeMs } from './ballot.ts';
@@ -15,12 +15,12 @@ import { cannotLead, pauseMs, placeOf, type RaftState, resetElectionTimer } from
 
 const never = Number.POSITIVE_INFINITY;
 
-/** The instant at which the closed link to the leader makes this node try, by its place. */
+/** When this node campaigns because its link to the leader closed, staggered by rank. */
 export function fastPathAtMs(core: RaftState): Ms {
   if (!core.leader || core.leader !== core.election.heard) return never;
-  // It was tried, and this node's own promise to somebody else was in the way.
+  // Already tried, and blocked by this node's own promise to another leader.
   if (core.election.retryAtMs < never) return never;
-  // This is asked after every event, and mostly the link is there: the rest costs more.
+  // This runs after every event and the link is usually open, so do the cheap check first.
   const gone = goneAtMs(core.links, core.leader, core.rttMs);
   if (gone === null || cannotLead(core) || campaignDelayReason(core)) return never;
   return gone + placeOf(core, core.leader) * pauseMs(core);

@@ -1,9 +1,9 @@
 /**
- * Becoming a candidate: when to try, whom to ask, what the answers mean, when to try again. A
- * pre-vote raises no term; the real vote is sent only after this node's own vote is durable.
- *
- * A refusal tells what to do next: a running promise or a vote that went elsewhere is asked again
- * soon, a log that is behind is completed from the refuser, everything else waits for the timeout.
+ * The candidate's side of an election: requesting votes, counting replies and retrying. A pre-vote
+ * does not raise the term. Vote requests are sent only after this node's own vote is durable. The
+ * refusal code decides the next step: after an unexpired promise or a vote for another node the
+ * candidate retries soon, with an outdated log it fetches the suffix from the refuser, and
+ * otherwise it waits for the timeout.
  */
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '../wire/consensus-message.ts';
@@ -59,7 +59,7 @@ export function setState(
   core.out.facts.push({ type: 'state-changed', state, term: core.hard.term, leader, reason });
 }
 
-/** Follows `leader` (or nobody yet) in `term`; a higher term is made durable. */
+/** Follows `leader` (null if unknown) in `term`. A higher term is persisted. */
 export function becomeFollower(
   core: RaftState,
   term: Term,
@@ -88,7 +88,7 @@ export function endCampaign(core: RaftState, won: boolean): void {
   reportBallot(core, campaign, won);
 }
 
-/** This node's own answer counts like everybody's: its promises bind it, too. */
+/** This node's promises bind its own vote, as they bind any voter's. */
 function isBoundItself(core: RaftState, release: Release | null): boolean {
   return core.promises
     .running(core.id, release, core.now.monoMs)
@@ -137,7 +137,7 @@ function grantSelf(core: RaftState, campaign: Campaign): void {
   });
 }
 
-/** Asks whether it could win; `consent` keeps this node a follower of the leader that gave it. */
+/** Starts a pre-vote. With `consent`, this node stays a follower of the consenting leader. */
 export function startPreVote(
   core: RaftState,
   reason: string,
@@ -178,10 +178,10 @@ export function askPreVotes(core: RaftState, campaign: Campaign): void {
 }
 
 /**
- * Until when a real vote stays open: on slow disks its answers take longer than a timeout. A
- * voter's disk begins anew with each term, so every vote in vain leaves the next one more time.
- * Whoever's own fsync takes longer than a timeout could not keep the lead anyhow; therefore a disk
- * that stood still once delays nothing for long.
+ * The deadline of a real vote. On slow disks the replies take longer than an election timeout, and
+ * each new term makes a voter fsync again, so every failed vote gives the next one more time. The
+ * extension is capped: a node whose fsync exceeds a timeout could not stay leader anyway, and one
+ * disk stall must not delay elections for long.
  */
 function ballotEndMs(core: RaftState): Ms {
   const { attempts, deadlineMs } = core.election;
@@ -226,7 +226,7 @@ export function startVote(core: RaftState, transfer: Release | null): void {
   }
 }
 
-/** Called after every completed persist job: the own vote counts once it is durable. */
+/** Called after every completed persist job: this node's own vote counts once it is durable. */
 export function onOwnVoteDurable(core: RaftState): void {
   const { campaign } = core.election;
   if (!campaign || campaign.answers.has(core.id)) return;
@@ -253,7 +253,7 @@ export function onVoteReply(core: RaftState, from: PeerId, reply: PreVoteReply |
   judge(core);
 }
 
-/** Counts, and acts on a decision. */
+/** Counts the answers and acts on the result. */
 export function judge(core: RaftState): void {
   const { campaign } = core.election;
   if (!campaign) return;
@@ -274,7 +274,9 @@ export function judge(core: RaftState): void {
   } else startVote(core, null);
 }
 
-/** Two quick attempts are free; after that each doubles the pause, so that duels end. */
+/**
+ * After two quick attempts, each attempt doubles the pause, so that competing candidates settle.
+ */
 function scheduleRetry(core: RaftState, inMs: Ms): void {
   const factor = 2 ** Math.min(6, Math.max(0, core.election.attempts - 2));
   const atMs = core.now.monoMs + inMs * factor;
@@ -294,16 +296,16 @@ function onLost(core: RaftState, campaign: Campaign): void {
   } else if (codes.has('promise') || codes.has('leader')) repeatWhileGone(core);
 }
 
-/** A refusal by promise is asked again as long as the old leader's link stays gone. */
+/** After a refusal because of a promise, retries while the old leader's link stays gone. */
 function repeatWhileGone(core: RaftState): void {
   const { monoMs } = core.now;
   const { lostLeader, lostAtMs } = core.election;
-  // A dead leader's promises end; whoever is refused for longer is cut off from a living one.
+  // Promises to a dead leader expire. Longer refusals mean a partition from a live leader.
   if (!lostLeader || monoMs > lostAtMs + 2 * promiseLengthMs(core.leaseMsHeard)) return;
   if (isGone(core.links, lostLeader, core.rttMs, monoMs)) scheduleRetry(core, 2 * pauseMs(core));
 }
 
-/** A vetoer's own pre-vote arrived: its veto holds for as long as the budget lasts. */
+/** The vetoing node sent its own pre-vote, so its veto holds until the rank timeout. */
 export function noteFollowed(core: RaftState, from: PeerId): void {
   const veto = core.election.campaign?.vetoes.get(from);
   if (veto) veto.followed = true;

@@ -1,13 +1,12 @@
 /**
- * What the consensus room reports about itself, as data: state changes, acting, corruption, and
- * ballots. The caller renders, counts and stores them; nothing in here depends on their reader.
+ * The events that the consensus core reports: state changes, acting, corruption and ballots. They
+ * are plain data. The caller renders, counts and stores them, and the core does not depend on that.
  */
 import type { EpochId, LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Configuration } from '../wire/configuration.ts';
 
 export type NodeState = 'leader' | 'candidate' | 'follower' | 'learner';
 
-/** What happened, as data; rendered, counted and stored by the caller. */
 export type ConsensusEvent =
   | {
       readonly type: 'state-changed';
@@ -19,7 +18,7 @@ export type ConsensusEvent =
   | {
       readonly type: 'acting-changed';
       readonly acting: boolean;
-      /** When it began; or an instant at which it had ended, however late that was noticed. */
+      /** When acting began; or an instant by which it had ended, however late that was noticed. */
       readonly atMs: Ms;
       readonly term: Term;
       readonly reason: string;
@@ -42,20 +41,20 @@ export type ConsensusEvent =
       readonly to: PeerId;
       readonly result: string;
     }
-  /** This leader hands over because it should not lead. */
+  /** This leader transfers leadership because it is unfit. */
   | {
       readonly type: 'resigned';
       readonly term: Term;
       readonly to: PeerId | null;
       readonly reason: string;
     }
-  /** It leads although it should not, since nobody better is there; null: no more. */
+  /** This node leads although it is unfit, as no better node is available; null ends that state. */
   | { readonly type: 'degraded'; readonly term: Term; readonly reason: string | null }
-  /** A replica says that this node is no member (any more). */
+  /** A replica reports that this node is not, or no longer, a member. */
   | { readonly type: 'not-a-member'; readonly from: PeerId }
   | { readonly type: 'ballot'; readonly ballot: Ballot };
 
-/** One election as one node saw it: what was weighed, and why. `why` recomputes from it. */
+/** One election as one node saw it, with every input. `why` recomputes the outcome from it. */
 export interface Ballot {
   readonly term: Term;
   readonly epoch: EpochId;
@@ -80,12 +79,12 @@ export interface Ballot {
     readonly rank: number;
     readonly lastTerm: Term;
     readonly lastIndex: LogIndex;
-    /** Why the voter could not lead itself or should not, by its own word; null: it could. */
+    /** Why the voter cannot or should not lead, as it reports; null if it can. */
     readonly cannotLead: string | null;
   }[];
-  /** The leader of before asked for this election. */
+  /** The previous leader requested this election. */
   readonly transfer: boolean;
-  /** A majority was there, and a promise or reason of its own kept the candidate back. */
+  /** The candidate had a majority, but its own promise or another local reason held it back. */
   readonly heldBack: boolean;
   /** What the candidate knew of the voters. */
   readonly standings: readonly {
@@ -98,7 +97,7 @@ export interface Ballot {
     readonly atMs: Ms;
     readonly followed: boolean;
   }[];
-  /** How long vetoes counted. */
+  /** The timeouts that applied to vetoes. */
   readonly patience: {
     readonly firstVetoMs: Ms | null;
     readonly patienceMs: Ms;

@@ -1,14 +1,14 @@
 /**
- * Why somebody leads and others don't, computed anew from a stored ballot: the votes are counted
- * again by the rule that counted them then, and each voter's disqualifier follows from what the
- * candidate knew of it. Nothing here narrates; every answer is a code.
+ * Explains from a stored ballot why one node leads and the others do not. It recounts the votes
+ * with the rule that the election used, and derives each voter's disqualifier from what the
+ * candidate knew about it. Every answer is a code, not prose.
  */
 import type { PeerId, Term } from '../base/brand.ts';
 import { count } from './ballot.ts';
 import type { Ballot } from './event.ts';
 import { isVoter, type Verdict, votersOf } from './quorum.ts';
 
-/** The counting once more, over what the ballot recorded. */
+/** Repeats the count from what the ballot recorded. */
 export function recount(ballot: Ballot): Verdict {
   const { voters, outgoing, answers, vetoes, patience, endedMs } = ballot;
   const campaign = {
@@ -19,10 +19,10 @@ export function recount(ballot: Ballot): Verdict {
   return count(campaign, { voters, outgoing }, then);
 }
 
-/** `won`: it did; other codes of its own word (`draining`, `disk-full`, ...) stand as they are. */
+/** Codes that a voter reports about itself (`draining`, `disk-full`, ...) pass through as is. */
 export type WhyNotCode =
   | 'won'
-  | 'lost' // it asked, and did not get a majority
+  | 'lost' // it campaigned and did not get a majority
   | 'role' // it may never lead
   | 'not-a-voter'
   | 'unreachable' // its link to the winner was closed
@@ -30,8 +30,8 @@ export type WhyNotCode =
   | 'log' // it lacked entries
   | 'rank' // the winner's is higher
   | 'peer-id' // equal rank, the winner's id comes first
-  | 'veto-void' // it wanted to go first and did not follow in time
-  | 'handed-over' // the leader of before chose the winner
+  | 'veto-void' // it vetoed and did not campaign in time
+  | 'handed-over' // the previous leader chose the winner
   | 'asked-later' // as good as the winner, which asked first
   | (string & {});
 
@@ -45,7 +45,7 @@ export interface WhyNot {
 const isBehind = (a: Pick<Ballot, 'lastTerm' | 'lastIndex'>, b: typeof a): boolean =>
   a.lastTerm < b.lastTerm || (a.lastTerm === b.lastTerm && a.lastIndex < b.lastIndex);
 
-/** Why `peer` did not win this ballot; `mayLead` is what its record says today. */
+/** Why `peer` did not win this ballot; `mayLead` comes from its current member record. */
 export function whyNotIn(ballot: Ballot, peer: PeerId, mayLead: boolean): WhyNotCode {
   const { candidate, candidateRank, standings } = ballot;
   if (peer === candidate) return ballot.won ? 'won' : 'lost';
@@ -66,7 +66,7 @@ export function whyNotIn(ballot: Ballot, peer: PeerId, mayLead: boolean): WhyNot
 
 export interface ElectionReport {
   readonly ballot: Ballot;
-  /** What counting again says; `agrees`: it is what happened. */
+  /** The result of the recount; `agrees` is true if it matches the recorded outcome. */
   readonly recount: Verdict;
   readonly agrees: boolean;
   readonly granted: readonly PeerId[];
@@ -95,6 +95,6 @@ export function reportOf(ballot: Ballot): ElectionReport {
 export interface LeaderReport {
   readonly leader: PeerId;
   readonly term: Term;
-  /** null: the ballot of this term is not here (yet), or the first node made the cluster. */
+  /** Null if this node lacks the term's ballot (so far), or the leader bootstrapped the cluster. */
   readonly election: ElectionReport | null;
 }

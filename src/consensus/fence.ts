@@ -1,9 +1,10 @@
 /**
- * Orders of a leader. Each carries (epoch, term); what is below the highest term that was ever
- * executed here is refused. A higher one raises the fence, and is executed only after that is
- * durable. The fence never passes this node's own term: a leader is heard of before it gives
- * orders, and one order of a term to come, made up by anybody who may lead, would have all others
- * refused.
+ * Fences a leader's orders. Each order carries (epoch, term) and is refused if its term is below
+ * the highest term ever executed here. A higher term raises the fence, and the order runs only once
+ * that is durable.
+ *
+ * The fence never exceeds this node's own term. A real leader is known before it gives orders, and
+ * otherwise any node that may lead could block all orders by sending one with a future term.
  */
 
 import { saveHardState } from './advance-vote.ts';

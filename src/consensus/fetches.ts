@@ -1,6 +1,7 @@
 /**
- * What others fetch here. Committed entries are answered at once or, where there is nothing new, as
- * soon as there is; the end of the log, for a candidate that lacks it, at once.
+ * Serves fetch requests. A request for committed entries is answered immediately, or parked until
+ * there are new entries (a long poll). A candidate's request for the log suffix is answered
+ * immediately.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Fetch } from '../wire/consensus-message.ts';
@@ -9,9 +10,9 @@ import { isMember } from './quorum.ts';
 import type { RaftState } from './state.ts';
 import { answerSuffix, nothing, replyTo } from './suffix.ts';
 
-/** Pullers that may wait at one replica. */
+/** Maximum number of parked requests on one replica. */
 const parkedMax = 256;
-/** A replica without news answers after this many heartbeats. */
+/** A replica without new entries answers after this many heartbeats. */
 export const parkHeartbeats = 8;
 
 export interface Asked {
@@ -31,7 +32,7 @@ export function onFetch(core: RaftState, from: PeerId, message: Fetch): void {
   else replyTo(core, from, message, { ...nothing(core), code: 'not-member' });
 }
 
-/** Only the newest request of a member counts: no honest one has several under way. */
+/** Answers only each member's newest request; a correct member never has several in flight. */
 export function answerAsked(core: RaftState): void {
   const { asked } = core.learning;
   for (const { from, message } of asked.values())
@@ -66,7 +67,7 @@ function answerLearner(core: RaftState, from: PeerId, message: Fetch): void {
   replyTo(core, from, message, { code: 'ok', prevIndex, prevTerm, prevHash, entries });
 }
 
-/** Answers waiting pullers when there is news, or when they have waited long enough. */
+/** Answers parked requests when there are new entries or their wait has expired. */
 export function releaseParked(core: RaftState): void {
   const { learning } = core;
   if (learning.parked.size === 0) return;

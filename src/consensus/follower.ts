@@ -1,7 +1,7 @@
 /**
- * The follower's side of replication: heartbeats make promises and carry the commit index, appends
- * bring entries. An acknowledgement leaves only when what it says is durable; a lease longer than
- * any before is made durable before it is acknowledged.
+ * The follower's side of replication. Heartbeats renew promises and carry the commit index; appends
+ * carry entries. An acknowledgement is sent only when what it confirms is durable. A lease longer
+ * than any earlier one is persisted before it is acknowledged.
  */
 import type { LogIndex, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -21,7 +21,7 @@ import { cannotLead, declareCorrupt, header, type RaftState, resetElectionTimer 
 import { noteLeader, onInvited } from './takeover.ts';
 import { promiseLengthMs } from './timing.ts';
 
-/** Rounds begin at 1: an answer to this one promises nothing. */
+/** Rounds start at 1, so a reply with this round promises nothing. */
 const noRound = 0;
 
 /** True when `from` leads the current term as far as this node may know. */
@@ -44,7 +44,7 @@ function follow(core: RaftState, from: PeerId, term: number): boolean {
 
 export function onHeartbeat(core: RaftState, from: PeerId, message: Heartbeat): void {
   if (!follow(core, from, message.term)) {
-    // Its sender may lead this node's term by now, and has a round of that number there, too.
+    // The sender may lead this node's term by now, and reuse that round number in it.
     replyToHeartbeat(core, from, noRound);
     return;
   }
@@ -71,7 +71,7 @@ export function onHeartbeat(core: RaftState, from: PeerId, message: Heartbeat): 
 }
 
 function replyToHeartbeat(core: RaftState, to: PeerId, round: number): void {
-  // A promise of one of two machines with one key binds the other one to nothing.
+  // If two machines share a key, a promise by one does not bind the other.
   if (core.broken === 'identity-clash') return;
   // Held only while this term or a longer lease is not durable yet; otherwise it leaves at once.
   core.out.sendAfter(core.out.hardStateJob, to, {
@@ -94,9 +94,9 @@ export function advanceCommit(core: RaftState, index: LogIndex): void {
 }
 
 /**
- * Silence counts from the last heartbeat, as the promise does: a leader that stops amid writes is
- * replaced as soon as an idle one. An append stands in for a heartbeat that is overdue, for it may
- * wait behind entries on a thin line.
+ * The election timer runs from the last heartbeat, as the promise does, so a leader that fails
+ * during writes is replaced as quickly as an idle one. An append replaces an overdue heartbeat,
+ * which may be queued behind entries on a slow link.
  */
 function noteAppend(core: RaftState): void {
   const { beatMs } = core.election;
@@ -160,8 +160,8 @@ export interface Arriving {
 }
 
 /**
- * Adds what is new, cuts back what contradicts it. Everything is checked before anything changes;
- * what is committed here is never cut.
+ * Appends new entries and truncates conflicting ones. All checks run before anything changes, and
+ * committed entries are never truncated.
  */
 export function acceptEntries(core: RaftState, arriving: Arriving): 'ok' | 'gap' | 'corrupt' {
   const { log } = core;
@@ -191,7 +191,7 @@ function corrupt(core: RaftState, detail: string): 'corrupt' {
   return 'corrupt';
 }
 
-/** Whether everybody can read it once it is committed; commands are answered by the catalog. */
+/** Whether every node can decode the entry. The catalog validates commands itself. */
 function isReadable({ kind, data }: Entry): boolean {
   try {
     if (kind === 'config') decodeConfiguration(data);

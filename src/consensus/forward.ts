@@ -1,8 +1,8 @@
 /**
- * The desk: proposals made on this node, from acceptance to their one outcome. On the leader they
- * become entries; elsewhere they go one hop to the leader, and again to the next leader until the
- * deadline, which is safe because a session runs a sequence only once. What was sent and not
- * answered ends as unknown, never as failed.
+ * Tracks proposals made on this node from acceptance to their single outcome. On the leader they
+ * become entries. Other nodes forward them to the leader, and again to each new leader until the
+ * deadline; this is safe because a session executes each sequence number once. A proposal that was
+ * sent but not answered ends as unknown, never as failed.
  */
 import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
@@ -20,7 +20,7 @@ interface Pending {
   readonly kind: ProposalKind;
   readonly data: Uint8Array;
   readonly deadlineMs: Ms;
-  /** It may be in a log: it was appended here or sent to a leader. */
+  /** How often it was appended here or sent to a leader; above 0 it may be in a log. */
   attempts: number;
   sentMs: Ms;
   /** The leader and term it was last given to. */
@@ -45,12 +45,12 @@ export const proposalsMax = 8192;
 export const proposalBytesMax = 64 * 1024 * 1024;
 const itemsPerMessage = 512;
 const bytesPerMessage = 1024 * 1024;
-/** Half a megabit a second: a line on which a node is of little use already. */
+/** Half a megabit a second: the slowest link on which a node is still useful. */
 const lineBytesPerMs = 64;
-/** It may have been lost as well. */
+/** Caps the assumed transit time, since the message may also have been lost. */
 const onItsWayMsMax: Ms = 5000;
 
-/** Ids start at random, so that a restarted node's are not taken for those of its past. */
+/** Ids start at random, so that replies from before a restart do not match new proposals. */
 export function createPendingProposals(prng: Prng): PendingProposals {
   const never = Number.POSITIVE_INFINITY;
   return {
@@ -94,7 +94,7 @@ function answer(core: RaftState, ref: number, outcome: Outcome): void {
 function dispatch(core: RaftState, pending: Pending): void {
   const { leader } = core;
   if (!leader) return;
-  // A hand-over asked for twice would move the lead twice.
+  // Resending a transfer request would transfer leadership twice.
   if (pending.kind === 'transfer' && pending.attempts > 0) return;
   if (leader === core.id && pending.givenTo === leader && pending.givenTerm === core.hard.term)
     return;
@@ -111,7 +111,7 @@ function dispatch(core: RaftState, pending: Pending): void {
   else pending.attempts = before + 1;
 }
 
-/** A refusal means "nothing was done" only if nothing could have been done before it either. */
+/** A refusal means "no effect" only if no earlier attempt can have taken effect. */
 function settleRefused(core: RaftState, pending: Pending, code: Refusal, detail: string): void {
   if (pending.attempts > 0) settle(core, pending, { type: 'unknown' });
   else settle(core, pending, { type: 'refused', code, detail });
@@ -123,7 +123,7 @@ function settle(core: RaftState, pending: Pending, outcome: Outcome): void {
   answer(core, pending.ref, outcome);
 }
 
-/** The outcome of a proposal, to wherever it came from. */
+/** Delivers a proposal's outcome to its origin. */
 export function settleOrigin(
   core: RaftState,
   origin: Origin,
@@ -135,7 +135,7 @@ export function settleOrigin(
     const pending = core.pendingProposals.pending.get(origin.id);
     if (!pending) return;
     if (outcome.type === 'refused') {
-      // What is refused here after it was taken left nothing behind.
+      // An attempt that was accepted and then refused here had no effect.
       pending.attempts -= 1;
       settleRefused(core, pending, outcome.code, outcome.detail);
     } else settle(core, pending, outcome);
@@ -188,12 +188,12 @@ export function onLeaderLost(core: RaftState): void {
     if (read.index === null) read.sentTo = null;
 }
 
-/** This node no longer leads: what it took itself waits for the next leader. */
+/** This node no longer leads: its own proposals wait for the next leader. */
 export function abandonOwn(core: RaftState): void {
   for (const pending of core.pendingProposals.pending.values()) pending.givenTo = null;
 }
 
-/** Sends what waits, many to a message. */
+/** Sends pending replies and proposals in batches. */
 export function flushProposals(core: RaftState): void {
   flushAnswers(core);
   const { pendingProposals, leader } = core;
@@ -254,7 +254,7 @@ export function onProposeReply(core: RaftState, from: PeerId, message: ProposeRe
   }
 }
 
-/** Deadlines, and repeats to a leader that did not answer. */
+/** Expires proposals, and resends those that the leader has not answered. */
 export function tickProposals(core: RaftState): void {
   const { pendingProposals } = core;
   const nowMs = core.now.monoMs;
@@ -262,7 +262,7 @@ export function tickProposals(core: RaftState): void {
   if (nowMs < pendingProposals.resendAtMs) return;
   pendingProposals.resendAtMs = Number.POSITIVE_INFINITY;
   if (!core.leader || core.leader === core.id) return;
-  // On a thin line what was sent is still on its way: its repeats would keep all others waiting.
+  // On a slow link the proposals may still be in transit, and resends would delay all others.
   const onItsWayMs = Math.min(onItsWayMsMax, pendingProposals.bytes / lineBytesPerMs);
   const after = core.options.timing.electionMsMax + onItsWayMs;
   const queued = new Set(pendingProposals.unsent);

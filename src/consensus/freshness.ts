@@ -1,24 +1,24 @@
 /**
- * As of when this node's copy is whole: when it was last said how far the cluster had committed and
- * all of that is applied here. To hear the leader is not enough: so does a node that catches up, or
- * one whose disk takes nothing any more.
+ * Tracks how stale this replica is: the latest time at which it learned the cluster's commit index
+ * and has since applied up to that index. Contact with the leader is not enough, because a node
+ * that is catching up or has a stalled disk has contact too.
  */
 import type { LogIndex, Ms } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
 import { isAlone, quorumRound } from './lease.ts';
 import type { RaftState } from './state.ts';
 
-/** `saidAt`: when this was all that was committed; null: there may have been more. */
+/** `saidAt` is when `index` was the cluster's commit index; null if that may have been higher. */
 export function noteCommit(core: RaftState, index: LogIndex, saidAt: Now | null): void {
   const { learning } = core;
   learning.commitHeard = Math.max(learning.commitHeard, index);
   settle(core);
-  // A replica that is behind itself must not make its listener look whole.
+  // A source that lags itself must not make this replica look current.
   if (saidAt !== null) learning.awaited ??= { index: learning.commitHeard, saidAt };
   settle(core);
 }
 
-/** What was waited for may be applied by now. */
+/** Records the awaited index as reached if it has been applied. */
 function settle({ learning, applied }: RaftState): void {
   const { awaited, wholeAt: before } = learning;
   if (awaited === null || applied < awaited.index) return;
@@ -26,7 +26,7 @@ function settle({ learning, applied }: RaftState): void {
   if (!before || before.monoMs < awaited.saidAt.monoMs) learning.wholeAt = awaited.saidAt;
 }
 
-/** A leader knows of everything up to the last round that a majority answered. */
+/** When this replica was last current. For a leader: the last round that a majority answered. */
 export function wholeAt(core: RaftState, now: Now): Now | null {
   settle(core);
   const { lead, learning } = core;
@@ -34,7 +34,7 @@ export function wholeAt(core: RaftState, now: Now): Now | null {
   return isAlone(core) ? now : (lead.rounds.sentAt(quorumRound(core, lead)) ?? learning.wholeAt);
 }
 
-/** The age of this node's copy, the time that the machine slept included; null: never whole. */
+/** The age of this replica, including time spent suspended; null if it was never current. */
 export function staleMs(core: RaftState, now: Now): Ms | null {
   const at = wholeAt(core, now);
   if (at === null) return null;

@@ -1,6 +1,6 @@
 /**
- * What a node holds only while it leads, from the won vote to the end of its term. It is thrown
- * away as a whole when it steps down, so that nothing of one term leaks into another.
+ * The state that a node holds only while it leads. It is discarded as a whole on step-down, so that
+ * nothing leaks from one term into another.
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
@@ -28,30 +28,30 @@ export interface Transfer {
   readonly to: PeerId;
   readonly startedMs: Ms;
   readonly reason: 'asked' | 'takeover' | 'drain' | 'resign';
-  /** When it is given up. */
+  /** When the transfer is aborted. */
   untilMs: Ms;
-  /** What the target must hold before proposals are kept waiting for it. */
+  /** The index that the target must hold before the leader stops accepting proposals. */
   readonly end: LogIndex;
-  /** The target asks the voters for their pledges, and will say when it has them. */
+  /** The target is collecting advance votes and will report when it has them. */
   asks: boolean;
-  /** The target has collected its pledges. */
+  /** The target has collected its advance votes. */
   prepared: boolean;
   /** New proposals wait for the next leader. */
   closed: boolean;
-  /** TimeoutNow left at; null while the target still catches up. */
+  /** When TimeoutNow was sent; null while the target is catching up. */
   sentMs: Ms | null;
-  /** Desk ids of those who asked for it. */
+  /** The proposals that requested the transfer. */
   readonly waiting: Origin[];
 }
 
-/** Who waits for the outcome of a proposal: this node's desk, or a peer's. */
+/** Identifies a pending proposal on this node or on a peer. */
 export interface Origin {
   /** null: this node. */
   readonly from: PeerId | null;
   readonly id: number;
 }
 
-/** A change of the configuration that waits for its turn. */
+/** A queued configuration change. */
 export interface QueuedChange {
   readonly origin: Origin;
   readonly data: Uint8Array;
@@ -73,16 +73,16 @@ export interface LeaderState {
   readonly rounds: Rounds;
   round: number;
   heartbeatDueMs: Ms;
-  /** The last round that was due by time, not for a read. */
+  /** When the last periodic round was sent, as opposed to a round for reads. */
   regularMs: Ms;
   /** Peers that get appends: voters and a few standbys. */
   direct: readonly PeerId[];
   committedOwn: boolean;
   leaseDropped: boolean;
   actAfterMs: Ms;
-  /** Entries, commit or room changed since the last flush. */
+  /** Entries, the commit index or a send window changed since the last flush. */
   dirty: boolean;
-  /** When what was held back of appends and commit indexes is sent at the latest. */
+  /** The deadline for sending delayed appends and commit indexes. */
   flushAtMs: Ms;
   readonly waiting: Map<LogIndex, Origin>;
   /** Forwarded proposals that wait, so that a repeated one is not appended again. */
@@ -90,16 +90,16 @@ export interface LeaderState {
   uncommittedBytes: number;
   reads: WaitingRead[];
   handover: Transfer | null;
-  /** Who did not take the lead when it was offered, and until when others come first. */
+  /** Targets of failed transfers, and until when other targets are preferred. */
   readonly failedHeirs: Map<PeerId, Ms>;
   readonly changes: QueuedChange[];
-  /** Who waits for the joint change that is under way. */
+  /** The proposal that waits for the joint change in progress. */
   changeOrigin: Origin | null;
   /** Commit index at past heartbeats, newest last. */
   commits: { atMs: Ms; index: LogIndex }[];
   /** This term began by a take-over by rank. */
   readonly byTakeover: boolean;
-  /** Since when this leader should not lead; null: it may. */
+  /** Since when this leader has been unfit; null if it is fit. */
   reluctantSinceMs: Ms | null;
   cooldownMs: Ms;
   /** What the direct set was computed from. */
@@ -107,8 +107,8 @@ export interface LeaderState {
 }
 
 /**
- * When the next regular round is due, with all that is looked at along with it. Rounds for reads
- * stand in for a heartbeat, but never for two: they may come without a pause.
+ * When the next periodic round and its checks are due. Rounds for reads replace one heartbeat, but
+ * never two, because reads may arrive continuously.
  */
 export function regularDueMs(lead: LeaderState, heartbeatMs: Ms): Ms {
   return Math.min(lead.heartbeatDueMs, lead.regularMs + 2 * heartbeatMs);

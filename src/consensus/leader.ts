@@ -1,7 +1,7 @@
 /**
- * Leading: taking the lead, heartbeat rounds, what their answers prove, and the commit index. A
- * leader counts replicas only for entries of its own term, counts itself only for what is durable
- * here, and steps down when no majority answers for an election timeout.
+ * The leader's logic: taking office, heartbeat rounds and their replies, the commit index, and
+ * stepping down. A leader counts replicas only for entries of its own term, and counts itself only
+ * for durable entries. It steps down when no majority answers for an election timeout.
  */
 import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
@@ -31,12 +31,12 @@ import { cooldownAtStart } from './takeover.ts';
 import { electionMsMin, pauseMsMin } from './timing.ts';
 import { driveTransfer, resignStalled } from './transfer.ts';
 
-/** Whoever only pulls is greeted at most this seldom. */
+/** A member that only pulls gets a heartbeat at most once in this many rounds. */
 const greetingHeartbeats = 10;
-/** A standby, which counts for no majority, hears the first and then every so many rounds. */
+/** A standby counts for no majority, so it gets the first round and then one in this many. */
 const standbyHeartbeats = 3;
 
-/** The winner of a real vote takes the lead; it acts when the promises among its voters end. */
+/** Makes the winner of a real vote the leader. It acts once its voters' promises have expired. */
 export function becomeLeader(core: RaftState, campaign: Campaign): void {
   const nowMs = core.now.monoMs;
   const byTransfer = campaign.release !== null;
@@ -109,8 +109,8 @@ export function appendAsLeader(
 }
 
 /**
- * One heartbeat round to voters and direct standbys, and a greeting to one of the others in turn:
- * they pull, and hear of the leader with what they pull, so now and then is enough.
+ * Sends one heartbeat round to voters and direct standbys, and to one other member in rotation.
+ * Those members pull, and learn the leader from fetch replies, so a rare heartbeat is enough.
  */
 export function beat(core: RaftState, lead: LeaderState): void {
   lead.round += 1;
@@ -126,14 +126,14 @@ export function beat(core: RaftState, lead: LeaderState): void {
   if (greeted) heartbeatTo(core, lead, greeted.peerId, false);
 }
 
-/** The peer may have restarted: it was not steady, and says anew whether it is prepared to lead. */
+/** The peer may have restarted: it is no longer steady, and must prepare for a transfer again. */
 export function noteRestart(lead: LeaderState, peer: PeerId): void {
   const progress = lead.progress.get(peer);
   if (progress) progress.steadySinceMs = null;
   if (lead.handover?.to === peer) lead.handover.prepared = false;
 }
 
-/** Who has just been linked hears the leader soon, and what was lost with the old link again. */
+/** Sends a newly linked peer a heartbeat soon, and resends what the old link lost. */
 export function greetSoon(core: RaftState, lead: LeaderState, peer: PeerId): void {
   const progress = lead.progress.get(peer);
   if (!progress || !lead.direct.includes(peer)) return;
@@ -166,12 +166,12 @@ export function onHeartbeatReply(core: RaftState, from: PeerId, message: Heartbe
   const progress = progressOf(core, lead, from);
   const nowMs = core.now.monoMs;
   if (message.round > lead.round) return;
-  // Many reads make many rounds: a far peer may answer one whose time is forgotten, and was heard.
+  // Reads add rounds, so a distant peer may answer one whose send time is gone. It still counts.
   const sent = lead.rounds.sentAt(message.round);
   const rttMs = sent ? nowMs - sent.monoMs : null;
   if (rttMs !== null)
     progress.rttMs = progress.rttMs === null ? rttMs : progress.rttMs * 0.8 + rttMs * 0.2;
-  // A restarted peer forgot what it received (a slow disk delays only `match`): it is told again.
+  // A restarted peer lost what it received (a slow disk only delays `match`): resend the commit.
   if (message.round >= progress.ackedRound && message.received < progress.match) {
     progress.sentCommit = 0;
     noteRestart(lead, from);
@@ -198,14 +198,14 @@ function slowestVoterMs(core: RaftState, lead: LeaderState): Ms {
 export function onAppendReply(core: RaftState, from: PeerId, message: AppendReply): void {
   const { lead } = core;
   if (!lead || message.term !== core.hard.term) return;
-  // Nobody holds what was never written; the next append would begin there.
+  // No peer can hold entries that were never written; the next append would start there.
   if (message.match > core.log.lastIndex) return;
   const progress = progressOf(core, lead, from);
   progress.lastAckMs = core.now.monoMs;
   lead.dirty = true;
   if (!message.ok) {
     acknowledge(core, lead, progress, message.match);
-    // Only a refusal of what was last tried says anything; an older one was overtaken.
+    // Only a rejection of the latest attempt matters; older ones are superseded.
     if (message.refused >= progress.next) return;
     if (message.refused <= progress.match && !takeBack(progress, message)) return;
     toProbe(progress, Math.min(message.hint, message.refused - 1) + 1);
@@ -262,7 +262,7 @@ function noteCommitAt(core: RaftState, lead: LeaderState): void {
   while (lead.commits[1] && lead.commits[1].atMs <= oldMs) lead.commits.shift();
 }
 
-/** Everything that is due by time while leading. */
+/** Runs the leader's periodic work and timeouts. */
 export function tickLeader(core: RaftState): void {
   const { lead } = core;
   if (!lead) return;
@@ -297,7 +297,7 @@ export function tickLeader(core: RaftState): void {
   driveTransfer(core, lead);
 }
 
-/** Gives the lead up without a successor; the lease is gone before anything else happens. */
+/** Steps down without a successor. The lease is dropped before anything else happens. */
 export function stepDown(core: RaftState, reason: string): void {
   if (core.lead) core.lead.leaseDropped = true;
   becomeFollower(core, core.hard.term, null, reason);

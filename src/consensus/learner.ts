@@ -1,8 +1,7 @@
 /**
- * Pulling committed entries. Whoever gets no appends from the leader asks a voter or standby, which
- * answers at once or, when it has nothing new, as soon as it has; so a learner is one hop behind
- * and costs the leader nothing. A node that knows no configuration yet asks whomever it is
- * linked to.
+ * Pulls committed entries. A node that gets no appends from the leader fetches from a voter or
+ * standby, which answers as soon as it has new entries. A learner is thus one hop behind and costs
+ * the leader nothing. A node without a configuration fetches from any linked peer.
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
@@ -19,38 +18,41 @@ import { onSuffix } from './suffix.ts';
 import { noteLeader } from './takeover.ts';
 
 export interface LearnerState {
-  /** The leader pushes entries to this node, or says that it does not; null: nothing heard. */
+  /** Whether the leader pushes entries to this node; null before the leader has been heard. */
   direct: boolean | null;
-  /** When it last did or said so. */
+  /** When the leader last pushed entries or announced that it does. */
   directMs: Ms;
   commitHeard: LogIndex;
-  /** When all that is applied here was all that the cluster had committed; null: never. */
+  /** When this node last had applied everything that the cluster had committed; null if never. */
   wholeAt: Now | null;
-  /** What is to be applied until that is so as of a later time. */
+  /** The index to apply before `wholeAt` can advance to `saidAt`. */
   awaited: { readonly index: LogIndex; readonly saidAt: Now } | null;
   source: PeerId | null;
   /** The request under way. */
   request: { id: number; sentMs: Ms } | null;
-  /** Requests that linked sources left unanswered for as long as an answer was waited for. */
+  /** Requests to linked sources that timed out; each doubles the next timeout. */
   vain: number;
-  /** Requests in a row that brought nothing, though there is more. */
+  /** Consecutive requests that brought no entries although more exist. */
   fruitless: number;
   nextMs: Ms;
-  /** Requests of this step by who asks and what for: a page is read and sent once for each. */
+  /** This step's requests by sender and purpose, so that each page is read and sent once. */
   readonly asked: Map<string, Asked>;
-  /** Pullers that wait here for something new. */
+  /** Fetch requests that wait here for new entries. */
   readonly parked: Map<PeerId, Parked>;
   parkedCommit: LogIndex;
   readonly belief: TermJumpLimit;
-  /** When this node, leading, last gave way to the later term of a member without a vote. */
+  /** When this node, as leader, last yielded to the later term of a non-voting member. */
   concededMs: Ms;
 }
 
-/** Election timeouts of silence after which nobody is told of a leader by others any more. */
+/** A second-hand report of a leader is ignored once it is this many election timeouts old. */
 const hearsayTimeouts = 20;
-/** Answers that don't come in time double the time for the next one so often. */
+/** The fetch timeout doubles at most this often. */
 const vainMax = 5;
-/** So many sources in a row may have lost vote or membership since; then the leader is one, too. */
+/**
+ * After more fruitless requests than this, the leader is a source too: the others may have lost
+ * their vote or membership.
+ */
 const fruitlessMax = 1;
 
 export function createLearnerState(): LearnerState {
@@ -74,9 +76,10 @@ export function createLearnerState(): LearnerState {
 }
 
 /**
- * Voters wait for the leader; everybody else pulls unless the leader pushes. Who believes to be a
- * voter may have missed the end of its vote: when it hears that nothing will be pushed, or nothing
- * at all for an election timeout, it pulls, too, and so learns of configuration and leader.
+ * Voters wait for the leader; all other nodes pull unless the leader pushes. A node may not know
+ * that it has lost its vote. So a voter also pulls when the leader announces that it will not push,
+ * or after an election timeout without a leader, and thereby learns the configuration and the
+ * leader.
  */
 function mayPull(core: RaftState): boolean {
   if (core.lead || core.broken) return false;
@@ -117,17 +120,17 @@ function chooseSource(core: RaftState): PeerId | null {
     .map(({ peerId }) => peerId);
   const known = voting.length > 0 ? voting : [...links.keys()].filter((peer) => peer !== core.id);
   const isApart = (peer: PeerId): boolean => links.get(peer)?.apart === true;
-  // Members that are in another epoch refuse to answer; they are asked where nobody else is left.
+  // Members in another epoch refuse to answer; ask them only if no other is left.
   const ours = known.filter((peer) => !isApart(peer));
   const among = ours.length > 0 ? ours : known;
   const open = among.filter((peer) => isLinked(core, peer));
-  // All the voters that it knows of may have been replaced while it was off, by strangers to it.
+  // All voters that this node knows may have been replaced by unknown peers while it was down.
   const others = [...links.keys()].filter(
     (peer) => isLinked(core, peer) && !isApart(peer) && !isMember(configuration, peer),
   );
   const from = open.length > 0 ? open : voting.length > 0 ? [...among, ...others] : [];
-  // The leader and the last source are spared where somebody else can answer. Who knows no voters,
-  // or none that is there, may be linked to others that know as little.
+  // Avoid the leader and the last source if another peer can answer. A node that knows or reaches
+  // no voter does not avoid the leader, as its other peers may know as little.
   const spares = voting.length > 0 && open.length > 0 ? core.leader : null;
   const isSpared = (peer: PeerId): boolean =>
     peer === learning.source || (peer === spares && learning.fruitless <= fruitlessMax);
@@ -147,8 +150,8 @@ export function tickLearner(core: RaftState): void {
 }
 
 /**
- * How long an answer is waited for. It may be a whole page on a slow line, and whoever asks again
- * meanwhile gets the same page again, before anything else that the line carries.
+ * The fetch timeout. A reply may be a full page on a slow link, and an early retry would queue the
+ * same page again ahead of all other traffic.
  */
 const answerMsMax = ({ options }: RaftState, vain: number): Ms =>
   options.timing.heartbeatMs * (parkHeartbeats + 3) * 2 ** vain;
@@ -181,7 +184,7 @@ export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply)
   if (!pulls(core)) return;
   const { request, vain } = learning;
   if (request?.id !== message.id) {
-    // Late, but its entries are committed, and its word of the leader is as good as its age.
+    // A late reply is still useful: its entries are committed, and its leader hint has an age.
     if (message.code === 'ok') learn(core, message);
     return;
   }
@@ -194,10 +197,10 @@ export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply)
     return;
   }
   const { monoMs, skippedMs } = core.now;
-  // It waited there at most so long; the rest of the time it was on its way.
+  // The request was parked for at most this long; the remaining time was transit.
   const wayMs = Math.max(0, waitedMs - parkHeartbeats * core.options.timing.heartbeatMs);
   const saidAt = { monoMs: monoMs - wayMs - (message.silentMs ?? 0), skippedMs };
-  // Who was started anew and knows no leader counts the silence from its start.
+  // A restarted source that knows no leader measures `silentMs` from its own start.
   noteCommit(core, message.commit, message.leader === null ? null : saidAt);
   if (message.code === 'compacted') {
     noteWord(core, message);
@@ -207,17 +210,17 @@ export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply)
     return;
   }
   if (!learn(core, message)) return;
-  // Too many wait there already: it answers at once, and would again.
+  // The source has too many parked requests: it answered immediately and would do so again.
   if (message.entries.length === 0 && waitedMs < core.options.timing.heartbeatMs) {
     learning.nextMs = monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
     return;
   }
-  // News keeps the source; silence tries another one, which may know more.
+  // Keep a source that has new entries; otherwise try another, which may know more.
   if (message.entries.length === 0) learning.source = chooseSource(core) ?? learning.source;
   pull(core);
 }
 
-/** Takes what is new of a page of committed entries; false: it does not fit. */
+/** Appends the new part of a page of committed entries. Returns false if it does not fit. */
 function learn(core: RaftState, message: FetchReply): boolean {
   noteWord(core, message);
   if (acceptEntries(core, message) !== 'ok') return false;
@@ -229,8 +232,8 @@ function learn(core: RaftState, message: FetchReply): boolean {
 }
 
 /**
- * The source's link closed, or it is of another epoch: the next one is asked soon, at the pace of
- * heartbeats.
+ * The source's link closed or it is in another epoch: ask the next source after one heartbeat
+ * interval.
  */
 export function onNoAnswer(core: RaftState, from: PeerId): void {
   const { learning, now, options } = core;
@@ -240,8 +243,8 @@ export function onNoAnswer(core: RaftState, from: PeerId): void {
 }
 
 /**
- * Term and leader as the replica knows them. Two that only pull could tell each other of a dead
- * leader for ever; therefore the word travels with its age, and an old one names nobody.
+ * Adopts the term and leader that the source reports. Two pulling nodes could keep reporting a dead
+ * leader to each other, so the report carries its age, and the leader of an old report is ignored.
  */
 function noteWord(core: RaftState, message: FetchReply): void {
   const { term, silentMs = 0 } = message;

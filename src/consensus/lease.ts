@@ -1,8 +1,10 @@
 /**
- * The leader's lease and the right to act. The lease counts from before the heartbeat that a
- * majority (of each half) acknowledged was sent, on the leader's own clock, shortened by the
- * clock-rate bound; a machine that was suspended since has none. A leader acts only while its lease
- * is valid, every promise to an earlier leader has run out, and it has applied all of its past.
+ * The leader's lease and its right to act. The lease starts when the latest heartbeat acknowledged
+ * by a majority (of each half) was sent. It is measured on the leader's clock, shortened by the
+ * clock-rate bound, and void if the machine was suspended since.
+ *
+ * A leader acts only if its lease is valid, all promises to earlier leaders have expired, and it
+ * has applied all entries of earlier terms.
  */
 import type { Ms } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
@@ -23,7 +25,7 @@ export function leaseUntilMs(core: RaftState, now: Now): Ms {
   const { lead } = core;
   if (!lead || lead.leaseDropped) return Number.NEGATIVE_INFINITY;
   const round = quorumRound(core, lead);
-  // Alone, the leader is its own majority: the lease is as fresh as the question.
+  // A single voter is its own majority, so its lease always starts now.
   const sent = round === lead.round && isAlone(core) ? now : lead.rounds.sentAt(round);
   // Wall time set back may hide a suspension: a change in either direction voids the lease.
   const skippedMs = sent ? Math.abs(now.skippedMs - sent.skippedMs) : 0;

@@ -1,7 +1,7 @@
 /**
- * The connections to peers as the mesh reports them. A link is *gone* when it closed and either two
- * redials failed or no new connection came within max(50 ms, 4 round trips). Being gone is what the
- * fast path listens to; it is a hint to hurry and no proof of death.
+ * The state of peer connections, as reported by the mesh. A link is *gone* when it has closed and
+ * either two redials failed or it did not reopen within max(50 ms, 4 round trips). A gone link
+ * triggers the election fast path. It is a hint, not proof that the peer is dead.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { redialsMax } from './timing.ts';
@@ -10,7 +10,7 @@ export interface Link {
   open: boolean;
   closedAtMs: Ms;
   redialsFailed: number;
-  /** One end refuses what the other says: they differ in epoch, cluster or protocol version. */
+  /** The two ends reject each other's messages: epoch, cluster or protocol version differ. */
   apart: boolean;
 }
 
@@ -18,7 +18,7 @@ export type Links = Map<PeerId, Link>;
 
 export type LinkChange = 'opened' | 'closed' | 'redial-failed';
 
-/** Peers whose links are remembered: far more than are ever linked at once. */
+/** Maximum number of tracked links; far more than are ever open at once. */
 const linksMax = 2048;
 const waitMsMin = 50;
 
@@ -33,7 +33,7 @@ export function onLinkChange(links: Links, peer: PeerId, change: LinkChange, now
   if (change === 'opened') {
     link.open = true;
     link.redialsFailed = 0;
-    // Whoever comes back may have come over meanwhile.
+    // A peer that reconnects may have joined this epoch in the meantime.
     link.apart = false;
   } else if (change === 'closed') {
     if (link.open) link.closedAtMs = nowMs;
@@ -43,7 +43,7 @@ export function onLinkChange(links: Links, peer: PeerId, change: LinkChange, now
   }
 }
 
-/** The link that closed first makes room; false: all are open. */
+/** Evicts the link that closed first. Returns false if all are open. */
 function forgetOldest(links: Links): boolean {
   let oldest: [PeerId, Link] | null = null;
   for (const one of links)
@@ -51,7 +51,7 @@ function forgetOldest(links: Links): boolean {
   return oldest !== null && links.delete(oldest[0]);
 }
 
-/** What the last message over a link says of where its other end belongs. */
+/** Records whether the peer's last message showed a mismatch. */
 export function noteApart(links: Links, peer: PeerId, apart: boolean): void {
   const link = links.get(peer);
   if (link) link.apart = apart;

@@ -1,7 +1,8 @@
 /**
- * Whoever gets a snapshot goes on in the log where the snapshot ends, and by then others may have
- * written for minutes. So the log is not cut beyond what such a peer holds until it has caught up;
- * for some minutes only, and while the log fits the memory: it may never come back.
+ * Delays log compaction for peers that receive a snapshot. Such a peer continues from the
+ * snapshot's index, and the cluster may write for minutes during the transfer. So the log is kept
+ * from that index until the peer catches up. Time and memory limits apply, because the peer may
+ * never return.
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { RaftState } from './state.ts';
@@ -10,21 +11,21 @@ const heldMsMax: Ms = 10 * 60_000;
 const heldBytesMax = 128 * 1024 * 1024;
 
 export interface LogRetention {
-  /** The snapshot that it gets holds at least so much. */
+  /** The peer's snapshot covers at least this index. */
   readonly from: LogIndex;
   readonly untilMs: Ms;
   /** The newest entry that it is known to have. */
   has: LogIndex;
 }
 
-/** A snapshot is on its way to this peer. The first one counts: it may be the one that arrives. */
+/** Retains the log for a snapshot in transit. The first one counts: it may be the one to arrive. */
 export function holdLogFor(core: RaftState, peer: PeerId): void {
   const held = core.held.get(peer);
   if (held !== undefined && core.now.monoMs < held.untilMs) return;
   core.held.set(peer, { from: core.applied, untilMs: core.now.monoMs + heldMsMax, has: 0 });
 }
 
-/** A peer that pulls says how far it has got. */
+/** Records the progress that a pulling peer reports. */
 export function noteHas(core: RaftState, peer: PeerId, index: LogIndex): void {
   const held = core.held.get(peer);
   if (held !== undefined) held.has = index;

@@ -1,9 +1,12 @@
 /**
- * What others can make this node believe. A member that may not vote tells how it is itself, and
- * nothing of the cluster. It asks, and acknowledges what it got. Whoever has a leecher's
- * certificate would otherwise end any lead with a later term, answer for the leader, or write into
- * the logs of those that pull. And nobody tells of a term that no cluster comes to: terms have an
- * end, and after the last one nobody could be elected.
+ * Limits what peers can make this node believe.
+ *
+ * A member that may not vote can send requests and acknowledgements, but cannot report cluster
+ * state. Otherwise any holder of a leecher certificate could depose a leader with a later term,
+ * answer in the leader's name, or write into the logs of pulling nodes.
+ *
+ * No peer may announce a term that elections cannot have reached. Terms are finite, and no leader
+ * could be elected after the last one.
  */
 
 import type { Ms, Term } from '../base/brand.ts';
@@ -11,13 +14,13 @@ import { refill, type TokenBucket } from '../base/token-bucket.ts';
 import type { Message } from '../wire/consensus-message.ts';
 import type { RaftState } from './state.ts';
 
-/** Answers that tell of the log or of an outcome. */
+/** Replies that report log contents or an outcome. */
 const testimony: ReadonlySet<Message['type']> = new Set([
   'fetch-reply',
   'propose-reply',
   'read-reply',
 ]);
-/** Answers that tell how the member is; from a later term they would end a lead or a campaign. */
+/** Replies about the member's own state. With a later term they depose a leader or candidate. */
 const acknowledgement: ReadonlySet<Message['type']> = new Set([
   'heartbeat-reply',
   'append-reply',
@@ -26,8 +29,8 @@ const acknowledgement: ReadonlySet<Message['type']> = new Set([
 ]);
 
 /**
- * One that campaigned before it lost its vote may know a later term than all others, and follows
- * nobody of an earlier one: so a leader gives way to it, by a few terms and seldom.
+ * A member that campaigned before it lost its vote may have the highest term, and would follow no
+ * leader of an earlier one. So a leader yields to it, but rarely and by a bounded number of terms.
  */
 const termsAheadMax = 1000;
 const concedeEveryMs: Ms = 3_600_000;
@@ -43,12 +46,12 @@ export const exceedsRights = (core: RaftState, { type, term }: Message): boolean
   testimony.has(type) ||
   (acknowledgement.has(type) && term > core.hard.term && !concedes(core, term));
 
-/** Others may take this node so many terms ahead at once: elections of thousands of years. */
+/** The largest jump in terms that peers can cause at once: thousands of years of elections. */
 const termsAheadOnce = 1e9;
-/** What is used up of them comes back at this pace, at which the terms last for centuries. */
+/** The budget refills at this rate, at which the terms last for centuries. */
 const msPerTerm: Ms = 60_000 / 1e6;
 
-/** What is left of the terms that this node believes. */
+/** The remaining budget for term jumps. */
 export interface TermJumpLimit extends TokenBucket {
   term: Term;
 }
@@ -60,10 +63,9 @@ export const createTermJumpLimit = (): TermJumpLimit => ({
 });
 
 /**
- * Whether no elections lead from this node's term to that one. All believe as much, so whom
- * somebody pushed ahead the others can follow, and a candidate's next term is always within reach.
- * Who comes new believes any: of a cluster that was pushed it could never become a member
- * otherwise.
+ * Whether `term` is too far ahead of this node's term to be real. All nodes have the same budget,
+ * so they can follow a node that was pushed ahead, and a candidate's next term is always within
+ * reach. A new node accepts any term; otherwise it could not join a cluster that was pushed ahead.
  */
 export function isImpossible({ hard, learning: { belief }, now }: RaftState, term: Term): boolean {
   belief.left -= belief.term === 0 ? 0 : hard.term - belief.term;
@@ -72,7 +74,7 @@ export function isImpossible({ hard, learning: { belief }, now }: RaftState, ter
   return hard.term > 0 && term > hard.term + belief.left;
 }
 
-/** The latest term that this node would take over from a message, with its entries. */
+/** The highest term that this node would adopt from a message, including its entries. */
 export function termOf(message: Message): Term {
   const last = 'entries' in message ? message.entries.at(-1) : undefined;
   return Math.max(message.term, last?.term ?? 0);

@@ -1,7 +1,7 @@
 /**
- * How a log begins that goes on from the state of another one: in a new epoch by force, with
- * everything that the old log held, or in a new cluster, with what a backup holds. Its first entry
- * is the new configuration, so that the catalog learns of it as of any other.
+ * Starts a log that continues from the state of another: in a forced new epoch, with everything
+ * that the old log held, or in a new cluster, with the contents of a backup. The first entry is the
+ * new configuration, so the catalog learns of it like any other.
  */
 import type { ClusterId, EpochId, Ms, Term } from '../base/brand.ts';
 import {
@@ -16,11 +16,11 @@ import type { HardState, Restored, SnapshotMeta } from './api.ts';
 
 type LogOrigin = Pick<SnapshotMeta, 'index' | 'term' | 'hash'>;
 
-/** What another log leaves to the new one. */
+/** What the new log inherits from the old one. */
 export interface Legacy {
-  /** The place in the other log of the state that the new one begins with. */
+  /** The position in the old log of the state that the new log starts from. */
   readonly after: LogOrigin;
-  /** Who belongs, and whatever else is kept; only the first node votes. */
+  /** The members and other inherited settings; only the first node votes. */
   readonly configuration: Configuration;
   /** The new log begins above this term. */
   readonly termMin: Term;
@@ -28,7 +28,7 @@ export interface Legacy {
   readonly leaseMsLongest: Ms;
 }
 
-/** All members stay: they keep names and allocations, and can come over. */
+/** All members stay: they keep their names and allocations, and can join the new epoch. */
 export function legacyOfLog(old: Pick<Restored, 'entries' | 'snapshot' | 'hardState'>): Legacy {
   const { entries, snapshot, hardState } = old;
   const { index, term, hash }: LogOrigin = entries.at(-1) ??
@@ -42,7 +42,7 @@ export function legacyOfLog(old: Pick<Restored, 'entries' | 'snapshot' | 'hardSt
   return { after: { index, term, hash }, configuration, termMin, leaseMsLongest };
 }
 
-/** Nobody of the old cluster belongs to the new one. */
+/** No member of the old cluster belongs to the new one. */
 export const legacyOfBackup = (after: LogOrigin, first: Certificate): Legacy => ({
   after,
   termMin: 0,

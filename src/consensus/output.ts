@@ -1,7 +1,7 @@
 /**
- * What `ready()` hands out. Persist jobs are built step by step and closed when they are taken or
- * when a cut must not be mixed with what came before it. Whatever depends on a write is held back
- * here until the job that carries the write is durable; heartbeats and requests are never held.
+ * Collects the output of `ready()`. A persist job grows over several steps and is closed when it is
+ * taken, or when a truncation must not mix with earlier writes. Output that depends on a write is
+ * held back until that write's job is durable. Heartbeats and requests are never held back.
  */
 import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Message } from '../wire/consensus-message.ts';
@@ -72,7 +72,7 @@ export class Output {
     return this.#nextJob;
   }
 
-  /** Every later claim of an earlier job ends at `index`. */
+  /** Truncates the log. Outstanding jobs then count as durable only up to `index`. */
   cutBackTo(index: LogIndex, nowMs: Ms): number {
     const open = this.#building;
     if (open && (open.append.length > 0 || open.cutBackTo !== null || open.installSnapshot))
@@ -122,7 +122,7 @@ export class Output {
     else this.#held.set(job, [held]);
   }
 
-  /** Releases what waited for `id`; answers how far the log is durable now. */
+  /** Releases the output that waited for job `id`. Returns the index that became durable. */
   persisted(id: number, term: Term, nowMs: Ms): LogIndex {
     let end = 0;
     const last = this.outstanding.findLast((job) => job.id <= id);
@@ -132,7 +132,7 @@ export class Output {
     for (let job = this.durableJob + 1; job <= id; job += 1) {
       for (const held of this.#held.get(job) ?? []) {
         if (held.type === 'order') this.orders.push(held.answer);
-        // An acknowledgement of an older term came too late: the term has moved on meanwhile.
+        // Drop an acknowledgement of an older term: the term changed while it was held.
         else if (held.message.term >= term) this.messages.push(held);
       }
       this.#held.delete(job);

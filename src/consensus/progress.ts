@@ -28,21 +28,21 @@ export interface Progress {
   match: LogIndex;
   inflight: Inflight[];
   inflightBytes: number;
-  /** When the one append of `probe` left, or a snapshot was asked for; null: may send. */
+  /** When the probe was sent or a snapshot was requested; null if the leader may send. */
   waitingSinceMs: Ms | null;
   sentCommit: LogIndex;
-  /** When a commit index that no append has carried is told by itself; null: none waits. */
+  /** When to send the commit index in an empty append; null if none is pending. */
   commitDueMs: Ms | null;
   /** Newest heartbeat round of this term that the peer acknowledged. */
   ackedRound: number;
   lastAckMs: Ms;
   rttMs: Ms | null;
   cannotLead: string | null;
-  /** Since when it answers and takes part in no decision, by its own word; null: it does. */
+  /** Since when the peer has reported that it cannot vote; null if it can. */
   votelessSinceMs: Ms | null;
   stalled: boolean;
   applied: LogIndex;
-  /** Since when it has been heard, caught up and electable without a break; null: it is not. */
+  /** Since when the peer has been responsive, caught up and electable, or null. */
   steadySinceMs: Ms | null;
 }
 
@@ -68,7 +68,7 @@ export function createProgress(peer: PeerId, lastIndex: LogIndex, nowMs: Ms): Pr
   };
 }
 
-/** The peer has answered, and says this of itself. */
+/** Records a heartbeat reply and the state that the peer reports in it. */
 export function noteAnswer(
   progress: Progress,
   { cannotLead, stalled, applied }: Pick<Progress, 'cannotLead' | 'stalled' | 'applied'>,
@@ -81,7 +81,7 @@ export function noteAnswer(
   progress.votelessSinceMs = isVoteless(cannotLead) ? (progress.votelessSinceMs ?? nowMs) : null;
 }
 
-/** Heard, caught up and able to lead, without a break since `steadySinceMs`. */
+/** Updates `steadySinceMs`: the peer must be responsive, caught up and able to lead. */
 export function noteSteady(progress: Progress, commit: LogIndex, nowMs: Ms): void {
   const caughtUp = progress.match >= commit - behindMax && progress.cannotLead !== 'unheard';
   const able = progress.cannotLead === null || progress.cannotLead === 'not-a-voter';
@@ -92,9 +92,9 @@ export function noteSteady(progress: Progress, commit: LogIndex, nowMs: Ms): voi
 type End = { readonly lastTerm: Term; readonly lastIndex: LogIndex };
 
 /**
- * At the start of a lead. A voter whose log ended like the leader's when it voted takes appends in
- * a row from the start: what is proposed meanwhile doesn't wait for the answer to the first. It
- * counts as holding nothing until it says so, and a refusal leads back to probing.
+ * A peer's progress at the start of a term. A voter whose log matched the leader's when it voted
+ * starts in `replicate` mode, so new proposals need not wait for the first reply. Its `match` is 0
+ * until it acknowledges, and a rejection returns it to probing.
  */
 export function firstProgress(peer: PeerId, own: End, voted: End | undefined, nowMs: Ms): Progress {
   const progress = createProgress(peer, own.lastIndex, nowMs);
@@ -112,7 +112,7 @@ export function hasWindowSpace(progress: Progress): boolean {
   return progress.inflight.length < inflightMax && progress.inflightBytes < inflightBytesMax;
 }
 
-/** The peer holds everything up to `match`; true when that was news. */
+/** Records that the peer holds everything up to `match`. Returns true if `match` advanced. */
 export function noteMatch(progress: Progress, match: LogIndex): boolean {
   while (progress.inflight[0] && progress.inflight[0].end <= match)
     progress.inflightBytes -= progress.inflight.shift()?.bytes ?? 0;
@@ -123,8 +123,9 @@ export function noteMatch(progress: Progress, match: LogIndex): boolean {
 }
 
 /**
- * The one append that is being tried is refused where the peer had confirmed before: as a candidate
- * of this very term it cut that for somebody's better log. It counts as holding what it says now.
+ * Lowers `match` when a probe is rejected at an index that the peer had confirmed. This happens if
+ * the peer, as a candidate in this same term, replaced those entries with another node's better
+ * log.
  */
 export function takeBack(
   progress: Progress,

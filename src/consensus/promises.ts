@@ -1,21 +1,21 @@
 /**
- * A voter's promises: for each (leader, term) whose heartbeat it acknowledged, until when it grants
- * no other leader. A promise's end never moves earlier. A restarted voter does not know to whom it
- * promised, only the longest length it ever did; that promise is to nobody in particular, so no
- * closed link releases it.
+ * A voter's promises. For each (leader, term) whose heartbeat it acknowledged, the voter grants no
+ * vote to another node until the promise expires. The expiry never moves earlier. A restarted voter
+ * remembers only the longest promise it ever made, not to whom. It assumes an anonymous promise of
+ * that length, which no closed link releases.
  */
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { Release } from '../wire/consensus-message.ts';
 
 export interface Promised {
-  /** null: made before a restart, to whomever. */
+  /** Null for an anonymous promise, such as one from before a restart. */
   readonly leader: PeerId | null;
   readonly term: Term;
   untilMs: Ms;
   lengthMs: Ms;
 }
 
-/** Promises kept apart; beyond that the two oldest become one to nobody in particular. */
+/** Maximum number of promises; beyond it the two oldest merge into an anonymous one. */
 const promisesMax = 8;
 
 export class PromiseTable {
@@ -50,7 +50,7 @@ export class PromiseTable {
     this.#list = [{ leader: null, term: 0, untilMs, lengthMs }, ...rest];
   }
 
-  /** Running promises that bind against `candidate`; its own consented one is released. */
+  /** The unexpired promises that block `candidate`, except the one that `release` lifts. */
   running(candidate: PeerId, release: Release | null, nowMs: Ms): Promised[] {
     return this.#list.filter(
       (promise) =>

@@ -1,6 +1,7 @@
 /**
- * Proposals on the leader: taken into the log, or refused with a reason while nothing was done.
- * Answers leave after the leader's own apply and carry its result.
+ * Handles proposals on the leader. A proposal is either appended to the log, or refused with a
+ * reason and without any effect. The reply is sent after the leader has applied the entry, and
+ * carries the result.
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Propose } from '../wire/consensus-message.ts';
@@ -23,7 +24,7 @@ interface Proposed {
   readonly data: Uint8Array;
 }
 
-/** 'later': the lead is being handed over and the next leader takes it. */
+/** 'later': a leadership transfer is in progress, and the next leader takes the proposal. */
 type Taken = null | 'later' | { code: Refusal; detail: string };
 
 export function takeProposal(core: RaftState, origin: Origin, proposed: Proposed): Taken {
@@ -80,7 +81,7 @@ export function onPropose(core: RaftState, from: PeerId, message: Propose): void
   }
 }
 
-/** The catalog has applied up to `index`: answer whoever waits for these entries. */
+/** The catalog has applied up to `index`: answers the proposals that wait for these entries. */
 export function onApplied(core: RaftState, event: Extract<Event, { type: 'applied' }>): void {
   if (event.index <= core.applied) return;
   core.applied = event.index;

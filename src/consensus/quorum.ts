@@ -1,6 +1,6 @@
 /**
- * Majorities. Every count in this room goes through here, so that a joint configuration needs both
- * halves everywhere and a learner is counted nowhere.
+ * Majority arithmetic. Every count in this module goes through this file, so a joint configuration
+ * always needs both halves and a learner is never counted.
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Configuration } from './api.ts';
@@ -13,7 +13,7 @@ const majority = (voters: number): number => Math.floor(voters / 2) + 1;
 
 function reachedByHalf(voters: readonly PeerId[], measure: (peer: PeerId) => number): number {
   if (voters.length === 0) return Number.POSITIVE_INFINITY;
-  // In descending order, put there by hand: this is asked several times a step.
+  // A descending insertion sort, because this runs several times per step.
   const values: number[] = [];
   for (const voter of voters) {
     const value = measure(voter);
@@ -58,7 +58,7 @@ export function verdict(halves: Halves, answerOf: (peer: PeerId) => boolean | nu
   return incoming === 'won' && outgoing === 'won' ? 'won' : 'pending';
 }
 
-/** Whoever votes in either half, each once. */
+/** The voters of both halves, without duplicates. */
 export function votersOf(halves: Halves): PeerId[] {
   return halves.outgoing
     ? [...new Set([...halves.voters, ...halves.outgoing])]

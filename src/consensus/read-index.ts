@@ -1,7 +1,7 @@
 /**
- * Linearizable reads. The leader notes its commit index, proves by a heartbeat round begun
- * afterwards that it still leads, and only then answers; it must have committed an entry of its own
- * term first. The asking node answers its caller once it has applied up to that index.
+ * Linearizable reads (Raft's ReadIndex). The leader records its commit index and answers only after
+ * a later heartbeat round has confirmed that it still leads. It must first have committed an entry
+ * of its own term. The requesting node answers its caller once it has applied up to that index.
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
@@ -59,7 +59,7 @@ export function startRead(core: RaftState, ref: number, deadlineMs: Ms): void {
   pendingReads.dirty = true;
 }
 
-/** This node no longer leads: its own reads are asked again of the next leader. */
+/** This node no longer leads: its own reads are resent to the next leader. */
 export function abandonOwnReads(core: RaftState): void {
   for (const read of core.pendingReads.pending.values())
     if (read.index === null) read.sentTo = null;
@@ -90,7 +90,7 @@ export function onReadReply(core: RaftState, from: PeerId, message: ReadReply): 
   core.pendingReads.dirty = true;
 }
 
-/** Called once per `ready`: hands reads on, starts rounds, answers what is ready. */
+/** Called once per `ready`: forwards reads, starts rounds and answers the reads that are ready. */
 export function flushReads(core: RaftState): void {
   const { pendingReads, leader, lead } = core;
   if (pendingReads.dirty) {
@@ -112,7 +112,7 @@ export function flushReads(core: RaftState): void {
   if (lead && lead.reads.length > 0) startRound(core, lead);
 }
 
-/** At most as many as one message may carry. */
+/** Splits ids into batches that fit one message. */
 export function parts(ids: readonly number[]): number[][] {
   const found: number[][] = [];
   for (let i = 0; i < ids.length; i += idsMax) found.push(ids.slice(i, i + idsMax));
@@ -168,7 +168,7 @@ export function resolveReads(core: RaftState, lead: LeaderState): void {
   if (core.pendingReads.dirty) flushReads(core);
 }
 
-/** Deadlines, and repeats of what a leader did not answer. */
+/** Expires reads, and resends those that the leader has not answered. */
 export function tickReads(core: RaftState): void {
   const { pendingReads } = core;
   const nowMs = core.now.monoMs;

@@ -1,4 +1,4 @@
-/** Why a proposal is not taken: nothing was done. And who may object to one, beside this room. */
+/** The reasons for refusing a proposal, which then has no effect, and the caller's veto hook. */
 import type { Now } from '../base/clock.ts';
 import type { ErrorCode } from '../base/error.ts';
 
@@ -15,7 +15,7 @@ export type Refusal = Extract<
   | 'stopped'
 >;
 
-/** Asked by a leader of each command that it would take into its log; null: it may. */
+/** The leader calls this before it appends a command; null accepts the command. */
 export type Objection = (
   command: Uint8Array,
   now: Now,

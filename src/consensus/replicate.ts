@@ -1,6 +1,6 @@
 /**
- * Sending the log: appends to voters and a few standbys, batched and pipelined within each peer's
- * window. Everybody else pulls (learning.ts), so the leader's work grows with the voters.
+ * Sends the log to voters and a few standbys, batched and pipelined within each peer's window. All
+ * other members pull (learner.ts), so the leader's work grows only with the number of voters.
  */
 
 import { present } from '../base/assert.ts';
@@ -23,11 +23,11 @@ import { header, type RaftState, send } from './state.ts';
 
 /** Standbys that the leader itself keeps up to date, so that one is ready for a swap. */
 const directStandbysMax = 3;
-/** While an append is on its way to a peer, the next entries gather for so long. */
+/** While an append to a peer is in flight, further entries are batched for this long. */
 const gatherMs: Ms = 2;
-/** So many entries do not wait for more. */
+/** A batch of this many entries is sent without delay. */
 const gatherEntriesMax = 128;
-/** A commit index waits so long for an append that carries it before it is told by itself. */
+/** A new commit index waits this long for an append to carry it, and is then sent alone. */
 const commitNoticeMs: Ms = 5;
 /** A snapshot that was asked for and never came is asked for again after this. */
 const snapshotMsMax = 60_000;
@@ -77,7 +77,7 @@ export function flushAppends(core: RaftState, lead: LeaderState): void {
   }
 }
 
-/** Whether the next entries wait for company; their time at the latest is noted. */
+/** Whether to delay the next entries for batching. If so, schedules the flush. */
 function gathers(core: RaftState, lead: LeaderState, progress: Progress): boolean {
   const last = progress.inflight.at(-1);
   if (lead.handover?.closed) return false;
@@ -88,7 +88,7 @@ function gathers(core: RaftState, lead: LeaderState, progress: Progress): boolea
   return true;
 }
 
-/** Whether a commit index that nothing has carried is due by itself; or else its time is noted. */
+/** Whether the commit index must now be sent alone. If it can wait, schedules the flush. */
 function commitIsDue(core: RaftState, lead: LeaderState, progress: Progress): boolean {
   if (progress.sentCommit >= Math.min(core.commit, progress.match)) return false;
   progress.commitDueMs ??= core.now.monoMs + commitNoticeMs;
@@ -173,12 +173,12 @@ function askSnapshot(core: RaftState, progress: Progress): void {
 export function onSnapshotSent(core: RaftState, to: PeerId, ok: boolean): void {
   const progress = core.lead?.progress.get(to);
   if (progress?.mode !== 'snapshot') return;
-  // Sent is not installed: the peer's own word ends the wait, or else a pause of a few heartbeats.
+  // Sent does not mean installed: wait for the peer's acknowledgement, or a few heartbeats.
   const pause = ok ? 20 * core.options.timing.heartbeatMs : 5 * core.options.timing.heartbeatMs;
   progress.waitingSinceMs = core.now.monoMs - snapshotMsMax + pause;
 }
 
-/** A heartbeat answer that shows less than was sent: an append or the peer's memory was lost. */
+/** Probes again if a heartbeat reply shows that an append, or the peer's memory, was lost. */
 export function onLost(
   core: RaftState,
   lead: LeaderState,

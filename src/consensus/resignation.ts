@@ -1,12 +1,12 @@
 /**
- * A leader that should not lead hands over: it is being drained, or it can't do a leader's duty
- * (its disk is full, its content engine is gone, its event loop stalls, it is unhealthy). It does
- * so only towards a voter that says of itself that it is fit; where everybody is as bad it stays
- * and says that it is degraded. The same reasons make a candidate wait: it asks for votes only
- * when nobody better was elected meanwhile, so they never leave a cluster without a leader.
+ * Makes an unfit leader transfer leadership. A leader is unfit if it is being drained, its disk is
+ * full, its content engine is down, its event loop stalls or it is unhealthy. It transfers only to
+ * a voter that reports itself fit; if there is none, it stays and reports itself degraded. The same
+ * conditions delay a candidate: it campaigns only if no better node was elected meanwhile, so they
+ * never leave the cluster without a leader.
  *
- * No ping-pong: trouble must last, a lead lasts at least the hold time before it is resigned, and
- * whoever resigned does not lead for a while.
+ * Three rules prevent flapping: the condition must persist, a leader holds office for at least the
+ * hold time before it resigns, and a node that resigned does not lead for a while.
  */
 import type { Ms } from '../base/brand.ts';
 import { campaignDelayReason, unfitReason } from './leader-fitness.ts';
@@ -14,16 +14,16 @@ import type { LeaderState } from './leader-state.ts';
 import type { RaftState } from './state.ts';
 import { bestTarget, startTransfer } from './transfer.ts';
 
-/** Election timeouts without a leader after which a reluctant node asks for votes, too. */
+/** Election timeouts without a leader after which an unfit node campaigns too. */
 const lastResortTimeouts = 2;
 
-/** How long whoever resigned does not lead, unless its hand-over fails. */
+/** How long a node that resigned does not lead, unless its transfer fails. */
 export function resignationPauseMs(core: RaftState): Ms {
   const { holdMs, electionMsMax } = core.options.timing;
   return Math.max(holdMs, 4 * electionMsMax);
 }
 
-/** A reluctant candidate lets others go first. */
+/** Whether this node, being unfit, still lets others campaign first. */
 export function waitsForBetter(core: RaftState): boolean {
   const { lostAtMs } = core.election;
   const patientMs = lastResortTimeouts * core.options.timing.electionMsMax;
@@ -38,7 +38,7 @@ export function stalledMs(core: RaftState): Ms {
   return core.now.monoMs - Math.min(fsync, apply);
 }
 
-/** Why this leader leads although it should not and had the time to hand over; or null. */
+/** Why this leader is unfit although it has had time to transfer leadership, or null. */
 export function degradation(core: RaftState): string | null {
   const { lead } = core;
   if (!lead || lead.leaseDropped) return null;
@@ -56,7 +56,7 @@ export function noteDegraded(core: RaftState): void {
   core.out.facts.push({ type: 'degraded', term: core.hard.term, reason: why });
 }
 
-/** Asked at every tick of a leader that is otherwise well. */
+/** Called on every leader tick that did not end in a step-down. */
 export function maybeResign(core: RaftState, lead: LeaderState): void {
   const why = unfitReason(core);
   if (why === null) {

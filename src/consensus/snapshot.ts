@@ -56,7 +56,7 @@ export function onSnapshotReceived(
     refuse(core, from, 'impossible-term', 'snapshot');
     return;
   }
-  // One at a time: under load the next is here before a large one is installed, and so on for ever.
+  // Install one at a time. Under load, new snapshots could forever preempt a large one.
   if (core.lead || core.broken || core.installing || meta.index <= core.commit) return;
   const ours = core.log.hashAt(meta.index);
   if (ours !== null && core.log.termAt(meta.index) === meta.term && ours !== meta.hash) {
@@ -76,7 +76,7 @@ export function onSnapshotReceived(
   core.matched = Math.max(core.matched, meta.index);
   core.learning.nextMs = core.now.monoMs;
   onConfigurationChanged(core);
-  // A candidate that lacked even the start of the log goes on where it stopped.
+  // A candidate that needed a snapshot to catch up resumes its campaign.
   if (core.state === 'candidate') startPreVote(core, 'snapshot-received');
 }
 
@@ -88,7 +88,7 @@ export function onSnapshotDurable(core: RaftState): void {
   core.applied = Math.max(core.applied, installing.index);
   core.applying = Math.max(core.applying, installing.index);
   core.applySinceMs = null;
-  // The entries that would tell of a take-over were passed over: it may have been just now.
+  // The snapshot skipped the entries that record take-overs, so assume that one just happened.
   core.challenge.lastTakeoverMs = core.now.monoMs;
   core.pendingReads.dirty = true;
 }

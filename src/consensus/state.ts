@@ -1,8 +1,9 @@
 /**
- * The state of one node that the files of this room share, and the few moves that all of them need.
- * Each file owns one rule and changes this state through plain functions; nothing here decides.
+ * The mutable state of one node, shared by all files of this module, and the helpers that they all
+ * need. Each other file owns one rule and changes this state through plain functions.
  *
- * Invariants: `commit` never falls; `applied <= applying <= commit`; `hard.term` never falls.
+ * Invariants: `commit` never decreases; `applied <= applying <= commit`; `hard.term` never
+ * decreases.
  */
 import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
@@ -31,25 +32,25 @@ export interface Election {
   retryAtMs: Ms;
   campaign: Campaign | null;
   round: number;
-  /** First veto of this leaderless episode; it starts the budget of patience. */
+  /** When the first veto of this leaderless period arrived; it starts the rank timeout. */
   firstVetoMs: Ms | null;
   /** When this node last sent a pre-vote. */
   preVoteSentMs: Ms;
-  /** The leader that this leaderless episode began without; null: none was known. */
+  /** The leader whose loss began this leaderless period; null if none was known. */
   lostLeader: PeerId | null;
   /** Since when no leader is known. */
   lostAtMs: Ms;
-  /** The leader that was heard by its own messages, not by the word of a replica. */
+  /** The leader that this node heard directly, not through another replica. */
   heard: PeerId | null;
-  /** When the leader last spoke as far as this node knows, to itself or to whoever told of it. */
+  /** When the leader was last heard, by this node or by the replica that reported it. */
   spokeMs: Ms;
   /** When the last heartbeat of a leader came. */
   beatMs: Ms;
-  /** Real votes and followed terms of this leaderless episode; the more, the longer the pauses. */
+  /** Real votes and adopted terms in this leaderless period; more attempts mean longer pauses. */
   attempts: number;
   /** After its own resignation a node does not lead until then. */
   pausedUntilMs: Ms;
-  /** The latest pre-vote that was won under a leader's consent, with its pledges. */
+  /** The latest pre-vote that was won with a leader's consent, with its advance votes. */
   prepared: Campaign | null;
   /** A restarted node vetoes nobody until a leader has committed. */
   mayVeto: boolean;
@@ -66,7 +67,7 @@ export interface RaftState {
   readonly links: Links;
   readonly promises: PromiseTable;
   now: Now;
-  /** This node's own, in force. */
+  /** This node's current certificate. */
   certificate: Certificate;
   hard: HardState;
   pledge: AdvanceVote | null;
@@ -92,7 +93,7 @@ export interface RaftState {
   leaseMsHeard: Ms;
   rttMs: Ms;
   acting: boolean;
-  /** What was last told of leading although it should not. */
+  /** The reason in the last `degraded` event. */
   degraded: string | null;
   /** When the right to act ends unless the lease is renewed; kept while acting. */
   actingUntilMs: Ms;
@@ -205,9 +206,9 @@ export function certificateOf(
 }
 
 /**
- * The rank as the member record says it, on every node alike; a certificate that was renewed or is
- * about to be counts only for who has no record here. Two measures side by side would let two nodes
- * wait for each other.
+ * The rank from the member record, which is the same on every node. The certificate, which may be
+ * in renewal, counts only for a peer without a record. With two sources of rank, two nodes could
+ * each wait for the other.
  */
 export function rankOfPeer(
   core: RaftState,
@@ -224,14 +225,14 @@ export function pauseMs(core: RaftState): Ms {
 }
 
 /**
- * The same for real votes, whose round trip holds two fsyncs, the candidate's and the voter's;
- * without them slow disks would make candidates overtake each other for ever.
+ * The pause between real votes. Their round trip includes two fsyncs, the candidate's and the
+ * voter's; without that allowance, candidates on slow disks would preempt each other forever.
  */
 export function votePauseMs(core: RaftState): Ms {
   return Math.max(pauseMsMin, core.rttMs + 2 * core.out.fsyncMs);
 }
 
-/** Election timeouts of silence after which a node that elects nobody calls the leader lost. */
+/** Election timeouts of silence after which a non-voter considers the leader lost. */
 const learnerPatience = 3;
 
 export function resetElectionTimer(core: RaftState): void {
@@ -241,20 +242,20 @@ export function resetElectionTimer(core: RaftState): void {
     rttMs: core.rttMs,
     loopLagMs: core.local.loopLagMs,
   };
-  // Who elects nobody hears of the leader less often and has nothing to do about its silence.
+  // A non-voter hears from the leader less often, and cannot replace it anyway.
   const patience = isVoter(core.log.configuration, core.id) ? 1 : learnerPatience;
   core.election.deadlineMs = core.now.monoMs + patience * electionMs(timing, stretch, prng);
   core.election.retryAtMs = Number.POSITIVE_INFINITY;
 }
 
-/** It gave the lead up a while ago, and whoever has had it since is there. */
+/** Whether this node resigned recently and its successor has not been lost for long. */
 function isPaused({ now, election, options }: RaftState): boolean {
   if (now.monoMs >= election.pausedUntilMs) return false;
   const lostForMs = election.lostLeader === null ? 0 : now.monoMs - election.lostAtMs;
   return lostForMs < 2 * options.timing.electionMsMax;
 }
 
-/** Why this node can't lead now whatever happens, or null. */
+/** Why this node cannot lead now under any circumstances, or null. */
 export function cannotLead(core: RaftState): string | null {
   const { certificate } = core;
   if (core.broken) return core.broken;
@@ -272,7 +273,7 @@ export function cannotLead(core: RaftState): string | null {
   return null;
 }
 
-/** This node's place among those that may lead, best first; the lost leader does not count. */
+/** This node's position by rank among the voters that may lead (0 is best), ignoring `without`. */
 export function placeOf(core: RaftState, without: PeerId | null): number {
   const mine = rankOfPeer(core, core.id);
   let place = 0;
@@ -286,12 +287,12 @@ export function placeOf(core: RaftState, without: PeerId | null): number {
   return place;
 }
 
-/** A message that does not count is told, and nothing else comes of it. */
+/** Reports a refused message, which has no other effect. */
 export function refuse(core: RaftState, from: PeerId, code: string, detail: string): void {
   core.out.facts.push({ type: 'refused-message', from, code, detail });
 }
 
-/** The log is damaged or contradicts a leader's: named, and this node stops voting. */
+/** Reports that the log is damaged or contradicts a leader's. This node stops voting. */
 export function declareCorrupt(core: RaftState, detail: string): void {
   core.out.facts.push({ type: 'corruption', detail });
   core.broken = 'corrupt';

@@ -10,7 +10,11 @@ import { abandonOwnReads, parts } from './read-index.ts';
 import { header, type RaftState, send } from './state.ts';
 import { noteLeadershipEnded } from './takeover.ts';
 
-/** Everything but the change of state itself. */
+/**
+ * Discards the leader state; the caller changes the node's state. Pending proposals and reads go
+ * back to their origin, to be sent to the next leader. Their entries stay in the log and may still
+ * commit, so no proposal is reported as failed.
+ */
 export function releaseLeaderState(core: RaftState): void {
   const { lead } = core;
   if (!lead) return;

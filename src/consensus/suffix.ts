@@ -1,8 +1,8 @@
 /**
- * A candidate that was refused for its log fetches what it lacks from the refuser and campaigns
- * again. The answer is dropped if term, role or log changed since the request, and what it brings
- * must still be strictly more up to date in the step that installs it. It acknowledges nothing to
- * anybody: only a leader's append does.
+ * Lets a candidate that was refused for its outdated log fetch the missing suffix from the refuser
+ * and campaign again. The reply is dropped if the term, role or log changed since the request. The
+ * suffix must still be strictly more up to date in the step that installs it. Fetched entries are
+ * not acknowledged; only a leader's appends are.
  */
 import type { LogIndex, PeerId, Term } from '../base/brand.ts';
 import type { Fetch, FetchReply } from '../wire/consensus-message.ts';
@@ -14,7 +14,7 @@ import { acceptEntries } from './follower.ts';
 import { appendBytesMax, appendEntriesMax } from './progress.ts';
 import { header, type RaftState, send } from './state.ts';
 
-/** Largest answer: beyond the usual page it goes on until it is ahead of the asker. */
+/** The largest reply. A reply exceeds the usual page until it is ahead of the requester's log. */
 const suffixBytesMax = 4 * 1024 * 1024;
 
 interface LogEnd {
@@ -43,7 +43,7 @@ export function askSuffix(core: RaftState, from: PeerId, refuser: LogEnd): void 
   });
 }
 
-/** Where the asker's log and ours surely agree: its end, if we hold it, or else its commit. */
+/** An index at which both logs agree: the requester's last if we hold it, else its commit index. */
 function commonPoint(core: RaftState, message: Fetch): LogIndex | null {
   const { log } = core;
   if (log.termAt(message.lastIndex) === message.lastTerm) return message.lastIndex;

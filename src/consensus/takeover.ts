@@ -1,9 +1,11 @@
 /**
- * Take-over by rank. A strictly higher rank that has been able to lead for the hold time asks the
- * leader for its consent, proves by a pre-vote under that consent that it reaches a majority both
- * ways, and is then given the lead by transfer. A take-over that does not last a hold time doubles
- * the cool-down; a leader that lasted ten holds resets it. The cool-down travels in the opening
- * entry of every term, so that each node knows it.
+ * Take-over by rank. A node of strictly higher rank that has been able to lead for the hold time
+ * asks the leader for consent. It then proves with a pre-vote that it reaches a majority in both
+ * directions, and the leader transfers leadership to it.
+ *
+ * A take-over that lasts less than the hold time doubles the cool-down, and a leader that lasts ten
+ * hold times resets it. The opening entry of every term carries the cool-down, so that all nodes
+ * know it.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
@@ -27,17 +29,17 @@ import {
 } from './transfer.ts';
 
 export interface Challenge {
-  /** Since when this node has been fit to lead and behind a leader, without a break. */
+  /** Since when this node has continuously been fit to lead and outranked its leader. */
   steadySinceMs: Ms | null;
   askedMs: Ms;
-  /** This node's latest pre-vote under consent was won, and the leader was told. */
+  /** This node won its latest pre-vote with consent, and notified the leader. */
   won: boolean;
-  /** The consent came unasked: the leader wants to give its lead away. */
+  /** The consent was unsolicited: the leader wants to transfer leadership. */
   invited: boolean;
-  /** The leader that this node last heard or was, and since when, by its own clock. */
+  /** The last known leader (possibly this node), and since when, on this node's clock. */
   current: PeerId | null;
   currentSinceMs: Ms;
-  /** The current lead began by a take-over, as its opening entry says. */
+  /** The current leader came by take-over, according to its opening entry. */
   byTakeover: boolean;
   /** When the last take-over was seen here; null: none. */
   lastTakeoverMs: Ms | null;
@@ -63,8 +65,8 @@ export function createChallenge(options: ConsensusOptions): Challenge {
 }
 
 /**
- * After a restart the log tells whether a take-over ever happened, but not when: it counts as just
- * now, and so does a history that was cut away.
+ * After a restart, the log shows whether a take-over ever happened, but not when. Assume that it
+ * just happened, and assume the same if the history was compacted.
  */
 function recall(challenge: Challenge, options: ConsensusOptions): void {
   const { entries, snapshot } = options.restored;
@@ -87,7 +89,7 @@ export function noteLeader(core: RaftState, leader: PeerId): void {
   challenge.byTakeover = false;
 }
 
-/** The cool-down once the current lead is over. */
+/** The cool-down that applies after the current leader. */
 function cooldownAfter(core: RaftState): Ms {
   const { challenge, now } = core;
   const { holdMs, takeoverCooldownMs } = core.options.timing;
@@ -99,7 +101,7 @@ function cooldownAfter(core: RaftState): Ms {
   return challenge.cooldownMs;
 }
 
-/** What the opening entry of this node's term says. */
+/** The cool-down for the opening entry of this node's term. */
 export function cooldownAtStart(core: RaftState): Ms {
   const cooldownMs = cooldownAfter(core);
   noteLeader(core, core.id);
@@ -114,7 +116,7 @@ export function noteLeadershipEnded(core: RaftState, lead: LeaderState): void {
   core.challenge.ended = { to, reason, waiting };
 }
 
-/** An opening entry is committed: all nodes learn how this lead began and the cool-down. */
+/** Reads from a committed opening entry how the term began, and the cool-down. */
 export function noteOpening(core: RaftState, entry: Entry): void {
   if (entry.kind === 'empty' && entry.data.length > 0)
     readOpening(core.challenge, entry, core.now.monoMs);
@@ -206,9 +208,9 @@ export function onTakeoverReply(core: RaftState, from: PeerId, message: Takeover
 }
 
 /**
- * The leader is about to give the lead to this node: it asks for the votes now. The leader says so
- * with every heartbeat; the answers of far voters and slow disks take longer than the pause between
- * two, so a question stays open and only goes out again to whoever has not granted.
+ * The leader is about to transfer leadership to this node, which now collects advance votes. Every
+ * heartbeat repeats the invitation. Distant voters and slow disks take longer than a heartbeat
+ * interval, so the pre-vote stays open and is resent only to voters that have not granted it.
  */
 export function onInvited(core: RaftState, leader: PeerId): void {
   const { campaign, prepared, preVoteSentMs } = core.election;
@@ -216,7 +218,7 @@ export function onInvited(core: RaftState, leader: PeerId): void {
   const nowMs = core.now.monoMs;
   core.challenge.invited = true;
   const consent = releaseOf(leader, core.hard.term);
-  // Who was reached longer ago may be out of reach now.
+  // Voters that answered an older pre-vote may be unreachable by now.
   const isRecent = (asked: Campaign | null): asked is Campaign =>
     asked?.release?.leader === leader &&
     asked.release.term === consent.term &&
@@ -227,14 +229,14 @@ export function onInvited(core: RaftState, leader: PeerId): void {
   else startPreVote(core, 'transfer', consent);
 }
 
-/** A majority would follow: now the leader may hand over. */
+/** A majority would vote for this node: notify the leader that it can transfer. */
 export function onConsentedPreVoteWon(core: RaftState, consent: Release): void {
   if (core.leader !== consent.leader || core.hard.term !== consent.term) return;
   core.challenge.won = !core.challenge.invited;
   send(core, consent.leader, { type: 'takeover', ...header(core), phase: 'ready' });
 }
 
-/** When the challenger should look again. */
+/** When `driveChallenge` must run next. */
 export function challengeWakeMs(core: RaftState): Ms {
   const { steadySinceMs, askedMs } = core.challenge;
   if (steadySinceMs === null) return Number.POSITIVE_INFINITY;

@@ -17,13 +17,13 @@ export const skippedMsMax = 20;
 export const redialsMax = 2;
 /** Shortest pause between two attempts of the same kind. */
 export const pauseMsMin = 10;
-/** The target of a transfer collects its pledges for at most this long, while writes go on. */
+/** How long a transfer target may collect advance votes, while writes continue. */
 export const prepareMsMax = 1000;
-/** Then proposals wait for it at most this long. */
+/** How long proposals may then wait for the target to catch up. */
 export const transferMsMax = 500;
-/** A target that has asked nobody until then is an older program, and needs a ballot. */
+/** A target that has sent no pre-vote by then runs an older version and needs a full vote. */
 export const askMsMax = 200;
-/** The doubled cool-down of take-overs ends here. */
+/** The upper limit of the take-over cool-down. */
 export const cooldownMsMax = 600_000;
 /** A leader that lasted this many hold times resets the cool-down. */
 export const holdsToReset = 10;
@@ -32,8 +32,8 @@ export const holdsToReset = 10;
 const roundingMs = 1e-6;
 
 /**
- * The range of election timeouts begins where the promises to a silent leader end, and is narrow:
- * two that ask for votes at once settle it between them by rank and id, not by another timeout.
+ * Election timeouts start where the promises to a silent leader expire. The range is narrow because
+ * simultaneous candidates settle by rank and id, not by another timeout.
  */
 export const defaultTiming: Timing = {
   heartbeatMs: 100,

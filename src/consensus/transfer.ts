@@ -1,9 +1,11 @@
 /**
- * Handing the lead over. The leader goes on as ever while the target catches up and collects its
- * pledges (pledge.ts), for at most a second. Then it takes no new proposals until the target's
- * durable log equals its own, at most 500 ms, drops its lease for the rest of the term and tells
- * the target to lead: one round trip. Until then the lead stays if anything fails. If the target
- * does not lead then, this node steps down: the lease never comes back in that term.
+ * Leadership transfer. The leader works normally for up to a second while the target catches up and
+ * collects advance votes (advance-vote.ts). It then stops accepting proposals, for up to 500 ms,
+ * until the target's durable log equals its own. Finally it drops its lease and sends TimeoutNow,
+ * which costs one round trip.
+ *
+ * After any failure before TimeoutNow, the leader stays in office. If the target does not win after
+ * TimeoutNow, the leader steps down, because a dropped lease never returns in that term.
  */
 
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -28,7 +30,7 @@ export function encodeTransfer(to: PeerId | null): Uint8Array {
   return Buffer.from(to ?? '', 'utf8');
 }
 
-/** Why `peer` can't take the lead, or null. */
+/** Why `peer` cannot become leader, or null. */
 function unfit(core: RaftState, lead: LeaderState, peer: PeerId): string | null {
   if (peer === core.id) return 'it leads already';
   if (!core.log.configuration.voters.includes(peer)) return 'it is not a voter';
@@ -45,8 +47,8 @@ function hasJustFailed(core: RaftState, lead: LeaderState, peer: PeerId): boolea
 }
 
 /**
- * Those that can take the lead, as far as is known, best first: by rank, then by how much of the
- * log they hold. Whoever failed to take it a moment ago comes after all others.
+ * The peers that can become leader, best first: by rank, then by log length. Targets of a recently
+ * failed transfer come last.
  */
 function heirs(core: RaftState, lead: LeaderState): PeerId[] {
   const failedOf = (peer: PeerId): number => Number(hasJustFailed(core, lead, peer));
@@ -63,7 +65,7 @@ function heirs(core: RaftState, lead: LeaderState): PeerId[] {
     );
 }
 
-/** The best one for a leader that hands over by itself: it rather waits than tries one again. */
+/** The best target for an automatic transfer, which waits rather than retry a failed target. */
 export function bestTarget(core: RaftState, lead: LeaderState): PeerId | null {
   const [best] = heirs(core, lead);
   return best === undefined || hasJustFailed(core, lead, best) ? null : best;
@@ -95,7 +97,7 @@ export function startTransfer(
   waiting: Origin[],
 ): void {
   const startedMs = core.now.monoMs;
-  // Who takes over by rank has asked by itself, and has its pledges.
+  // A take-over target made the request itself and already has its advance votes.
   const prepared = reason === 'takeover';
   lead.handover = {
     to,
@@ -134,7 +136,7 @@ export function driveTransfer(core: RaftState, lead: LeaderState): void {
   const ready = handover.prepared || isOlder(core, lead, handover);
   if (ready && settled && match >= handover.end) close(core, lead, handover);
   if (ready && handover.closed && match === core.log.lastIndex) {
-    // The order matters: no instant with both the lease and the request out.
+    // The order matters: the lease must be gone before TimeoutNow is sent.
     lead.leaseDropped = true;
     handover.sentMs = nowMs;
     if (handover.reason === 'resign')
@@ -147,8 +149,8 @@ export function driveTransfer(core: RaftState, lead: LeaderState): void {
 }
 
 /**
- * The target asks the voters: it says when a majority would follow. Without one it would only take
- * the lead away from here.
+ * Records that the target is running its pre-vote, so the leader waits for its report of a
+ * majority. Without a majority, the transfer would only depose the leader.
  */
 export function noteAsking(core: RaftState, from: PeerId, consent: Release | null): void {
   const handover = core.lead?.handover;
@@ -156,9 +158,9 @@ export function noteAsking(core: RaftState, from: PeerId, consent: Release | nul
 }
 
 /**
- * The target is a program that knows nothing of pledges: it had the time to ask for them and did
- * not. While it may be bound by a promise to an earlier leader (or, after a restart, to whomever)
- * it can't ask, nor would it lead.
+ * Whether the target runs a version without advance votes: it had time to request them and did not.
+ * That time excludes any period in which a promise to an earlier leader (or an anonymous one after
+ * a restart) may bind it, since it could neither campaign nor lead then.
  */
 function isOlder(core: RaftState, lead: LeaderState, { asks, startedMs, to }: Transfer): boolean {
   const nowMs = core.now.monoMs;
@@ -167,7 +169,7 @@ function isOlder(core: RaftState, lead: LeaderState, { asks, startedMs, to }: Tr
   return !asks && nowMs >= Math.max(startedMs, freeAtMs) + askMsMax && !unfit(core, lead, to);
 }
 
-/** Proposals wait from here on; the last entries leave without waiting for company. */
+/** Stops accepting proposals, and sends the last entries without a batching delay. */
 function close(core: RaftState, lead: LeaderState, handover: Transfer): void {
   if (handover.closed) return;
   lead.dirty = true;
@@ -175,13 +177,13 @@ function close(core: RaftState, lead: LeaderState, handover: Transfer): void {
   handover.untilMs = core.now.monoMs + transferMsMax;
 }
 
-/** The target has collected its pledges. */
+/** The target has collected its advance votes. */
 export function onPrepared(core: RaftState, lead: LeaderState, handover: Transfer): void {
   handover.prepared = true;
   driveTransfer(core, lead);
 }
 
-/** What a hand-over was begun for is asked for again at every step until the request leaves. */
+/** Why the reason for the transfer no longer holds, or null. Checked until TimeoutNow is sent. */
 function whyOver(core: RaftState, lead: LeaderState, { reason, to }: Transfer): string | null {
   const { draining, paused } = core.local;
   if (reason === 'drain') return draining ? null : 'undrained';
@@ -195,7 +197,7 @@ function isSteady(core: RaftState, lead: LeaderState, peer: PeerId): boolean {
   return since !== null && core.now.monoMs - since >= core.options.timing.holdMs;
 }
 
-/** The lead stays here, lease intact; what waited is taken again. */
+/** Aborts the transfer. The leader keeps its lease and resumes the waiting proposals. */
 function cancel(core: RaftState, lead: LeaderState, handover: Transfer, result: string): void {
   lead.handover = null;
   const { to, prepared, closed } = handover;
@@ -215,7 +217,7 @@ export function reportTakeover(core: RaftState, to: PeerId, result: string): voi
   core.out.facts.push({ type: 'takeover', from: core.id, to, result });
 }
 
-/** When the hand-over needs attention by time alone. */
+/** When the transfer's next timeout is due. */
 export function transferWakeMs(core: RaftState, lead: LeaderState): Ms {
   const { handover } = lead;
   if (!handover) return Number.POSITIVE_INFINITY;
@@ -230,7 +232,7 @@ export function onTimeoutNow(core: RaftState, from: PeerId, message: Message): v
   startVote(core, releaseOf(from, message.term));
 }
 
-/** fsync or apply stands still: resign, unless no other voter reports itself better. */
+/** Resigns because fsync or apply has stalled, provided that another voter is not stalled. */
 export function resignStalled(core: RaftState, lead: LeaderState): void {
   if (lead.handover || lead.leaseDropped) return;
   const better = heirs(core, lead).filter((peer) => lead.progress.get(peer)?.stalled === false);
@@ -248,7 +250,7 @@ export function resignStalled(core: RaftState, lead: LeaderState): void {
   stepDown(core, 'stalled');
 }
 
-/** The lead ended while a hand-over was under way: who waits learns how it ended. */
+/** A transfer that was in progress at step-down. Its requesters still wait for the outcome. */
 export interface EndedTransfer {
   readonly to: PeerId;
   readonly reason: Transfer['reason'];

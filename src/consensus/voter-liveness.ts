@@ -1,4 +1,4 @@
-/** On whom a decision can rest if somebody else stops: by what the leader hears of them now. */
+/** Determines which voters could form a quorum if one peer stopped, from the leader's view. */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Status } from './api.ts';
 import { isMember } from './quorum.ts';
@@ -7,7 +7,7 @@ import { promiseLengthMs } from './timing.ts';
 /** Entries that a peer may lack and still count as caught up. */
 export const behindMax = 1024;
 
-/** With any of these a voter acknowledges and grants nothing, by its own word. */
+/** A voter that reports one of these reasons acknowledges no entries and grants no votes. */
 const voteless: ReadonlySet<string> = new Set([
   'corrupt',
   'identity-clash',
@@ -15,23 +15,23 @@ const voteless: ReadonlySet<string> = new Set([
   'store-not-writable',
 ]);
 
-/** By this word of its own a voter takes part in no decision, although it answers heartbeats. */
+/** Whether this reported reason keeps a voter out of every quorum, though it answers heartbeats. */
 export const isVoteless = (word: string | null): boolean => word !== null && voteless.has(word);
 
-/** How the votes would stand without `peer`, as `whyUnsafe` (src/replication/plan/safety.ts) judges them. */
+/** The quorum without `peer`; the input of `whyUnsafe` (src/replication/plan/safety.ts). */
 export interface QuorumWithout {
   readonly peer: PeerId;
   readonly isMember: boolean;
   readonly leads: boolean;
   readonly voters: readonly PeerId[];
   readonly outgoing: readonly PeerId[] | null;
-  /** Heard, caught up, and free to vote; the leader among them. */
+  /** Peers that are responsive, caught up and free to vote, including the leader. */
   readonly sound: ReadonlySet<PeerId>;
-  /** How many others among them could take the lead now. */
+  /** How many of them, besides the leader and `peer`, could become leader now. */
   readonly heirs: number;
 }
 
-/** By the status of the leader, `self`. */
+/** Computes the quorum without `peer` from the status of the leader, `self`. */
 export function quorumWithout(
   peer: PeerId,
   {

@@ -1,18 +1,19 @@
 /**
- * The automatic voter rule, as one pure function: who should vote next, given who is eligible, who
- * is heard and who has caught up. One change at a time. The set never shrinks by itself, the leader
- * is never displaced, at most one witness votes and no rank displaces it. Beside the leader a voter
- * that may lead stays, even a dead one: without any, the leader's loss would be the end.
+ * The automatic voter rule: a pure function that picks the next voter set from the members that are
+ * eligible, responsive and caught up. It makes one change at a time. The set never shrinks by
+ * itself, and the leader is never displaced. At most one witness votes, and no rank displaces it.
+ * Besides the leader, one voter that may lead always stays, even a dead one; without it the cluster
+ * could not recover from losing the leader.
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Certificate } from '../wire/member.ts';
 
 export interface Candidate {
-  /** Heard, and taking part in decisions, within the grace time. */
+  /** Responsive and able to vote within the grace period. */
   readonly alive: boolean;
   /** A standby that may be promoted now: its durable log is near enough. */
   readonly ready: boolean;
-  /** Heard, caught up and able to lead without a break for the hold time. */
+  /** Continuously responsive, caught up and able to lead for the hold time. */
   readonly steady: boolean;
 }
 
@@ -44,8 +45,9 @@ export function eligibleOf(members: readonly Certificate[]): number {
 }
 
 /**
- * Four voters may lose one, as three may, and the fourth is of more use as a standby: it takes the
- * place of the first that is lost, before a second one is. Two are the way from one to three.
+ * Four voters tolerate one failure, as three do. The fourth is more useful as a standby, which
+ * replaces the first failed voter before a second fails. Two are allowed as the step from one to
+ * three.
  */
 const isOneTooMany = (voters: number): boolean => voters > 2 && voters % 2 === 0;
 
@@ -63,7 +65,7 @@ export function nextVoters(question: VoterQuestion): VoterChange | null {
     .filter((member) => member.votes && !voters.includes(member.peerId))
     .filter((member) => stateOf(member.peerId).alive && stateOf(member.peerId).ready)
     .sort(better);
-  // Every change brings one in, and mostly there is none.
+  // Every change promotes a standby, and usually there is none.
   if (standbys.length === 0) return null;
   const byId = new Map(members.map((member) => [member.peerId, member]));
   const inSet = voters.flatMap((peer) => byId.get(peer) ?? []).sort(better);
@@ -90,7 +92,7 @@ function grow(
     chosen.push(peerId);
   }
   if (isOneTooMany(voters.length + chosen.length)) chosen.pop();
-  // A witness beside a leader alone would only be one more machine that must not fail.
+  // With only a leader and a witness, the witness is just one more machine that must not fail.
   if (voters.length + chosen.length === 2 && witness) return null;
   return chosen.length > 0 ? { voters: [...voters, ...chosen], reason: 'grow' } : null;
 }
@@ -100,7 +102,7 @@ type StateOf = VoterQuestion['stateOf'];
 const swap = (voters: readonly PeerId[], out: PeerId, into: PeerId): PeerId[] =>
   voters.map((peer) => (peer === out ? into : peer));
 
-/** Voters that may lead once the leader does not. */
+/** The number of voters besides the leader that may lead. */
 const heirsIn = (voters: readonly Certificate[], leader: PeerId): number =>
   voters.filter(({ peerId, leads }) => leads && peerId !== leader).length;
 
@@ -138,14 +140,14 @@ function displace(
 }
 
 /**
- * The voters once `peer` stops being one. Another goes too where the table asks for fewer, or where
- * an even number would stay because no standby can come in: a dead one first, then the lowest. The
- * question's members are those of afterwards.
+ * The voters after `peer` is removed. Another voter is removed too if `votersFor` allows fewer, or
+ * if the number would be even and no standby can be promoted: a dead voter first, otherwise the
+ * lowest. `question.members` are the members after the change.
  */
 export function votersWithout(question: VoterQuestion, peer: PeerId): PeerId[] {
   const { members, voters, leader, stateOf } = question;
   const left = voters.filter((voter) => voter !== peer);
-  // An even number that a person chose stays when somebody goes who has no vote.
+  // An even number that an operator chose is kept when a non-voter leaves.
   const spare = left.length < voters.length && isOneTooMany(left.length);
   const grows = spare && nextVoters({ ...question, voters: left })?.reason === 'grow';
   const target = Math.max(1, votersFor(eligibleOf(members)));
@@ -157,13 +159,13 @@ export function votersWithout(question: VoterQuestion, peer: PeerId): PeerId[] {
     .sort(better);
   while (left.length > most) {
     const isOnlyHeir = ({ leads }: Certificate) => leads && heirsIn(others, leader) === 1;
-    // Where none is dead this is -1, and that is the last one: the lowest.
+    // If no voter is dead this is -1, which selects the last and lowest.
     const worst = others.findLastIndex((one) => !stateOf(one.peerId).alive && !isOnlyHeir(one));
     const [out] = others.splice(worst, 1);
     if (!out) break;
     left.splice(left.indexOf(out.peerId), 1);
   }
-  // Beside a leader alone a witness has no vote, as where the set grows.
+  // As in `grow`, a witness does not vote if the leader is the only other voter.
   const [last] = others;
   const isPair = left.length === 2 && left.length < voters.length && last?.role === 'witness';
   if (!isPair || nextVoters({ ...question, voters: left })?.reason === 'grow') return left;

@@ -1,9 +1,8 @@
 /**
- * Answering vote requests. What counts is the candidate's certificate and log, this node's promises
- * and, for a pre-vote only, its rank; never its own idea of the configuration, because a promoted
- * standby may not have heard of its promotion yet.
- *
- * A real vote that is refused because of a promise changes nothing here, not even the term.
+ * Answers pre-vote and vote requests. The decision depends on the candidate's certificate and log,
+ * on this node's promises and, in a pre-vote only, on rank. It never depends on this node's view of
+ * the configuration, because a promoted standby may not know of its promotion yet. A real vote that
+ * is refused because of a promise changes nothing here, not even the term.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { PreVote, Release, Vote, VoteCode } from '../wire/consensus-message.ts';
@@ -19,7 +18,7 @@ import { noteAsking } from './transfer.ts';
 /** Candidates that may wait for a corrected answer; there are at most 7 voters in each half. */
 const earlyMax = 16;
 
-/** Rights and bonds, which come before any question of term or log. */
+/** Checks rights, lease and promises, which take precedence over term and log. */
 function bound(
   core: RaftState,
   from: PeerId,
@@ -34,8 +33,8 @@ function bound(
   const { monoMs } = core.now;
   const own = release && release.leader === core.id && release.term === core.hard.term;
   if (core.lead && leaseValid(core, core.now)) {
-    // A consent goes to whoever asked for it, the vote only to the target of our own transfer;
-    // by then the lease is dropped anyhow.
+    // A pre-vote with our own consent is granted. A real vote is granted only to the target of our
+    // transfer, and by then the lease is dropped anyway.
     if (!own || kind === 'vote') return 'leader';
   }
   for (const promise of core.promises.running(from, release, monoMs)) {
@@ -63,8 +62,8 @@ function reply(core: RaftState, to: PeerId, asked: PreVote | Vote, verdict: Verd
     lastIndex: core.log.lastIndex,
     cannotLead: cannotLead(core) ?? unfitReason(core),
   };
-  // What a reply says of term and vote must be durable first; a pre-vote changes neither, unless
-  // the leader consents: then the vote is given along with the answer.
+  // The term and vote in a reply must be durable first. A pre-vote changes neither, unless the
+  // leader consents: then the reply carries an advance vote.
   if (asked.type === 'pre-vote') {
     const answer = { type: 'pre-vote-reply', ...body, round: asked.round } as const;
     // Only the leader of this very term can vouch for the target's log.
@@ -75,7 +74,7 @@ function reply(core: RaftState, to: PeerId, asked: PreVote | Vote, verdict: Verd
   } else core.out.sendAfter(core.out.hardStateJob, to, { type: 'vote-reply', ...body });
 }
 
-/** A higher rank asks first; an equal one only while it asks already and has the better id. */
+/** A higher rank vetoes. An equal rank vetoes only if it is pre-voting and has the lower id. */
 function vetoes(core: RaftState, from: PeerId, candidateRank: number): boolean {
   if (!core.election.mayVeto || cannotLead(core) || unfitReason(core) || core.lead) return false;
   const rank = rankOfPeer(core, core.id);
@@ -98,17 +97,17 @@ export function onPreVote(
     core.early.set(from, { message, shown });
 }
 
-/** The link to somebody whom this node promised has closed; it may not count as gone yet. */
+/** Whether the link to a leader that holds our promise has closed, even if it is not yet gone. */
 function isLinkClosing(core: RaftState): boolean {
   return core.promises.list.some(({ leader }) => leader && core.links.get(leader)?.open === false);
 }
 
 /**
- * A link's fate became known. Whoever asked a moment too early, while this node's own link to the
- * leader had closed and was being redialled, need not ask again: its answer is corrected.
+ * Called when a link changes. A candidate that was refused while this node was still redialling the
+ * leader gets a corrected answer, and need not ask again.
  */
 export function answerEarly(core: RaftState, change: LinkChange): void {
-  // The leader may be alive after all: whoever asked asks again by itself.
+  // The leader may be alive after all; the candidates will retry on their own.
   if (change === 'opened') core.early.clear();
   for (const [from, { message, shown }] of core.early) {
     if (bound(core, from, shown, message.consent, 'pre-vote') === 'promise') continue;
@@ -145,7 +144,7 @@ function decidePreVote(
   if (message.term < core.hard.term) return 'stale-term';
   const taken = core.hard.vote === null ? core.leader !== null : core.hard.vote !== from;
   if (message.term === core.hard.term && taken) return 'stale-term';
-  // Under consent only reach is asked: the transfer itself waits until the logs are equal.
+  // With consent, only reachability matters: the transfer waits until the logs are equal.
   if (message.consent) return 'granted';
   if (!core.log.covers(message.lastTerm, message.lastIndex)) return 'log';
   if (vetoes(core, from, rankOfPeer(core, from, shown))) return 'veto';
@@ -173,7 +172,7 @@ export function onVote(
   reply(core, from, message, { code, promiseMs });
 }
 
-/** Whoever gave its vote waits a full timeout before it asks for itself. */
+/** After granting its vote, a node waits a full timeout before it campaigns. */
 function grantedUntilMs(core: RaftState): Ms {
   return Math.max(core.election.deadlineMs, core.now.monoMs + core.options.timing.electionMsMin);
 }
@@ -181,7 +180,7 @@ function grantedUntilMs(core: RaftState): Ms {
 function decideVote(core: RaftState, from: PeerId, message: Vote): VoteCode {
   if (message.term < core.hard.term) return 'stale-term';
   if (core.hard.vote !== null && core.hard.vote !== from) return 'voted';
-  // A pledge was asked for by the leader of this term: it has one.
+  // An advance vote implies that this term has a leader, which consented to it.
   if (core.lead || core.leader || core.pledge) return 'voted';
   if (!core.log.covers(message.lastTerm, message.lastIndex)) return 'log';
   return 'granted';

@@ -1,7 +1,7 @@
 /**
- * What people do with certificates, by the steps of the agent: another authority, the end of former
- * ones, another role for a member, a key that counts for nothing any more. One at a time; each goes
- * on until it is done.
+ * Simulates an operator's certificate tasks, with the same steps as the agent: rotating the CA key,
+ * retiring former keys, changing a member's role and revoking a key. Tasks run one at a time, each
+ * until it is done.
  */
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
@@ -21,7 +21,7 @@ export interface AuthorityActs {
   /** null: nothing is under way. */
   underWay(): string | null;
   rotate(): void;
-  /** Ends former authorities; `force`: also while somebody has no certificate of the new one. */
+  /** Retires former CA keys; with `force`, even if a member has no certificate from the new key. */
   retire(force: boolean): void;
   setRole(node: SimNode, role: Role): void;
   revoke(node: SimNode): void;
@@ -69,7 +69,7 @@ export function createAuthorityActs(
     else run(by);
   }
 
-  /** Until it is applied; whoever will not lead any more gives the lead away before. */
+  /** Retries until applied. A leader that loses the right to lead transfers leadership first. */
   function record(next: Certificate, done: () => void): void {
     if (!next.leads && world.node(next.peerId)?.leads()) operator.transfer(null);
     operator.change({ type: 'role', member: next }, tries, (applied) => {
@@ -131,7 +131,7 @@ export function createAuthorityActs(
       if (whyNotRole(members, node.id, next) !== null) return;
       begin(`${node.id} becomes a ${role}`);
       nodes.checks.onGiven(next);
-      // Rights are given after the certificate says so, and taken before it does.
+      // Rights are granted after the certificate has them, and removed before it loses them.
       if (next.votes && !member.votes) certify(next, 2, () => record(next, end));
       else record(next, () => certify(next, 2, end));
     },

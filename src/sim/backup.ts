@@ -1,6 +1,6 @@
 /**
- * A backup as the agent makes one of a running node: what the node has applied, after it asked a
- * leader up to where everything is acknowledged; without a leader, what it has.
+ * Takes a backup of a running node as the agent does: the node's applied state after a linearizable
+ * read, or its current state if there is no leader.
  */
 
 import { requestMs } from './client-checks.ts';
@@ -20,7 +20,7 @@ function pastOf(world: World, { meta }: Snapshot): Past {
   return { history: () => history, acknowledged: () => meta.index };
 }
 
-/** `done` hears null where the node ended meanwhile, or its log moved on. */
+/** `done` gets null if the node exited meanwhile, or its log was compacted past that point. */
 export function takeBackup(
   world: World,
   node: SimNode,

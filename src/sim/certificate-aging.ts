@@ -1,7 +1,7 @@
 /**
- * The last act of some seeds: years pass in seconds. Certificates run out and are renewed, another
- * authority follows and former ones end, roles change and a key is revoked, while it burns; then
- * everybody must be heard by everybody again.
+ * A final phase of some seeds, in which years pass in seconds. While faults are injected,
+ * certificates expire and are renewed, CA keys are rotated and retired, roles change and a key is
+ * revoked. Afterwards all members must accept each other again.
  */
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';

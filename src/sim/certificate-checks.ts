@@ -1,8 +1,8 @@
 /**
- * Who is heard, and as what. It is judged by everything that was ever signed, without a thought of
- * which certificate is the newest: nobody counts as something that no authority made of it, or with
- * nothing but certificates whose time or authority is over; and who learned from its log that a key
- * was revoked, or certified in another role, goes by that.
+ * Checks which peers a node accepts, and with which rights. It compares with everything that was
+ * ever signed, regardless of which certificate is newest. No peer may have rights that no CA key
+ * granted, or be accepted when all its certificates are expired or from retired keys. A node whose
+ * log has shown it a revocation or a role change must honour it.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Statement } from '../node/trust/rules/authority-log.ts';
@@ -15,7 +15,7 @@ import { read } from './node-credentials.ts';
 /** What a node knows from its log. */
 export interface LogStatement {
   readonly revoked: ReadonlySet<PeerId>;
-  /** Authorities that were retired. */
+  /** CA keys that were retired. */
   readonly retired: ReadonlySet<string>;
   /** Where the rights of a member were changed last. */
   readonly generations: ReadonlyMap<PeerId, number>;
@@ -24,9 +24,9 @@ export interface LogStatement {
 export interface CertificateChecks {
   /** A person gives these rights; every certificate must repeat rights that were given. */
   onGiven(member: Certificate): void;
-  /** An authority signed this. */
+  /** Records that a CA key signed this text. */
   onSigned(text: string): void;
-  /** `to` hears `from` and takes it for `certificate`. */
+  /** `to` accepts a message from `from` with the rights of `certificate`. */
   onHeard(what: {
     readonly to: PeerId;
     readonly from: PeerId;

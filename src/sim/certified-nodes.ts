@@ -1,7 +1,7 @@
 /**
- * Certificates in a simulated cluster: nodes show them when they meet, look into their log for what
- * it says of them, and get the next one in time, as the agent does. Time flies: a certificate lasts
- * for some seconds, so that all of it happens in one seed.
+ * Certificates in a simulated cluster. As in the agent, nodes present them when they connect, scan
+ * their log for changes and renew them in time. A certificate lasts only seconds here, so that its
+ * whole life cycle fits into one seed.
  */
 import { present } from '../base/assert.ts';
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -24,9 +24,9 @@ export interface CertifiedNodes {
   credentialsOf(node: SimNode): NodeCredentials;
   /** By this node's clock, in days that fly. */
   wallMs(node: SimNode): Ms;
-  /** Runs and has the secret of the newest authority. */
+  /** The running nodes that hold the newest CA secret key. */
   signers(): SimNode[];
-  /** Why somebody is not heard, or not certified as it is recorded; null: all are. */
+  /** Why some node is refused, or its certificate differs from its record; null if none is. */
   unrest(): string | null;
 }
 
@@ -44,7 +44,7 @@ interface Holder {
   readonly credentials: NodeCredentials;
   readonly greeted: Map<PeerId, Ms>;
   startedMs: Ms;
-  /** The log was looked through up to here. */
+  /** The log has been scanned up to this index. */
   lookedTo: number;
   word: LogStatement;
 }
@@ -90,7 +90,7 @@ export function createCertifiedNodes(
     holder.startedMs = node.startedMs();
     holder.credentials.restart();
     holder.greeted.clear();
-    // Not 0: a power cut may leave an empty catalog, and what it said before counts no more.
+    // Not 0: a power cut may leave an empty catalog, which invalidates the earlier scan.
     holder.lookedTo = -1;
     follow(node, holder);
     return holder;
@@ -105,7 +105,7 @@ export function createCertifiedNodes(
     if (holder.credentials.follow(said)) certified(node, holder.credentials);
   }
 
-  /** The node goes by another certificate, and shows it to whoever is linked. */
+  /** The node adopts a new certificate and presents it to its linked peers. */
   function certified(node: SimNode, credentials: NodeCredentials): void {
     node.certificate = credentials.own().member;
     node.post({ type: 'certified', certificate: node.certificate });
@@ -143,8 +143,8 @@ export function createCertifiedNodes(
     world.nodes.filter((node) => node.state() === 'running' && holderOf(node).credentials.signer());
 
   /**
-   * Who signs the next certificate: a master its own, unless it was away while the authority
-   * changed; then others know better.
+   * The node that signs the next certificate. A master signs its own, unless it missed a CA
+   * rotation while it was down.
    */
   function certifierOf(node: SimNode, credentials: NodeCredentials): SimNode | null {
     const others = signers().filter((other) => linked(node, other));

@@ -1,7 +1,9 @@
 /**
- * What clients may rely on: every request ends once; an acknowledgement is sent after this node's
- * own catalog applied the entry and carries its result; a write takes effect between its start and
- * its answer; a linearizable read sees every write that was acknowledged before it began.
+ * Checks the guarantees to clients:
+ * - Every request ends exactly once.
+ * - A node acknowledges a write only after its own catalog has applied it, and returns that result.
+ * - A write takes effect between its start and its answer.
+ * - A linearizable read sees every write that was acknowledged before it began.
  */
 import type { LogIndex, Ms } from '../base/brand.ts';
 import type { Outcome, ReadOutcome } from '../consensus/api.ts';
@@ -50,7 +52,7 @@ export interface ClientCheckDeps {
 export const requestMs: Ms = 2000;
 const outcomeMsMax: Ms = requestMs * 1.06 + 500;
 
-/** Of so many reads one is looked up in a real catalog. */
+/** One read in this many is checked against a real catalog. */
 const readsPerLook = 31;
 
 export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
@@ -99,7 +101,7 @@ export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
       fail('answer', `${node.id} answers entry ${index} otherwise than its catalog did`);
     if (kind === 'propose' && decodeResult(result).index <= floor)
       fail('real-time', `a write that began after ${floor} took effect at or before it`);
-    // Whoever asked may not have heard of the term yet in which it was committed.
+    // The requesting node may not know yet of the term in which the entry was committed.
     log.onAcknowledged(index, Math.max(node.term(), outcome.term));
     acknowledged += 1;
   }

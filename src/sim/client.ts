@@ -1,7 +1,7 @@
 /**
- * A client of the cluster: one session whose sequences it repeats, on whatever node answers, until
- * they are acknowledged. It writes registers, blindly or by compare-and-set, changes policies of
- * pins, and reads through any node.
+ * A simulated client with one session. It retries each sequence on any node that answers until it
+ * is acknowledged. It writes registers, unconditionally or by compare-and-set, changes pin
+ * policies, and reads through any node.
  */
 import type { Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';

@@ -1,6 +1,6 @@
 /**
- * The simulator as a command: which seeds or tables to run, what to print, which exit code. The
- * same for the script of the repository and for `bellwether sim`. Output for people goes line by
+ * The simulator's command line: which seeds or tables to run, the output and the exit code. The
+ * repository's script and `bellwether sim` both use it. Human-readable output is printed line by
  * line; `--json` prints one object at the end.
  */
 import { parseArgs } from 'node:util';
@@ -14,7 +14,7 @@ import { runScenarios } from './scenarios/scenarios.ts';
 
 export interface SimulatorDeps {
   readonly print: (line: string) => void;
-  /** Wall time, to tell the speed; a seed itself never sees it. */
+  /** Wall time, used only to report the speed; a seed never sees it. */
   readonly nowMs: () => Ms;
   /** How long this process has worked: `--minutes` are as many seeds on a busy machine. */
   readonly workedMs: () => Ms;

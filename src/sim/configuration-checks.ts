@@ -1,9 +1,8 @@
 /**
- * Changes of the configuration. Nobody votes whose record says that it may not. While the cluster
- * is paused only a person changes voters, and who has left or was forgotten is a member again only
- * when it was asked to join anew. A joint configuration may be left only when it is committed: when
- * its entry is durable on a majority of the new voters and on a majority of the old ones. The disks
- * of the simulation are open to us, so that is looked up and not believed.
+ * Checks configuration changes. No node votes if its record forbids it. While the cluster is
+ * paused, only an operator changes voters. A node that left or was forgotten becomes a member again
+ * only by rejoining. A joint configuration may be left only once its entry is durable on a majority
+ * of both the new and the old voters; the check reads the simulated disks to verify that.
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Configuration, PersistJob } from '../consensus/api.ts';
@@ -59,7 +58,7 @@ export function createConfigurationChecks(deps: ConfigurationCheckDeps): Configu
         fail('forgotten-back', `${peerId} is a member again and did not join anew`);
   }
 
-  /** Whoever has come over to another epoch acknowledged what it had written in this one. */
+  /** A node that has moved to another epoch still counts for what it wrote in this one. */
   function held(peer: PeerId, { index, hash }: Known): boolean {
     const log = logs.get(peer) ?? [];
     return log.some((written) => written.index === index && written.hash === hash);
@@ -76,7 +75,7 @@ export function createConfigurationChecks(deps: ConfigurationCheckDeps): Configu
   function checkLeft(node: SimNode, joint: Known): void {
     const { voters, outgoing } = joint.configuration;
     changes += 1;
-    // One that came in a snapshot has no hash to look for; a snapshot holds only what is committed.
+    // An entry from a snapshot has no hash to search for, and a snapshot is always committed.
     if (joint.hash === '') return;
     if (majorityHolds(voters, joint) && majorityHolds(outgoing ?? voters, joint)) return;
     fail('joint-left-early', `${node.id} leaves the joint configuration of entry ${joint.index}`);

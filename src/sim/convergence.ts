@@ -1,7 +1,6 @@
 /**
- * What a cluster without trouble must come to: one leader of the highest rank that may lead, every
- * member of its configuration that runs with the same log applied, no pause, and catalogs that hold
- * what the oracle expects.
+ * Checks that a cluster without faults has converged: one leader of the highest rank that may lead,
+ * the same log applied on every running member, no pause, and catalogs that match the oracle.
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Status } from '../consensus/api.ts';

@@ -1,8 +1,9 @@
 /**
- * The tables of cut links: every shape of directed paths between a few nodes, with every placement
- * of the highest rank and of the longest log. Where some electable node reaches a majority both
- * ways, a leader must appear and stay. For 3 and 4 nodes all shapes with names (the highest rank is
- * always node 0, which loses nothing); for 5 nodes one shape of each class, with all placements.
+ * The cut tables: every directed graph of links between a few nodes, with every placement of the
+ * highest rank and the longest log. If some electable node reaches a majority in both directions, a
+ * leader must be elected and stay. For 3 and 4 nodes the table has all labelled graphs, with node 0
+ * as the highest rank (without loss of generality). For 5 nodes it has one graph per isomorphism
+ * class, with all placements.
  */
 import type { Ms } from '../base/brand.ts';
 import { createPrng, type Prng } from '../base/prng.ts';
@@ -62,7 +63,7 @@ function cut(world: World, { nodes, shape }: CutCase): void {
       if (from !== to && !hasPath(shape, nodes, from, to)) world.network.setCut(from, to, true);
 }
 
-/** Whoever may act now, with its term; null without one. */
+/** The node that may act now, with its term; null if there is none. */
 function actingNow(world: World): string | null {
   for (const node of world.nodes) {
     const right = node.core()?.mayAct(node.now()) ?? null;

@@ -1,6 +1,7 @@
 /**
- * The agent's failure detectors on simulated machines, for directed scenarios: they hear what their
- * node hears, probe each other over its connections, and say whom they take for dead.
+ * Runs the agent's failure detector on simulated machines, for directed scenarios. Each detector
+ * sees its node's traffic, probes over its connections, and reports the peers that it considers
+ * failed.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { createPrng } from '../base/prng.ts';
@@ -37,7 +38,7 @@ export function createDetectors(world: World): readonly Blame[] {
   const nowMs = (node: SimNode): Ms => node.now().monoMs;
   const linked = (a: SimNode, b: SimNode): boolean => network.connected(a.number, b.number);
 
-  /** Runs at once, or as soon as the process turns again. */
+  /** Runs immediately, or as soon as the process resumes. */
   function arrive(watcher: Watcher, run: () => void): void {
     watcher.waiting.push(run);
     turn(watcher);

@@ -1,7 +1,7 @@
 /**
- * Shapes of directed links between n nodes. A shape is a bit mask over ordered pairs; two shapes
- * that differ only in the names of nodes are the same up to isomorphism, and only the smallest mask
- * of each class is kept where the table would be too large otherwise.
+ * Directed graphs of links between n nodes. A shape is a bit mask over ordered pairs. Shapes that
+ * differ only in node names are isomorphic; where a table would be too large, only the smallest
+ * mask of each class is kept.
  */
 import { assert } from '../base/assert.ts';
 
@@ -56,7 +56,7 @@ export function allShapes(nodes: number): Shape[] {
   return Array.from({ length: 2 ** (nodes * (nodes - 1)) }, (_, shape) => shape);
 }
 
-/** Whether `node` and enough others hear each other to be a majority. */
+/** Whether `node` has links in both directions to enough others to form a majority. */
 export function reachesMajority(shape: Shape, nodes: number, node: number): boolean {
   let both = 1;
   for (let other = 0; other < nodes; other++)
@@ -65,7 +65,7 @@ export function reachesMajority(shape: Shape, nodes: number, node: number): bool
   return both * 2 > nodes;
 }
 
-/** As people draw it: who hears whom. */
+/** A readable list of the shape's cut links. */
 export function describeShape(shape: Shape, nodes: number): string {
   const cuts: string[] = [];
   for (let from = 0; from < nodes; from++)

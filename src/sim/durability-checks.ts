@@ -1,7 +1,7 @@
 /**
- * Nothing that another node relies on leaves before it is durable: a vote, an acknowledged entry,
- * the length of an acknowledged lease. And what is executed of orders never goes back: not below
- * the highest fence that this machine ever saw, whatever was lost in a crash.
+ * Checks that a node sends nothing that others rely on before it is durable: a vote, an
+ * acknowledged entry, or the length of an acknowledged lease. It also checks that a machine never
+ * executes an order below the highest fence it ever had, whatever a crash lost.
  */
 import type { PeerId, Term } from '../base/brand.ts';
 import type { HardState, PersistJob } from '../consensus/api.ts';

@@ -1,6 +1,6 @@
 /**
- * What entries say, by their bytes: all nodes hold the same ones, so whoever looks at them need not
- * decode them again, or at all where a client of the simulation wrote them.
+ * Caches decoded entries by their bytes. All nodes share the same bytes, so an entry is decoded at
+ * most once, and not at all if a simulated client wrote it.
  */
 import { decodeEnvelope, type Envelope, encodeEnvelope } from '../wire/command.ts';
 import { type Configuration, decodeConfiguration } from '../wire/configuration.ts';

@@ -1,7 +1,7 @@
 /**
- * The checks of one epoch. Two epochs share nothing but what the later one began with: each has a
- * history of its own, leaders of its own and clients of its own, so whatever passes from one to the
- * other contradicts one of them.
+ * The checks of one epoch. Two epochs share only the state that the later one started from. Each
+ * has its own history, leaders and clients, so anything that leaks from one to the other fails a
+ * check.
  */
 import type { ClusterId, EpochId } from '../base/brand.ts';
 import { type ClientChecks, createClientChecks } from './client-checks.ts';

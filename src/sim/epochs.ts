@@ -1,8 +1,7 @@
 /**
- * The epochs of a simulated cluster: the first one, messages of one that nobody is in, and those
- * that begin with what there was, as the agent makes them: by force on a stopped node's folder,
- * where everything in the old log is applied, whether or not a majority ever had it; and from a
- * backup.
+ * The epochs of a simulated cluster: the first one, messages from a foreign one, and new epochs
+ * that start from existing state as in the agent. A forced epoch starts from a stopped node's
+ * folder and applies its whole log, committed or not. A restored one starts from a backup.
  */
 import { assert } from '../base/assert.ts';
 import type { Prng } from '../base/prng.ts';

@@ -1,7 +1,7 @@
 /**
- * Virtual time: a heap of callbacks ordered by (instant, order of scheduling). Two events of one
- * instant run in the order they were scheduled, so that a seed always takes the same course.
- * "True time" of a simulation is the time of this queue; nodes see it only through their clocks.
+ * Virtual time: a heap of callbacks ordered by instant, then by order of scheduling, so that a seed
+ * always runs the same way. This queue's time is the simulation's "true time"; nodes see it only
+ * through their own clocks.
  */
 import { assert } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
@@ -20,7 +20,7 @@ export interface EventQueue {
   /** Runs at `atMs`, or next when that has passed. */
   at(atMs: Ms, run: () => void): void;
   in(delayMs: Ms, run: () => void): void;
-  /** Runs everything up to and including `untilMs`, then stands at it. */
+  /** Runs everything up to and including `untilMs`, then sets the time to it. */
   runUntil(untilMs: Ms): void;
   /** Runs one event; false when there is none. */
   runNext(): boolean;

@@ -1,7 +1,7 @@
 /**
- * What a simulation can find, and the exit code that says so. A failed check is `correctness`, a
- * cluster that does not come to rest after the faults stopped is `liveness`, and an exception of
- * the code under test is a `crash` (its own assertions are one more checker).
+ * The kinds of simulation failure and their exit codes. A failed check is `correctness`. A cluster
+ * that does not converge after the faults stop is `liveness`. An exception in the code under test,
+ * including its own assertions, is a `crash`.
  */
 import type { Ms } from '../base/brand.ts';
 

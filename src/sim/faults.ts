@@ -1,7 +1,7 @@
 /**
- * Episodes of trouble: each begins, lasts, and ends by itself. They overlap as chance has it. What
- * an episode broke for good (a damaged disk) is bounded so that a majority of intact voters stays:
- * beyond that no protocol promises anything.
+ * Injects faults as episodes that start, last and end by themselves, and overlap at random.
+ * Permanent damage (a corrupt disk) is limited so that a majority of voters stays intact; no
+ * protocol guarantees anything beyond that.
  */
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';

@@ -1,4 +1,4 @@
-/** What some seeds end with, after the cluster has come to rest; then it must do so again. */
+/** The interface of a seed's optional final phase, after which the cluster must converge again. */
 import type { Faults } from './faults.ts';
 
 /** Something that people began and have to bring to an end. */

@@ -1,8 +1,10 @@
 /**
- * Who leads, and who may act. Whatever speaks as a leader of a term is its leader: there is one.
- * At no instant of true time do two nodes hold the right to act, whatever their terms and clocks.
- * Rights are rights: no vote without `votes`, no lead without `leads`. And nobody gets the lead
- * for its rank before it was steady for the hold time and the cool-down was over.
+ * Checks who leads and who may act:
+ * - Only one node sends messages as the leader of a term.
+ * - No two nodes hold the right to act at the same instant of true time, whatever their terms and
+ *   clocks.
+ * - No node votes without `votes` or leads without `leads`.
+ * - No node takes over by rank before it was steady for the hold time and the cool-down has ended.
  */
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { PersistJob } from '../consensus/api.ts';
@@ -19,10 +21,10 @@ export interface LeadershipChecks {
   /** After every step of a node, and in between while two believe that they lead. */
   afterStep(node: SimNode): void;
   checkActing(): void;
-  /** `byTransfer`: it was given the lead. Where that word was lost, it may be elected later. */
+  /** `byTransfer`: it won by transfer. If TimeoutNow was lost, it may be elected normally later. */
   onLeader(node: SimNode, term: Term, byTransfer: boolean): void;
   onApplied(entries: readonly Entry[]): void;
-  /** Somebody asked for a hand-over, which may take so long. */
+  /** A leadership transfer was requested, and may take this long. */
   excuseHandOver(forMs: Ms): void;
   leaderTerms(): number;
   handOvers(): number;
@@ -41,10 +43,10 @@ const candidateSpeech = new Set<Message['type']>(['pre-vote', 'vote']);
 const probeMs = 1;
 /** The longest way of a message, a slow sender's too. */
 const unheardMs: Ms = 1000;
-/** Terms from here on come only from frames of another epoch, which must not be heard. */
+/** Terms from here on occur only in frames of another epoch, which must be rejected. */
 export const foreignTerm: Term = 100_000;
 
-/** What the records of a node say: after two changes of a rank a certificate may show the other. */
+/** The rank in a node's member records; after two rank changes a certificate may differ. */
 const rankOf = (node: SimNode, peer: PeerId): number => {
   const members = node.core()?.status(node.now()).configuration.members;
   return members?.find(({ peerId }) => peerId === peer)?.rank ?? 0;
@@ -56,7 +58,7 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
   /** By each node's `ranMs`: a request that waits in a suspended node does not grow old. */
   const excusedUntilMs = new Map<SimNode, Ms>();
   let lastHandOverMs: Ms = Number.NEGATIVE_INFINITY;
-  /** A hand-over that was begun: the heir should lead the next term. */
+  /** A transfer in progress: the target should lead the next term. */
   let pending: { readonly to: PeerId; readonly term: Term } | null = null;
   /**
    * When heirs began to lead, by term. It counts once the first entry of the term is applied: an
@@ -115,7 +117,7 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
     if (claims > 0 && !probing) probeLater();
   }
 
-  /** The right to act begins and ends with time alone, so somebody must look between events. */
+  /** The right to act begins and ends with time alone, so it is also checked between events. */
   function probeLater(): void {
     if (believers() < 2) return;
     probing = true;
@@ -138,7 +140,7 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
     const { holdMs, takeoverCooldownMs } = from.timing;
     const shortest = 1 - clockRateErrorMax * 1.1;
     const lifeMs = nowMs - heir.startedMs();
-    // Of a restart just now the leader can't have heard: it goes by the life before.
+    // The leader cannot know of a very recent restart, so the previous run counts.
     const steadyMs = lifeMs < unheardMs ? Math.max(lifeMs, heir.lastLifeMs()) : lifeMs;
     if (steadyMs < holdMs * shortest)
       fail('hold', `${from.id} hands over to ${to}, which runs for less than the hold time`);

@@ -1,8 +1,8 @@
 /**
- * The one history that all nodes must share. Whatever a node applies is committed: the first to
- * apply an index defines it, everybody else must have the same bytes there, and gets the same
- * answer. That is the oracle's or that of a real catalog; both must give the same. What was
- * acknowledged must be in the log of every leader of a later term.
+ * Checks that all nodes share one history. Whatever a node applies is committed. The first node to
+ * apply an index defines it, and all others must have the same bytes there and get the same result.
+ * That result comes from the oracle or a real catalog, which must agree. Every acknowledged entry
+ * must be in the log of every leader of a later term.
  */
 import { present } from '../base/assert.ts';
 import type { LogIndex, PeerId, Term } from '../base/brand.ts';

@@ -1,6 +1,6 @@
 /**
- * What the log says of certificates and of the authority, as the oracle has it: statements in
- * order, and the newest certificate of each member.
+ * The oracle's view of certificates and the CA in the log: the statements in order, and the newest
+ * certificate of each member.
  */
 import type { LogIndex, PeerId } from '../base/brand.ts';
 import type { CertificateRecord, LoggedStatement } from '../catalog/query-identity.ts';
@@ -17,7 +17,7 @@ type CertificateCommand = Of<'certificate.put' | 'certificate.revoke' | 'authori
 export interface LoggedCertificates {
   /** What the catalog must answer. */
   take(index: LogIndex, command: CertificateCommand): CommandResult;
-  /** Whoever is no member any more has no certificate either. */
+  /** Drops the certificates of former members. */
   onMembers(index: LogIndex, isMember: (peer: PeerId) => boolean): void;
   /** After entry `index` was applied. */
   at(index: LogIndex): CertificatesAt;

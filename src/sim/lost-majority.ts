@@ -1,8 +1,8 @@
 /**
- * The last act of some seeds, after the cluster has come to rest: a majority of the voters is lost,
- * as far as anybody knows for good, and one that is left begins a new epoch. Then the lost ones are
- * back and go on in the old one, both write and give orders, it burns again, and some of the others
- * give up the old epoch. The new one must come to rest without those that don't.
+ * A final phase of some seeds, after the cluster has converged. A majority of the voters is lost,
+ * apparently for good, and a survivor forces a new epoch. The lost nodes then return and continue
+ * in the old epoch. Both epochs write and give orders under new faults, and some nodes leave the
+ * old one. The new epoch must converge without the nodes that stay behind.
  */
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';

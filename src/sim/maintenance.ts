@@ -1,8 +1,7 @@
 /**
- * Maintenance while it burns: nodes are drained and come back, the cluster is paused and resumed,
- * all of it by commands in the log; and an acting leader that allocates pins all the time, also
- * when it should know better, so that a pause has something to stop. In the end everything is
- * undone.
+ * Simulates maintenance during the fault phase: commands in the log drain and undrain nodes, and
+ * pause and resume the cluster. The acting leader allocates pins continuously, even while paused,
+ * so that the pause has something to refuse. At the end everything is undone.
  */
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';

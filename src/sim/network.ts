@@ -1,10 +1,11 @@
 /**
- * The network between simulated machines: one directed path per ordered pair (cut or not, lossy,
- * slow) and one connection per pair as each of its ends sees it. It behaves as TCP does where that
- * matters to an election: a killed process closes its connections at once and refuses redials, a
- * cut says nothing to anybody, a frame of an old connection is answered by a reset, a dial needs
- * both directions.
- * On top of TCP it may lose, double and reorder frames, which the protocol must bear as well.
+ * The network between simulated machines: one directed path per ordered pair, which may be cut,
+ * lossy or slow, and one connection per pair, with a separate state at each end.
+ *
+ * It behaves like TCP where that matters to an election. A killed process closes its connections at
+ * once and refuses redials, a cut is silent, a frame of an old connection causes a reset, and a
+ * dial needs both directions. Unlike TCP, it may also lose, duplicate and reorder frames, which the
+ * protocol must tolerate.
  */
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
@@ -30,7 +31,7 @@ export interface NetworkEnds<P> {
 
 export interface Network<P> {
   send(from: number, to: number, packet: P): void;
-  /** A bulk transfer beside the frames; `done` hears whether it arrived whole. */
+  /** A bulk transfer beside the frames; `done` gets whether it arrived complete. */
   stream(from: number, to: number, bytes: number, done: (ok: boolean) => void): void;
   setWeather(weather: NetworkWeather): void;
   setCut(from: number, to: number, cut: boolean): void;
@@ -43,7 +44,7 @@ export interface Network<P> {
   connectAll(): void;
   /** A process came up and begins to dial everybody. */
   started(node: number): void;
-  /** A process ended (`announced`), or its machine lost power and says nothing. */
+  /** A process exited (`announced`), or its machine lost power silently. */
   ended(node: number, announced: boolean): void;
   connected(at: number, peer: number): boolean;
 }

@@ -1,8 +1,8 @@
 /**
- * The catalog of one simulated machine, with what a crash leaves of it: a killed process keeps
- * everything applied, a loss of power goes back to the last checkpoint, and the log must still hold
- * what came after. All that it takes is a place in the history that all nodes share: what is in the
- * catalog there is known to the oracle and to the real catalogs.
+ * The catalog of one simulated machine, and what a crash leaves of it. A killed process keeps
+ * everything applied. A power loss rolls back to the last checkpoint, and the log must still hold
+ * the later entries. The state is only an index into the shared history; the oracle and the real
+ * catalogs know the contents at that index.
  */
 import { assert } from '../base/assert.ts';
 import type { LogIndex, PeerId } from '../base/brand.ts';

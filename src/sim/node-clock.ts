@@ -1,7 +1,7 @@
 /**
- * The clocks of one simulated machine as a function of true time: a monotonic clock that starts
- * anywhere and runs up to 5 % fast or slow, and stands still while the machine is suspended; wall
- * and boot time, which go on meanwhile. Wall time may also be set by hand, which must not matter.
+ * The clocks of one simulated machine, as functions of true time. The monotonic clock has an
+ * arbitrary start, runs up to 5 % fast or slow, and stops while the machine is suspended. Wall time
+ * and boot time keep running. Wall time may also be set manually, which must not matter.
  */
 import { assert } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';

@@ -1,7 +1,7 @@
 /**
- * What one simulated machine holds of the cluster's identity, and what it makes of it by the rules
- * of the agent (`src/trust/`). A signature is the name of the key that made it: real ones would
- * cost more than all the rest.
+ * One simulated machine's credentials, evaluated by the agent's rules (`src/node/trust/rules/`). A
+ * signature is just the name of the signing key, because real signatures would cost more than the
+ * rest of the simulation.
  */
 import { present } from '../base/assert.ts';
 import type { ClusterId, Ms, PeerId } from '../base/brand.ts';
@@ -39,12 +39,12 @@ export const read = <T>(text: string): Signed<T> => JSON.parse(text);
 /** What nodes show each other. */
 export interface Hello {
   readonly certificate: string;
-  /** How the newest authority came to be. */
+  /** The successions that lead to the newest CA key. */
   readonly chain: readonly string[];
 }
 
 export interface NodeCredentials extends Pick<CertificatePolicy, 'own' | 'judge'> {
-  /** Secrets of the authority, also of successors that the log did not bring yet. */
+  /** CA secret keys, including successors that are not in the log yet. */
   readonly secrets: Set<string>;
   /** The key that signs by the log, if its secret is here; null: this node certifies nobody. */
   signer(): string | null;
@@ -55,14 +55,14 @@ export interface NodeCredentials extends Pick<CertificatePolicy, 'own' | 'judge'
   hello(): Hello;
   /** A new process knows what is in the folder, and nobody yet. */
   restart(): void;
-  /** Takes over what the log says; true: it brought this node another certificate. */
+  /** Adopts the state in the log. Returns true if that gave this node a new certificate. */
   follow(logged: CertificatesAt): boolean;
   /** Throws why what the peer shows does not count. */
   meet(peer: PeerId, hello: Hello): void;
   isDue(): boolean;
   /** The next certificate of a member that shows this one. */
   certify(peer: PeerId, certificate: string, record: Certificate): string;
-  /** Takes it, unless it is by an older authority. */
+  /** Accepts the hello, unless it is signed by an older CA key. */
   take(hello: Hello): void;
 }
 
@@ -72,7 +72,7 @@ export interface CredentialsDeps {
   readonly wallMs: () => Ms;
   /** By this node's log. */
   readonly isMember: (peer: PeerId) => boolean;
-  /** The cluster's first authority. */
+  /** The cluster's first CA key. */
   readonly root: string;
   readonly certificate: string;
 }

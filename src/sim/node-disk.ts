@@ -1,9 +1,9 @@
 /**
- * The log and hard state of one simulated machine, with the order of writes of the real store: what
- * waits becomes one batch, its hard state goes first, then its records as one, whole or torn. Only
- * what was synced survives a loss of power; a batch that was being written survives as nothing, as
- * its hard state alone, or whole, but then nobody was told.
- * A flipped stored byte must be found when the log is read: by the chain of hashes, by name.
+ * The log and hard state of one simulated machine, with the real store's write order: waiting jobs
+ * form one batch, whose hard state is written first and then its records, complete or torn. Only
+ * synced data survives a power loss. A batch in progress survives not at all, as its hard state
+ * alone, or completely but unacknowledged. A flipped byte must be detected and reported through the
+ * hash chain when the log is read.
  */
 
 import { assert, present } from '../base/assert.ts';
@@ -27,7 +27,7 @@ export interface Stored {
 }
 
 export interface NodeDisk {
-  /** Queues jobs; `done` hears of each after its fsync, in order. */
+  /** Queues jobs; `done` is called for each after its fsync, in order. */
   persist(jobs: readonly PersistJob[], done: (job: PersistJob) => void): void;
   compact(meta: SnapshotMeta): void;
   setPace(pace: DiskPace): void;
@@ -43,7 +43,7 @@ export interface NodeDisk {
   durableLastIndex(): LogIndex;
   /** Ends the process: what was being written survives or not, what waited is gone. */
   crash(): 'nothing' | 'hard-state-only' | 'whole batch';
-  /** Flips a byte of a stored entry, or of both copies of the hard state; says what it hit. */
+  /** Flips a byte of a stored entry, or of both copies of the hard state; returns what it hit. */
   flip(prng: Prng): string | null;
   /** Reads everything back; the text names the damage. */
   open(epoch: EpochId): { restored: Omit<Restored, 'appliedIndex'> } | { damage: string };
@@ -76,7 +76,7 @@ function writeRecords(stored: Stored, job: PersistJob): void {
   }
 }
 
-/** The place and nature of the first damage, or null. */
+/** The location and kind of the first damage, or null. */
 function findDamage(stored: Stored, epoch: EpochId): string | null {
   let hash = stored.snapshot?.hash ?? chainStart;
   for (const entry of stored.entries) {

@@ -1,7 +1,7 @@
 /**
- * What a simulated node knows of drains and of a pause, from its own applied catalog and a moment
- * late, as the agent does; and what it tells its step machine: that, together with whatever facts
- * a fault has put upon it.
+ * A simulated node's view of drains and the pause. As in the agent, it comes from the node's
+ * applied catalog, with a short delay. The node passes it to its consensus core, merged with any
+ * local conditions that a fault injected.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
@@ -14,13 +14,13 @@ import type { NodeCatalog } from './node-catalog.ts';
 export interface MaintenanceFlags {
   readonly draining: boolean;
   readonly paused: boolean;
-  /** When it was last told to drain; a hand-over may still be under way a little later. */
+  /** When it was last draining; a leadership transfer may still be in progress a little later. */
   readonly drainedMs: Ms;
 }
 
 export interface NodeMaintenance {
   view(): MaintenanceFlags;
-  /** These facts, and what the catalog adds to them. */
+  /** These conditions, merged with the drain and pause from the catalog. */
   merged(facts: LocalConditions): LocalConditions;
   onStart(): void;
   /** Entries were applied; null: a whole snapshot. */

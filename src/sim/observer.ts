@@ -1,7 +1,6 @@
 /**
- * What a simulated node tells about itself; the checks listen here. The order of calls is the
- * order of events: `onStep` before an event is stepped, then everything it caused, then
- * `afterStep`.
+ * The callbacks through which a simulated node reports to the checks. Calls follow the order of
+ * events: `onStep` before an event is stepped, then everything that it caused, then `afterStep`.
  */
 import type { LogIndex, PeerId } from '../base/brand.ts';
 import type {

@@ -1,7 +1,7 @@
 /**
- * The person who runs the cluster: admits and forgets nodes, sets voters, changes what a node may
- * do, asks for hand-overs. Works through any running node and repeats until it is done or refused
- * for good.
+ * The simulated operator, who admits and forgets nodes, sets voters, changes a node's rights and
+ * requests leadership transfers. It works through any running node, and retries until a request is
+ * applied or permanently refused.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
@@ -11,7 +11,7 @@ import type { SimNode } from './sim-node.ts';
 import type { World } from './world.ts';
 
 export interface Operator {
-  /** Tries until it is applied, at most `tries` times; `done` hears how it ended. */
+  /** Tries until the change is applied, at most `tries` times; `done` gets the outcome. */
   change(change: ConfigurationChange, tries: number, done: (applied: boolean) => void): void;
   transfer(to: PeerId | null): void;
   /** Changes that are under way. */
@@ -19,7 +19,7 @@ export interface Operator {
 }
 
 const retryMs: Ms = 150;
-/** A change waits at the leader for its turn, and its message may come late. */
+/** A change may wait in the leader's queue, and its message may be delayed. */
 const changeMsMax: Ms = 15_000;
 
 /** For the newest epoch. */

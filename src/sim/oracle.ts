@@ -1,9 +1,8 @@
 /**
- * A second, dumb implementation of what the catalog promises its clients: sessions that run every
- * sequence once, registers with compare-and-set, pins and their allocations, drains, certificates,
- * and a pause under which nothing automatic is applied. It takes each committed entry once, in
- * order, and says what the answer is; only for the words of some refusals a real catalog must be
- * asked.
+ * A second, simple implementation of the catalog's guarantees: sessions that run each sequence
+ * once, registers with compare-and-set, pins and their allocations, drains, certificates, and a
+ * pause that blocks automatic commands. It takes each committed entry once, in order, and predicts
+ * the result. A real catalog is needed only for the text of some refusals.
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { type Command, type CommandResult, decodeResult, encodeResult } from '../wire/command.ts';
@@ -19,9 +18,11 @@ export interface Maintenance {
 }
 
 export interface Oracle {
-  /** Takes the next committed entry; the answer to it, or null where a real catalog must say. */
+  /**
+   * Takes the next committed entry. Returns its result, or null if a real catalog must supply it.
+   */
   take(entry: Entry): Uint8Array | null;
-  /** Hears what a real catalog answered to the entry taken last; the complaint, or null. */
+  /** Checks a real catalog's result for the last entry. Returns the mismatch, or null. */
   hear(answer: Uint8Array): string | null;
   /** Version of a row after entry `index` was applied; 0 when there was none. */
   versionAt(key: string, index: LogIndex): number;
@@ -52,7 +53,7 @@ function note<T>(histories: Map<string, Since<T>[]>, key: string, since: Since<T
   else history.push(since);
 }
 
-/** `refused`: in whatever words. */
+/** `refused`: any refusal, whatever its text. */
 type Opinion = CommandResult | 'refused';
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 

@@ -1,6 +1,6 @@
 /**
- * Somebody with a session who wants commands applied: each is repeated under its own sequence, on
- * whatever node answers, until it is applied or the tries are used up.
+ * Proposes commands in a session. Each command is retried with the same sequence, on any node that
+ * answers, until it is applied or its attempts are used up.
  */
 import type { LogIndex, Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
@@ -28,7 +28,7 @@ export interface Proposer {
   later(run: () => void): void;
   /** The first answer, or none in time. */
   once(done: (answer: Answered) => void): (answer: Answered) => void;
-  /** `done` hears the result, or null after so many attempts that none was applied of. */
+  /** `done` gets the result, or null if none of `tries` attempts was applied. */
   run(command: Command, tries: number, done: (result: CommandResult | null) => void): void;
 }
 

@@ -1,9 +1,9 @@
 /**
- * The real catalogs behind one history, on in-memory databases: one or two apply every committed
- * entry. Nobody waits for them where the oracle knows the answer: they come later, in a few long
- * batches, and must then answer what was answered. Two have batches of their own and must agree in
- * their digests. A snapshot that a node installs goes into the one that is behind, which goes on
- * from there.
+ * Runs one or two real catalogs, on in-memory databases, over every committed entry of a history.
+ * When the oracle knows a result, the simulation does not wait for them: they catch up later in a
+ * few long batches and must then give the same results. Two catalogs use different batches and must
+ * have equal digests. A snapshot that a node installs goes into the catalog that lags, which
+ * continues from there.
  */
 import { DatabaseSync } from 'node:sqlite';
 import { assert, present } from '../base/assert.ts';
@@ -146,7 +146,7 @@ export function createRealCatalogs(deps: RealCatalogDeps): RealCatalogs {
     checkDigest(replica);
   }
 
-  /** The one that is behind makes room for another. */
+  /** A new replica if there may be another, otherwise the one that lags most. */
   function behind(): Replica {
     if (replicas.length < deps.replicas) return open();
     return replicas.reduce((last, one) => (one.index < last.index ? one : last));

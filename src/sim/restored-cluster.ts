@@ -1,8 +1,8 @@
 /**
- * The last act of some seeds: machines are lost, all or some, and on new ones a cluster is made of
- * the backup that a node gave while it burned. It must hold what was there at that moment and
- * nothing that came later, and have nothing to do with what is left of the old cluster, though both
- * still hear each other.
+ * A final phase of some seeds. Some or all machines are lost, and a cluster is restored on new
+ * machines from a backup taken during the fault phase. It must hold exactly the state of that
+ * moment. It must also stay separate from the remains of the old cluster, although messages still
+ * pass between them.
  */
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
@@ -46,7 +46,7 @@ export function createRestoredCluster(
   const slots = world.nodes.map(({ number }) => number);
   let joining = 0;
 
-  /** Addresses are used again, and whoever knows an old one sends to it. */
+  /** Addresses are reused, so nodes send to old addresses that now belong to the other cluster. */
   function issue(other: (node: SimNode) => boolean): void {
     world.observer.tap((from, _, message) => {
       if (prng.int(messagesPerMistake) > 0) return;

@@ -1,6 +1,6 @@
 /**
- * Who belongs to the simulated cluster, and the slow changes of it while it burns: nodes that join,
- * are forgotten, change their rights, or lose their disk and come back as somebody else.
+ * The membership of the simulated cluster and its changes during the fault phase: nodes join, are
+ * forgotten, change their rights, or lose their disk and return with a new identity.
  */
 import { present } from '../base/assert.ts';
 import type { PeerId } from '../base/brand.ts';
@@ -68,13 +68,13 @@ export function createRoster({ world, operator, prng, spare }: RosterDeps): Rost
       node.admitted = false;
       active.splice(active.indexOf(node.number), 1);
       departed.push(node);
-      // Whoever forgets a node does not always switch it off as well.
+      // An operator who forgets a node does not always switch it off.
       if (prng.chance(0.7)) world.end(node.number, 'kill');
       else if (node.state() === 'stopped') node.resume();
     });
   }
 
-  /** Whoever is gone asks to be let in: as if nothing had been, or anew. */
+  /** A departed node asks to be admitted, either as if it had never left or by rejoining. */
   function comeBack(): void {
     const node = departed.shift();
     if (node === undefined || nodeAt(node.number) !== node) return;
@@ -116,7 +116,7 @@ export function createRoster({ world, operator, prng, spare }: RosterDeps): Rost
 
   /** A flipped byte is found at the next start: the node is lost, and somebody new takes over. */
   function damage(): void {
-    // A loss for good is borne only by three voters or more, and not in the middle of a change.
+    // A permanent loss is tolerated only with three or more voters, and not during a change.
     const leader = world.nodes.find((node) => node.leads());
     const status = leader?.core()?.status(leader.now());
     if (status === undefined || status.configuration.outgoing !== null) return;

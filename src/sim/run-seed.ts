@@ -1,6 +1,6 @@
 /**
- * One seed from beginning to end: a cluster forms, burns for at least 30 simulated seconds with at
- * least 200 proposals and 5 episodes of trouble, then the trouble stops and it must come to rest.
+ * Runs one seed. A cluster forms and runs under faults for at least 30 simulated seconds, 200
+ * proposals and 5 fault episodes. Then the faults stop, and the cluster must converge.
  */
 import { present } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';

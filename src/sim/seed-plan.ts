@@ -1,4 +1,4 @@
-/** What a seed decides before anything runs: the cast, its clocks and durations, the weather. */
+/** What a seed decides before the run: the nodes, their clocks, timing and network conditions. */
 import type { Ms } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { ConsensusOptions, Timing } from '../consensus/api.ts';

@@ -1,6 +1,6 @@
 /**
- * What a simulated machine shows to the rest of the simulator, and what it is given. The fields
- * that are not read-only are turned by faults and operators between events, never inside a step.
+ * The interface and dependencies of a simulated machine. Faults and operators change its mutable
+ * fields between events, never during a step.
  */
 import type { ClusterId, EpochId, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
@@ -25,7 +25,7 @@ export interface SimNodeDeps {
   readonly catalog: NodeCatalog;
   readonly observer: NodeObserver;
   readonly send: (to: PeerId, message: Message) => void;
-  /** What a sender counts as here; null: what it says is not heard. */
+  /** The certificate that this node accepts for a sender; null if it drops the messages. */
   readonly certificateOf: (peer: PeerId) => Certificate | null;
   readonly onSnapshotWanted: (want: Ready['sendSnapshots'][number]) => void;
   /** Brings the received snapshot `ref` into the catalog. */
@@ -76,7 +76,7 @@ export interface SimNode {
   readonly ranMs: () => Ms;
   /** It believes that it is the leader. */
   readonly leads: () => boolean;
-  /** Its term as it last said. */
+  /** The term that it last reported. */
   readonly term: () => Term;
   start(): void;
   /** Ends the process; a loss of power also loses what was not synced. */

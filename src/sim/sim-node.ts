@@ -1,8 +1,7 @@
 /**
- * One simulated machine and the process on it: the real step machine and catalog, driven as the
- * agent drives them, over a clock, a disk and a network that may fail. What happens is told to an
- * observer, which holds the checks; nothing in here judges.
- * A process that is stopped or suspended keeps its connections; what reaches it waits.
+ * One simulated machine and its process: the real consensus core and catalog, driven as the agent
+ * drives them, over a clock, disk and network that may fail. It reports to an observer, which holds
+ * all checks. A stopped or suspended process keeps its connections, and its input is queued.
  */
 import { present } from '../base/assert.ts';
 import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
@@ -17,8 +16,8 @@ import type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-api.ts';
 export type { SimNode, SimNodeDeps, SimNodeOptions } from './sim-node-api.ts';
 
 /**
- * Of so many messages one goes through its bytes; the others arrive as the sender has them. A
- * prime: whatever comes in turns has its turn.
+ * One message in this many is encoded and decoded; the others are passed by reference. The number
+ * is prime, so that periodic traffic is sampled evenly.
  */
 const messagesPerEncoded = 127;
 
@@ -166,7 +165,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
     for (const event of late) enqueue(event);
   }
 
-  /** Facts that somebody puts upon the node count together with what its catalog says. */
+  /** Injected local conditions are merged with those from the node's catalog. */
   function post(event: Event): void {
     if (event.type === 'local') enqueue({ type: 'local', facts: standing.merged(event.facts) });
     else enqueue(event);

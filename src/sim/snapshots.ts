@@ -1,4 +1,4 @@
-/** Snapshots on their way from one simulated machine to another. */
+/** Transfers snapshots between simulated machines. */
 import { present } from '../base/assert.ts';
 import type { PeerId } from '../base/brand.ts';
 import type { Ready, SnapshotMeta } from '../consensus/api.ts';
@@ -7,7 +7,7 @@ import type { Network } from './network.ts';
 import type { Dump } from './real-catalogs.ts';
 import type { SimNode } from './sim-node.ts';
 
-/** A state of the catalog, and the place in the log that belongs to it. */
+/** A catalog state and its position in the log. */
 export interface Snapshot {
   readonly meta: SnapshotMeta;
   readonly dump: Dump;
@@ -26,7 +26,7 @@ export interface SnapshotDeps<P> {
   readonly slotOf: (peer: PeerId) => number | undefined;
 }
 
-/** Of what the node has applied; null: its log says nothing of that place any more. */
+/** A snapshot of what the node has applied; null if its log no longer reaches that index. */
 export function snapshotOf(node: SimNode): Snapshot | null {
   const dump = node.catalog.dump();
   const meta = node.core()?.snapshotMeta(dump.index) ?? null;

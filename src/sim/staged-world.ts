@@ -1,6 +1,6 @@
 /**
- * A world whose nodes begin with given logs and votes, as after a restart of all: the stage for
- * directed scenarios and for the tables of cut links.
+ * A world whose nodes start with given logs and votes, as after a full restart. The directed
+ * scenarios and the cut tables use it.
  */
 import type { Term } from '../base/brand.ts';
 import type { ConsensusOptions, HardState, Timing } from '../consensus/api.ts';

@@ -1,6 +1,6 @@
 /**
- * Members that go on in an epoch which others have left: they write there, and acting leaders of
- * every epoch give orders to everybody.
+ * Simulates strays: members that continue in an epoch that others have left. They write in the old
+ * epoch, and the acting leaders of all epochs give orders to all nodes.
  */
 import { present } from '../base/assert.ts';
 import type { EpochId, Ms } from '../base/brand.ts';
@@ -22,7 +22,7 @@ export const epochOf = (world: World): OldEpoch => ({
   clients: world.clients,
 });
 
-/** Something of its own in the log of whoever leads there. */
+/** Proposes a command that exists only in this node's epoch. */
 export function writeAstray(world: World, prng: Prng, node: SimNode, clients: ClientChecks): void {
   const { queue } = world;
   const command = { type: 'session.open' as const, node: 'stray' };
@@ -46,7 +46,7 @@ export function writeAstray(world: World, prng: Prng, node: SimNode, clients: Cl
   node.post({ type: 'propose', ref, data, deadlineMs: node.now().monoMs + 2000 });
 }
 
-/** Until then whoever is still in the old epoch writes there. */
+/** Keeps the nodes of the old epoch writing until `untilMs`. */
 export function letStray(
   world: World,
   prng: Prng,

@@ -1,6 +1,6 @@
 /**
- * The course of a run: a running hash of everything that happened (two runs of a seed must agree
- * on it) and, when asked for, the last lines of a readable trace for whoever repeats a failure.
+ * The trace of a run: a running hash of everything that happened, on which two runs of a seed must
+ * agree, and optionally the last lines of a readable trace for debugging a failure.
  */
 import type { Ms } from '../base/brand.ts';
 

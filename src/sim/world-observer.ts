@@ -1,6 +1,6 @@
 /**
- * Hands what nodes tell to the checks that want to know it, and keeps the trace. An exception of
- * the code under test passes through here to the runner of the seed.
+ * Passes the nodes' reports to the checks, and keeps the trace. An exception in the code under test
+ * propagates through here to the seed's runner.
  */
 import { present } from '../base/assert.ts';
 import type { PeerId } from '../base/brand.ts';
@@ -49,9 +49,9 @@ export interface WorldObserver extends NodeObserver {
   expectOrder(ref: number, right: ActingRight): void;
   /** Damage that is expected on this node: it must be named, and it is no alarm. */
   expectDamage(id: string): void;
-  /** Hears every message as it is sent. */
+  /** Calls the listener for every message that is sent. */
   tap(listener: Tap): void;
-  /** Hears every event as a node takes it. */
+  /** Calls the listener for every event that a node steps. */
   listen(listener: Listener): void;
 }
 
@@ -131,7 +131,7 @@ export function createWorldObserver(deps: WorldObserverDeps): WorldObserver {
     },
     onApplied: (node, entries) => {
       const { index, hash } = present(entries.at(-1), 'an applied entry');
-      // The hash of an entry stands for all of the log before it.
+      // The hash of an entry covers the whole log before it.
       trace.mix(index, node.number, Number.parseInt(hash.slice(0, 8), 16));
       leadership.onApplied(entries);
     },

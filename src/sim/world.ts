@@ -1,7 +1,7 @@
 /**
- * A simulated cluster: machines in numbered slots, the network between them, the checks that
- * listen, and the certificates that the mesh shows. A slot keeps its place in the network; the
- * identity in it may be replaced when its log is damaged for good.
+ * A simulated cluster: machines in numbered slots, the network between them, the checks, and the
+ * certificates that the mesh presents. A slot keeps its network address; its identity may be
+ * replaced when its log is permanently damaged.
  */
 import { present } from '../base/assert.ts';
 import type { EpochId, PeerId } from '../base/brand.ts';
@@ -38,8 +38,8 @@ export type Packet =
   | { readonly type: 'order'; readonly right: ActingRight };
 
 /**
- * Of so many seeds one has a second real catalog, to compare. A prime: processes that take the
- * seeds in turns share the work.
+ * One seed in this many has a second real catalog for comparison. The number is prime, so that
+ * processes that take seeds round-robin share the work.
  */
 const seedsPerSecond = 5;
 
@@ -55,7 +55,7 @@ export interface WorldOptions {
   readonly keepTrace: boolean;
 }
 
-/** What `from` counts as for `to`, now; null: what it says is not heard. */
+/** The certificate that `to` currently accepts for `from`; null if it drops the messages. */
 export type CertificateChecker = (to: SimNode, from: PeerId) => Certificate | null;
 
 export interface World {
@@ -81,7 +81,7 @@ export interface World {
   replace(number: number, certificate: Certificate): SimNode;
   /** As `replace`, and the first node of a new cluster that begins with this backup. */
   restore(number: number, certificate: Certificate, backup: Backup): SimNode;
-  /** From now on this tells what a sender counts as; before, all have the certificates they had. */
+  /** Installs the certificate checker. Until then, every node keeps its initial certificate. */
   judgeBy(judge: CertificateChecker, onLinked: (at: SimNode, peer: SimNode) => void): void;
   /** The newest epoch. */
   epoch(): EpochId;
@@ -93,7 +93,7 @@ export interface World {
   node(id: PeerId): SimNode | null;
   /** A message of another epoch reaches `to`: it must change nothing. */
   disturb(to: number): void;
-  /** Whoever may act gives an order to `to`. */
+  /** Every node that may act gives an order to `to`. */
   giveOrder(to: number): void;
   /** The real catalogs of all epochs come to the end of what was committed there. */
   settle(): void;
@@ -258,7 +258,7 @@ export function createWorld(options: WorldOptions): World {
       tally.restored += 1;
       // Two catalogs: one begins with the backup, the other goes through the history before it.
       epochs.push(createEpochChecks({ ...checkDeps, replicas: 2 }, id, past));
-      // Whoever paused the old cluster did not mean this one.
+      // A pause of the old cluster does not apply to the restored one.
       current().log.revive(snapshot.meta.index, true);
       const node = replace(number, certificate);
       beginFrom(snapshot, node);

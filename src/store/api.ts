@@ -1,6 +1,6 @@
 /**
- * What the agent asks of the store. The log and the hard state are segment files of our own; the
- * catalog is a SQLite file with one writer thread and reader threads.
+ * The interface of the store. The log and the hard state are files in our own format. The catalog
+ * is a SQLite file with one writer thread and several reader threads.
  */
 import type { LogIndex } from '../base/brand.ts';
 import type { AppliedResult } from '../catalog/api.ts';
@@ -8,12 +8,12 @@ import type { RestoreFixup } from '../catalog/restore-fixup.ts';
 import type { PersistJob, Restored, SnapshotMeta } from '../consensus/api.ts';
 import type { Entry } from '../wire/entry.ts';
 
-/** How the log was found at the start; everything that was not perfect is named and shown. */
+/** What opening the log found. Every irregularity is reported. */
 export interface OpenReport {
   /** Bytes and entries of the last batch that were torn and cut away. */
   readonly tornBytes: number;
   readonly tornEntries: number;
-  /** True when one of the two copies of the hard state was mended from the other. */
+  /** True if one copy of the hard state was repaired from the other. */
   readonly hardStateMended: boolean;
   readonly notes: readonly string[];
 }
@@ -34,8 +34,8 @@ export interface LogStore {
   /** Last index that is durable here. */
   lastIndex(): LogIndex;
   /**
-   * Names the file that is written to if it was removed or replaced: what is durable in it then is
-   * lost with this process. Null: it is where it was.
+   * The path of the active segment if it was removed or replaced, otherwise null. The contents of
+   * such a file are lost when this process exits.
    */
   lost(): Promise<string | null>;
   /** Mean and maximum duration of recent fsyncs, ms, and what waits now. */
@@ -51,13 +51,13 @@ export interface LogStore {
 
 export interface CatalogStore {
   appliedIndex(): LogIndex;
-  /** The last entry applied since the start that was more than writes to the shared index. */
+  /** The last entry applied since the start that was not only shared-index writes. */
   changedIndex(): LogIndex;
   /** One at a time; the writer thread commits them with the applied index in one transaction. */
   apply(entries: readonly Entry[]): Promise<AppliedResult[]>;
   /** A named query (catalog/queries.ts) on a reader thread. */
   query(name: string, args: unknown): Promise<{ value: unknown; appliedIndex: LogIndex }>;
-  /** See the catalog's; answers how many pins end later by it. */
+  /** See `Catalog.revive`. Returns the number of pins whose expiry was postponed. */
   revive(how: RestoreFixup): Promise<number>;
   digest(): Promise<string>;
   /** Makes everything applied so far durable (fsync); returns that index. */
@@ -65,9 +65,9 @@ export interface CatalogStore {
   /** Reads every row on a reader thread; rejects with `damaged` if one isn't what was written. */
   verify(): Promise<void>;
   /**
-   * Writes a consistent snapshot file (chunks + SHA-256) and resolves with its path and facts;
-   * rejects with `disk-full`, and leaves nothing, where the log might then lack the room. `alone`:
-   * no log is written meanwhile.
+   * Writes a consistent snapshot file (chunks + SHA-256) and returns its path and statistics.
+   * Rejects with `disk-full`, leaving no file, if the log might otherwise run out of space. Set
+   * `alone` if no log is written meanwhile.
    */
   snapshot(how?: {
     readonly alone: boolean;

@@ -1,8 +1,8 @@
 /**
- * A backup as one file: a magic line, then parts (one letter, four bytes of length, the bytes): the
- * header, the chunks of the catalog snapshot, those of the blocks as CAR if they are in it, an end
- * with the lengths and sums of both; last the SHA-256 of everything before. It can be written while
- * it is sent, and is believed only after all of it was read back.
+ * The backup file format: a magic line, then parts (one letter, a four-byte length, the bytes),
+ * then the SHA-256 of everything before it. The parts are the header, the chunks of the catalog
+ * snapshot, optionally the blocks as CAR, and an end with the lengths and hashes of both. A backup
+ * can be streamed while it is written, and is trusted only after it has been read completely.
  */
 import { createHash, type Hash } from 'node:crypto';
 import { once } from 'node:events';
@@ -105,7 +105,7 @@ export async function* encodeBackup(parts: BackupParts): AsyncGenerator<Uint8Arr
   const catalog = yield* section('C', parts.catalog, createHash('sha256'));
   const blocks =
     parts.blocks === null ? null : yield* section('B', parts.blocks, createHash('sha256'));
-  // Earlier builds of this format want the last two; which pins are whole the blocks tell.
+  // Earlier builds require the last two fields. The blocks themselves show which pins are complete.
   const end = { catalog, blocks, missing: [], missingCount: 0 } satisfies BackupEnd;
   yield seen(encodePart('E', json(end)));
   yield whole.digest();
@@ -156,7 +156,7 @@ async function* partsOf(path: string): AsyncGenerator<Part> {
     throw damaged('the SHA-256 over the file does not match', end);
 }
 
-/** Header and end must be what the schemas say; `where` names part and offset. */
+/** Validates the header or end part; `where` names the part and its offset. */
 function parsed<T>(schema: z.ZodType<T>, bytes: Buffer, where: string): T {
   let value: unknown;
   try {
@@ -169,13 +169,13 @@ function parsed<T>(schema: z.ZodType<T>, bytes: Buffer, where: string): T {
   throw new AgentError('damaged', `${where}: ${firstIssues(answer.error)}`);
 }
 
-/** Writes one section of the backup into a file of its own and sums it up; null: no file. */
+/** Hashes one section of the backup and writes it to its own file, unless `path` is null. */
 function createSection(path: string | null) {
   const file = path === null ? null : createWriteStream(path, { mode: 0o600 });
   const closed = new Promise<void>((resolve) => file?.once('close', resolve) ?? resolve());
   const hash = createHash('sha256');
   let bytes = 0;
-  // Whoever writes next, or ends it, is told.
+  // The next `write` or `end` reports the error.
   file?.on('error', () => undefined);
   const writing = async (work: () => Promise<unknown>): Promise<void> => {
     try {
@@ -199,7 +199,9 @@ function createSection(path: string | null) {
       if (file !== null) await writing(() => finished(file.end()));
       return { bytes, sha256: hash.digest('hex') };
     },
-    /** Also where it was not ended: whoever removes the folder then finds nothing still writing. */
+    /**
+     * Also closes a section that was not ended, so that the caller can safely remove the folder.
+     */
     close: (): Promise<void> => {
       file?.destroy();
       return closed;
@@ -209,7 +211,7 @@ function createSection(path: string | null) {
 
 type Section = ReturnType<typeof createSection>;
 
-/** Hands each part to its section, and holds the sums of both against those in the end. */
+/** Passes each part to its section, and checks both sections' hashes against the end part. */
 async function readInto(path: string, catalog: Section, blocks: Section) {
   const damaged = (what: string) => new AgentError('damaged', `backup ${path}: ${what}`);
   let header: BackupHeader | null = null;
@@ -223,7 +225,7 @@ async function readInto(path: string, catalog: Section, blocks: Section) {
     } else if (letter === 'C') await catalog.write(bytes);
     else if (letter === 'B') await blocks.write(bytes);
     else if (letter === 'E') end = parsed(endSchema, bytes, where);
-    // What a later version adds is passed over; the sums still cover it.
+    // Parts that a later version adds are skipped; the file's hash still covers them.
   }
   const sums = { catalog: await catalog.end(), blocks: await blocks.end() };
   if (header === null || end === null) throw damaged('it ends early');

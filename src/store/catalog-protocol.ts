@@ -1,6 +1,6 @@
 /**
- * What the main thread and the catalog's threads say to each other. Entries and results cross as
- * one block of bytes each, since thousands of small objects cost more to clone than to apply.
+ * The messages between the main thread and the catalog's threads. Entries and results each cross as
+ * one block of bytes, because thousands of small objects cost more to clone than to apply.
  */
 import { assert } from '../base/assert.ts';
 import type { LogIndex } from '../base/brand.ts';
@@ -79,7 +79,7 @@ export function thrownBy(answer: Answered & { ok: false }): AgentError {
   return new AgentError(answer.code, answer.message, { cause: { code: answer.system } });
 }
 
-/** A view whose memory is its own may be handed over instead of copied. */
+/** A view that owns its whole buffer can be transferred instead of copied. */
 export function transferOf(bytes: Uint8Array): ArrayBuffer[] {
   const whole = bytes.byteLength > 0 && bytes.byteLength === bytes.buffer.byteLength;
   return whole && bytes.buffer instanceof ArrayBuffer ? [bytes.buffer] : [];

@@ -1,24 +1,24 @@
 /**
- * The reader threads: started when they are needed, one more when a question has waited for busy
- * ones, and ended after a while without work, so that an idle agent stays small (a thread costs
- * 20 MB, and 0.15 s of processor time to start; the idle writer answers brief questions without
- * them). A thread that died is replaced by the next question; the question it died of is refused.
+ * The pool of reader threads. A thread starts on demand, another when a query has waited for the
+ * busy ones, and each exits after a while without work. This keeps an idle agent small: a thread
+ * costs 20 MB and 0.15 s of CPU time to start, and the idle writer answers cheap queries itself. If
+ * a thread dies, its query is rejected and the next query starts a replacement.
  */
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { Request } from './catalog-protocol.ts';
 import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
 
-/** Questions that may wait for a free reader. */
+/** Maximum number of queries that wait for a free reader. */
 const waitingMax = 1024;
-/** Most questions are answered sooner than this, so nobody is started for their sake. */
+/** Most queries finish sooner than this, so only a longer wait starts another thread. */
 const patienceMs: Ms = 50;
 
 export interface CatalogReaders {
   ask(request: Request): Promise<unknown>;
-  /** Whether one runs; else whoever asks waits for a thread to start. */
+  /** Whether a reader is running; otherwise a query must wait for a thread to start. */
   any(): boolean;
-  /** Questions asked from now on see the database at `path`. */
+  /** Later queries use the database at `path`. */
   moveTo(path: string): void;
   close(): Promise<void>;
 }
@@ -115,7 +115,7 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
       try {
         reader = take(waitedLong && first);
       } catch (thrown) {
-        // The system gives no thread: a reader that is busy will do, later.
+        // The system refused a new thread; a busy reader will take the query later.
         if (readers.length === 0) for (const work of waiting.splice(0)) work.reject(thrown);
         return;
       }

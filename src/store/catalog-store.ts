@@ -1,8 +1,9 @@
 /**
- * The catalog's database from the main thread: one writer thread, reader threads beside it. Which
- * file is the catalog is said by a small file in two copies; a snapshot becomes a new database file
- * first and the catalog by one durable change of that word. The old one stays until the log has
- * taken the installation too, so a crash leaves a catalog that fits its log, the old or the new.
+ * The main thread's handle on the catalog database, with one writer thread and a pool of readers.
+ * The redundant file `current` names the database in use. A snapshot is restored into a new
+ * database and takes effect with one durable write of `current`. The old database stays until the
+ * log has recorded the installation too, so after a crash either the old or the new catalog matches
+ * the log.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -40,7 +41,7 @@ export interface CatalogStoreOptions {
 const readersMax = 2;
 /** A reader ends after this long without work. */
 const readerIdleMs: Ms = 30_000;
-/** Calls that change the catalog and wait for their turn. */
+/** Maximum number of queued calls that change the catalog. */
 const turnsMax = 64;
 /** A catalog up to this size is read whole when it is opened; a larger one by `verify`. */
 const smallBytesMax = 16 * 1024 * 1024;
@@ -64,15 +65,16 @@ async function removeOthers(dir: string, current: Current): Promise<void> {
   }
 }
 
-/** Snapshots that an earlier process made and did not get to use. */
+/** Removes snapshots that an earlier process left behind. */
 async function removeSnapshots(dir: string): Promise<void> {
   for (const name of await createDisk().list(dir))
     if (/\.snapshot(\.tmp)?$/.test(name)) rmSync(join(dir, name), { force: true });
 }
 
 /**
- * What an installation comes to: final once the log starts at or after it, taken back if the log
- * was found without it (`atStart`), and open while the log's write is under way.
+ * Resolves a pending installation. It is final once the log starts at or after it, rolled back if
+ * the log was opened without it (`atStart`), and still pending while the log's write is in
+ * progress.
  */
 function settled(current: Current, startIndex: LogIndex, atStart: boolean): Current {
   const { previous } = current;
@@ -102,7 +104,7 @@ async function openCurrent(dir: string): Promise<RedundantFile<Current>> {
   return made.twin;
 }
 
-/** One call after the other; `turnsMax` of them may wait. */
+/** Runs calls one after the other; at most `queuedMax` may wait. */
 function createTurns() {
   let tail: Promise<unknown> = Promise.resolve();
   let waiting = 0;
@@ -122,7 +124,7 @@ function createTurns() {
   };
 }
 
-/** Refuses a catalog that its own log can't have made. */
+/** Refuses a catalog whose applied index lies outside its log. */
 function checkAgainstLog(
   path: string,
   applied: LogIndex,
@@ -150,8 +152,8 @@ async function startWriter(path: string): Promise<{ writer: CatalogThread; appli
 }
 
 /**
- * Once a sync has failed, what is read of a database may be in memory only, and count as clean: no
- * later sync brings it to the disk. All of it is written anew, into another file.
+ * Copies the whole database into a new file. After a failed sync, pages may exist only in memory
+ * and yet count as clean, so no later sync would write them to disk.
  */
 async function writeAnew(dir: string, current: RedundantFile<Current>, writer: CatalogThread) {
   const number = current.value().number + 1;
@@ -183,10 +185,10 @@ async function openNamed(
   { dir, log }: CatalogStoreOptions,
   current: RedundantFile<Current>,
 ): Promise<CatalogStore> {
-  /** Makes an installation final or takes it back, and removes what is no longer named. */
+  /** Commits or rolls back an installation, and removes the databases that are no longer named. */
   const settle = async (atStart: boolean) => {
     const next = settled(current.value(), log.startIndex(), atStart);
-    // Nothing to remove then, and a folder that can't be looked at now is no failure of the store.
+    // Nothing to remove, and a folder that cannot be listed right now must not fail the store.
     if (next === current.value() && !atStart) return;
     if (next !== current.value()) await current.write(next);
     await removeOthers(dir, next);

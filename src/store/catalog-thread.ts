@@ -1,7 +1,7 @@
 /**
- * One worker thread of the catalog as the main thread sees it: ask, and get an answer or an error.
- * When the thread dies, everything that was asked is refused at once and so is whatever comes
- * later: nothing ever waits for a thread that is gone.
+ * The main thread's handle on one catalog worker: each request gets a response or an error. When
+ * the thread dies, all pending and later requests are rejected immediately, so nothing waits for a
+ * dead thread.
  */
 import { Worker } from 'node:worker_threads';
 import { AgentError, errorText } from '../base/error.ts';
@@ -28,9 +28,9 @@ export interface CatalogThread {
   pending(): number;
   /** Why the thread is gone, or null while it lives. */
   failure(): AgentError | null;
-  /** Lets the thread finish what it was asked and close its database, then ends it. */
+  /** Lets the thread finish its requests and close its database, then terminates it. */
   close(): Promise<void>;
-  /** Ends the thread wherever it is; what was asked is refused. */
+  /** Terminates the thread immediately; pending requests are rejected. */
   end(): Promise<void>;
 }
 

@@ -1,8 +1,8 @@
 /**
- * The code of the catalog's threads. The writer owns the only connection that changes the catalog;
- * readers have read-only connections of their own, and every query sees one state and says which.
- * A thread does one thing at a time, in the order asked; nothing here is ever waited for by the
- * event loop that carries heartbeats.
+ * The entry point of the catalog's threads. The writer owns the only connection that changes the
+ * catalog. Each reader has a read-only connection, and every query sees one state and returns its
+ * applied index. A thread handles one request at a time, in order. The event loop that carries
+ * heartbeats never blocks on this work.
  */
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -43,7 +43,7 @@ function openWriter(path: string): Connection {
   db.exec('PRAGMA synchronous = NORMAL');
   db.exec('PRAGMA cache_size = -8000');
   db.exec('PRAGMA journal_size_limit = 67108864');
-  // What a batch changes is noted for its undoing; a full /tmp must not fail the store over that.
+  // Keep the undo journal of a batch in memory: a full /tmp must not fail the store.
   db.exec('PRAGMA temp_store = MEMORY');
   return { db, catalog: openCatalog(db), files: openSyncedFiles(path) };
 }
@@ -70,9 +70,9 @@ function reading<T>(db: DatabaseSync, work: () => T): T {
 }
 
 /**
- * What was committed is durable afterwards: SQLite syncs only what it copies, and a reader may keep
- * it from copying all, so both files are synced here. Also when copying failed, which may have been
- * a sync of SQLite's own.
+ * Makes all committed transactions durable. SQLite syncs only what it checkpoints, and a reader can
+ * block part of that, so this syncs both files itself. It does so even if the checkpoint failed,
+ * since the failure may have been one of SQLite's own syncs.
  */
 function checkpoint({ db, catalog, files }: Connection): number {
   const index = catalog.appliedIndex();
@@ -84,7 +84,7 @@ function checkpoint({ db, catalog, files }: Connection): number {
   return index;
 }
 
-/** SQLite keeps no checksums: the digest over all rows tells whether they are what was written. */
+/** SQLite keeps no checksums, so the digest over all rows detects corruption. */
 function verify({ db, catalog }: Connection, path: string): void {
   reading(db, () => {
     const rows = db.prepare('PRAGMA integrity_check(1)').all() as { integrity_check: string }[];
@@ -106,7 +106,7 @@ function restore(snapshot: string, path: string): number {
   removeDatabase(path);
   const fresh = openWriter(path);
   try {
-    // By way of SQLite's log it would take its room twice, on a disk that may be nearly full.
+    // With the WAL the restore would need twice the space, on a disk that may be nearly full.
     fresh.db.exec('PRAGMA journal_mode = MEMORY');
     readSnapshot(snapshot, (index, chunks) => {
       fresh.catalog.restore(chunks);

@@ -1,7 +1,7 @@
 /**
- * The few things the log store asks of a file system, as a port: tests put one under it that loses
- * unsynced writes at any point. Nothing is durable before `sync` (bytes) or `syncDir` (names), and
- * the store never assumes it.
+ * The file system operations that the log store needs, as an interface. Tests substitute a disk
+ * that loses unsynced writes at any point. Nothing is durable before `sync` (contents) or `syncDir`
+ * (names), and the store never assumes otherwise.
  */
 import { type BigIntStats, constants, promises as fs } from 'node:fs';
 import { platform } from 'node:os';
@@ -28,7 +28,7 @@ export interface Disk {
   create(path: string): Promise<DiskFile>;
   /** The whole file, or null if there is none; throws `damaged` where the disk can't give it. */
   read(path: string): Promise<Buffer | null>;
-  /** Gives the memory of what `read` answered back; nothing may look at it afterwards. */
+  /** Frees a buffer that `read` returned; it must not be used afterwards. */
   release?(bytes: Buffer): void;
   list(dir: string): Promise<string[]>;
   makeDir(dir: string): Promise<void>;
@@ -41,7 +41,7 @@ export interface Disk {
   syncDir(dir: string): Promise<void>;
 }
 
-/** What the disk can't read is as an empty file: damaged, and made anew where there is a copy. */
+/** Treats an unreadable file as empty, so that it counts as damaged and is restored from a copy. */
 export async function readOrEmpty(disk: Disk, path: string): Promise<Buffer | null> {
   try {
     return await disk.read(path);
@@ -51,7 +51,7 @@ export async function readOrEmpty(disk: Disk, path: string): Promise<Buffer | nu
   }
 }
 
-/** Below this, the next segment may not fit: a failed write of the log is for good. */
+/** Below this the next segment may not fit, and a failed log write is permanent. */
 export const diskFreeBytesMin = 64 * 1024 * 1024;
 
 export async function freeBytesOf(folder: string): Promise<number> {
@@ -71,8 +71,9 @@ const openAgainMs: Ms = 50;
 const openMsMax: Ms = 120_000;
 
 /**
- * That no more files may be open (callers hold all of them as connections) passes, and says nothing
- * about the disk; for a log that could not be written there is no way back but a new start.
+ * Opens a file, and retries while the process is out of file descriptors (clients may hold them all
+ * as connections). That condition is temporary and no disk fault, whereas a failed log write needs
+ * a restart.
  */
 async function openFile(path: string, flags: number, mode?: number): Promise<fs.FileHandle> {
   const endMs = performance.now() + openMsMax;
@@ -123,8 +124,8 @@ function fileOf(handle: fs.FileHandle): DiskFile {
 }
 
 /**
- * With the operating system's own way of writing through, where it has one that is as strong as a
- * sync: one call of a thread where a write and a sync are two.
+ * Makes every write durable. It uses O_DSYNC where that is as strong as a sync, which takes one
+ * thread-pool call instead of two.
  */
 function throughOf(handle: fs.FileHandle, bySystem: boolean): DiskFile {
   const file = fileOf(handle);
@@ -156,8 +157,8 @@ async function readWhole(path: string): Promise<Buffer> {
 }
 
 /**
- * A segment is megabytes large and outside the heap, where the collector of a quiet process would
- * leave it for minutes. Small buffers share one with others and stay.
+ * Frees a buffer now. A segment is megabytes large and off-heap, where the garbage collector of an
+ * idle process would leave it for minutes. Small buffers share a pool and are left alone.
  */
 function release({ buffer }: Buffer): void {
   if (buffer instanceof ArrayBuffer && buffer.byteLength > Buffer.poolSize) buffer.transfer(0);

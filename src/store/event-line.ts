@@ -1,6 +1,6 @@
 /**
- * The lines of the event history: one event each, with the hash of the line before it in its own,
- * so that a change or a gap shows.
+ * The line format of the event history. Each line holds one event and a hash that covers the
+ * previous line's hash, so that a change or a gap is detected.
  */
 import { hash as digest } from 'node:crypto';
 import { z } from 'zod';

@@ -1,8 +1,8 @@
 /**
- * How far the numbers of events may have been given. Others hear of an event before it is on the
- * disk, and a crash may cost it; its number must not come back as that of another one. So a limit
- * is durable before numbers up to it are given, and after a crash they go on above it. After an
- * orderly end the limit is the last number, and there is no gap.
+ * Persists an upper bound on the event numbers in use. Subscribers see an event before it is on
+ * disk, so a crash may lose it, and its number must not be reused. A limit is therefore durable
+ * before numbers up to it are assigned, and after a crash numbering continues above it. After a
+ * clean shutdown the limit is the last number, so there is no gap.
  */
 import { constants, promises as fs } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ const digits = 16;
 export interface EventNumbers {
   /** Numbers up to here may have been given by an earlier run; 0: none. */
   readonly given: number;
-  /** Durable when it resolves; written in place, so that it needs no room. */
+  /** Durable when it resolves. Writes in place, so it needs no free space. */
   write(limit: number): Promise<void>;
   close(): Promise<void>;
 }

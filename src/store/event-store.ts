@@ -1,7 +1,7 @@
 /**
- * The local history of this node: ballots and events, one JSON line each, in files of bounded size
- * of which the oldest goes. Every line carries the hash of the one before it, so that a change or a
- * gap shows. Not fsynced per event: a crash may cost the newest lines, never a number twice.
+ * This node's local history of ballots and events, one JSON line each, in rotated files of bounded
+ * size. The lines are hash-chained, so that a change or a gap is detected. Events are not fsynced
+ * individually: a crash may lose the newest lines, but a number is never reused.
  */
 import { promises as fs } from 'node:fs';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ import { openEventNumbers } from './event-numbers.ts';
 
 export interface EventStore {
   readonly notes: readonly string[];
-  /** Of the newest event. */
+  /** The number of the newest event. */
   lastSeq(): number;
   /** The number of the next event; none from here on was ever given. */
   nextSeq(): number;
@@ -43,7 +43,7 @@ export interface EventStoreOptions {
 const filesMax = 8;
 const eventBytesMax = 256 * 1024;
 const waitingMax = 10_000;
-/** Set aside beyond the last number, more than comes at once; a crash leaves such a gap. */
+/** Numbers reserved ahead, more than any burst needs. A crash leaves a gap of this size. */
 const numbersAhead = 4096;
 
 interface File {
@@ -62,7 +62,7 @@ interface Found {
   readonly notes: string[];
 }
 
-/** Null: the disk can't give it. Its numbers are noted elsewhere, and are never given again. */
+/** Null if the disk cannot read the file. Its numbers are recorded elsewhere and never reused. */
 async function textOf(path: string): Promise<string | null> {
   try {
     return await fs.readFile(path, 'utf8');
@@ -115,7 +115,7 @@ async function readEvents(file: File, afterSeq: number, limit: number): Promise<
   const found: StoredEvent[] = [];
   for (const line of (await fs.readFile(file.path, 'utf8')).split('\n')) {
     if (found.length >= limit) break;
-    // Whoever reads page by page comes to each line many times: its number is looked at first.
+    // A paging reader passes each line many times, so check the number before parsing.
     if (Number(/^\{"seq":(\d+)/.exec(line)?.[1] ?? 0) <= afterSeq) continue;
     const read = readLine(line, null);
     if (read !== null) found.push(read.event);
@@ -147,7 +147,7 @@ export async function openEventStore(options: EventStoreOptions): Promise<EventS
     lostReason = reason;
   };
 
-  /** The history must not stop the agent: what can't be written is given up and counted. */
+  /** The history must not stop the agent: events that cannot be written are dropped and counted. */
   const losing = async (count: number, work: () => Promise<void>) => {
     try {
       await work();

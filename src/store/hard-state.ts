@@ -1,7 +1,8 @@
 /**
- * The hard state as it is stored: what consensus must not forget, and how far the log was durable
- * when it was written. Also the end mark, a hint of that end after every batch: it is never synced
- * on its own, so it may be old after a power loss but is never ahead of the log.
+ * The stored form of the hard state: what consensus must not forget, and the log's durable end at
+ * the time of writing. This file also keeps the end mark, a hint of that end that is updated after
+ * every batch. The mark is not synced with each update, so it may be stale after a power loss, but
+ * it is never ahead of the log.
  */
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -57,7 +58,7 @@ function encodeMark(end: LogEnd): Buffer {
   return out;
 }
 
-/** The marked end; a mark that is missing or bad counts for nothing and is noted. */
+/** Reads the end mark. A missing or damaged mark is ignored and reported in `note`. */
 export async function readEndMark(
   disk: Disk,
   dir: string,
@@ -79,7 +80,7 @@ export async function readEndMark(
 }
 
 export interface EndMark {
-  /** Notes a durable end; one write at a time, and the newest end wins. May fail unheard. */
+  /** Records a durable end. Writes run one at a time, the newest wins, and failures are ignored. */
   set(end: LogEnd): void;
   /** Makes the last mark durable. */
   close(): Promise<void>;

@@ -1,26 +1,26 @@
 /**
- * Brief questions to the thread that writes the catalog. After every entry in the log each node
- * looks into its catalog, and a reader thread for that would cost more than all the answers.
+ * Runs cheap queries on the catalog's writer thread. Every node queries its catalog after each log
+ * entry, and a reader thread for that would cost more than the queries themselves.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../base/brand.ts';
 import type { Request } from './catalog-protocol.ts';
 import type { CatalogThread } from './catalog-thread.ts';
 
-/** With more of them at once readers are worth their price. */
+/** With more concurrent queries than this, reader threads are worth their cost. */
 const atOnceMax = 4;
 /** Most batches are applied sooner than this; a writer whose disk hangs is not waited for. */
 const patienceMs: Ms = 50;
 const lookMs: Ms = 5;
 
 export interface InlineQueries {
-  /** The writer's answer; null where it has other things to do, and a reader is to be asked. */
+  /** The writer's result, or null if the writer is busy and the caller must use a reader. */
   ask(request: Request): Promise<unknown>;
 }
 
 export function createInlineQueries(
   writer: Pick<CatalogThread, 'ask' | 'pending'>,
-  /** Somebody else can answer at once. */
+  /** Whether a reader is running and can answer immediately. */
   hasReader: () => boolean,
 ): InlineQueries {
   let asked = 0;

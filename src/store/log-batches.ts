@@ -1,8 +1,8 @@
 /**
- * Cuts persist jobs into batches of bounded size: a batch is encoded on the event loop and is one
- * write, so a large one would hold up heartbeats and everybody behind it. Entries that only follow
- * the log may be durable in part. A job that drops entries goes whole, so that no crash leaves the
- * log without the old ones and without the new ones.
+ * Splits persist jobs into batches of bounded size. A batch is encoded on the event loop and
+ * written at once, so a large one would delay heartbeats and later jobs. A job that only appends
+ * may become durable in parts. A job that drops entries is never split, so that no crash leaves the
+ * log with neither the old nor the new entries.
  */
 import type { PersistJob } from '../consensus/api.ts';
 import type { Entry } from '../wire/entry.ts';

@@ -1,7 +1,7 @@
 /**
- * Reads the segments at the start and decides what they are: whole, torn at the very end, or
- * damaged. Only the last batch may be cut, and only while nothing says that it was durable: no
- * later batch, no later segment, no recorded end (hard state or end mark) at or beyond it.
+ * Reads the segments at startup and classifies the log as intact, torn at the very end, or damaged.
+ * Only the last batch may be cut off, and only if nothing shows that it was durable: no later
+ * batch, no later segment, and no recorded end (hard state or end mark) at or beyond it.
  */
 import { join } from 'node:path';
 import type { EpochId, LogIndex } from '../base/brand.ts';
@@ -191,8 +191,8 @@ function summary(
 }
 
 /**
- * Makes the end of the log what was read: zeros where a batch was torn, and the last batch written
- * once more, because a page that failed to reach the disk may still have been read from memory.
+ * Makes the end of the log on disk match what was read. It zeroes a torn batch and rewrites the
+ * last good one, because a page that never reached the disk may have been read from the page cache.
  */
 export async function settleEnd(input: RecoveryInput, log: RecoveredLog): Promise<void> {
   const path = join(input.dir, segmentName(log.active.number));

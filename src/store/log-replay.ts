@@ -1,7 +1,7 @@
 /**
- * What the records of the log add up to: entries after a base, each chained to the one before.
- * Cuts and installed snapshots are replayed in their order. A record that passed its checksum but
- * doesn't follow from those before it is damage, named by file and offset.
+ * Replays log records into a list of hash-chained entries after a base. Truncations and installed
+ * snapshots are replayed in order. A record that passes its checksum but does not follow from the
+ * earlier ones is reported as damage, with file and offset.
  */
 import { join } from 'node:path';
 import type { EpochId, LogIndex } from '../base/brand.ts';

@@ -1,7 +1,7 @@
 /**
- * The durable log and hard state of one node, in files of our own under one folder. Opening takes
- * the folder's lock, checks whose log it is, reads everything and either says exactly what was
- * found or refuses by name; after that the log writer owns the files.
+ * The durable log and hard state of one node, in one folder. Opening it locks the folder, checks
+ * the log's owner and reads everything. It then either reports exactly what it found or fails with
+ * a specific error. After that, the log writer owns the files.
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -54,7 +54,7 @@ const segmentBytesDefault = 8 * 1024 * 1024;
 const hardStateName = 'hard-state';
 const startName = 'start';
 
-/** Whose log lies in `dir`, or null if there is none. */
+/** The header of the log in `dir`, or null if there is no log. */
 export async function readStoreHeader(
   dir: string,
   disk: Disk = createDisk(),
@@ -64,7 +64,7 @@ export async function readStoreHeader(
   return found?.twin.value() ?? null;
 }
 
-/** What a new log begins with: nothing, or the state that a catalog beside it has. */
+/** The initial state of a new log: empty, or the state of an existing catalog. */
 export interface LogSeed {
   readonly meta: SnapshotMeta | null;
   readonly hardState: HardState;
@@ -95,7 +95,7 @@ async function createLog(disk: Disk, options: LogStoreOptions, seed: LogSeed): P
   await disk.syncDir(dir);
 }
 
-/** Whether what lies in a folder without a header is no more than an interrupted creation. */
+/** Whether a folder without a header holds no more than an interrupted creation. */
 async function neverUsed(disk: Disk, dir: string): Promise<boolean> {
   const numbers = (await disk.list(dir)).map(segmentNumber).filter((number) => number !== null);
   if (numbers.length === 0) return true;

@@ -1,9 +1,11 @@
 /**
- * The one writer of the log: takes persist jobs and compactions in order, puts what waits into one
- * batch and makes it durable with one fdatasync. Hard state goes first, into both copies, so no
- * entry is ever durable under a term that isn't. What goes into a file that was removed before is
- * not called durable. After a failed write nothing is written again: every later call is refused
- * with that failure, and a restart finds out what is durable.
+ * The single writer of the log. It takes persist jobs and compactions in order, groups waiting jobs
+ * into one batch and makes that durable with one synchronous write. The hard state is written
+ * first, to both copies, so no entry is ever durable in a term that is not. A write to a file that
+ * was already removed is not reported as durable.
+ *
+ * After a failed write, nothing is written again. Every later call is rejected with that failure,
+ * and a restart determines what is durable.
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -57,7 +59,7 @@ interface Waiting {
   readonly reject: (error: Error) => void;
 }
 
-/** What a batch of jobs comes to: checked before its first byte is written. */
+/** The records and resulting state of a batch, checked before its first byte is written. */
 interface Plan {
   readonly hardState: HardState | null;
   readonly records: readonly LogRecord[];
@@ -192,17 +194,18 @@ export async function openLogWriter(deps: WriterDeps, from: WriterStart): Promis
 
   const lost = async (): Promise<string | null> => {
     const [looked, path] = [file, join(dir, segmentName(active.number))];
-    // One that was full meanwhile may have been compacted away; the next look is at the new one.
+    // A segment that filled up meanwhile may have been compacted; the next check uses the new one.
     return (await looked.isAt(path)) || looked !== file ? null : path;
   };
 
   /**
-   * A removed file takes writes like any other: only its name tells. One look beside the work costs
-   * no time of its own; a removal while the work runs counts as one after it.
+   * Runs `work` and checks that the active segment still exists, since writes to an unlinked file
+   * succeed. The check runs concurrently and adds no latency. A removal during the work counts as
+   * one after it.
    */
   const whileThere = async (work: Promise<void>) => {
     const look = lost();
-    // Whichever fails: nothing else begins before both have ended.
+    // Whichever fails, nothing else may start before both have finished.
     await Promise.allSettled([work, look]);
     await work;
     const path = await look;
@@ -244,7 +247,7 @@ export async function openLogWriter(deps: WriterDeps, from: WriterStart): Promis
   const close = async () => {
     while (draining !== null) await draining;
     failure ??= new AgentError('stopped', 'the log is closed');
-    // All of them, even when the disk fails; the first failure is the caller's to know.
+    // Close all files even if the disk fails, and report the first failure.
     const closing = [mark.close(), file.close(), hardState.close(), start.close()];
     const failures = (await Promise.allSettled(closing)).filter((one) => one.status === 'rejected');
     if (failures[0] !== undefined) throw diskError(failures[0].reason, `closing the log in ${dir}`);

@@ -1,8 +1,8 @@
 /**
- * The bytes of the log: a batch is what one fdatasync makes durable, a header followed by records.
- * Every record carries its length and a CRC-32C that continues the one before it, and a batch the
- * link to the batch before it, so that nothing can be swapped, left out or taken from elsewhere.
- * A batch counts whole or not at all.
+ * The binary format of the log. A batch is the unit of one durable write: a header followed by
+ * records. Each record carries its length and a CRC-32C that continues the previous one, and each
+ * batch links to the previous batch. So nothing can be reordered, omitted or copied from elsewhere
+ * undetected. A batch is valid entirely or not at all.
  */
 import type { LogIndex, Term } from '../base/brand.ts';
 import type { SnapshotMeta } from '../consensus/api.ts';
@@ -162,7 +162,7 @@ function readRecord(bytes: Buffer, offset: number, end: number): LogRecord | nul
   return { type: 'entry', entry: { index, term, kind, data, hash } };
 }
 
-/** How many entries seem to stand between two offsets whose batch head is lost. */
+/** Estimates the number of entries between two offsets whose batch head is lost. */
 export function countEntries(bytes: Buffer, from: number, end: number): number {
   let count = 0;
   for (let at = from; at + recordHeadBytes <= end; ) {

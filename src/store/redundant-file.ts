@@ -1,7 +1,7 @@
 /**
- * A small value kept in two files, `name.a` and `name.b`, each with a generation and a checksum
- * over the whole file. A write goes to one copy, is durable, then to the other: a crash leaves one
- * whole, and the bad copy is mended from it. Both bad: refused, never guessed.
+ * A small value stored in two files, `name.a` and `name.b`, each with a generation and a checksum
+ * over the whole file. A write is durable in one copy before it goes to the other, so a crash
+ * leaves one intact copy from which the other is repaired. If both are damaged, opening fails.
  */
 import { join } from 'node:path';
 import { AgentError } from '../base/error.ts';
@@ -28,7 +28,7 @@ export interface RedundantFile<T> {
 
 export interface FoundRedundantFile<T> {
   readonly twin: RedundantFile<T>;
-  /** What was wrong with a copy, in words; empty when both were whole and the same. */
+  /** What was wrong with a copy; empty if both were intact and equal. */
   readonly notes: readonly string[];
 }
 
@@ -104,7 +104,7 @@ function choose(place: Place, found: Record<Copy, Buffer | null>) {
   return { best, whole: whole[best] as Whole, notes };
 }
 
-/** Its sum fits: it is what some program wrote, and this one can't read it. */
+/** The checksum matched, so a parse error means that an incompatible version wrote the value. */
 function readValue<T>({ dir, name }: Place, text: string, parse: (value: unknown) => T): T {
   try {
     return parse(JSON.parse(text));
@@ -117,8 +117,8 @@ function readValue<T>({ dir, name }: Place, text: string, parse: (value: unknown
 }
 
 /**
- * Opens the value; null if neither copy exists. Both copies are written again, the lesser one
- * first, so that what was read is durable in both whatever happened before.
+ * Opens the value; null if neither copy exists. Both copies are rewritten, the worse one first, so
+ * that the value that was read is durable in both.
  */
 export async function openRedundantFile<T>(
   place: Place,
@@ -133,7 +133,7 @@ export async function openRedundantFile<T>(
   const value = readValue(place, whole.text, parse);
   const bytes = encode(whole.text, whole.generation, 0);
   const lesser: Copy = best === 'a' ? 'b' : 'a';
-  // A bad sector is not written over: that may have to read it first.
+  // Do not overwrite a bad sector in place: the write may have to read it first.
   if (found[lesser] === null || found[lesser].length === 0) {
     await createCopy(place, lesser, bytes);
     await place.disk.syncDir(place.dir);

@@ -1,7 +1,8 @@
 /**
- * A segment file: a header block, batches one after the other, zeros up to its full length. The
- * file gets its name only when header and length are durable, so a short file or a bad header is
- * damage and never a torn write. What follows the last good batch decides between torn and damaged.
+ * A segment file: a header block, consecutive batches, and zeros up to its full length. The file
+ * gets its final name only when header and length are durable, so a short file or a bad header is
+ * damage and never a torn write. The bytes after the last good batch decide between torn and
+ * damaged.
  */
 import { join } from 'node:path';
 import type { LogIndex } from '../base/brand.ts';
@@ -22,7 +23,7 @@ export const segmentHeadBytes = 128;
 const magic = Buffer.from('BWSEG01\n', 'latin1');
 const namePattern = /^segment-(\d{10})\.log$/;
 
-/** What the header says: where this segment goes on from. */
+/** The segment header, which records where this segment continues the log. */
 export interface SegmentHead {
   readonly number: number;
   /** Length of the file. */
@@ -87,7 +88,7 @@ export function readSegmentHead(path: string, bytes: Buffer): SegmentHead {
   };
 }
 
-/** Makes the file under a passing name and gives it its own once it is durable. */
+/** Creates the file under a temporary name and renames it once it is durable. */
 export async function createSegment(disk: Disk, dir: string, head: SegmentHead): Promise<void> {
   const path = join(dir, segmentName(head.number));
   const file = await disk.create(`${path}.tmp`);
@@ -110,10 +111,10 @@ export interface ScannedBatch {
   readonly records: readonly PlacedRecord[];
 }
 
-/** What stands after the last good batch. */
+/** What follows the last good batch. */
 export type Tail =
   | { readonly type: 'clean' }
-  /** Bytes of one write that was cut short; `entries` as far as they can still be told. */
+  /** An interrupted write; `entries` counts the entries that are still recognizable. */
   | {
       readonly type: 'torn';
       readonly seq: number;
@@ -165,8 +166,8 @@ interface BadBatch {
 }
 
 /**
- * One batch is written only after the one before it is durable. So a bad batch with a later one
- * behind it, or with anything behind its own end, was whole once.
+ * Classifies the tail. A batch is written only after the previous one is durable, so a bad batch
+ * that is followed by a later batch, or by any bytes, was once intact.
  */
 function judgeTail(bytes: Buffer, bad: BadBatch): Tail {
   const { at, head, seq, badAt: offset } = bad;

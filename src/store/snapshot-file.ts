@@ -1,8 +1,8 @@
 /**
- * A catalog snapshot as a file: a magic line, the index it was taken at, the chunks of the dump
- * with their lengths, and the SHA-256 of all that at the end. It is verified whole before the first
- * chunk is used, and it never replaces anything by being half there. Used in the catalog's threads,
- * hence the synchronous calls.
+ * The file format of a catalog snapshot: a magic line, the snapshot's index, the length-prefixed
+ * chunks of the dump, and the SHA-256 of all that. The whole file is verified before its first
+ * chunk is used, and a partial file never replaces anything. The calls are synchronous because they
+ * run in the catalog's threads.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -26,7 +26,7 @@ const magic = Buffer.from('BWSNAP1\n', 'latin1');
 const headBytes = magic.length + 8;
 const hashBytes = 32;
 const blockBytes = 1024 * 1024;
-/** After so many bytes more the room is looked at again. */
+/** Free space is checked again after this many bytes. */
 const stepBytes = 8 * blockBytes;
 
 export interface SnapshotStats {
@@ -57,9 +57,9 @@ function freeBytesIn(dir: string): number {
 }
 
 /**
- * Writes the file under a passing name first; it is durable when this returns. Throws `disk-full`,
- * and leaves nothing, where the log might lack the room meanwhile: a failed write of the log ends
- * this node's voting, and the next leader would do the same for whoever asked.
+ * Writes the file under a temporary name and renames it; it is durable on return. Throws
+ * `disk-full`, leaving no file, if the log might run out of space meanwhile. A failed log write
+ * ends this node's voting, and the next leader would fail the same way for the same requester.
  */
 export function writeSnapshot(
   path: string,
@@ -80,7 +80,7 @@ export function writeSnapshot(
     const text = `${path} can't be written: of ${free} bytes free the log may need the rest`;
     throw new AgentError('disk-full', text);
   };
-  // A lack of room keeps its code between threads; errors of the chunks are not the disk's.
+  // A full disk keeps its code across threads; errors from `chunks` are not disk errors.
   const onDisk = (work: () => void) => {
     try {
       work();
@@ -161,7 +161,7 @@ export function readSnapshot<T>(
   }
 }
 
-/** Its hash tells that the file is as it was sent, not that its sender made sense. */
+/** Checks chunk lengths: the hash proves that the file is unchanged, not that it is well-formed. */
 function* chunksOf(path: string, file: number, end: number): Iterable<Uint8Array> {
   for (let at = headBytes; at < end; ) {
     const room = end - at - 4;

@@ -1,7 +1,7 @@
 /**
- * Whose log this is: cluster, epoch and the peer id of the identity key. Key and log live and die
- * together, so a log that was made for another identity, cluster or epoch is refused by name. The
- * header is written last when a log is made: without it there is no log yet.
+ * The log's header names its owner: cluster, epoch and the peer id of the identity key. Key and log
+ * belong together, so a log of another identity, cluster or epoch is refused. The header is written
+ * last when a log is created; without it, the log does not exist yet.
  */
 import { z } from 'zod';
 import type { ClusterId, EpochId, PeerId } from '../base/brand.ts';

@@ -1,10 +1,12 @@
 /**
- * The files of an open database, synced by their own handles. A write that the system could not
- * bring to the disk is told once, to those who have the file open then; afterwards its pages count
- * as clean, and the next sync succeeds with the bytes lost. SQLite syncs now and then by itself and
- * says nothing when that fails. So the handles stay open as long as the database is: they hear of
- * every failure, the first one is final, and a mark beside the database says that what is read from
- * it may not be on the disk. (Closing a handle earlier would also drop SQLite's own locks.)
+ * Syncs the files of an open database through dedicated handles.
+ *
+ * The kernel reports a failed write-back once, to the handles that are open at the time. The pages
+ * then count as clean, and the next sync succeeds although the bytes are lost. SQLite sometimes
+ * syncs by itself and does not report a failure. So these handles stay open as long as the database
+ * and see every failure. The first failure is final, and a marker file beside the database records
+ * that its contents may not be on disk. (Closing a handle earlier would also drop SQLite's own
+ * locks.)
  */
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -17,10 +19,10 @@ export interface SyncedFiles {
   close(): void;
 }
 
-/** Beside a database that a failed sync has made doubtful. */
+/** The marker file of a database whose sync has failed. */
 export const unsyncedMark = (path: string): string => `${path}-unsynced`;
 
-/** Not synced itself: a crash of the machine takes it away together with the doubtful pages. */
+/** The marker is not synced: a machine crash discards it together with the unsynced pages. */
 function mark(path: string): string {
   try {
     writeFileSync(unsyncedMark(path), '', { mode: 0o600 });

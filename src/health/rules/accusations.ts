@@ -1,11 +1,12 @@
 /**
- * Who accuses whom, as told in the newest health record of each accuser. An accusation names the
- * record of the accused up to which it holds: a newer record of the accused voids it. A word that
- * the accused never said could not be voided, so only those count that it may have said by now.
+ * Tracks who accuses whom, from each accuser's newest health record. An accusation names the last
+ * record of the accused that it covers, so a newer record refutes it. An accusation that names a
+ * record far in the future could never be refuted, so it counts only if the accused may have
+ * published that record by now.
  */
 import type { PeerId } from '../../base/brand.ts';
 
-/** One word of a node about itself: which run of it, and the how-manieth word of that run. */
+/** The version of a node's health record: its incarnation, and a counter within it. */
 export interface Beat {
   readonly incarnation: number;
   readonly beat: number;
@@ -18,26 +19,26 @@ export interface Accusation extends Beat {
   readonly peer: PeerId;
 }
 
-/** So many records may be on their way here; the accused answers above any of them. */
+/** This many records may still be in transit; the accused refutes with a higher beat. */
 const beatsAheadMax = 64;
 
-/** Whether `said` may be a word of whom `known` is the newest word here; 0: none came yet. */
+/** Whether a node whose newest record here is `known` (0: none) may have published `claimed`. */
 export const isCredible = (said: Beat, known: Beat): boolean =>
   known.incarnation === 0 ||
   (said.incarnation === known.incarnation && said.beat <= known.beat + beatsAheadMax);
 
-/** Accusations in one record: its size does not grow with the cluster. */
+/** Maximum accusations in one record, so that its size does not grow with the cluster. */
 export const accusationsMax = 32;
 
 export interface Accusations {
-  /** Replaces what this accuser said before. */
+  /** Replaces this accuser's earlier accusations. */
   say(accuser: PeerId, accused: readonly Accusation[]): void;
-  /** Accusers of `peer` whose word is credible and no older than `known`, its newest word here. */
+  /** The accusers of `peer` whose accusation is credible and not older than `known`. */
   of(peer: PeerId, known: Beat): PeerId[];
   forget(accuser: PeerId): void;
 }
 
-/** Kept by the accused: with each record every member is asked for, and hardly any is accused. */
+/** Indexed by the accused: each record triggers a lookup per member, and few are accused. */
 export function createAccusations(): Accusations {
   const byAccuser = new Map<PeerId, readonly Accusation[]>();
   const byAccused = new Map<PeerId, Map<PeerId, Accusation>>();

@@ -1,13 +1,13 @@
 /**
- * A daemon's health is progress in the phase that it is in, not an open port: heights that stand
- * still while a node downloads are no stall as long as bytes come, and the same stillness is one
- * while it should follow the chain. What a person stopped, or what is switched off, is not judged.
+ * Scores a daemon by its progress in the current phase, not by an open port. A constant chain
+ * height is no stall while the daemon downloads and bytes arrive, but it is one while the daemon
+ * should follow the chain. Daemons that an operator stopped or disabled are not scored.
  */
 import type { Ms } from '../../base/brand.ts';
 import type { DaemonPhase } from '../../daemons/supervise/api.ts';
 import { type Component, componentOf, type Finding } from './score.ts';
 
-/** A figure that should move, as it was seen last. */
+/** The last observed value of a figure that should advance. */
 export interface Progress {
   readonly phase: DaemonPhase;
   /** What counts in this phase: bytes while downloading, the height while following. */
@@ -16,14 +16,14 @@ export interface Progress {
   readonly movedMs: Ms;
 }
 
-/** Stillness that is too long; nothing is expected of an idle daemon. */
+/** How long the figure may stay constant; an idle daemon need not make progress. */
 const stillMsMax: Readonly<Record<DaemonPhase, Ms>> = {
   idle: Number.POSITIVE_INFINITY,
   downloading: 300_000,
   following: 120_000,
 };
 
-/** Takes a new look at the figure in; a new phase starts anew. */
+/** Records a new observation; a new phase restarts the timer. */
 export function advanceProgress(
   before: Progress | null,
   seen: { phase: DaemonPhase; value: string | number },
@@ -47,11 +47,11 @@ export interface DaemonStats {
     | 'cooling-down'
     | 'crash-loop'
     | 'stopping';
-  /** Why it is in this state, in words. */
+  /** A human-readable reason for the state. */
   readonly detail: string;
   readonly required: boolean;
   readonly progress: Progress | null;
-  /** What its own API tells of it beyond being up. */
+  /** Problems that the daemon's own API reports. */
   readonly findings: readonly Finding[];
 }
 

@@ -1,26 +1,26 @@
-/** How long the failure detector waits for what. */
+/** The timeouts of the failure detector. */
 import type { Ms } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { ProbeRules } from './probes.ts';
 
-/** One linked peer is probed every `probeEveryMs`; whoever was heard within that time is not. */
+/** One linked peer is probed every `probeEveryMs`, unless it was heard within that time. */
 export interface DetectorRules extends ProbeRules {
   readonly suspectMsMin: Ms;
   readonly suspectMsMax: Ms;
-  /** So many other accusers settle a suspicion after its minimum, whatever this node's doubt. */
+  /** With this many other accusers a suspicion lasts `suspectMsMin`, whatever the local health. */
   readonly confirmations: number;
-  /** A member of which nothing was ever heard is called failed after this. */
+  /** A member that was never heard is marked failed after this. */
   readonly unheardMs: Ms;
   /**
-   * Beyond a few members, a witness waits up to this times the square of their number before it
-   * asks: others may have told it meanwhile, and all witnesses at once would bury the news.
+   * In a larger cluster, a node waits up to this times the square of the number of members beyond
+   * ten before it probes. Others may report first, and simultaneous reports would flood the gossip.
    */
   readonly witnessMs: Ms;
-  /** A peer whose link closed is asked about after this: if it led, the election goes first. */
+  /** A peer whose link closed is probed after this delay, so that an election can go first. */
   readonly linkLostMs: Ms;
 }
 
-/** A killed node is failed everywhere within 5 s by these. */
+/** With these defaults, all nodes mark a killed node as failed within 5 s. */
 export const detectorRules: DetectorRules = {
   probeEveryMs: 1000,
   answerMs: 500,
@@ -32,13 +32,13 @@ export const detectorRules: DetectorRules = {
   linkLostMs: 300,
 };
 
-/** Members up to which every witness speaks at once. */
+/** Up to this many members, every observer probes without delay. */
 const witnessesUsual = 10;
 const witnessMsMax: Ms = 2500;
 
 /**
- * How long a witness among so many members waits before it asks: mostly long, seldom short, so
- * that a few speak well before the rest whether five or all of them saw it (RFC 5401,
+ * How long an observer of a failure waits before it probes. The wait is usually long and rarely
+ * short, so a few report well before the rest, however many saw the failure (RFC 5401,
  * `RandomBackoff`).
  */
 export function witnessWaitMs(rules: DetectorRules, members: number, prng: Prng): Ms {

@@ -1,7 +1,7 @@
 /**
- * Whether others can dial this node: voters must be reached by whoever lost them, so a node that
- * nobody can dial is not made a voter. An incoming connection is proof; without one a few peers are
- * asked to dial, and what they found decides. What nobody could answer stays unknown.
+ * Decides whether other nodes can dial this one. Peers must be able to reconnect to a voter, so an
+ * undialable node is not made a voter. An inbound connection is proof; otherwise a few peers are
+ * asked to dial back, and their results decide. Without any answer, the previous result stays.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 
@@ -20,7 +20,7 @@ export interface Dialable {
 
 export const unknownDialable: Dialable = { dialable: null, notBy: [] };
 
-/** What the health record says of it. */
+/** The dialability fields of the health record. */
 export const dialableOf = ({ dialable, notBy }: Dialable) => ({
   dialable,
   notDialledBy: notBy.slice(0, 8),
@@ -28,11 +28,11 @@ export const dialableOf = ({ dialable, notBy }: Dialable) => ({
 
 /** Peers asked in one round. */
 export const askedMax = 3;
-/** A finding is looked at again after this; a bad one, or none, sooner. */
+/** How long a good result is valid; a bad or missing one is rechecked sooner. */
 export const goodForMs: Ms = 300_000;
 export const badForMs: Ms = 10_000;
 
-/** The next finding, from what this round brought. */
+/** The result after one round of dial-backs. */
 export function classifyDialable(
   before: Dialable,
   round: { readonly inbound: boolean; readonly answers: readonly DialBack[] },

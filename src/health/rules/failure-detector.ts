@@ -1,9 +1,11 @@
 /**
- * Who is alive, suspect, failed or left: SWIM probes along the links that exist, Lifeguard's self
- * doubt, and accusations in the signed health record of the accuser, so that nodes without a link
- * learn of a death too. A suspicion becomes a failure after `suspectMsMin` if enough others confirm
- * it, and after `suspectMsMax`, stretched by self doubt, if not. The accused clears itself with a
- * newer record. Time during which the own loop stood still counts against nobody.
+ * Classifies members as alive, suspect, failed or left. It uses SWIM probes over existing links and
+ * Lifeguard's local health multiplier (`doubt`). Accusations travel in the accuser's signed health
+ * record, so nodes without a link learn of a failure too, and the accused refutes them with a newer
+ * record.
+ *
+ * A suspect fails after `suspectMsMin` if enough others confirm, and otherwise after `suspectMsMax`
+ * times the multiplier. Time during which the local event loop stalled counts against no peer.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -30,8 +32,8 @@ export interface HealthMessage extends Beat {
 export type DetectorAction =
   | ProbeAction
   /**
-   * Say the own health record anew: an accusation came or went, or this node is accused. The
-   * record's beat is above `above`, which voids what was said against this node.
+   * Republish this node's health record: an accusation was added or withdrawn, or this node is
+   * accused. The new beat must exceed `above`, which refutes the accusations against this node.
    */
   | { readonly type: 'say'; readonly above: number }
   | {
@@ -39,17 +41,17 @@ export type DetectorAction =
       readonly peer: PeerId;
       readonly from: MemberState;
       readonly to: MemberState;
-      /** Who says so besides this node, and why this node does. */
+      /** The other accusers; `why` is this node's own reason. */
       readonly accusers: readonly PeerId[];
       readonly why: string;
-      /** The most this node doubted itself since it began to suspect. */
+      /** The highest local health level since the suspicion began. */
       readonly doubt: number;
     };
 
 export interface MemberView {
   readonly state: MemberState;
   readonly sinceMs: Ms;
-  /** Last direct or gossiped word; null: never. */
+  /** When the peer was last heard, directly or by gossip; null if never. */
   readonly heardMs: Ms | null;
   readonly flaps: Flaps;
 }
@@ -57,18 +59,18 @@ export interface MemberView {
 export interface FailureDetector {
   setMembers(peers: readonly PeerId[], nowMs: Ms): void;
   link(peer: PeerId, open: boolean, nowMs: Ms): void;
-  /** Anything came from this peer itself, over its own link. */
+  /** Records any traffic from this peer over its own link. */
   heard(peer: PeerId, nowMs: Ms): void;
   result(result: ProbeResult, nowMs: Ms): void;
-  /** `saidMs`: others may have relayed it for long. */
+  /** `publishedMs` is when the peer published the record, which may have been relayed for long. */
   record(peer: PeerId, word: HealthMessage, nowMs: Ms, saidMs?: Ms): void;
-  /** Does what is due and hands out what is to be done; called after every input but `heard`. */
+  /** Runs due timeouts and returns the resulting actions. Call it after every input but `heard`. */
   step(nowMs: Ms): DetectorAction[];
   nextWakeMs(): Ms;
   view(peer: PeerId): MemberView | null;
-  /** Whether this node has had a link to that peer and can say whether it reaches it. */
+  /** Whether this node has had a link to the peer, and so knows whether it can reach it. */
   knowsLink(peer: PeerId): boolean;
-  /** For the own record. */
+  /** The accusations for this node's own record. */
   accusations(): Accusation[];
   doubt(): number;
 }
@@ -89,7 +91,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   const accusations = createAccusations();
   const probes = createProbes({ prng, rules, doubt, nowMs: options.nowMs });
   let actions: DetectorAction[] = [];
-  /** Members that are `alive`: counted as they change, not anew for each that is suspect. */
+  /** The number of `alive` members, kept incrementally to avoid a count per suspect. */
   let living = 0;
   let wakeMs = options.nowMs + rules.probeEveryMs;
 
@@ -100,7 +102,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     const accusers = accusations.of(peer, member);
     const { state: from, why } = member;
     if (to === 'suspect') member.doubt = doubt.level();
-    // Who alone sees others fail and return may have been away itself.
+    // Count a return only if others saw the failure too; this node may have been cut off itself.
     if (from === 'failed' && to === 'alive' && member.agreed) noteReturn(member, nowMs);
     actions.push({ type: 'changed', peer, from, to, accusers, why, doubt: member.doubt });
     living += Number(to === 'alive') - Number(from === 'alive');
@@ -114,7 +116,9 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     member.tellMs = null;
   }
 
-  /** Among many all see the same, and who doubts itself is the worst witness: others go first. */
+  /**
+   * Many nodes see the same failure, so one with poor local health lets the others report first.
+   */
   const witnessAtMs = (fromMs: Ms): Ms =>
     fromMs + doubt.stretch(witnessWaitMs(rules, members.size, prng));
 
@@ -126,11 +130,11 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     member.tellMs = nowMs;
   }
 
-  /** One witness more than settle a suspicion is enough. */
+  /** One accuser more than the required confirmations is enough. */
   const isSettled = (peer: PeerId, member: Member): boolean =>
     accusations.of(peer, member).length > rules.confirmations;
 
-  /** Where there are enough without it, it is silent; should they fall silent, it speaks. */
+  /** Publishes a pending accusation unless enough others have; if so, checks again later. */
   function testify(peer: PeerId, member: Member, nowMs: Ms): void {
     if (member.tellMs === null || nowMs < member.tellMs) return;
     const enough = isSettled(peer, member);
@@ -142,14 +146,14 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     const accusers = accusations.of(peer, member).length;
     if (member.heardMs === null && !member.accused && accusers === 0)
       return member.sinceMs + rules.unheardMs;
-    // All who could confirm are enough where they are fewer than the rules want.
+    // If there are fewer possible confirmers than the rules require, all of them are enough.
     const witnesses = living - Number(member.state === 'alive');
     const settled = accusers > 0 && accusers >= Math.min(rules.confirmations, witnesses);
-    // What enough others say does not rest on this node: its doubt of itself has no part in it.
+    // A confirmed suspicion does not depend on this node, so local health does not stretch it.
     return member.sinceMs + (settled ? rules.suspectMsMin : doubt.stretch(rules.suspectMsMax));
   }
 
-  /** What others say counts where this node does not hear the accused itself. */
+  /** Updates a member's state. Others' accusations count only if this node does not hear it. */
   function weigh(peer: PeerId, member: Member, nowMs: Ms): void {
     if (member.state === 'left') return;
     member.doubt = Math.max(member.doubt, doubt.level());
@@ -212,7 +216,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
       member.why = 'it said that it leaves';
       if (member.state !== 'left') move(peer, member, 'left', nowMs);
     } else if (member.state === 'left' && restarted) move(peer, member, 'suspect', nowMs);
-    // Its word came by others: whether this node reaches it is another question.
+    // The record was relayed, which does not show that this node can reach the peer.
     else if (wasDoubted && member.wasLinked && !member.linked)
       probes.hurry(peer, witnessAtMs(nowMs));
   }

@@ -1,17 +1,16 @@
 /**
- * Whether a member keeps coming and going: a counter that grows with each return, up to a small
- * number, and fades while the member stays. It flaps once the counter is full, until it has faded
- * to nothing. A restart, an update with three of them or a turn in a rolling restart never fill it;
- * a restart every 30 seconds does within three minutes, a link that is lost every minute within
- * five.
+ * Detects a flapping member. A bounded counter grows each time the member returns, and decays while
+ * it stays up. The member flaps from when the counter is full until it has decayed to zero. A
+ * restart, an upgrade with three restarts or a rolling restart never fills it. A restart every 30
+ * seconds fills it within three minutes, and a link lost every minute within five.
  */
 import type { Ms } from '../../base/brand.ts';
 
-/** So many returns fill the counter: steadiness is won back in the same time after a thousand. */
+/** The counter's limit, which keeps the recovery time the same after any number of returns. */
 const returnsMax = 5;
-/** Staying for so long takes one return off. */
+/** Staying up this long takes one return off the counter. */
 const fadeMs: Ms = 120_000;
-/** One return is seen several times: as a link, as a word of others, as a new incarnation. */
+/** One return is seen several times (link, gossip, new incarnation); this window merges them. */
 const oneReturnMs: Ms = 20_000;
 
 export interface Flaps {
@@ -23,7 +22,7 @@ export interface Flaps {
 
 export const noFlaps: Flaps = { returns: 0, backMs: Number.NEGATIVE_INFINITY, flapping: false };
 
-/** It is back now; `goneMs`: until then it had stayed. */
+/** Records a return now; the member had stayed up until `goneMs`. */
 export function afterReturn(flaps: Flaps, goneMs: Ms, nowMs: Ms): Flaps {
   if (nowMs - flaps.backMs < oneReturnMs) return flaps;
   const faded = Math.floor(Math.max(0, goneMs - flaps.backMs) / fadeMs);
@@ -33,7 +32,7 @@ export function afterReturn(flaps: Flaps, goneMs: Ms, nowMs: Ms): Flaps {
   return { returns, backMs: nowMs, flapping };
 }
 
-/** For how long it has to stay from now on until it counts as steady; 0: it does. */
+/** How much longer the member must stay up to count as stable; 0 if it already does. */
 export function flapsForMs({ returns, backMs, flapping }: Flaps, nowMs: Ms): Ms {
   return flapping ? Math.max(0, backMs + returns * fadeMs - nowMs) : 0;
 }

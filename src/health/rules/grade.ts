@@ -1,7 +1,7 @@
 /**
- * From a score to a word: healthy from 85, degraded from 60, unhealthy below. A score that wobbles
- * around a border doesn't flap: the word changes at once only when the border is passed by
- * `marginPoints`, otherwise once the score has stayed on the other side for `settleMs`.
+ * Maps a score to a grade: healthy from 85, degraded from 60, unhealthy below. Hysteresis keeps a
+ * score near a threshold from flapping. The grade changes immediately only if the score passes the
+ * threshold by `marginPoints`, and otherwise after it has stayed across for `settleMs`.
  */
 import type { Ms } from '../../base/brand.ts';
 
@@ -19,7 +19,7 @@ export function gradeOf(score: number): Grade {
 
 export interface Grading {
   readonly grade: Grade;
-  /** Since when the score has been on another side; null: it agrees with the grade. */
+  /** Since when the score has disagreed with the grade; null if it agrees. */
   readonly otherSinceMs: Ms | null;
 }
 

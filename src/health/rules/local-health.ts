@@ -1,27 +1,27 @@
 /**
- * How much a node doubts itself before it blames others (Lifeguard, Dadgar et al. 2018): a number
- * from 0 to `doubtMax` that stretches its own deadlines. It grows when its own loop stood still,
- * when helpers that should answer are silent too, and when others accuse it; it fades while nothing
- * of the kind happens.
+ * Lifeguard's local health multiplier (Dadgar et al. 2018): a level from 0 to `doubtMax` that
+ * stretches this node's timeouts, so that a struggling node is slower to accuse others. It grows
+ * when the event loop stalls, when indirect probes get no reply, and when others accuse this node.
+ * Otherwise it decays.
  */
 import type { Ms } from '../../base/brand.ts';
 
 export const doubtMax = 8;
 /** Lag below this is the noise of a busy machine. */
 export const lagMsMin: Ms = 250;
-/** Lag of the own loop that is worth one step of doubt. */
+/** The event-loop lag that raises the level by one. */
 const lagMsPerStep: Ms = 500;
 const fadeMs: Ms = 2000;
 
 export interface LocalHealth {
   level(): number;
-  /** So many steps more. */
+  /** Raises the level by `by`. */
   grow(by: number, nowMs: Ms): void;
-  /** The own loop stood still for so long. */
+  /** Records that the event loop stalled for `ms`. */
   stoodStill(ms: Ms, nowMs: Ms): void;
-  /** Called now and then; fades by the time that passed. */
+  /** Decays the level by the elapsed time; call it periodically. */
   fade(nowMs: Ms): void;
-  /** A deadline of this node, stretched. */
+  /** Scales a timeout by the level. */
   stretch(ms: Ms): Ms;
 }
 

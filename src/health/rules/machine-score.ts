@@ -1,7 +1,4 @@
-/**
- * What is wrong with the agent's own process and the machine under it, from figures that cost
- * nothing to read.
- */
+/** Scores the agent's process and its machine, from figures that are cheap to read. */
 import type { Ms } from '../../base/brand.ts';
 import { type Component, componentOf, type Finding } from './score.ts';
 
@@ -13,7 +10,7 @@ const diskFullBytes = 256 * 1024 * 1024;
 
 export interface AgentStats {
   readonly storeWritable: boolean;
-  /** 99th percentile of the event loop's lag since the last look. */
+  /** The 99th percentile of event-loop lag since the last sample. */
   readonly loopLagMs: Ms;
   /** False where the node should hold content and its engine does not run. */
   readonly contentUp: boolean;

@@ -1,7 +1,6 @@
 /**
- * How well this node hangs in the mesh: whom it has discovered of those it should know, how many of
- * the links that it wants stand, how long answers take, whether gossip arrives, and links that work
- * in one direction only.
+ * Scores this node's connectivity: how many members it has discovered, how many wanted links are
+ * open, round-trip times, whether gossip arrives, and links that work in one direction only.
  */
 import type { Ms } from '../../base/brand.ts';
 import { type Component, componentOf, type Finding } from './score.ts';
@@ -26,7 +25,7 @@ export interface MeshStats {
   /** Since gossip of anybody else arrived; null: never since the start. */
   readonly gossipAgeMs: Ms | null;
   readonly upForMs: Ms;
-  /** Members whose link answers nothing, or that do not hear our gossip. */
+  /** Members that do not answer over their link, or do not receive our gossip. */
   readonly oneSided: readonly string[];
 }
 

@@ -1,8 +1,8 @@
 /**
- * Probes in flight: one peer after the other in random order, at once where something happened. A
- * probe that is not answered in time, or that finds no link, asks a few others whether they reach
- * that peer; only when none of them does is there something to say against it. Deadlines are this
- * room's own, so that a loop that stood still can postpone them.
+ * SWIM probes. Peers are probed one at a time in random order, or immediately after a sign of
+ * trouble. If a probe times out or finds no link, a few helpers probe the peer indirectly. The
+ * verdict is negative only if none of them reaches it. This file keeps the deadlines itself, so
+ * that it can postpone them after an event-loop stall.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -42,7 +42,7 @@ export interface ProbeRules {
   readonly answerMs: Ms;
 }
 
-/** A peer to probe; `evidence`: that it doesn't answer this node says something by itself. */
+/** A peer to probe. With `evidence`, its failure to answer this node is enough to accuse it. */
 export interface Target {
   readonly peer: PeerId;
   readonly evidence: boolean;
@@ -52,9 +52,9 @@ export interface Probes {
   /** Probes this peer with the first `start` from `atMs` on. */
   hurry(peer: PeerId, atMs: Ms): void;
   result(result: ProbeResult): Verdict | null;
-  /** Probes that came to an end by their deadline. */
+  /** Returns the verdicts of probes that have timed out. */
   overdue(nowMs: Ms): Verdict[];
-  /** The lists are asked for only where one of them is used: this comes with every record. */
+  /** Starts due probes. The lists are lazy because this runs for every received record. */
   start(input: {
     /** Whom the regular round may probe. */
     readonly quiet: () => readonly PeerId[];
@@ -62,7 +62,7 @@ export interface Probes {
     readonly helpers: () => readonly PeerId[];
     readonly nowMs: Ms;
   }): ProbeAction[];
-  /** The loop stood still: what is in flight gets that time and that of one answer more. */
+  /** After an event-loop stall of `ms`, extends pending deadlines, to at least one `answerMs`. */
   postpone(ms: Ms, nowMs: Ms): void;
   nextWakeMs(): Ms;
 }

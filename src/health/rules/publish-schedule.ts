@@ -1,10 +1,12 @@
 /**
- * When a node says its health record: another grade at once, points up and down within a grade less
- * often, and what has not changed now and then. The larger the cluster, the rarer the last two, so
- * that what everybody hears does not grow with it. In a large one even another grade must last a
- * while: when the leader is lost all of them change, and the election would drown in the news. Nor
- * may restless nodes make it grow: a node has a few words to say early, and wins a new one with
- * each usual pause. Without any left, even another grade waits for the next.
+ * Decides when a node publishes its health record: a new grade immediately, score changes within a
+ * grade less often, and an unchanged record periodically. The last two get rarer as the cluster
+ * grows, so that each node's gossip load stays constant.
+ *
+ * In a large cluster even a new grade must persist for a while: losing the leader changes every
+ * node's grade, and that gossip would disturb the election. A token bucket limits unstable nodes.
+ * It allows a few early records and gains one token per regular interval; when it is empty, even a
+ * new grade waits.
  */
 
 import type { Ms } from '../../base/brand.ts';
@@ -12,44 +14,44 @@ import { refill } from '../../base/token-bucket.ts';
 import { pushedMembersMax, republishIntervalMs } from '../../wire/gossip-pace.ts';
 import type { Grade } from './grade.ts';
 
-/** In a small cluster an unchanged record is said this often. */
+/** In a small cluster an unchanged record is published this often. */
 const sayEveryMs: Ms = 10_000;
-/** A score that moved by so much is worth telling ... */
+/** A score change of this size is published early ... */
 const pointsWorthTelling = 5;
-/** ... once that has lasted for this share of the usual pause: an election moves all of them. */
+/** ... once it has lasted this share of the regular interval, as an election moves all scores. */
 const movedShare = 1 / 10;
-/** In a cluster too large for pushing everything, another grade must have lasted for this share. */
+/** In a cluster too large to push every record, a new grade must last this share. */
 const gradeShare = 1 / 20;
-/** Words that may be said before their time, one soon after the other ... */
+/** How many records may be published early in a burst ... */
 const earlyWordsMax = 4;
-/** ... of which so many are kept for another grade. */
+/** ... of which this many are reserved for grade changes. */
 const wordsForGrades = 2;
 
-/** A record that has not changed is said again after this. */
+/** The interval at which an unchanged record is republished. */
 export const republishMs = (members: number): Ms => republishIntervalMs(sayEveryMs, members);
 
-/** After this a record tells nothing of now: a node that runs would have said it again twice. */
+/** After this a record is stale: a running node would have republished it twice. */
 export const recordLastsMs = (members: number): Ms => 3 * republishMs(members);
 
-/** What of the record decides when it is said. */
+/** The fields of the record that decide when it is published. */
 export interface Judged {
   readonly score: number | null;
   readonly grade: Grade | null;
 }
 
 export interface PublishSchedule {
-  /** Whether the record is to be said as it is now; asked every second. */
+  /** Whether the record is due for publishing; called every second. */
   due(now: Judged, members: number, nowMs: Ms): 'news' | 'again' | null;
-  /** It is being said, for whatever reason: accusations don't ask whether they may. */
+  /** Records a publication for any reason, including accusations, which bypass `due`. */
   said(now: Judged, members: number, nowMs: Ms): void;
 }
 
 export function createPublishSchedule(startMs: Ms): PublishSchedule {
   let last: Judged | null = null;
   let lastMs = startMs;
-  /** Since when the score is another one than was said. */
+  /** Since when the score has differed from the published one. */
   let movedMs: Ms | null = null;
-  /** Since when the grade is another one than was said. */
+  /** Since when the grade has differed from the published one. */
   let regradedMs: Ms | null = null;
   const words = { left: earlyWordsMax, countedMs: startMs };
 
@@ -59,7 +61,7 @@ export function createPublishSchedule(startMs: Ms): PublishSchedule {
       const pauseMs = republishMs(members);
       const isTime = nowMs - lastMs >= pauseMs;
       const isCrowd = members > pushedMembersMax;
-      // In a crowd only accusations and their answers are pushed to everybody.
+      // In a large cluster, only accusations and refutations are pushed to every node.
       const change = isCrowd ? 'again' : 'news';
       refill(words, earlyWordsMax, pauseMs, nowMs);
       regradedMs = grade === last.grade ? null : (regradedMs ?? nowMs);

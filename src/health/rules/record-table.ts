@@ -1,19 +1,19 @@
 /**
- * The newest health record of every member, whatever way it came: newer by (incarnation, beat)
- * replaces older, never the other way round, and who is no member any more is forgotten.
+ * Holds the newest health record of every member, however it arrived. A record replaces only an
+ * older one, by (incarnation, beat). Records of former members are dropped.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { type Beat, isOlder } from './accusations.ts';
 
 export interface Held<R extends Beat> {
   readonly record: R;
-  /** Monotonic instant at which it was said, as far as is known. */
+  /** The monotonic instant at which it was published, as far as is known. */
   readonly atMs: Ms;
 }
 
 export interface RecordTable<R extends Beat> {
   setMembers(peers: readonly PeerId[]): void;
-  /** False if it is no news, or of nobody that counts. */
+  /** Stores the record. Returns false if it is not newer or the peer is not a member. */
   take(peer: PeerId, record: R, saidMs: Ms): boolean;
   of(peer: PeerId): Held<R> | null;
 }

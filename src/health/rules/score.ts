@@ -1,11 +1,11 @@
 /**
- * Scores from 0 to 100 with their reasons. A component starts at 100 and every reason takes its
- * fixed number of points off, never below 0; a node's score is the mean of its components by
- * weight, and never more than `criticalSlack` above its worst critical component: a machine whose
- * store can't be written is no healthier for its fine network.
+ * Health scores from 0 to 100, with their reasons. A component starts at 100, and each reason
+ * deducts a fixed number of points, down to 0. A node's score is the weighted mean of its
+ * components, capped at `criticalSlack` above its worst critical component, so that a good network
+ * cannot hide an unwritable store.
  */
 
-/** What may be wrong, and what each costs the component that has it. */
+/** The points that each problem deducts from its component. */
 export const deductions = {
   // agent
   'store-not-writable': 100,
@@ -40,7 +40,7 @@ export const deductions = {
 } as const;
 export type ReasonCode = keyof typeof deductions;
 
-/** One thing that is wrong, in words that name the figure behind it. */
+/** One problem; `detail` names the figure behind it. */
 export interface Finding {
   readonly code: ReasonCode;
   readonly detail: string;
@@ -64,7 +64,7 @@ export interface Component {
 export interface NodeScore {
   readonly score: number;
   readonly components: readonly Component[];
-  /** Of all components, the dearest first. */
+  /** The reasons of all components, largest deduction first. */
   readonly reasons: readonly Reason[];
 }
 

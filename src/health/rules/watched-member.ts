@@ -16,16 +16,18 @@ export interface Member {
   accused: boolean;
   /** Only a record above this clears it: one may have been on its way when it died. */
   clearedAbove: number;
-  /** When this node says so unless enough others have; null: it has, or nothing is to be said. */
+  /**
+   * When this node publishes its accusation, unless enough others have; null if none is pending.
+   */
   tellMs: Ms | null;
   why: string;
   doubt: number;
-  /** Since it was alive, others have accused it, too. */
+  /** Others have accused it too since it was last alive. */
   agreed: boolean;
   flaps: Flaps;
 }
 
-/** One of which nothing was heard yet. */
+/** The state of a member that has not been heard yet. */
 export const newcomer = (nowMs: Ms): Member => ({
   state: 'suspect',
   sinceMs: nowMs,
@@ -43,7 +45,7 @@ export const newcomer = (nowMs: Ms): Member => ({
   flaps: noFlaps,
 });
 
-/** It was gone, or began anew, and is there again. */
+/** Records that the member is back after a failure, a departure or a restart. */
 export function noteReturn(member: Member, nowMs: Ms): void {
   const wasGone = member.state === 'failed' || member.state === 'left';
   member.flaps = afterReturn(member.flaps, wasGone ? member.sinceMs : nowMs, nowMs);

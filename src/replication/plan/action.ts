@@ -1,8 +1,7 @@
 /**
- * What the planner decides, as data with its reasons; the sentences for people are made at the
- * edge. Every change of the catalog is a compare-and-set on the version it was computed from, so a
- * stale plan does nothing. `hurry` and `challenge` are hints and questions to a node: neither
- * deletes anything.
+ * The planner's actions, as data with reason codes; the callers render the text. Every catalog
+ * change is a compare-and-set on the version that it was computed from, so a stale plan has no
+ * effect. `hurry` and `challenge` are only messages to a node and delete nothing.
  */
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
@@ -12,10 +11,10 @@ export type ExclusionCode =
   | 'suspect'
   | 'failed'
   | 'draining'
-  | 'flapping' // it keeps coming and going: taken only where the minimum needs it
+  | 'flapping' // chosen only if the minimum cannot be reached otherwise
   | 'no-room'
   | 'holds-already'
-  | 'copy-failed'; // it is to hold this pin and can't fetch or store it
+  | 'copy-failed'; // it is allocated this pin and cannot fetch or store it
 
 /** Why a node was not chosen for a copy. */
 export interface Exclusion {
@@ -68,11 +67,11 @@ export type Action =
       readonly cid: CidText;
       readonly peers: readonly PeerId[];
       readonly remove: readonly PeerId[];
-      /** Stay, and have proved possession in this term. */
+      /** The remaining peers that have proved possession in this term. */
       readonly reliesOn: readonly PeerId[];
       readonly expectedVersion: LogIndex;
       readonly reason: {
-        /** `zone-failed`: one that was to stand in a zone of its own goes, since it can't fetch. */
+        /** `zone-failed`: a copy that was added for its zone is removed because it cannot fetch. */
         readonly code: 'above-max' | 'zone-failed';
         readonly max: number;
       };

@@ -1,9 +1,9 @@
 /**
- * What each allocated copy of a pin is worth to the planner:
- * - `verified`: it proved possession in this term and its node is alive; a trim may rely on it;
- * - `promised`: counted on, though not proved (queued, fetching, or its node is gone for less than
- *   the grace);
- * - `lost`: not counted; a repair replaces it. It stays in the allocation until others are
+ * Classifies each allocated copy of a pin for the planner:
+ * - `verified`: its node is alive and proved possession in this term. A trim may rely on it.
+ * - `promised`: counted but not proved. It is queued or fetching, or its node has been gone for
+ *   less than the grace period.
+ * - `lost`: not counted, and replaced by a repair. It stays in the allocation until others are
  *   verified, so a node that returns finds its copies still wanted.
  */
 import type { PeerId } from '../../base/brand.ts';
@@ -13,7 +13,7 @@ import type { CopyView, NodeView, PlanRules } from './observed.ts';
 
 export interface CopyStates {
   readonly pin: PinRecord;
-  /** What is said of its copies, allocated or not. */
+  /** The reports about the pin's copies, allocated or not. */
   readonly reports: readonly CopyView[];
   readonly copies: readonly {
     readonly peer: PeerId;
@@ -22,7 +22,7 @@ export interface CopyStates {
     readonly worth: 'verified' | 'promised' | 'lost';
   }[];
   readonly verified: readonly PeerId[];
-  /** Promised ones that this leader has still to hear of, or to ask for their proof. */
+  /** Promised copies that this leader has yet to get a report from, or to challenge. */
   readonly unasked: readonly PeerId[];
   /** Verified and promised ones. */
   readonly counted: readonly PeerId[];
@@ -31,7 +31,7 @@ export interface CopyStates {
   readonly strays: readonly PeerId[];
 }
 
-/** `checking`: short, unless copies that are still to be asked have what they say. */
+/** `checking`: short, unless the copies that are yet to be challenged pass. */
 export type ReplicationState = 'placed' | 'checking' | 'short';
 
 export function replicationStateOf({ pin, verified, unasked }: CopyStates): ReplicationState {
@@ -48,15 +48,16 @@ interface Seen {
 export const isFailing = (report: CopyView | null): boolean =>
   report?.state === 'failed' || report?.state === 'unavailable';
 
-/** Whether this leader takes anybody's proof now. */
+/** Whether this leader currently accepts any node's proof. */
 const isAnyProved = ({ nodes, reports }: Seen): boolean =>
   reports.some(
     ({ peer, verifiedForMs }) => verifiedForMs !== null && nodes.get(peer)?.state === 'alive',
   );
 
 /**
- * Whether somebody could have fetched the pin all the time: who can't reach that copy is cut off
- * from it, and others may not be. After a cut has healed everybody gets the time to fetch.
+ * Whether a verified copy has been available for the whole grace period. A node that still cannot
+ * fetch is then cut off from it, and another node may not be. After a partition heals, every node
+ * gets a full grace period to fetch.
  */
 function wasToBeHad({ nodes, reports, rules }: Seen): boolean {
   return reports.some(({ peer, state, verifiedForMs }) => {
@@ -73,14 +74,14 @@ function lostCode(node: NodeView | null, report: CopyView | null, seen: Seen): L
   if (node.draining) return 'draining';
   if (node.state === 'failed' && (node.goneForMs ?? 0) >= repairGraceMs) return 'gone';
   if (report === null) return null;
-  // Where nobody's proof is taken the fault may lie here.
+  // If no node's proof is accepted, the fault may be the leader's.
   if ((report.doubtedForMs ?? 0) >= repairGraceMs && isAnyProved(seen)) return 'copy-failed';
   if (!isFailing(report) || report.stateForMs < repairGraceMs) return null;
-  // Content that is nowhere is nobody's fault: another node would not find it either.
+  // If no node has the content, another node would not find it either.
   return report.state === 'failed' || wasToBeHad(seen) ? 'copy-failed' : null;
 }
 
-/** A leader that has just begun knows nothing of a copy yet, which is no word against it. */
+/** A new leader has no report of a copy yet, which is no evidence against it. */
 function isUnasked(node: NodeView | null, report: CopyView | null): boolean {
   if (report === null) return node?.state === 'suspect';
   return node?.state === 'alive' && report.state === 'pinned' && report.doubtedForMs === null;

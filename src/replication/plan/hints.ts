@@ -1,4 +1,4 @@
-/** What nodes should be told or asked about a pin: it changes no allocation. */
+/** Decides which holders of a pin to hurry or challenge. Hints change no allocation. */
 import type { CidText, PeerId } from '../../base/brand.ts';
 import type { Action } from './action.ts';
 import type { CopyStates } from './copy-state.ts';

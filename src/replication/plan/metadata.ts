@@ -1,7 +1,7 @@
 /**
- * The `content_metadata` record of added content: what it is called, how large it is, its type by
- * name, and the words and links of its beginning, so that it is found by search. Made from what the
- * adding node has seen; nothing is fetched for it.
+ * Builds the `content_metadata` record that makes added content searchable: its name, size, type by
+ * extension, and the text and links of its first bytes. It uses only what the adding node has
+ * already read, and fetches nothing.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
@@ -79,7 +79,7 @@ export function textOf(head: Uint8Array | null): string {
 /** URLs, IPFS paths and the targets of Markdown and HTML links, without repeats. */
 export function linksOf(text: string): string[] {
   const found = new Set<string>();
-  // Each alternative ends where the next one may begin, or a text full of beginnings takes long.
+  // Each alternative stops where the next match could begin, so that hostile text stays cheap.
   const targets =
     /\]\(([^)\]\s]{1,2048})\)|href="([^"]{1,2048})"|\b(?:https?|ipfs|ipns):\/\/[^\s<>"')\]]{1,2048}/g;
   for (const match of text.matchAll(targets)) {
@@ -90,8 +90,8 @@ export function linksOf(text: string): string[] {
 }
 
 /**
- * Replaces the record of the same CID: what was added last describes it. By `addedAtMs` the catalog
- * tells it from what somebody wrote himself, and removes it with the pin.
+ * Replaces the record of the same CID, so the latest add describes it. `addedAtMs` lets the catalog
+ * distinguish this record from one that a user wrote, and remove it with the pin.
  */
 export function metadataCommand(content: AddedContent): SimpleCommand {
   const text = textOf(content.head);

@@ -1,7 +1,7 @@
 /**
- * What the leader sees: nodes and the copies that they report. Observed state never enters the
- * log; it is gathered anew by every leader, so a fresh leader knows little and therefore does
- * little (nobody is gone for long, nothing is verified in its term).
+ * The leader's observed state: nodes and the copies that they report. It never enters the log, and
+ * each leader gathers it anew. A new leader therefore does little at first: no node has been gone
+ * for long, and no copy is verified in its term.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Role } from '../../wire/member.ts';
@@ -11,29 +11,29 @@ export interface NodeView {
   readonly role: Role;
   readonly zone: string;
   readonly state: 'alive' | 'suspect' | 'failed';
-  /** For how long nobody has heard it, as far as this leader knows; null while it is alive. */
+  /** How long it has been silent, as far as this leader knows; null while it is alive. */
   readonly goneForMs: Ms | null;
   /** For how long this leader has heard it without a break. */
   readonly steadyForMs: Ms;
   readonly draining: boolean;
-  /** It keeps coming and going. */
+  /** It repeatedly fails and returns. */
   readonly flapping: boolean;
-  /** As the node says it is; `unknown` while it has said nothing. */
+  /** As the node reports it; `unknown` before its first report. */
   readonly health: 'healthy' | 'degraded' | 'unhealthy' | 'unknown';
-  /** Bytes it may still store, its reserve already taken off; null when it doesn't say. */
+  /** Bytes that it may still store, after its reserve; null if not reported. */
   readonly bytesFree: number | null;
   /** Bytes of copies promised to it that it doesn't hold yet. */
   readonly bytesQueued: number;
 }
 
-/** One node's word on one pin. */
+/** One node's report on one pin. */
 export interface CopyView {
   readonly peer: PeerId;
   readonly state: 'queued' | 'fetching' | 'pinned' | 'failed' | 'unavailable';
   readonly stateForMs: Ms;
-  /** It has proved possession to this leader, in this term, so long ago; null: not yet. */
+  /** How long ago it proved possession to this leader, in this term; null if it has not. */
   readonly verifiedForMs: Ms | null;
-  /** Since so long it gives a wrong proof, or none, when it is asked; null: it does not. */
+  /** How long it has been failing challenges; null if it is not. */
   readonly doubtedForMs: Ms | null;
 }
 
@@ -58,5 +58,5 @@ export const planRules: PlanRules = {
   actionsMax: 1000,
 };
 
-/** The size of a pin whose size nobody knows yet, for budgets and room. */
+/** The assumed size of a pin of unknown size, for budgets and free space. */
 export const bytesUnknown = 1024 * 1024;

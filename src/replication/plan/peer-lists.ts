@@ -1,7 +1,6 @@
 /**
- * Which rows of the `peer_lists` index must change. Only material facts are in a row (who a node
- * is and where it can be reached), so that a healthy, quiet cluster writes nothing: ages, latencies
- * and scores are gossip.
+ * Plans changes to the `peer_lists` index. A row holds only a node's identity and addresses, so a
+ * healthy, idle cluster writes nothing. Ages, latencies and scores travel by gossip instead.
  */
 import type { LogIndex, PeerId } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
@@ -32,7 +31,7 @@ const addressesMax = 32;
 const tidy = (addresses: readonly string[]): string[] =>
   [...new Set(addresses)].sort().slice(0, addressesMax);
 
-/** The row of a peer, the same for the same facts. */
+/** The row of a peer; equal details give equal rows. */
 export function peerValue(facts: PeerDetails): Record<string, unknown> {
   return {
     name: facts.name,
@@ -52,8 +51,8 @@ const peerIdText = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/;
 const fieldsWritten = 'addresses,contentAddresses,contentPeer,name,role,statusUrl,version,zone';
 
 /**
- * Whether a row of somebody who is no member looks like one that a leader wrote. Others are what
- * people and programs keep there, and theirs to remove.
+ * Whether a non-member's row has the shape that a leader writes. Other rows belong to users and
+ * their programs, and the leader does not remove them.
  */
 export function isWrittenByLeader({ key, value }: PeerRow): boolean {
   return peerIdText.test(key) && Object.keys(value).sort().join() === fieldsWritten;
@@ -74,8 +73,8 @@ function sameValue(a: unknown, b: unknown): boolean {
 const byKey = ([a]: [string, unknown], [b]: [string, unknown]): number => (a < b ? -1 : 1);
 
 /**
- * Commands that bring the rows to the facts: changed and new peers are put, rows of peers that are
- * no members are removed. A member of which nothing is known now keeps its last row.
+ * The commands that bring the rows up to date: new and changed peers are put, and rows of
+ * non-members are removed. A member without current details keeps its last row.
  */
 export function planPeerLists(input: {
   readonly rows: readonly PeerRow[];

@@ -1,8 +1,9 @@
 /**
- * Where a copy goes: weighted rendezvous hashing (Thaler and Ravishankar 1998; weights as in
- * Schindelhauer and Schomaker 2005) among the nodes that may hold one. Every node scores every CID
- * by itself, so a node that comes or goes moves only what it wins or held. Zones are spread over
- * first, scores decide within. Whoever is left out is named with a code.
+ * Chooses the nodes for new copies by weighted rendezvous hashing (Thaler and Ravishankar 1998;
+ * weights as in Schindelhauer and Schomaker 2005). Each node's score for a CID is independent of
+ * other nodes, so a node that joins or leaves moves only the copies that it wins or held. Copies
+ * are spread over zones first, and scores decide within a zone. Every excluded node gets a reason
+ * code.
  */
 import { hash } from 'node:crypto';
 import type { CidText, PeerId } from '../../base/brand.ts';
@@ -18,12 +19,12 @@ function draw(cid: CidText, peer: PeerId): number {
 const gibibyte = 2 ** 30;
 const classMax = 5;
 
-/** Shares that a node gets of new copies; a node that has said nothing counts as healthy. */
+/** A node's share of new copies by health; a node without a report counts as healthy. */
 const healthShare = { healthy: 1, unknown: 1, degraded: 1 / 2, unhealthy: 1 / 16 } as const;
 
 /**
- * 1, 2, 4 .. 32: doubles with every fourfold free space from 4 GiB on; coarse, so it rests. Less
- * for a node that is not well.
+ * A weight of 1, 2, 4 .. 32 that doubles with every fourfold free space from 4 GiB on, and is
+ * reduced for poor health. The coarse steps keep it stable.
  */
 export function weightOf(node: NodeView): number {
   return freeSpaceOf(node) * healthShare[node.health];
@@ -35,7 +36,7 @@ function freeSpaceOf(node: NodeView): number {
   return 2 ** Math.min(classMax, fourfolds);
 }
 
-/** The higher, the rather it holds the CID; proportional to the weight over many CIDs. */
+/** A higher score wins the CID. Over many CIDs, wins are proportional to the weight. */
 export function scoreOf(cid: CidText, node: NodeView): number {
   return -weightOf(node) / Math.log(draw(cid, node.peer));
 }
@@ -44,16 +45,16 @@ export interface PlacementRequest {
   readonly cid: CidText;
   readonly bytes: number;
   readonly count: number;
-  /** So many of them the minimum needs: for these, nodes that keep coming and going do, too. */
+  /** How many of them the minimum requires; flapping nodes are acceptable for these. */
   readonly needed: number;
   readonly nodes: readonly NodeView[];
   /** Peers in the allocation already, whatever became of them. */
   readonly holders: ReadonlySet<PeerId>;
-  /** Holders whose copy is failing: named apart from those that hold it well. */
+  /** Holders whose copy is failing; they get their own exclusion code. */
   readonly failing: ReadonlySet<PeerId>;
   /** Hold the blocks without being allocated: taken first, nothing has to be copied. */
   readonly strays: ReadonlySet<PeerId>;
-  /** Zones of the copies that stand. */
+  /** The zones of the counted copies. */
   readonly zones: readonly string[];
   /** Bytes given to a peer earlier in this round. */
   readonly bytesPlanned: ReadonlyMap<PeerId, number>;
@@ -76,7 +77,7 @@ function exclusionOf(request: PlacementRequest, node: NodeView): Exclusion | nul
     const bytesFree = node.bytesFree - node.bytesQueued - (request.bytesPlanned.get(peer) ?? 0);
     if (bytesFree < bytesNeeded) return { peer, code: 'no-room', bytesFree, bytesNeeded };
   }
-  // Comes last: whoever is left out for this alone is the last resort.
+  // Checked last: a node that is excluded only for flapping is the last resort.
   return node.flapping ? { peer, code: 'flapping' } : null;
 }
 

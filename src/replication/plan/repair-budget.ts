@@ -1,7 +1,7 @@
 /**
- * Bytes per second that repairs may copy: a bucket that fills with time up to a burst. A repair is
- * begun while anything is left and may overdraw, so that a pin larger than the burst is repaired
- * too; the debt then delays the next ones.
+ * A token bucket for the bytes that repairs may copy. A repair starts while any budget is left and
+ * may overdraw it, so a pin larger than the burst is repaired too. The debt then delays later
+ * repairs.
  */
 import type { Ms } from '../../base/brand.ts';
 

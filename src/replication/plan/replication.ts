@@ -1,9 +1,11 @@
 /**
- * One round of the leader's replication plan: desired (pins, page by page) against observed. Level,
- * not edge: a round recomputes everything, so a lost action or a new leader costs a round and never
- * a pin. Allocations change in two steps: first copies are added, and only when enough are verified
- * others are trimmed; cut after any step, no copy is lost and the next round goes on.
- * Repairs wait until the last page, to take those with the fewest copies first.
+ * One round of the leader's replication planner, which compares the pins, page by page, with the
+ * observed copies. It is level-triggered: each round recomputes everything, so a lost action or a
+ * new leader costs a round and never a pin.
+ *
+ * Allocations change in two steps: copies are added first, and others are trimmed only when enough
+ * are verified. An interruption after any step loses no copy. Repairs are planned after the last
+ * page, so that pins with the fewest copies come first.
  */
 import type { Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -42,7 +44,7 @@ export interface PlanTotals {
   pins: number;
   /** Pins with at least `min` verified copies. */
   placed: number;
-  /** Pins that have them, too, unless a copy that is still to be asked lacks. */
+  /** Pins that reach `min` too, unless a copy that is yet to be challenged fails. */
   checking: number;
   belowMin: number;
   unallocated: number;
@@ -62,7 +64,7 @@ export interface Plan {
 }
 
 export interface PlanRound {
-  /** Considers them, and answers how each of them stands. */
+  /** Plans one page of pins, and returns their copy states. */
   page(pins: readonly PinRecord[]): readonly CopyStates[];
   finish(): Plan;
 }
@@ -170,7 +172,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
       if (wishes.length > rules.actionsMax * 4) repairsDeferred += dropLeastUrgent(wishes, rules);
       return;
     }
-    if (wish !== null && wish.code !== 'zone') place(wish); // names why nobody can take it
+    if (wish !== null && wish.code !== 'zone') place(wish); // records the shortfall
     const drop = planTrim(standing) ?? planRelease(standing);
     if (drop !== null) act(drop);
   };
@@ -199,14 +201,14 @@ export function createPlanRound(input: PlanInput): PlanRound {
       }
       const challenges = hints.challenge.items();
       actions.push(...hints.hurry.items(), ...challenges);
-      // Who isn't hurried tries again by itself.
+      // Dropped `hurry` hints need no extra round: the node retries by itself.
       const more = refused || repairsDeferred > 0 || challenges.length === rules.actionsMax;
       return { actions, shortfalls, repairBytes: spent, repairsDeferred, more, totals };
     },
   };
 }
 
-/** Lost copies whose place goes to somebody else at once. */
+/** The kinds of lost copy whose slot is refilled immediately. */
 const placesGiven = { 'not-a-member': true, role: true, draining: true };
 
 /** Copies to add: up to `min` if fewer are counted on; up to `max` if fewer were ever allocated. */
@@ -214,14 +216,14 @@ function desiredCopiesOf(standing: CopyStates, bytes: number): DesiredCopies | n
   const { pin, counted, lost } = standing;
   if (counted.length < pin.min)
     return { standing, code: 'below-min', count: pin.min - counted.length, bytes };
-  // A member that is merely gone keeps its place, so that an outage alone moves nothing here.
+  // A member that is only down keeps its slot, so that an outage alone causes no top-up.
   const strangers = lost.filter(({ code }) => code in placesGiven).length;
   const places = pin.allocation.peers.length - strangers;
   if (places >= pin.max) return null;
   return { standing, code: 'below-max', count: pin.max - places, bytes };
 }
 
-/** One copy for a zone that has none: the trim then takes one of those that share another. */
+/** Adds one copy in a zone that has none; a trim then removes one from a shared zone. */
 function desiredZonesOf(
   standing: CopyStates,
   bytes: number,
@@ -244,7 +246,7 @@ function byUrgency(a: DesiredCopies, b: DesiredCopies): number {
   );
 }
 
-/** Keeps memory bounded over a million pins: the least urgent wishes wait for another round. */
+/** Bounds memory with a million pins: the least urgent repairs wait for another round. */
 function dropLeastUrgent(wishes: DesiredCopies[], rules: PlanRules): number {
   wishes.sort(byUrgency);
   return wishes.splice(rules.actionsMax).length;

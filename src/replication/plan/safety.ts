@@ -1,6 +1,7 @@
 /**
- * Whether a member may stop: the others keep the quorum, somebody else can lead, and every pin
- * that it holds has enough proved copies elsewhere. Each reason has a code of its own.
+ * Decides whether a member can stop safely: the others keep a quorum, another node can lead, and
+ * every pin that it holds has enough verified copies elsewhere. Each failed condition has its own
+ * reason code.
  */
 import type { CidText, PeerId } from '../../base/brand.ts';
 
@@ -8,9 +9,9 @@ export interface SafetyReason {
   readonly code:
     | 'not-a-member'
     | 'voters-changing' // a joint change is under way: both halves would have to be counted
-    | 'quorum' // too few voters would be heard and caught up
+    | 'quorum' // too few voters would be responsive and caught up
     | 'no-heir' // it leads, and nobody else could
-    | 'not-reported' // the leader has not heard yet what it holds
+    | 'not-reported' // it has not yet reported its pins to the leader
     | 'pins'; // pins would fall below their minimum
   readonly detail: string;
 }
@@ -28,12 +29,12 @@ export interface SafetyInput {
   readonly isMember: boolean;
   readonly voters: readonly PeerId[];
   readonly outgoing: readonly PeerId[] | null;
-  /** Voters that the leader hears now and that have caught up, the leader among them. */
+  /** Voters that are responsive and caught up, including the leader. */
   readonly sound: ReadonlySet<PeerId>;
   readonly leads: boolean;
-  /** Others that could take the lead now. */
+  /** The number of other nodes that could become leader now. */
   readonly heirs: number;
-  /** What it holds; null: the leader has not heard all of it yet. */
+  /** The pins that it holds; null until the leader has its full report. */
   readonly held: readonly HeldPin[] | null;
 }
 

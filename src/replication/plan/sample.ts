@@ -1,7 +1,7 @@
 /**
- * A bounded uniform sample of a stream whose length nobody knows (reservoir sampling). When more
- * copies want a challenge than fit into a round, chance picks: a fixed order would let those that
- * never answer starve the others.
+ * A bounded uniform sample of a stream of unknown length (reservoir sampling). It picks the
+ * challenges of a round when there are too many; a fixed order would let copies that never answer
+ * starve the others.
  */
 import type { Prng } from '../../base/prng.ts';
 

@@ -1,7 +1,7 @@
 /**
- * Which copies go when there are more than `max`. Only with at least `min` verified copies that
- * stay, and never the last verified one; what is worth least goes first. The catalog checks the
- * same once more when the entry is applied.
+ * Chooses the copies to remove when a pin has more than `max`, least valuable first. At least `min`
+ * verified copies must remain, and always at least one. The catalog checks this again when it
+ * applies the entry.
  */
 import type { PeerId } from '../../base/brand.ts';
 import type { Action } from './action.ts';
@@ -29,7 +29,7 @@ export function planRelease(standing: CopyStates): Extract<Action, { type: 'rele
   };
 }
 
-/** Lower goes first: strangers, the gone, the draining or failing, the unproved, the proved. */
+/** Removal order, lowest first: non-members, failed nodes, other lost copies, unproved, proved. */
 function keepRank(copy: Copy): number {
   if (copy.node === null) return 0;
   if (copy.worth === 'lost') return copy.node.state === 'failed' ? 1 : 2;
@@ -56,7 +56,7 @@ export function planTrim(standing: CopyStates): Extract<Action, { type: 'trim' }
           score(a) - score(b) ||
           (a.peer < b.peer ? -1 : 1),
       );
-    // What is there stays until it has come.
+    // Keep the existing copy until its replacement in another zone has arrived.
     const isExchange = worst?.worth !== 'lost' && excess - remove.length <= awaited.length;
     if (worst === undefined || isExchange) break;
     const verifiedLeft = kept.filter((copy) => copy !== worst && copy.worth === 'verified');

@@ -1,6 +1,6 @@
 /**
- * Copies that came to stand in one zone (the others were away, or had no zones yet) move apart
- * again: first one is added where none is, then one of those that share a zone is trimmed.
+ * Spreads out copies that ended up in one zone because other nodes were down or had no zone yet.
+ * The planner first adds a copy in an empty zone, then trims one from a shared zone.
  */
 import type { Term } from '../../base/brand.ts';
 import { type CopyStates, isFailing } from './copy-state.ts';
@@ -14,8 +14,8 @@ export function zoneSize(copy: Copy, copies: readonly Copy[]): number {
 }
 
 /**
- * Whether all copies are proved and some share a zone although there are more zones. Where the last
- * try came to nothing the pin rests for the term: who can't fetch it now could not the next time.
+ * Whether all copies are verified and some share a zone although more zones exist. After a failed
+ * attempt the pin is left alone for the rest of the term, since a retry would fail the same way.
  */
 export function wantsZone(
   { pin, copies, verified }: CopyStates,
@@ -34,12 +34,12 @@ export function outside({ copies }: CopyStates, nodes: readonly NodeView[]): Nod
   return nodes.filter(({ zone }) => !taken.has(zone));
 }
 
-/** On its way to a zone that has no other, while others share one: it takes a place of theirs. */
+/** Whether this copy is being fetched into an empty zone, to replace one in a shared zone. */
 export function isAwaited(copy: Copy, copies: readonly Copy[]): boolean {
   const isShared = copies.some((other) => other.worth !== 'lost' && zoneSize(other, copies) > 1);
   return copy.worth === 'promised' && isShared && zoneSize(copy, copies) === 1;
 }
 
-/** It was to take such a place, and could not fetch the pin. */
+/** Whether this copy was meant for an empty zone and could not be fetched. */
 export const hasFailedZone = (copy: Copy, copies: readonly Copy[]): boolean =>
   isFailing(copy.report) && copy.node !== null && zoneSize(copy, copies) === 1;

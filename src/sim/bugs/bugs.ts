@@ -1,8 +1,8 @@
 /**
- * Planted bugs: small changes of the source that break one rule each. They are applied while the
- * simulator is bundled and never exist in the product. Each must be caught within 500 seeds or by
- * a directed scenario; that is how we know that the simulator sees. Every `find` must be there
- * exactly once, so that a change of the source which makes a bug meaningless is noticed.
+ * Planted bugs: small source edits that each break one rule. They are applied while the simulator
+ * is bundled and never exist in the product. Each must be caught within 500 seeds or by a directed
+ * scenario, which shows that the checks work. Every `find` text must occur exactly once, so that a
+ * source change that invalidates a bug is noticed.
  */
 import { atomicityBugs } from './durability.ts';
 import { identityBugs } from './identity.ts';

@@ -1,4 +1,4 @@
-/** Planted bugs of certificates and the authority, of backups, and of machines that stand still. */
+/** Planted bugs of certificates and the CA, of backups, and of stalled machines. */
 import type { PlantedBug } from './bugs.ts';
 
 export const identityBugs: readonly PlantedBug[] = [

@@ -1,4 +1,4 @@
-/** A directed scenario of a cluster that is made of a backup. */
+/** A directed scenario of a cluster that is restored from a backup. */
 import { present } from '../../base/assert.ts';
 import { type Backup, takeBackup } from '../backup.ts';
 import { type Client, createClient } from '../client.ts';

@@ -31,9 +31,9 @@ function makeVoters(world: World, leader: SimNode, voters: readonly string[]): v
 }
 
 /**
- * n0 has asked seven voters; n1 grants, and its answer takes long. The others elect n2 in the same
- * term, which makes n0, n1 and n2 the voters. Of that n0 hears from n3, which knows no leader any
- * more. Then the old grant arrives: of three it would be a majority.
+ * n0 has asked seven voters; n1 grants, but its reply is delayed. The others elect n2 in the same
+ * term, and n2 makes n0, n1 and n2 the voters. n0 learns this from n3, which no longer knows a
+ * leader. Then the old grant arrives, which would be a majority of three.
  */
 function grantAfterNewVoters(seed: number): boolean {
   return withStage(seed, masters(7), (world) => {

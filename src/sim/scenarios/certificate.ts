@@ -1,4 +1,4 @@
-/** Directed scenarios of certificates: in time, of another authority, revoked, and stolen. */
+/** Directed scenarios of certificates: expiry, CA rotation, revocation and a stolen CA key. */
 import { present } from '../../base/assert.ts';
 import { inRole } from '../../node/trust/rules/role-rules.ts';
 import { claimsOf, datedFrom } from '../../wire/certificate.ts';
@@ -41,7 +41,7 @@ function withCertificates(seed: number, tell: (stage: Certified) => boolean): bo
   });
 }
 
-/** Everybody is heard by everybody. */
+/** Requires that all members accept each other. */
 function mustAgree(world: World, nodes: CertifiedNodes): void {
   if (!until(world, patienceMs, () => nodes.unrest() === null))
     broken(world, 'refused', present(nodes.unrest(), 'a complaint'));
@@ -65,7 +65,7 @@ function renewedInTime(seed: number): boolean {
   });
 }
 
-/** Without a master nobody gets the next certificate, and who has none that counts is not heard. */
+/** Without a master no certificate is renewed, and a node without a valid one is refused. */
 function ranOut(seed: number): boolean {
   return withCertificates(seed, ({ world, nodes }) => {
     const masterSlots = world.nodes.flatMap(({ certificate: { role }, number }) =>
@@ -82,7 +82,7 @@ function ranOut(seed: number): boolean {
   });
 }
 
-/** One is away while another authority follows and the one that it knows ends. */
+/** A node is down while the CA key is rotated and the key that it knows is retired. */
 function awayDuringRotation(seed: number): boolean {
   return withCertificates(seed, ({ world, nodes, acts, other }) => {
     const away = other(seed % 2 === 0 ? 'master' : 'worker');
@@ -99,7 +99,7 @@ function awayDuringRotation(seed: number): boolean {
   });
 }
 
-/** It runs on and asks for votes, and nobody hears it. */
+/** A revoked node keeps running and campaigns, and all others refuse it. */
 function revokedKey(seed: number): boolean {
   return withCertificates(seed, ({ world, nodes, acts, other }) => {
     const revoked = other('worker');
@@ -111,7 +111,7 @@ function revokedKey(seed: number): boolean {
   });
 }
 
-/** Whoever took an old secret away signs itself any rights, and asks for them under the new key. */
+/** A thief signs itself rights with an old CA key, and asks to renew them under the new key. */
 function stolenSecret(seed: number): boolean {
   return withCertificates(seed, ({ world, nodes, acts, other }) => {
     const thief = other('worker');
@@ -121,7 +121,7 @@ function stolenSecret(seed: number): boolean {
     finish(world, acts);
     acts.retire(true);
     finish(world, acts);
-    // By now everybody has looked into its log.
+    // By now every node has scanned its log.
     run(world, 1000);
     world.start(thief.number);
     const credentials = nodes.credentialsOf(thief);

@@ -1,6 +1,6 @@
 /**
- * Directed scenarios of what hurt the users of other systems (test/lessons.md): machines that are
- * restarted one after the other, and one whose process stands still again and again.
+ * Directed scenarios of failures that hurt the users of other systems (test/lessons.md): rolling
+ * restarts, and a process that stalls repeatedly.
  */
 import { present } from '../../base/assert.ts';
 import { quorumWithout } from '../../consensus/voter-liveness.ts';
@@ -16,7 +16,7 @@ import { acting, broken, masters, run, statusOf, until, withLeader, withStage } 
 const quick = { timing: { ...stageTiming, holdMs: 1000, voterGraceMs: 1000 } };
 const bootMs = 1500;
 
-/** What `/safe-to-stop` answers, from what the acting leader hears. */
+/** The answer of `/safe-to-stop`, from the acting leader's view. */
 function maySafelyStop(world: World, { id: peer }: SimNode): boolean {
   const leader = acting(world);
   if (leader === null) return false;
@@ -31,8 +31,8 @@ function restart(world: World, node: SimNode): void {
 }
 
 /**
- * The script goes on as soon as it may. Only within a lease an answer may rest on the one that has
- * just stopped; there the agent keeps two apart by a turn in the log.
+ * The restart script proceeds as soon as it may. An answer can count on the node that just stopped
+ * only within one lease; the agent covers that window with a stop reservation in the log.
  */
 function gatedRestarts(seed: number): boolean {
   return withStage(
@@ -91,7 +91,7 @@ function standstills(seed: number): boolean {
     );
     const blames = createDetectors(world);
     run(world, 1500);
-    // Awake only for a moment, it stands still again while its questions are under way.
+    // It wakes only briefly, and stalls again while its probes are in flight.
     const rounds = [
       [700, 2],
       [700, 2],

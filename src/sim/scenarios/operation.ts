@@ -1,6 +1,6 @@
 /**
- * Directed scenarios of maintenance: pauses, drains, resignations, departures, and a change of
- * voters on the word of the silent.
+ * Directed scenarios of maintenance: pauses, drains, resignations, departures, and a voter change
+ * that would depend on silent voters.
  */
 import { present } from '../../base/assert.ts';
 import type { PeerId } from '../../base/brand.ts';
@@ -48,7 +48,7 @@ function ranked(workers: number): Cast[] {
   ];
 }
 
-/** The change ends; its outcome as a word. */
+/** Runs a configuration change to its end, and returns the outcome as a code. */
 function ask(world: World, node: SimNode, change: ConfigurationChange): string {
   let ended = 'open';
   const ref = world.clients.open({
@@ -124,7 +124,7 @@ function drainedLeader(seed: number): boolean {
   });
 }
 
-/** Whoever drained everybody must be able to undrain: somebody leads. */
+/** With all nodes drained there must still be a leader, so that an operator can undrain them. */
 function allDrained(seed: number): boolean {
   return withLeader(seed, masters(3), (world) => {
     tellAll(world, { draining: true });
@@ -135,7 +135,7 @@ function allDrained(seed: number): boolean {
   });
 }
 
-/** Trouble that wanders after the lead does not drag it along. */
+/** An impairment that follows the leader must not keep leadership moving. */
 function wanderingTrouble(seed: number): boolean {
   const timing = { ...stageTiming, holdMs: 3000 };
   return withLeader(
@@ -162,7 +162,7 @@ function wanderingTrouble(seed: number): boolean {
   );
 }
 
-/** Everybody is as bad: the lead stays where it is. */
+/** If all nodes are equally impaired, the leader stays. */
 function commonTrouble(seed: number): boolean {
   return withLeader(
     seed,
@@ -201,7 +201,7 @@ function forgottenMember(seed: number): boolean {
   );
 }
 
-/** A young leader has heard one voter of five: nothing may rest on the others yet. */
+/** A new leader has heard one voter of five: no change may depend on the others yet. */
 function silentVoters(seed: number): boolean {
   return withLeader(seed, masters(3), (world, first) => {
     const [heir, silent] = world.nodes.filter((node) => node !== first) as [SimNode, SimNode];
@@ -231,7 +231,7 @@ function silentVoters(seed: number): boolean {
   });
 }
 
-/** What a pause stops is refused where it is applied, whoever proposed it. */
+/** A paused command is refused at apply time, whichever node proposed it. */
 function pauseInTheLog(seed: number): boolean {
   return withLeader(seed, masters(1), (world) => {
     const [node] = world.nodes as [SimNode];

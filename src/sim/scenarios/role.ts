@@ -1,4 +1,4 @@
-/** Directed scenarios of roles that change: who loses its rights, and when. */
+/** Directed scenarios of role changes: which rights a node loses, and when. */
 import { present } from '../../base/assert.ts';
 import type { ConfigurationChange } from '../../consensus/api.ts';
 import { certificate } from '../roster.ts';
@@ -7,7 +7,7 @@ import type { World } from '../world.ts';
 import type { Scenario } from './scenarios.ts';
 import { broken, cutBothWays, masters, statusOf, until, withLeader } from './setup.ts';
 
-/** Asks for the role without waiting; the answer as a word, `open` until there is one. */
+/** Requests the role without waiting. The returned function gives the outcome, or `open`. */
 function askRole(world: World, node: SimNode, peer: string): () => string {
   let ended = 'open';
   const ref = world.clients.open({
@@ -26,7 +26,7 @@ function askRole(world: World, node: SimNode, peer: string): () => string {
   return () => ended;
 }
 
-/** Out of the voters by the time it is answered, and never leading again with its old papers. */
+/** A new leecher is no voter once the change is answered, and its old certificate never leads. */
 function leecherInPlace(seed: number): boolean {
   return withLeader(seed, masters(5), (world, leader) => {
     const peer = present(

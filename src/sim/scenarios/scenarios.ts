@@ -1,7 +1,7 @@
 /**
- * Directed scenarios: short stories for what chance meets too rarely. Every run of seeds begins
- * with all of them. A story that depends on who campaigns first is tried with several seeds, and
- * must have happened at least once.
+ * Directed scenarios cover situations that random seeds reach too rarely. Every run of seeds starts
+ * with all of them. A scenario that depends on who campaigns first is tried with several seeds, and
+ * must play out at least once.
  */
 import { present } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
@@ -20,7 +20,7 @@ import { acting, cutBothWays, masters, nodeAt, until, withLeader, withStage } fr
 
 export interface Scenario {
   readonly name: string;
-  /** True when the story happened as told. */
+  /** Returns true if the scenario played out as intended. */
   readonly tell: (seed: number) => boolean;
 }
 
@@ -33,8 +33,8 @@ const timesTold = 4;
 const seedsMax = 30;
 
 /**
- * A candidate without a promise of its own waits for one grant. The voter whose promise stands in
- * its way restarts, hears no leader any more, and is asked again at once.
+ * A candidate without a promise of its own waits for one grant. The voter whose promise blocks it
+ * restarts, no longer hears a leader, and is asked again immediately.
  */
 function restartedVoter(seed: number, leaseMsLongest: Ms): boolean {
   const cast = masters(3, { hardState: { leaseMsLongest } });
@@ -60,7 +60,7 @@ function lateFetch(seed: number): boolean {
   return withStage(seed, cast, (world) => {
     const { network, queue } = world;
     let asked = false;
-    // Nobody but the longest log is heard, and that one only by the candidate.
+    // Only the node with the longest log gets through, and only to the candidate.
     cutBothWays(world, 0, 1, true);
     network.setCut(2, 1, true);
     world.observer.tap((node, _, message) => {
@@ -111,7 +111,7 @@ function oldEntry(seed: number): boolean {
   });
 }
 
-/** A higher rank hears a candidate and can't win: its veto ends with the budget of patience. */
+/** A higher rank receives a candidate's requests but cannot win: its veto must time out. */
 function deafHigherRank(seed: number): boolean {
   const ranks = [2, 1, 0, 0, 0];
   const cast = ranks.map((within, number) => ({
@@ -135,7 +135,7 @@ function deafHigherRank(seed: number): boolean {
   });
 }
 
-/** The leader is cut off and replaced at once; its successor hands over while its lease runs. */
+/** The leader is cut off and replaced at once; its successor transfers while that lease runs. */
 function quickTransfer(seed: number): boolean {
   return withLeader(seed, masters(3), (world, { number: old }) => {
     const { network, queue, nodes } = world;

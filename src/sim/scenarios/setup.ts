@@ -1,4 +1,4 @@
-/** What the directed scenarios share: a stage with its cast, and how to wait on it. */
+/** Helpers for the directed scenarios: setting up a staged cluster and waiting for conditions. */
 import { present } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import type { Status } from '../../consensus/api.ts';
@@ -53,7 +53,7 @@ export function withStage(
   }
 }
 
-/** As `withStage`, told from the moment when somebody leads; false: nobody came to. */
+/** Like `withStage`, but starts once there is a leader; false if none was elected. */
 export const withLeader = (
   seed: number,
   cast: readonly Cast[],

@@ -1,17 +1,17 @@
 /**
- * Where the signed statements of the log lead: which keys the authority had, which of them count,
- * and which certificates were revoked. Every node goes through them from the cluster's first key
- * on, in the log's order, so all come to the same end. That a statement is signed by the key it
- * names was checked before; here it is judged whether that key may say so at this place.
+ * Derives the CA's state from the signed statements in the log: its keys, which of them are valid,
+ * and which certificates are revoked. Every node replays the statements in log order from the
+ * cluster's first key, so all reach the same state. The caller has verified each signature; this
+ * file checks whether that key may make the statement at that point.
  */
 import type { ClusterId, LogIndex, PeerId } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 
 export interface AuthorityKey {
   readonly x: string;
-  /** Where the log brought it; null: it was there from the beginning. */
+  /** The entry that introduced the key; null for the cluster's first key. */
   readonly sinceIndex: LogIndex | null;
-  /** Where the log retired it; null: it counts. */
+  /** The entry that retired the key; null while it is valid. */
   readonly endIndex: LogIndex | null;
 }
 
@@ -39,7 +39,7 @@ export const firstAuthority = (root: string): LoggedAuthority => ({
 
 const wrong = (why: string): AgentError => new AgentError('certificate-invalid', why);
 
-/** What holds after this statement of the key `by`; throws why it counts for nothing. */
+/** The state after a statement signed by the key `by`. Throws if the statement is invalid. */
 export function afterStatement(
   { keys, floors }: LoggedAuthority,
   statement: Statement,
@@ -54,7 +54,7 @@ export function afterStatement(
     const { sub, floor } = statement;
     return { keys, floors: new Map(floors).set(sub, Math.max(floor, floors.get(sub) ?? 0)) };
   }
-  // The first successor of the newest key counts: a second one comes from a former key.
+  // Only the first successor of a key is valid: a second one is signed by a former key.
   if (by !== head) throw wrong(`the ${statement.kind} is not signed by the newest authority`);
   if (statement.kind === 'succession') {
     const { to } = statement;

@@ -1,7 +1,7 @@
 /**
- * Which certificate counts for whom, on one node: its own, those that others showed, and what the
- * log brought. They come here verified, and are judged anew at every use, because time and
- * revocations go on.
+ * Decides which certificate is valid for each peer on this node. The candidates are the node's own,
+ * those that peers presented, and those in the log. Their signatures are already verified. Validity
+ * is checked again at every use, because certificates expire and get revoked.
  */
 import type { ClusterId, LogIndex, Ms, PeerId } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
@@ -9,18 +9,18 @@ import { type Claims, isEarly, type Refusal, refusalOf } from '../../../wire/cer
 import type { Certificate } from '../../../wire/member.ts';
 import type { KeyOrder } from './known-keys.ts';
 
-/** Certificates of others kept; the oldest makes room. */
+/** Maximum number of presented certificates that are kept; the oldest is evicted. */
 const shownMax = 4096;
 
 export interface Shown {
   readonly text: string;
   readonly claims: Claims;
   readonly member: Certificate;
-  /** The key of the authority that signed it. */
+  /** The CA key that signed it. */
   readonly by: string;
 }
 
-/** A certificate that the log brought. */
+/** A certificate from the log. */
 export interface Issued {
   readonly peer: PeerId;
   readonly atIndex: LogIndex;
@@ -29,7 +29,7 @@ export interface Issued {
 
 export interface Examined {
   readonly claims: Claims;
-  /** false: its authority was retired; it proves who shows it and gives no rights. */
+  /** False if its CA key is retired: it then proves identity but grants no rights. */
   readonly counts: boolean;
 }
 
@@ -51,25 +51,25 @@ export interface CertificatePolicy {
   own(): Shown;
   /** Takes a newer certificate of this node; throws when it is not one. */
   setOwn(next: Shown): void;
-  /** What a peer itself showed last. */
+  /** The latest certificate that the peer itself presented. */
   shown(peer: PeerId): Shown | null;
   /** The newest that is known of a member; null: none was shown or issued. */
   known(peer: PeerId): Shown | null;
-  /** Whether `a` goes before `b`: it was made later, by a clock that was not ahead. */
+  /** Whether `a` takes precedence: it was issued later, by a clock that was not ahead. */
   isNewer(a: Shown, b: Shown): boolean;
-  /** What the authority made of a member since it joined, by the log; null: nothing. */
+  /** The certificate that the log holds for a member, issued after it joined; or null. */
   issued(peer: PeerId): Shown | null;
   setIssued(all: readonly Issued[]): void;
   /** By peer, the lowest generation that was not revoked. */
   setFloors(floors: ReadonlyMap<PeerId, number>): void;
   /**
-   * Keeps what a peer showed; throws with the code of what is wrong. The answer is what the peer
-   * counts as: an old certificate proves who it is, never more than the newest.
+   * Stores a presented certificate, or throws with a refusal code. Returns the peer's effective
+   * certificate: an old one proves identity, but never grants more than the newest.
    */
   learn(peer: PeerId, found: Shown): Certificate;
-  /** What the peer is allowed to be, now. */
+  /** The peer's effective certificate now, or the reason for refusing it. */
   judge(peer: PeerId): Verdict;
-  /** Not its validity: the newest claims of a key that shows a certificate of any time. */
+  /** The newest claims of a key that presents a certificate, ignoring the validity period. */
   examine(peer: PeerId, found: Shown): Examined;
 }
 
@@ -89,10 +89,10 @@ export function createCertificatePolicy(deps: CertificatePolicyDeps): Certificat
   let floors: ReadonlyMap<PeerId, number> = new Map();
   let { own } = deps;
 
-  /** Whoever it is: not whether its authority counts. */
+  /** Checks subject, cluster, dates and revocation, but not the CA key. */
   const wrongWho = (peer: PeerId, claims: Claims, atMs: Ms): Refusal | null =>
     refusalOf(claims, { peer, clusterId, wallMs: atMs, floor: floors.get(peer) ?? 1 });
-  /** A former key goes on counting for members alone: others may have it from a stolen disk. */
+  /** A former CA key stays valid only for members: others may have it from a stolen disk. */
   const wrongBy = (peer: PeerId, { claims, by }: Shown): Refusal | null => {
     const refusal = keys.entryRefusal(by);
     if (refusal === null) return null;
@@ -108,20 +108,20 @@ export function createCertificatePolicy(deps: CertificatePolicyDeps): Certificat
   const isNewer = (a: Shown, b: Shown): boolean => {
     if (counts(a) !== counts(b)) return counts(a);
     const order = a.claims.gen - b.claims.gen || keys.place(a.by) - keys.place(b.by);
-    // One that was dated years ahead would win until then, and count for nothing.
+    // A certificate dated years ahead would otherwise win until then, while being invalid.
     const early = ({ claims }: Shown): number => Number(isEarly(claims, wallMs()));
     return (order || early(b) - early(a) || a.claims.iat - b.claims.iat) > 0;
   };
-  /** What the log brought by its generation, also where its authority is retired by now. */
+  /** A higher generation in the log wins, even if its CA key has been retired since. */
   const supersedes = (made: Shown, found: Shown): boolean =>
     (counts(found) && made.claims.gen > found.claims.gen) || isNewer(made, found);
 
-  // Its own time may be over: then it asks for a new one, as the first thing it does.
+  // This node's own certificate may have expired; it then renews it first thing.
   throwIf(wrongWho(self, own.claims, own.claims.nbf * 1000));
 
   function keep(peer: PeerId, found: Shown): void {
     const known = shown.get(peer);
-    // A copy of an older one that is still under way changes nothing.
+    // A delayed copy of an older certificate changes nothing.
     if (known !== undefined && isNewer(known, found)) return;
     shown.delete(peer);
     shown.set(peer, found);
@@ -136,7 +136,7 @@ export function createCertificatePolicy(deps: CertificatePolicyDeps): Certificat
     return made && (!found || supersedes(made, found)) ? made : found;
   };
 
-  /** Made by an authority that was retired before the log brought it. */
+  /** Whether the CA key was retired before the certificate entered the log. */
   function cameTooLate(by: string, atIndex: LogIndex): boolean {
     const key = keys.logged().find(({ x }) => x === by);
     return key !== undefined && key.endIndex !== null && key.endIndex < atIndex;
@@ -145,7 +145,7 @@ export function createCertificatePolicy(deps: CertificatePolicyDeps): Certificat
   return {
     own: () => own,
     setOwn: (next) => {
-      // The log may bring one whose time went by while this node was away: it asks for the next.
+      // The log may deliver one that expired while this node was down; the node then renews it.
       const isIssued = issued.get(self)?.text === next.text;
       throwIf(wrongWho(self, next.claims, isIssued ? next.claims.nbf * 1000 : wallMs()));
       own = next;

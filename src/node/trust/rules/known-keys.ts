@@ -1,13 +1,13 @@
 /**
- * Which keys of the authority count on one node, and in which order they came. The log decides as
- * soon as it has come as far as the data folder; before that it is what the folder holds. Keys that
- * a peer proved to follow from one that counts are taken until the log brings them, so that a node
- * that was away understands the others; they fall with what they follow from.
+ * Decides which CA keys are valid on this node, and their order. The data folder decides until the
+ * log has caught up with it; then the log does. A key that a peer proves to succeed a valid key is
+ * accepted until it appears in the log, so that a node that was down can verify the others. Such a
+ * key becomes invalid with its predecessor.
  */
 import type { Refusal } from '../../../wire/certificate.ts';
 import type { AuthorityKey } from './authority-log.ts';
 
-/** A key by word of a peer. */
+/** A CA key that a peer offered. */
 export interface OfferedKey {
   /** The key that it follows. */
   readonly from: string;
@@ -18,14 +18,14 @@ export interface OfferedKey {
 export interface KnownKeys {
   /** The cluster's first one. */
   readonly root: string;
-  /** What the log says, as far as it was read. */
+  /** The keys in the log, as far as it has been read. */
   readonly logged: readonly AuthorityKey[];
   /** What the folder holds; the last one signs. */
   readonly trusted: readonly string[];
   readonly offered: ReadonlyMap<string, OfferedKey>;
 }
 
-/** A log that is still read from its beginning knows less than the folder. */
+/** Whether the log has caught up. While it is being replayed, it knows less than the folder. */
 export const logDecides = ({ logged, trusted }: KnownKeys): boolean =>
   logged.some(({ x }) => x === trusted.at(-1));
 
@@ -37,10 +37,10 @@ export const allKeys = ({ root, logged, trusted, offered }: KnownKeys): string[]
 /** The newest by the log: a master signs with it. */
 const signerOf = ({ trusted, root }: KnownKeys): string => trusted.at(-1) ?? root;
 
-/** It has a successor. */
+/** Whether the key has a successor. */
 function isFormer(known: KnownKeys, x: string): boolean {
   const signer = signerOf(known);
-  // Asked for each message, and mostly of the one that signs.
+  // This runs for every message, and usually for the signing key.
   if (x === signer) return false;
   const all = allKeys(known);
   return all.indexOf(x) < all.indexOf(signer);
@@ -51,41 +51,41 @@ export function keyCounts(known: KnownKeys, x: string): boolean {
   if (logged !== undefined) return logged.endIndex === null;
   if (known.trusted.includes(x)) return true;
   const offer = known.offered.get(x);
-  // The successor of a former key is known: another one is false.
+  // A former key's successor is already known, so any other is forged.
   return offer !== undefined && !isFormer(known, offer.from) && keyCounts(known, offer.from);
 }
 
 export const acceptedKeys = (known: KnownKeys): string[] =>
   allKeys(known).filter((x) => keyCounts(known, x));
 
-/** With what the log says by now. */
+/** Updates the known keys from the log. */
 export function withLogged(before: KnownKeys, logged: readonly AuthorityKey[]): KnownKeys {
   const known = { ...before, logged };
   if (!logDecides(known)) return known;
   const trusted = logged.flatMap(({ x, endIndex }) => (endIndex === null ? x : []));
   const next = { ...known, trusted };
-  // What followed from a key that is retired by now was false: the log would have it.
+  // Drop offers that succeed a retired key: if they were genuine, the log would have them.
   const open = [...known.offered].filter(
     ([x]) => keyCounts(next, x) && !logged.some((key) => key.x === x),
   );
   return { ...next, offered: new Map(open) };
 }
 
-/** What is asked of the keys where a certificate is judged. */
+/** The queries about CA keys that certificate checks need. */
 export interface KeyOrder {
   signer(): string;
-  /** The newest that counts, by word of a peer too. */
+  /** The newest valid key, including keys that peers offered. */
   newest(): string;
   /** The order of a key among all that were ever known; -1: none of them. */
   place(x: string): number;
   logged(): readonly AuthorityKey[];
   /** Why what this key signed gives no rights now; null: it does. */
   refusal(x: string): Refusal | null;
-  /** Why it lets nobody in who is no member yet: once a key has a successor, it doesn't. */
+  /** Why this key cannot admit a non-member, or null. A key with a successor cannot. */
   entryRefusal(x: string): Refusal | null;
 }
 
-/** `nameOf`: what a key is called before people. */
+/** `nameOf` gives a key's display name. */
 export function keyOrder(known: () => KnownKeys, nameOf: (x: string) => string): KeyOrder {
   const refused = (x: string, why: string): Refusal => ({
     code: 'authority-retired',

@@ -1,4 +1,4 @@
-/** When a node needs another certificate, and what that one says. */
+/** Decides when a node needs a new certificate, and which claims that one carries. */
 import type { Ms } from '../../../base/brand.ts';
 import { type Claims, claimsOf, renewBeforeMs } from '../../../wire/certificate.ts';
 import type { Certificate } from '../../../wire/member.ts';
@@ -8,21 +8,21 @@ import type { KeyOrder } from './known-keys.ts';
 export const endsSoon = ({ exp }: Claims, wallMs: Ms): boolean =>
   exp * 1000 - wallMs < renewBeforeMs;
 
-/** The authority that signed this node's certificate has a successor, or ended. */
+/** Whether the CA key that signed this node's certificate has a successor or is retired. */
 export function isOutdated(
   judge: Pick<CertificatePolicy, 'own' | 'judge'>,
   keys: Pick<KeyOrder, 'place' | 'newest'>,
 ): boolean {
   const { claims, by } = judge.own();
   if (keys.place(by) < keys.place(keys.newest())) return true;
-  // It was certified in another role by an authority that is retired by now.
+  // The log may hold a certificate for another role, signed by a key that is now retired.
   return judge.judge(claims.sub).refusal?.code === 'authority-retired';
 }
 
 /**
- * The next claims of a member, dates aside. A certificate of a retired authority says no more than
- * who shows it: whoever took the old secret away could have signed any rights into it. Then it is
- * what the log's record says, under the generation `gen`.
+ * A member's next claims, apart from dates. A certificate of a retired CA key proves only identity,
+ * since a thief of that key could have signed any rights. In that case the claims come from the
+ * member record in the log, with generation `gen`.
  */
 export const nextClaims = (
   { claims, counts }: Examined,

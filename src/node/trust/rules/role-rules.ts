@@ -1,15 +1,15 @@
-/** What a change of role would leave behind, as pure rules; voters are judged by consensus. */
+/** Pure rules for changing a member's role. Consensus checks the effect on the voters. */
 import type { PeerId } from '../../../base/brand.ts';
 import { type Certificate, type Role, rankOf, rightsOf } from '../../../wire/member.ts';
 
-/** The record in another role; a rank within the role goes along where the role may lead. */
+/** The member record in another role. It keeps its rank within the role if that role may lead. */
 export function inRole(member: Certificate, role: Role, workersMayLead: boolean): Certificate {
   const rights = rightsOf(role, workersMayLead);
   const within = rights.leads ? member.rank - rankOf(member.role) : 0;
   return { ...member, role, rank: rankOf(role, within), ...rights };
 }
 
-/** Why `peer` can't have this role in the cluster as it is, in words; null: it can. */
+/** Why `peer` cannot take this role in the current cluster, as a message; null if it can. */
 export function whyNotRole(
   members: readonly Certificate[],
   peer: PeerId,
