@@ -137,8 +137,8 @@ export function createApplyCommand(db: DatabaseSync): ApplyCommand {
       };
     }
     release.run();
-    const isTold = values.some((value) => value !== null);
-    return done(context, context.index, { versions, ...(isTold && { values }) });
+    const hasValues = values.some((value) => value !== null);
+    return done(context, context.index, { versions, ...(hasValues && { values }) });
   }
 
   return {

@@ -1,4 +1,8 @@
-/** The context in which one command is applied, and constructors for its results. */
+/**
+ * The context in which one command is applied, and constructors for its results. Sessions store
+ * the results, so a refusal's `detail` is part of the digest: replicas that word it differently
+ * diverge.
+ */
 import type { LogIndex } from '../base/brand.ts';
 import type { ErrorCode } from '../base/error.ts';
 import type { CommandResult } from '../wire/command.ts';

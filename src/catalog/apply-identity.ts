@@ -6,8 +6,8 @@
 import { present } from '../base/assert.ts';
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
 import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
-import type { CertificateRow, TokenRow } from './identity-schema.ts';
 import { tokenRefusal } from './query-identity.ts';
+import type { CertificateRow, TokenRow } from './schema.ts';
 
 type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 

@@ -31,8 +31,8 @@ export function applyConfiguration(tables: Tables, configuration: Configuration)
     tables.members.remove(row);
     const drain = tables.drains.get(row.peer);
     if (drain !== null) tables.drains.remove(drain);
-    const turn = tables.pauses.get(stopScope);
-    if (turn?.owner === row.peer) tables.pauses.remove(turn);
+    const reservation = tables.pauses.get(stopScope);
+    if (reservation?.owner === row.peer) tables.pauses.remove(reservation);
     const daemon = tables.federationPeers.get(row.peer);
     if (daemon !== null) tables.federationPeers.remove(daemon);
     const certificate = tables.certificates.get(row.peer);

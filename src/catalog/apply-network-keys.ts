@@ -6,7 +6,7 @@
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
 import { networkKeyFingerprint, networkKeysMax } from '../wire/network-key.ts';
 import { type ApplyContext, conflict, done, refused } from './apply-context.ts';
-import type { NetworkKeyRow } from './identity-schema.ts';
+import type { NetworkKeyRow } from './schema.ts';
 
 type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
 

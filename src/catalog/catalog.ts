@@ -199,9 +199,9 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
     if (seq === 0) return refuse('bad-request', 'sequence 0 opens a session');
     // A retried command has the same bytes.
     const command = { session, seq, mark: crc32(data) };
-    const turn = sessions.turn(command, context.index);
-    if (turn.type === 'repeated') return turn.result;
-    if (turn.type === 'expired') return refuse('session-expired', turn.detail);
+    const check = sessions.check(command, context.index);
+    if (check.type === 'repeated') return check.result;
+    if (check.type === 'expired') return refuse('session-expired', check.detail);
     const result = encodeResult(run());
     sessions.keep(command, context.index, result);
     return result;

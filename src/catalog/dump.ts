@@ -70,7 +70,7 @@ function* frames(tables: Tables, meta: Meta): Generator<Uint8Array> {
   if (kept !== counted)
     throw new AgentError(
       'damaged',
-      `the catalog's rows have digest ${counted}, not ${kept}: \`bellwether repair\` mends it`,
+      `the catalog's rows have digest ${counted}, not ${kept}: \`bellwether repair\` repairs it`,
     );
   const sum = sha256.copy().digest('hex');
   yield framed({ end: true, rows: counts, digest: kept, sha256: sum });
@@ -102,7 +102,7 @@ export function* dumpState(db: DatabaseSync, tables: Tables, meta: Meta): Genera
 }
 
 const damaged = (what: string): AgentError =>
-  new AgentError('damaged', `the catalog snapshot is not whole: ${what}`);
+  new AgentError('damaged', `the catalog snapshot is damaged: ${what}`);
 
 function framesIn(decoder: FrameDecoder, chunk: Uint8Array): Uint8Array[] {
   try {

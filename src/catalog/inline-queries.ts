@@ -2,7 +2,7 @@
  * The catalog queries that the writer thread may answer between batches. They are fast for any
  * catalog size, because they read single rows or tables that grow only with the number of members.
  */
-export const briefQueries: ReadonlySet<string> = new Set([
+export const inlineQueries: ReadonlySet<string> = new Set([
   'members.list',
   'pins.get',
   'tombstones.get',
@@ -19,7 +19,7 @@ export const briefQueries: ReadonlySet<string> = new Set([
 ]);
 
 /** Inline only on a small catalog: 1000 scattered rows can take a second on a slow disk. */
-export const briefWhereSmall: ReadonlySet<string> = new Set([
+export const inlineIfSmall: ReadonlySet<string> = new Set([
   'pins.getMany',
   'pins.changed',
   'allocations.forPeer',

@@ -28,21 +28,21 @@ const fields = ['name', 'min', 'max', 'labels', 'expiresAtMs'] as const;
 /** Builds the command for a request. At apply time, `withKept` fills in the omitted fields. */
 export function pinPut(
   cid: CidText,
-  wish: PinRequest,
+  request: PinRequest,
   more: Partial<Pick<PinPut, 'bytes' | 'blocks' | 'expectedVersion' | 'ofPins'>> = {},
 ): PinPut {
-  const min = wish.min ?? Math.min(copiesDefault.min, wish.max ?? copiesDefault.min);
+  const min = request.min ?? Math.min(copiesDefault.min, request.max ?? copiesDefault.min);
   return {
     type: 'pin.put',
     cid,
-    name: wish.name ?? '',
+    name: request.name ?? '',
     bytes: null,
     blocks: null,
     min,
-    max: wish.max ?? Math.max(min, copiesDefault.max),
-    labels: { ...wish.labels },
-    expiresAtMs: wish.expiresAtMs ?? null,
-    keeps: fields.filter((field) => wish[field] === undefined),
+    max: request.max ?? Math.max(min, copiesDefault.max),
+    labels: { ...request.labels },
+    expiresAtMs: request.expiresAtMs ?? null,
+    keeps: fields.filter((field) => request[field] === undefined),
     expectedVersion: null,
     ...more,
   };

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
 import type { Refusal } from '../wire/certificate.ts';
-import type { TokenRow } from './identity-schema.ts';
 import { defineQuery, statement } from './query.ts';
+import type { TokenRow } from './schema.ts';
 
 export interface Revocation {
   readonly peer: PeerId;

@@ -6,15 +6,7 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { AgentError } from '../base/error.ts';
 import type { SqlValue } from './digest.ts';
-import {
-  certificateTables,
-  identitySpecs,
-  identityTables,
-  networkKeyTables,
-  statementTables,
-} from './identity-schema.ts';
 import type { TableSpec } from './table.ts';
-
 
 export type MemberRow = { peer: string; certificate: Uint8Array; voter: number; outgoing: number };
 
@@ -97,6 +89,58 @@ export type PauseRow = {
   expires_at_ms: number | null;
 };
 
+/** A join token; `used_by` is null until its one use. */
+export type TokenRow = {
+  id: string;
+  hash: string;
+  grant_text: string;
+  expires_at_ms: number;
+  made_index: number;
+  used_by: string | null;
+  used_at_ms: number | null;
+};
+
+export type RevocationRow = {
+  peer: string;
+  name: string;
+  floor: number;
+  reason: string;
+  at_index: number;
+  at_ms: number;
+};
+
+/**
+ * The latest certificate that the CA issued to a member since it joined; empty once it has left.
+ */
+export type CertificateRow = {
+  peer: string;
+  generation: number;
+  certificate: string;
+  at_index: number;
+};
+
+/** A private-network key that members accept. One is `sending`, and at most one is `added`. */
+export type NetworkKeyRow = {
+  fingerprint: string;
+  key: string;
+  cluster: string;
+  state: 'added' | 'sending' | 'accepted';
+  at_index: number;
+  at_ms: number;
+  owner: string;
+};
+
+/**
+ * A statement that the CA signed about itself or a revoked key. The text is the primary key, so an
+ * invalid statement cannot displace a valid one.
+ */
+export type StatementRow = {
+  statement: string;
+  kind: string;
+  at_index: number;
+  at_ms: number;
+};
+
 /** The ipfs-cluster that the agents run together; one row. */
 export type FederationRow = { one: number; secret: string; at_index: number };
 
@@ -176,7 +220,31 @@ export const specs = {
     key: ['scope'],
     columns: ['scope', 'at_index', 'at_ms', 'owner', 'reason', 'expires_at_ms'],
   },
-  ...identitySpecs,
+  tokens: {
+    name: 'tokens',
+    key: ['id'],
+    columns: ['id', 'hash', 'grant_text', 'expires_at_ms', 'made_index', 'used_by', 'used_at_ms'],
+  },
+  revocations: {
+    name: 'revocations',
+    key: ['peer'],
+    columns: ['peer', 'name', 'floor', 'reason', 'at_index', 'at_ms'],
+  },
+  certificates: {
+    name: 'certificates',
+    key: ['peer'],
+    columns: ['peer', 'generation', 'certificate', 'at_index'],
+  },
+  networkKeys: {
+    name: 'network_keys',
+    key: ['fingerprint'],
+    columns: ['fingerprint', 'key', 'cluster', 'state', 'at_index', 'at_ms', 'owner'],
+  },
+  statements: {
+    name: 'statements',
+    key: ['statement'],
+    columns: ['statement', 'kind', 'at_index', 'at_ms'],
+  },
   federation: { name: 'federation', key: ['one'], columns: ['one', 'secret', 'at_index'] },
   federationPeers: {
     name: 'federation_peers',
@@ -232,11 +300,38 @@ CREATE TABLE pauses (scope TEXT PRIMARY KEY, at_index INTEGER NOT NULL, at_ms RE
   owner TEXT NOT NULL, reason TEXT NOT NULL, expires_at_ms REAL) WITHOUT ROWID, STRICT;
 `;
 
+const identityTables = `
+CREATE TABLE tokens (id TEXT PRIMARY KEY, hash TEXT NOT NULL, grant_text TEXT NOT NULL,
+  expires_at_ms REAL NOT NULL, made_index INTEGER NOT NULL, used_by TEXT, used_at_ms REAL)
+  WITHOUT ROWID, STRICT;
+CREATE INDEX tokens_by_index ON tokens (made_index, id);
+CREATE TABLE revocations (peer TEXT PRIMARY KEY, name TEXT NOT NULL, floor INTEGER NOT NULL,
+  reason TEXT NOT NULL, at_index INTEGER NOT NULL, at_ms REAL NOT NULL) WITHOUT ROWID, STRICT;
+`;
+
 const federationTables = `
 CREATE TABLE federation (one INTEGER PRIMARY KEY CHECK (one = 1),
   secret TEXT NOT NULL, at_index INTEGER NOT NULL) STRICT;
 CREATE TABLE federation_peers (node TEXT PRIMARY KEY, kind TEXT NOT NULL, peer_id TEXT NOT NULL,
   addresses TEXT NOT NULL, at_index INTEGER NOT NULL) WITHOUT ROWID, STRICT;
+`;
+
+const certificateTables = `
+CREATE TABLE certificates (peer TEXT PRIMARY KEY, generation INTEGER NOT NULL,
+  certificate TEXT NOT NULL, at_index INTEGER NOT NULL) WITHOUT ROWID, STRICT;
+CREATE INDEX certificates_by_generation ON certificates (generation, peer);
+`;
+
+const networkKeyTables = `
+CREATE TABLE network_keys (fingerprint TEXT PRIMARY KEY, key TEXT NOT NULL, cluster TEXT NOT NULL,
+  state TEXT NOT NULL, at_index INTEGER NOT NULL, at_ms REAL NOT NULL, owner TEXT NOT NULL)
+  WITHOUT ROWID, STRICT;
+`;
+
+const statementTables = `
+CREATE TABLE statements (statement TEXT PRIMARY KEY, kind TEXT NOT NULL,
+  at_index INTEGER NOT NULL, at_ms REAL NOT NULL) WITHOUT ROWID, STRICT;
+CREATE INDEX statements_by_index ON statements (at_index, statement);
 `;
 
 /** Supports incremental scans for changed pins. */

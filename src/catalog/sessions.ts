@@ -24,7 +24,7 @@ export type SequenceCheck =
 
 export interface Sessions {
   open(id: SessionId, node: string, index: LogIndex): { ok: true } | { ok: false; detail: string };
-  turn(command: Numbered, index: LogIndex): SequenceCheck;
+  check(command: Numbered, index: LogIndex): SequenceCheck;
   /** Stores the result of a command for which `check` returned `run`. */
   keep(command: Numbered, index: LogIndex, result: Uint8Array): void;
   sweep(index: LogIndex): void;
@@ -110,7 +110,7 @@ export function createSessions(tables: Tables, limits: CatalogLimits): Sessions 
       live.set(id, { row: { ...row }, stored: row });
       return { ok: true };
     },
-    turn: ({ session: id, seq, mark }, index) => {
+    check: ({ session: id, seq, mark }, index) => {
       const session = find(id, index);
       if (session === null) return { type: 'expired', detail: 'the session is not known' };
       const highest = session.row.seq_max;

@@ -7,25 +7,23 @@ import { decode as decodeCbor } from '../wire/cbor.ts';
 import { type Counters, createCounters } from './counters.ts';
 import { createSetDigest, emptyDigest, type SetDigest } from './digest.ts';
 import type {
-  CertificateRow,
-  NetworkKeyRow,
-  RevocationRow,
-  StatementRow,
-  TokenRow,
-} from './identity-schema.ts';
-import type {
   BallotRow,
+  CertificateRow,
   DrainRow,
   FederationPeerRow,
   FederationRow,
   IdempotencyRow,
   IndexRow,
   MemberRow,
+  NetworkKeyRow,
   PauseRow,
   PinRow,
+  RevocationRow,
   SessionResultRow,
   SessionRow,
+  StatementRow,
   TakeoverRow,
+  TokenRow,
   TombstoneRow,
 } from './schema.ts';
 import { specs } from './schema.ts';

@@ -5,9 +5,9 @@
  * With a majority of advance votes, the target leads as soon as it gets TimeoutNow, without a vote
  * round and its fsyncs.
  *
- * Invariant: an advance vote (`pledge`) is for the term after this node's own and never goes to a
- * second candidate. It does not compare logs: the leader's TimeoutNow guarantees that the target
- * holds the whole log of that term.
+ * Invariant: an advance vote is for the term after this node's own and never goes to a second
+ * candidate. It does not compare logs: the leader's TimeoutNow guarantees that the target holds the
+ * whole log of that term.
  */
 import type { PeerId, Term } from '../base/brand.ts';
 import type { Release } from '../wire/consensus-message.ts';
@@ -31,12 +31,15 @@ export const releaseOf = (leader: PeerId, term: Term): Release => ({ leader, ter
 /** Updates and persists the hard state, including any advance vote. Returns the persist job. */
 export function saveHardState(core: RaftState, change: Partial<HardState>): number {
   core.hard = { ...core.hard, ...change };
-  const { hard, pledge } = core;
-  return core.out.saveHardState(pledge ? pledged(hard, pledge) : hard);
+  const { hard, advanceVote } = core;
+  return core.out.saveHardState(advanceVote ? withAdvanceVote(hard, advanceVote) : hard);
 }
 
 /** The stored form: as if the vote had been cast. `before` holds the actual term and vote. */
-function pledged(hard: HardState, { term, to }: Pick<AdvanceVote, 'term' | 'to'>): HardState {
+function withAdvanceVote(
+  hard: HardState,
+  { term, to }: Pick<AdvanceVote, 'term' | 'to'>,
+): HardState {
   return { ...hard, term, vote: to, before: { term: hard.term, vote: hard.vote } };
 }
 
@@ -45,19 +48,19 @@ function pledged(hard: HardState, { term, to }: Pick<AdvanceVote, 'term' | 'to'>
  * vote writes nothing, so only a log entry of that term proves that this node entered it. Without
  * one, the node keeps following its current leader.
  */
-export function recall(stored: HardState, lastTerm: Term): Pick<RaftState, 'hard' | 'pledge'> {
+export function recall(stored: HardState, lastTerm: Term): Pick<RaftState, 'hard' | 'advanceVote'> {
   const { before, ...hard } = stored;
-  if (!before || hard.vote === null || lastTerm >= hard.term) return { hard, pledge: null };
-  const pledge = { term: hard.term, to: hard.vote, job: ofPastLife };
-  return { hard: { ...hard, ...before }, pledge };
+  if (!before || hard.vote === null || lastTerm >= hard.term) return { hard, advanceVote: null };
+  const advanceVote = { term: hard.term, to: hard.vote, job: ofPastLife };
+  return { hard: { ...hard, ...before }, advanceVote };
 }
 
 /** Casts an advance vote for `term`. Returns its persist job, or null if it is not allowed. */
 export function castAdvanceVote(core: RaftState, to: PeerId, term: Term): number | null {
   if (term !== core.hard.term + 1) return null;
-  if (core.pledge) return core.pledge.to === to ? core.pledge.job : null;
-  const job = core.out.saveHardState(pledged(core.hard, { term, to }));
-  core.pledge = { term, to, job };
+  if (core.advanceVote) return core.advanceVote.to === to ? core.advanceVote.job : null;
+  const job = core.out.saveHardState(withAdvanceVote(core.hard, { term, to }));
+  core.advanceVote = { term, to, job };
   return job;
 }
 
@@ -66,8 +69,8 @@ export function castAdvanceVote(core: RaftState, to: PeerId, term: Term): number
  * advance, and a term that it may have led before a restart.
  */
 export function nextTerm(core: RaftState): Term {
-  const { hard, pledge, id } = core;
-  const free = pledge === null || (pledge.to === id && pledge.job !== ofPastLife);
+  const { hard, advanceVote, id } = core;
+  const free = advanceVote === null || (advanceVote.to === id && advanceVote.job !== ofPastLife);
   return hard.term + (free ? 1 : 2);
 }
 
@@ -83,12 +86,12 @@ export function enterTerm(
   term: Term,
   { vote, settled }: { vote: PeerId | null; settled: boolean },
 ): number {
-  const { pledge } = core;
-  core.pledge = null;
-  if (pledge?.term !== term) return saveHardState(core, { term, vote });
-  if (!settled) return saveHardState(core, { term, vote: pledge.to });
-  core.hard = { ...core.hard, term, vote: pledge.to };
-  return pledge.job;
+  const { advanceVote } = core;
+  core.advanceVote = null;
+  if (advanceVote?.term !== term) return saveHardState(core, { term, vote });
+  if (!settled) return saveHardState(core, { term, vote: advanceVote.to });
+  core.hard = { ...core.hard, term, vote: advanceVote.to };
+  return advanceVote.job;
 }
 
 /** The pre-vote that was won for this particular transfer, or null. */
@@ -104,8 +107,9 @@ function preparedFor({ election }: RaftState, { leader, term }: Release): Campai
  */
 export function termOfTransfer(core: RaftState, transfer: Release): Term {
   const prepared = preparedFor(core, transfer);
-  const isPledged = (peer: PeerId): boolean => peer === core.id || !!prepared?.pledges.has(peer);
-  const enough = prepared === null || verdict(core.log.configuration, isPledged) === 'won';
+  const hasAdvanceVote = (peer: PeerId): boolean =>
+    peer === core.id || !!prepared?.advanceVotes.has(peer);
+  const enough = prepared === null || verdict(core.log.configuration, hasAdvanceVote) === 'won';
   return enough ? nextTerm(core) : core.hard.term + 2;
 }
 
@@ -114,7 +118,7 @@ export function countAdvanceVotes(core: RaftState, campaign: Campaign, transfer:
   const prepared = preparedFor(core, transfer);
   // The leader vouches for the target's log only with respect to its own term.
   if (prepared?.term !== campaign.term || campaign.term !== transfer.term + 1) return;
-  for (const peer of prepared.pledges) {
+  for (const peer of prepared.advanceVotes) {
     const answer = prepared.answers.get(peer);
     if (answer) campaign.answers.set(peer, answer);
   }

@@ -11,17 +11,16 @@
  */
 import type { ClusterId, EpochId, LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Now } from '../base/clock.ts';
+import type { ErrorCode } from '../base/error.ts';
 import type { Prng } from '../base/prng.ts';
 import type { Configuration, ConfigurationChange } from '../wire/configuration.ts';
 import type { Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { ConsensusEvent, NodeState } from './event.ts';
-import type { Objection, Refusal } from './refusal.ts';
 
 export type { Configuration, ConfigurationChange } from '../wire/configuration.ts';
 export type { Ballot, ConsensusEvent, NodeState } from './event.ts';
-export type { Objection, Refusal } from './refusal.ts';
 
 /** Persisted with every vote and whenever the lease gets longer. */
 export interface HardState {
@@ -289,3 +288,23 @@ export interface Consensus {
   /** Describes a snapshot of the catalog at exactly `index`; null: the log does not reach it. */
   snapshotMeta(index: LogIndex): SnapshotMeta | null;
 }
+
+/** Why a proposal was refused. A refused proposal has no effect. */
+export type Refusal = Extract<
+  ErrorCode,
+  | 'not-leader'
+  | 'no-quorum'
+  | 'overloaded'
+  | 'epoch-mismatch'
+  | 'forbidden'
+  | 'conflict'
+  | 'bad-request'
+  | 'needs-confirmation'
+  | 'stopped'
+>;
+
+/** The leader calls this before it appends a command; null accepts the command. */
+export type Objection = (
+  command: Uint8Array,
+  now: Now,
+) => { readonly code: Refusal; readonly detail: string } | null;

@@ -7,7 +7,9 @@
 import type { EpochId, Ms, PeerId, Term } from '../base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '../wire/consensus-message.ts';
 import type { Ballot, Configuration } from './api.ts';
-import { type Verdict, verdict } from './quorum.ts';
+import { type Verdict, verdict, votersOf } from './quorum.ts';
+import type { RaftState } from './state.ts';
+import { certificateOf, pauseMs, rankOfPeer } from './state.ts';
 
 type Reply = PreVoteReply | VoteReply;
 
@@ -33,7 +35,7 @@ export interface Campaign {
   readonly answers: Map<PeerId, Ballot['answers'][number]>;
   readonly vetoes: Map<PeerId, Veto>;
   /** Voters that cast an advance vote with their pre-vote reply. */
-  readonly pledges: Set<PeerId>;
+  readonly advanceVotes: Set<PeerId>;
   /** Persist job after which this node's own vote counts. */
   readonly selfJob: number;
   /** When the longest promise among the granting voters expires, on this node's clock. */
@@ -51,8 +53,8 @@ export interface RankTimeout {
   readonly silent: (peer: PeerId) => boolean;
 }
 
-function vetoCounts(veto: Veto, patience: RankTimeout): boolean {
-  const { nowMs, firstVetoMs, patienceMs, voidAfterMs } = patience;
+function vetoCounts(veto: Veto, timeout: RankTimeout): boolean {
+  const { nowMs, firstVetoMs, patienceMs, voidAfterMs } = timeout;
   if (firstVetoMs !== null && nowMs >= firstVetoMs + patienceMs) return true;
   return !veto.followed && nowMs >= veto.atMs + voidAfterMs;
 }
@@ -61,35 +63,35 @@ type Counted = Pick<Campaign, 'answers'> & { readonly vetoes: ReadonlyMap<PeerId
 type Halves = Pick<Configuration, 'voters' | 'outgoing'>;
 
 /** One voter's answer: yes, no, or null while it is undecided. */
-function answerOf(campaign: Counted, peer: PeerId, patience: RankTimeout): boolean | null {
+function answerOf(campaign: Counted, peer: PeerId, timeout: RankTimeout): boolean | null {
   const answer = campaign.answers.get(peer);
   if (!answer) return null;
   if (answer.granted) return true;
   const veto = campaign.vetoes.get(peer);
   if (answer.code !== 'veto' || !veto) return false;
-  return vetoCounts(veto, patience) ? true : null;
+  return vetoCounts(veto, timeout) ? true : null;
 }
 
-export function count(campaign: Counted, configuration: Halves, patience: RankTimeout): Verdict {
-  return verdict(configuration, (peer) => answerOf(campaign, peer, patience));
+export function count(campaign: Counted, configuration: Halves, timeout: RankTimeout): Verdict {
+  return verdict(configuration, (peer) => answerOf(campaign, peer, timeout));
 }
 
 /** Whether the campaign is lost unless a peer with a closed link answers. */
-export function isHopeless(campaign: Campaign, patience: RankTimeout): boolean {
+export function isHopeless(campaign: Campaign, timeout: RankTimeout): boolean {
   const answer = (peer: PeerId): boolean | null =>
-    answerOf(campaign, peer, patience) ??
-    (patience.silent(peer) && !campaign.answers.has(peer) ? false : null);
+    answerOf(campaign, peer, timeout) ??
+    (timeout.silent(peer) && !campaign.answers.has(peer) ? false : null);
   return verdict(campaign.configuration, answer) === 'lost';
 }
 
 /** When the next veto expires. */
-export function vetoWakeMs(campaign: Campaign, patience: RankTimeout): Ms {
+export function vetoWakeMs(campaign: Campaign, timeout: RankTimeout): Ms {
   let wake = Number.POSITIVE_INFINITY;
   for (const veto of campaign.vetoes.values()) {
-    if (vetoCounts(veto, patience)) continue;
-    if (patience.firstVetoMs !== null)
-      wake = Math.min(wake, patience.firstVetoMs + patience.patienceMs);
-    if (!veto.followed) wake = Math.min(wake, veto.atMs + patience.voidAfterMs);
+    if (vetoCounts(veto, timeout)) continue;
+    if (timeout.firstVetoMs !== null)
+      wake = Math.min(wake, timeout.firstVetoMs + timeout.patienceMs);
+    if (!veto.followed) wake = Math.min(wake, veto.atMs + timeout.voidAfterMs);
   }
   return wake;
 }
@@ -97,7 +99,7 @@ export function vetoWakeMs(campaign: Campaign, patience: RankTimeout): Ms {
 export function noteReply(campaign: Campaign, from: PeerId, reply: Reply, nowMs: Ms): void {
   const { granted, code, rank, lastTerm, lastIndex, cannotLead = null } = reply;
   campaign.answers.set(from, { from, granted, code, rank, lastTerm, lastIndex, cannotLead });
-  if (reply.type === 'pre-vote-reply' && reply.pledged) campaign.pledges.add(from);
+  if (reply.type === 'pre-vote-reply' && reply.pledged) campaign.advanceVotes.add(from);
   if (granted) campaign.promiseUntilMs = Math.max(campaign.promiseUntilMs, nowMs + reply.promiseMs);
   if (code === 'veto' && !campaign.vetoes.has(from))
     campaign.vetoes.set(from, { atMs: nowMs, followed: false });
@@ -111,13 +113,13 @@ export interface BallotContext {
   readonly linksClosed: readonly PeerId[];
   readonly won: boolean;
   readonly standings: Ballot['standings'];
-  readonly patience: RankTimeout;
+  readonly timeout: RankTimeout;
 }
 
 export function ballotOf(campaign: Campaign, context: BallotContext): Ballot {
-  const { epoch, candidate, rank, health, linksClosed, won, patience } = context;
+  const { epoch, candidate, rank, health, linksClosed, won, timeout } = context;
   const { configuration } = campaign;
-  const { nowMs, firstVetoMs, patienceMs, voidAfterMs } = patience;
+  const { nowMs, firstVetoMs, patienceMs, voidAfterMs } = timeout;
   return {
     term: campaign.term,
     epoch,
@@ -135,9 +137,40 @@ export function ballotOf(campaign: Campaign, context: BallotContext): Ballot {
     outgoing: configuration.outgoing,
     answers: [...campaign.answers.values()],
     transfer: campaign.release !== null,
-    heldBack: !won && count(campaign, configuration, patience) === 'won',
+    heldBack: !won && count(campaign, configuration, timeout) === 'won',
     standings: context.standings,
     vetoes: [...campaign.vetoes].map(([from, veto]) => ({ from, ...veto })),
     patience: { firstVetoMs, patienceMs, voidAfterMs },
   };
+}
+
+export function rankTimeoutOf(core: RaftState): RankTimeout {
+  return {
+    nowMs: core.now.monoMs,
+    firstVetoMs: core.election.firstVetoMs,
+    patienceMs: core.options.timing.patienceMs,
+    voidAfterMs: 2 * pauseMs(core),
+    silent: (peer) => core.links.get(peer)?.open === false,
+  };
+}
+
+export function reportBallot(core: RaftState, campaign: Campaign, won: boolean): void {
+  if (campaign.ended) return;
+  campaign.ended = true;
+  const voters = votersOf(campaign.configuration);
+  const ballot = ballotOf(campaign, {
+    epoch: core.options.epoch,
+    candidate: core.id,
+    rank: rankOfPeer(core, core.id),
+    health: core.local.health,
+    linksClosed: voters.filter((peer) => core.links.get(peer)?.open === false),
+    won,
+    standings: voters.map((peer) => ({
+      peer,
+      rank: rankOfPeer(core, peer),
+      leads: certificateOf(core, peer)?.leads ?? true,
+    })),
+    timeout: rankTimeoutOf(core),
+  });
+  core.out.facts.push({ type: 'ballot', ballot });
 }

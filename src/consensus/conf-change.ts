@@ -25,7 +25,7 @@ import { isMember, reached } from './quorum.ts';
 import { chooseDirect, progressOf } from './replicate.ts';
 import type { RaftState } from './state.ts';
 import { isVoteless } from './voter-liveness.ts';
-import { nextVoters, type VoterQuestion, votersWithout } from './voters.ts';
+import { nextVoters, type VoterInput, votersWithout } from './voters.ts';
 
 /** Maximum number of queued changes. */
 const changesMax = 64;
@@ -41,7 +41,7 @@ export function queueChange(
   data: Uint8Array,
 ): Refused | null {
   if (lead.changes.length >= changesMax)
-    return { code: 'overloaded', detail: `${changesMax} changes wait` };
+    return { code: 'overloaded', detail: `${changesMax} configuration changes are already queued` };
   lead.changes.push({ origin, data, queuedMs: core.now.monoMs });
   driveChanges(core, lead);
   return null;
@@ -97,7 +97,7 @@ function write(
 
 /** Starts queued changes, then applies the automatic voter rule. */
 export function driveChanges(core: RaftState, lead: LeaderState): void {
-  while (lead.changes.length > 0 && !busy(core, lead) && !lead.handover && !lead.leaseDropped) {
+  while (lead.changes.length > 0 && !busy(core, lead) && !lead.transfer && !lead.leaseDropped) {
     const next = lead.changes[0];
     if (!next) break;
     const refused = start(core, lead, next.origin, next.data);
@@ -110,18 +110,18 @@ export function driveChanges(core: RaftState, lead: LeaderState): void {
     }
     if (refused) settleOrigin(core, next.origin, { type: 'refused', ...refused });
   }
-  if (lead.changes.length > 0 || busy(core, lead) || lead.handover || lead.leaseDropped) return;
+  if (lead.changes.length > 0 || busy(core, lead) || lead.transfer || lead.leaseDropped) return;
   // A paused cluster keeps its voters unless an operator changes them.
   if (core.local.paused) return;
-  const change = nextVoters(questionOf(core, lead, core.log.configuration.members));
+  const change = nextVoters(voterInputOf(core, lead, core.log.configuration.members));
   if (change && answered(core, lead, change.voters)) enterJoint(core, lead, null, change.voters);
 }
 
-function questionOf(
+function voterInputOf(
   core: RaftState,
   lead: LeaderState,
   members: readonly Certificate[],
-): VoterQuestion {
+): VoterInput {
   const { voters } = core.log.configuration;
   return { members, voters, leader: core.id, stateOf: (peer) => candidateOf(core, lead, peer) };
 }
@@ -218,7 +218,7 @@ function admit(
   const gone = whyGone(configuration, member.peerId);
   if (gone !== null && !change.anew) return { code: 'forbidden', detail: gone };
   if (voters.includes(member.peerId) && !member.votes)
-    return { code: 'conflict', detail: `${member.peerId} is a voter; it can't lose its vote` };
+    return { code: 'conflict', detail: `${member.peerId} is a voter; it cannot lose its vote` };
   const others = members.filter(({ peerId }) => peerId !== member.peerId);
   if (others.length >= membersMax)
     return { code: 'conflict', detail: `a cluster has at most ${membersMax} members` };
@@ -242,9 +242,12 @@ function forget(
   const member = members.find(({ peerId }) => peerId === peer);
   if (!member) return { code: 'bad-request', detail: `${peer} is not a member` };
   if (peer === core.id)
-    return { code: 'conflict', detail: 'the leader is not forgotten: hand the lead over first' };
+    return {
+      code: 'conflict',
+      detail: 'the leader cannot be forgotten: transfer leadership first',
+    };
   const rest = members.filter(({ peerId }) => peerId !== peer);
-  const left = votersWithout(questionOf(core, lead, rest), peer);
+  const left = votersWithout(voterInputOf(core, lead, rest), peer);
   const departure = { peerId: peer, name: member.name, role: member.role, how, atMs, by };
   if (left.length === voters.length) {
     const gone = departedAfter(configuration, departure);
@@ -282,7 +285,7 @@ function setRole(
     write(core, lead, origin, { ...configuration, members: after });
     return null;
   }
-  const left = votersWithout(questionOf(core, lead, after), peer);
+  const left = votersWithout(voterInputOf(core, lead, after), peer);
   if (!answered(core, lead, left)) return 'wait';
   enterJoint(core, lead, origin, left, { members: after });
   return null;
@@ -299,7 +302,7 @@ function setVoters(
   const unfit = wanted.find((peer) => !members.some((m) => m.peerId === peer && m.votes));
   if (unfit !== undefined) return { code: 'bad-request', detail: `${unfit} may not vote` };
   if (!wanted.includes(core.id))
-    return { code: 'conflict', detail: 'the leader stays a voter: hand the lead over first' };
+    return { code: 'conflict', detail: 'the leader must stay a voter: transfer leadership first' };
   const witnesses = members.filter((m) => m.role === 'witness' && wanted.includes(m.peerId));
   if (witnesses.length > 1) return { code: 'conflict', detail: 'at most one witness votes' };
   const { voters: current } = core.log.configuration;

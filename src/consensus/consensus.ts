@@ -101,7 +101,7 @@ export function createConsensus(options: ConsensusOptions): Consensus {
   const wrong = validateTiming(options.timing);
   if (wrong.length > 0) throw new AgentError('bad-request', `timing: ${wrong.join('; ')}`);
   const core = createRaftState(options, {
-    learning: createLearnerState(),
+    learner: createLearnerState(),
     pendingProposals: createPendingProposals(options.prng),
     pendingReads: createPendingReads(options.prng),
     challenge: createChallenge(options),
@@ -423,7 +423,7 @@ function statusOf(core: RaftState, now: Now): Status {
     state: core.state,
     term: hard.term,
     leader: core.leader,
-    inProgress: core.election.campaign !== null || (lead?.handover ?? null) !== null,
+    inProgress: core.election.campaign !== null || (lead?.transfer ?? null) !== null,
     acting: mayAct(core, now) !== null,
     leaseMsRemaining: Number.isFinite(leaseMsRemaining) ? leaseMsRemaining : 0,
     cannotLeadReason: cannotLead(core) ?? unfitReason(core),

@@ -3,15 +3,20 @@
  * link to the leader is gone, and again as soon as a refusal allows a retry.
  */
 import type { Ms } from '../base/brand.ts';
-import { vetoWakeMs } from './ballot.ts';
-import { rankTimeoutOf } from './ballot-report.ts';
-import { judge, setState, startPreVote } from './election.ts';
+import { rankTimeoutOf, vetoWakeMs } from './ballot.ts';
+import { setState, startPreVote, tally } from './election.ts';
 import { onLeaderLost } from './forward.ts';
 import { campaignDelayReason } from './leader-fitness.ts';
 import { goneAtMs } from './links.ts';
 import { isVoter } from './quorum.ts';
 import { waitsForBetter } from './resignation.ts';
-import { cannotLead, pauseMs, placeOf, type RaftState, resetElectionTimer } from './state.ts';
+import {
+  cannotLead,
+  pauseMs,
+  type RaftState,
+  rankPositionOf,
+  resetElectionTimer,
+} from './state.ts';
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -23,7 +28,7 @@ export function fastPathAtMs(core: RaftState): Ms {
   // This runs after every event and the link is usually open, so do the cheap check first.
   const gone = goneAtMs(core.links, core.leader, core.rttMs);
   if (gone === null || cannotLead(core) || campaignDelayReason(core)) return never;
-  return gone + placeOf(core, core.leader) * pauseMs(core);
+  return gone + rankPositionOf(core, core.leader) * pauseMs(core);
 }
 
 export function electionWakeMs(core: RaftState): Ms {
@@ -53,7 +58,7 @@ export function tickElection(core: RaftState): void {
     startPreVote(core, 'retry');
     return;
   }
-  if (campaign && campaign.vetoes.size > 0) judge(core);
+  if (campaign && campaign.vetoes.size > 0) tally(core);
 }
 
 function loseLeader(core: RaftState, reason: string): void {

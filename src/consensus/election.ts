@@ -15,24 +15,29 @@ import {
   termOfTransfer,
 } from './advance-vote.ts';
 import type { NodeState } from './api.ts';
-import { type Campaign, count, isHopeless, noteReply } from './ballot.ts';
-import { rankTimeoutOf, reportBallot } from './ballot-report.ts';
+import {
+  type Campaign,
+  count,
+  isHopeless,
+  noteReply,
+  rankTimeoutOf,
+  reportBallot,
+} from './ballot.ts';
 import { onLeaderLost } from './forward.ts';
-import { becomeLeader } from './leader.ts';
+import { becomeLeader, releaseLeaderState } from './leader.ts';
 import { isGone } from './links.ts';
 import { isVoter, votersOf } from './quorum.ts';
 import {
   cannotLead,
   header,
   pauseMs,
-  placeOf,
   type RaftState,
   rankOfPeer,
+  rankPositionOf,
   resetElectionTimer,
   send,
   votePauseMs,
 } from './state.ts';
-import { releaseLeaderState } from './step-down.ts';
 import { askSuffix } from './suffix.ts';
 import { onConsentedPreVoteWon } from './takeover.ts';
 import { promiseLengthMs } from './timing.ts';
@@ -74,7 +79,7 @@ export function becomeFollower(
     // Whatever is committed is in the log of every later leader.
     core.matched = core.commit;
     core.election.suffix = null;
-    core.learning.direct = null;
+    core.learner.direct = null;
   }
   const state = isVoter(core.log.configuration, core.id) ? 'follower' : 'learner';
   setState(core, state, leader, reason);
@@ -114,7 +119,7 @@ function newCampaign(
     configuration: core.log.configuration,
     answers: new Map(),
     vetoes: new Map(),
-    pledges: new Set(),
+    advanceVotes: new Set(),
     selfJob,
     promiseUntilMs: nowMs + core.promises.remainingMs(core.id, release, nowMs),
     ended: false,
@@ -154,8 +159,8 @@ export function startPreVote(
     setState(core, 'candidate', null, reason);
   }
   endCampaign(core, false);
-  const pledge = consent && castAdvanceVote(core, core.id, nextTerm(core));
-  askPreVotes(core, newCampaign(core, 'pre-vote', consent, pledge ?? core.out.durableJob));
+  const advanceVote = consent && castAdvanceVote(core, core.id, nextTerm(core));
+  askPreVotes(core, newCampaign(core, 'pre-vote', consent, advanceVote ?? core.out.durableJob));
   onOwnVoteDurable(core);
 }
 
@@ -232,7 +237,7 @@ export function onOwnVoteDurable(core: RaftState): void {
   if (!campaign || campaign.answers.has(core.id)) return;
   if (core.out.durableJob < campaign.selfJob) return;
   grantSelf(core, campaign);
-  judge(core);
+  tally(core);
 }
 
 export function onVoteReply(core: RaftState, from: PeerId, reply: PreVoteReply | VoteReply): void {
@@ -241,7 +246,7 @@ export function onVoteReply(core: RaftState, from: PeerId, reply: PreVoteReply |
     // Only our own term was too low: follow it and ask again soon.
     becomeFollower(core, reply.term, null, 'higher-term');
     core.election.attempts += 1;
-    scheduleRetry(core, (1 + placeOf(core, null)) * votePauseMs(core));
+    scheduleRetry(core, (1 + rankPositionOf(core, null)) * votePauseMs(core));
     return;
   }
   const kind = reply.type === 'vote-reply' ? 'vote' : 'pre-vote';
@@ -250,18 +255,18 @@ export function onVoteReply(core: RaftState, from: PeerId, reply: PreVoteReply |
   noteReply(campaign, from, reply, core.now.monoMs);
   if (reply.code === 'veto') core.election.firstVetoMs ??= core.now.monoMs;
   if (reply.code === 'log') askSuffix(core, from, reply);
-  judge(core);
+  tally(core);
 }
 
 /** Counts the answers and acts on the result. */
-export function judge(core: RaftState): void {
+export function tally(core: RaftState): void {
   const { campaign } = core.election;
   if (!campaign) return;
-  const patience = rankTimeoutOf(core);
-  const verdict = count(campaign, campaign.configuration, patience);
+  const timeout = rankTimeoutOf(core);
+  const verdict = count(campaign, campaign.configuration, timeout);
   if (verdict === 'lost') reportBallot(core, campaign, false);
   if (verdict !== 'won') {
-    if (isHopeless(campaign, patience)) onLost(core, campaign);
+    if (isHopeless(campaign, timeout)) onLost(core, campaign);
     return;
   }
   if (campaign.kind === 'vote') {
@@ -292,7 +297,7 @@ function onLost(core: RaftState, campaign: Campaign): void {
     return;
   }
   if (codes.has('voted')) {
-    scheduleRetry(core, (1 + placeOf(core, core.election.lostLeader)) * votePauseMs(core));
+    scheduleRetry(core, (1 + rankPositionOf(core, core.election.lostLeader)) * votePauseMs(core));
   } else if (codes.has('promise') || codes.has('leader')) repeatWhileGone(core);
 }
 

@@ -49,14 +49,14 @@ const isBehind = (a: Pick<Ballot, 'lastTerm' | 'lastIndex'>, b: typeof a): boole
 export function whyNotIn(ballot: Ballot, peer: PeerId, mayLead: boolean): WhyNotCode {
   const { candidate, candidateRank, standings } = ballot;
   if (peer === candidate) return ballot.won ? 'won' : 'lost';
-  const standing = standings.find((one) => one.peer === peer);
-  if (!(standing?.leads ?? mayLead)) return 'role';
+  const known = standings.find((one) => one.peer === peer);
+  if (!(known?.leads ?? mayLead)) return 'role';
   if (!isVoter(ballot, peer)) return 'not-a-voter';
   const answer = ballot.answers.find((one) => one.from === peer);
   if (!answer && ballot.linksClosed.includes(peer)) return 'unreachable';
   if (answer?.cannotLead) return answer.cannotLead;
   if (answer && isBehind(answer, ballot)) return 'log';
-  const rank = standing?.rank ?? answer?.rank ?? 0;
+  const rank = known?.rank ?? answer?.rank ?? 0;
   if (rank < candidateRank) return 'rank';
   if (ballot.transfer) return 'handed-over';
   if (!answer) return 'silent';

@@ -28,13 +28,13 @@ export interface Parked {
 export function onFetch(core: RaftState, from: PeerId, message: Fetch): void {
   if (core.broken) return;
   if (isMember(core.log.configuration, from))
-    core.learning.asked.set(`${message.purpose} ${from}`, { from, message });
+    core.learner.asked.set(`${message.purpose} ${from}`, { from, message });
   else replyTo(core, from, message, { ...nothing(core), code: 'not-member' });
 }
 
 /** Answers only each member's newest request; a correct member never has several in flight. */
 export function answerAsked(core: RaftState): void {
-  const { asked } = core.learning;
+  const { asked } = core.learner;
   for (const { from, message } of asked.values())
     if (message.purpose === 'suffix') answerSuffix(core, from, message);
     else answerPuller(core, from, message);
@@ -42,12 +42,12 @@ export function answerAsked(core: RaftState): void {
 }
 
 function answerPuller(core: RaftState, from: PeerId, message: Fetch): void {
-  if (core.commit > message.commit || core.learning.parked.size >= parkedMax) {
+  if (core.commit > message.commit || core.learner.parked.size >= parkedMax) {
     answerLearner(core, from, message);
     return;
   }
   const untilMs = core.now.monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
-  core.learning.parked.set(from, { message, untilMs });
+  core.learner.parked.set(from, { message, untilMs });
 }
 
 function answerLearner(core: RaftState, from: PeerId, message: Fetch): void {
@@ -69,14 +69,14 @@ function answerLearner(core: RaftState, from: PeerId, message: Fetch): void {
 
 /** Answers parked requests when there are new entries or their wait has expired. */
 export function releaseParked(core: RaftState): void {
-  const { learning } = core;
-  if (learning.parked.size === 0) return;
-  const news = core.commit > learning.parkedCommit;
-  learning.parkedCommit = core.commit;
-  for (const [from, { message, untilMs }] of learning.parked) {
+  const { learner } = core;
+  if (learner.parked.size === 0) return;
+  const news = core.commit > learner.parkedCommit;
+  learner.parkedCommit = core.commit;
+  for (const [from, { message, untilMs }] of learner.parked) {
     const due = core.now.monoMs >= untilMs || (news && core.commit > message.commit);
     if (!due) continue;
-    learning.parked.delete(from);
+    learner.parked.delete(from);
     answerLearner(core, from, message);
   }
 }

@@ -61,10 +61,10 @@ export function onHeartbeat(core: RaftState, from: PeerId, message: Heartbeat): 
   if (leaseMs < leaseMsLongest && core.promises.noneLongerThan(lengthMs, monoMs))
     saveHardState(core, { leaseMsLongest: leaseMs });
   if (message.serving) core.election.mayVeto = true;
-  core.learning.direct = message.direct;
+  core.learner.direct = message.direct;
   // A new leader learns what was committed before it with its own first entry.
   noteCommit(core, message.commit, message.serving ? core.now : null);
-  if (message.direct) core.learning.directMs = monoMs;
+  if (message.direct) core.learner.directMs = monoMs;
   advanceCommit(core, Math.min(message.commit, core.matched));
   replyToHeartbeat(core, from, message.round);
   if (message.prepare) onInvited(core, from);
@@ -119,8 +119,8 @@ export function onAppend(core: RaftState, from: PeerId, message: Append): void {
     return;
   }
   core.matched = Math.max(core.matched, prevIndex + entries.length);
-  core.learning.direct = true;
-  core.learning.directMs = core.now.monoMs;
+  core.learner.direct = true;
+  core.learner.directMs = core.now.monoMs;
   advanceCommit(core, Math.min(commit, core.matched));
   replyToAppend(core, from, { ok: true, refused: 0 });
 }
@@ -229,7 +229,7 @@ function addEntries(
     if (!entry || !chained(entry, hash, log.epoch))
       return corrupt(core, `entry ${prevIndex + i + 1} is not chained to the one before it`);
     if (entry.term < lastTerm || !isReadable(entry))
-      return corrupt(core, `entry ${entry.index} of term ${entry.term} can't be one of a log`);
+      return corrupt(core, `entry ${entry.index} of term ${entry.term} is not a valid log entry`);
     hash = entry.hash;
     lastTerm = entry.term;
   }

@@ -74,7 +74,7 @@ export interface Proposal {
 export function propose(core: RaftState, proposal: Proposal): void {
   const { pendingProposals } = core;
   if (pendingProposals.pending.size >= proposalsMax || pendingProposals.bytes >= proposalBytesMax) {
-    const detail = `${pendingProposals.pending.size} proposals wait on this node`;
+    const detail = `${pendingProposals.pending.size} proposals are pending on this node`;
     answer(core, proposal.ref, { type: 'refused', code: 'overloaded', detail });
     return;
   }
@@ -287,7 +287,9 @@ function expire(core: RaftState): void {
     }
     if (pending.attempts > 0) settle(core, pending, { type: 'unknown' });
     else {
-      const detail = core.leader ? 'the leader took no proposals' : 'no leader is known';
+      const detail = core.leader
+        ? 'the leader accepted no proposals in time'
+        : 'no leader is known';
       settle(core, pending, { type: 'refused', code: 'no-quorum', detail });
     }
   }

@@ -8,30 +8,30 @@ import type { Now } from '../base/clock.ts';
 import { isAlone, quorumRound } from './lease.ts';
 import type { RaftState } from './state.ts';
 
-/** `saidAt` is when `index` was the cluster's commit index; null if that may have been higher. */
-export function noteCommit(core: RaftState, index: LogIndex, saidAt: Now | null): void {
-  const { learning } = core;
-  learning.commitHeard = Math.max(learning.commitHeard, index);
+/** `asOf` is when `index` was the cluster's commit index; null if that may have been higher. */
+export function noteCommit(core: RaftState, index: LogIndex, asOf: Now | null): void {
+  const { learner } = core;
+  learner.commitHeard = Math.max(learner.commitHeard, index);
   settle(core);
   // A source that lags itself must not make this replica look current.
-  if (saidAt !== null) learning.awaited ??= { index: learning.commitHeard, saidAt };
+  if (asOf !== null) learner.awaited ??= { index: learner.commitHeard, asOf };
   settle(core);
 }
 
 /** Records the awaited index as reached if it has been applied. */
-function settle({ learning, applied }: RaftState): void {
-  const { awaited, wholeAt: before } = learning;
+function settle({ learner, applied }: RaftState): void {
+  const { awaited, wholeAt: before } = learner;
   if (awaited === null || applied < awaited.index) return;
-  learning.awaited = null;
-  if (!before || before.monoMs < awaited.saidAt.monoMs) learning.wholeAt = awaited.saidAt;
+  learner.awaited = null;
+  if (!before || before.monoMs < awaited.asOf.monoMs) learner.wholeAt = awaited.asOf;
 }
 
 /** When this replica was last current. For a leader: the last round that a majority answered. */
 export function wholeAt(core: RaftState, now: Now): Now | null {
   settle(core);
-  const { lead, learning } = core;
-  if (!lead?.committedOwn || core.applied < lead.termStart) return learning.wholeAt;
-  return isAlone(core) ? now : (lead.rounds.sentAt(quorumRound(core, lead)) ?? learning.wholeAt);
+  const { lead, learner } = core;
+  if (!lead?.committedOwn || core.applied < lead.termStart) return learner.wholeAt;
+  return isAlone(core) ? now : (lead.rounds.sentAt(quorumRound(core, lead)) ?? learner.wholeAt);
 }
 
 /** The age of this replica, including time spent suspended; null if it was never current. */

@@ -89,7 +89,7 @@ export interface LeaderState {
   readonly remote: Map<PeerId, Set<number>>;
   uncommittedBytes: number;
   reads: WaitingRead[];
-  handover: Transfer | null;
+  transfer: Transfer | null;
   /** Targets of failed transfers, and until when other targets are preferred. */
   readonly failedHeirs: Map<PeerId, Ms>;
   readonly changes: QueuedChange[];
@@ -100,7 +100,7 @@ export interface LeaderState {
   /** This term began by a take-over by rank. */
   readonly byTakeover: boolean;
   /** Since when this leader has been unfit; null if it is fit. */
-  reluctantSinceMs: Ms | null;
+  unfitSinceMs: Ms | null;
   cooldownMs: Ms;
   /** What the direct set was computed from. */
   configuration: Configuration;

@@ -11,7 +11,8 @@ import type { Campaign } from './ballot.ts';
 import { driveChanges, onOwnCommit } from './conf-change.ts';
 import { becomeFollower, setState } from './election.ts';
 import { advanceCommit } from './follower.ts';
-import { onLeaderKnown } from './forward.ts';
+import { abandonOwn, onLeaderKnown } from './forward.ts';
+import { wholeAt } from './freshness.ts';
 import { type LeaderState, Rounds, regularDueMs } from './leader-state.ts';
 import {
   firstProgress,
@@ -23,11 +24,11 @@ import {
   toProbe,
 } from './progress.ts';
 import { isVoter, reached } from './quorum.ts';
-import { resolveReads } from './read-index.ts';
+import { abandonOwnReads, parts, resolveReads } from './read-index.ts';
 import { chooseDirect, onLost, progressOf } from './replicate.ts';
 import { maybeResign, stalledMs } from './resignation.ts';
 import { cannotLead, header, type RaftState, rankOfPeer, send } from './state.ts';
-import { cooldownAtStart } from './takeover.ts';
+import { cooldownAtStart, noteLeadershipEnded } from './takeover.ts';
 import { electionMsMin, pauseMsMin } from './timing.ts';
 import { driveTransfer, resignStalled } from './transfer.ts';
 
@@ -66,13 +67,13 @@ export function becomeLeader(core: RaftState, campaign: Campaign): void {
     remote: new Map(),
     uncommittedBytes: 0,
     reads: [],
-    handover: null,
+    transfer: null,
     failedHeirs: new Map(),
     changes: [],
     changeOrigin: null,
     commits: [],
     byTakeover,
-    reluctantSinceMs: null,
+    unfitSinceMs: null,
     cooldownMs,
     configuration: core.log.configuration,
   };
@@ -130,7 +131,7 @@ export function beat(core: RaftState, lead: LeaderState): void {
 export function noteRestart(lead: LeaderState, peer: PeerId): void {
   const progress = lead.progress.get(peer);
   if (progress) progress.steadySinceMs = null;
-  if (lead.handover?.to === peer) lead.handover.prepared = false;
+  if (lead.transfer?.to === peer) lead.transfer.prepared = false;
 }
 
 /** Sends a newly linked peer a heartbeat soon, and resends what the old link lost. */
@@ -145,7 +146,7 @@ export function greetSoon(core: RaftState, lead: LeaderState, peer: PeerId): voi
 }
 
 export function heartbeatTo(core: RaftState, lead: LeaderState, to: PeerId, direct: boolean): void {
-  const { handover } = lead;
+  const { transfer } = lead;
   send(core, to, {
     type: 'heartbeat',
     ...header(core),
@@ -156,7 +157,7 @@ export function heartbeatTo(core: RaftState, lead: LeaderState, to: PeerId, dire
     serving: lead.committedOwn,
     rttMs: lead.progress.get(to)?.rttMs ?? null,
     rank: rankOfPeer(core, core.id),
-    ...(handover?.to === to && !handover.prepared ? { prepare: true } : {}),
+    ...(transfer?.to === to && !transfer.prepared ? { prepare: true } : {}),
   });
 }
 
@@ -301,4 +302,29 @@ export function tickLeader(core: RaftState): void {
 export function stepDown(core: RaftState, reason: string): void {
   if (core.lead) core.lead.leaseDropped = true;
   becomeFollower(core, core.hard.term, null, reason);
+}
+
+/**
+ * Discards the leader state; the caller changes the node's state. Pending proposals and reads go
+ * back to their origin, to be sent to the next leader. Their entries stay in the log and may still
+ * commit, so no proposal is reported as failed.
+ */
+export function releaseLeaderState(core: RaftState): void {
+  const { lead } = core;
+  if (!lead) return;
+  core.learner.wholeAt = wholeAt(core, core.now);
+  core.lead = null;
+  noteLeadershipEnded(core, lead);
+  const reads = new Map<string, number[]>();
+  for (const { origin } of lead.reads) {
+    if (origin.from === null) continue;
+    const ids = reads.get(origin.from);
+    if (ids) ids.push(origin.id);
+    else reads.set(origin.from, [origin.id]);
+  }
+  for (const [to, all] of reads)
+    for (const ids of parts(all))
+      send(core, to, { type: 'read-reply', ...header(core), ids, index: null });
+  abandonOwn(core);
+  abandonOwnReads(core);
 }

@@ -25,8 +25,8 @@ export interface LearnerState {
   commitHeard: LogIndex;
   /** When this node last had applied everything that the cluster had committed; null if never. */
   wholeAt: Now | null;
-  /** The index to apply before `wholeAt` can advance to `saidAt`. */
-  awaited: { readonly index: LogIndex; readonly saidAt: Now } | null;
+  /** The index to apply before `wholeAt` can advance to `asOf`. */
+  awaited: { readonly index: LogIndex; readonly asOf: Now } | null;
   source: PeerId | null;
   /** The request under way. */
   request: { id: number; sentMs: Ms } | null;
@@ -40,7 +40,7 @@ export interface LearnerState {
   /** Fetch requests that wait here for new entries. */
   readonly parked: Map<PeerId, Parked>;
   parkedCommit: LogIndex;
-  readonly belief: TermJumpLimit;
+  readonly termJumpLimit: TermJumpLimit;
   /** When this node, as leader, last yielded to the later term of a non-voting member. */
   concededMs: Ms;
 }
@@ -70,7 +70,7 @@ export function createLearnerState(): LearnerState {
     asked: new Map(),
     parked: new Map(),
     parkedCommit: 0,
-    belief: createTermJumpLimit(),
+    termJumpLimit: createTermJumpLimit(),
     concededMs: Number.NEGATIVE_INFINITY,
   };
 }
@@ -84,7 +84,7 @@ export function createLearnerState(): LearnerState {
 function mayPull(core: RaftState): boolean {
   if (core.lead || core.broken) return false;
   if (core.state === 'learner') return true;
-  return core.leader === null ? core.now.monoMs >= orphanedAtMs(core) : !core.learning.direct;
+  return core.leader === null ? core.now.monoMs >= orphanedAtMs(core) : !core.learner.direct;
 }
 
 const orphanedAtMs = (core: RaftState): Ms =>
@@ -92,29 +92,29 @@ const orphanedAtMs = (core: RaftState): Ms =>
 
 function pulls(core: RaftState): boolean {
   if (!mayPull(core)) return false;
-  const { direct, directMs } = core.learning;
+  const { direct, directMs } = core.learner;
   const { electionMsMin } = core.options.timing;
   return !direct || core.now.monoMs - directMs > electionMsMin;
 }
 
 export function learnerWakeMs(core: RaftState): Ms {
-  const { learning } = core;
+  const { learner } = core;
   let wake = Number.POSITIVE_INFINITY;
-  for (const { untilMs } of learning.parked.values()) wake = Math.min(wake, untilMs);
+  for (const { untilMs } of learner.parked.values()) wake = Math.min(wake, untilMs);
   if (!mayPull(core)) {
     const waits = !core.lead && !core.broken && core.leader === null;
     return waits ? Math.min(wake, orphanedAtMs(core)) : wake;
   }
   const { electionMsMin } = core.options.timing;
-  const pullMs = learning.direct ? learning.directMs + electionMsMin + 1 : learning.nextMs;
-  return Math.min(wake, pullMs > core.now.monoMs ? pullMs : learning.nextMs);
+  const pullMs = learner.direct ? learner.directMs + electionMsMin + 1 : learner.nextMs;
+  return Math.min(wake, pullMs > core.now.monoMs ? pullMs : learner.nextMs);
 }
 
 const isLinked = ({ links }: RaftState, peer: PeerId): boolean => links.get(peer)?.open === true;
 
 function chooseSource(core: RaftState): PeerId | null {
   const { configuration } = core.log;
-  const { links, learning, options } = core;
+  const { links, learner, options } = core;
   const voting = configuration.members
     .filter(({ peerId, votes }) => votes && peerId !== core.id)
     .map(({ peerId }) => peerId);
@@ -133,19 +133,19 @@ function chooseSource(core: RaftState): PeerId | null {
   // no voter does not avoid the leader, as its other peers may know as little.
   const spares = voting.length > 0 && open.length > 0 ? core.leader : null;
   const isSpared = (peer: PeerId): boolean =>
-    peer === learning.source || (peer === spares && learning.fruitless <= fruitlessMax);
+    peer === learner.source || (peer === spares && learner.fruitless <= fruitlessMax);
   const spared = from.filter((peer) => !isSpared(peer));
   const pool = spared.length > 0 ? spared : from;
   return pool.length > 0 ? options.prng.pick(pool) : null;
 }
 
 export function tickLearner(core: RaftState): void {
-  const { learning } = core;
+  const { learner } = core;
   releaseParked(core);
-  if (!pulls(core) || core.now.monoMs < learning.nextMs) return;
-  const { request, source, vain } = learning;
-  if (request && source && isLinked(core, source)) learning.vain = Math.min(vainMax, vain + 1);
-  learning.source = chooseSource(core);
+  if (!pulls(core) || core.now.monoMs < learner.nextMs) return;
+  const { request, source, vain } = learner;
+  if (request && source && isLinked(core, source)) learner.vain = Math.min(vainMax, vain + 1);
+  learner.source = chooseSource(core);
   pull(core);
 }
 
@@ -157,17 +157,17 @@ const answerMsMax = ({ options }: RaftState, vain: number): Ms =>
   options.timing.heartbeatMs * (parkHeartbeats + 3) * 2 ** vain;
 
 function pull(core: RaftState): void {
-  const { learning, log, now } = core;
-  const { source, vain } = learning;
-  learning.nextMs = now.monoMs + answerMsMax(core, source && isLinked(core, source) ? vain : 0);
+  const { learner, log, now } = core;
+  const { source, vain } = learner;
+  learner.nextMs = now.monoMs + answerMsMax(core, source && isLinked(core, source) ? vain : 0);
   if (!source) return;
   core.election.fetchId += 1;
-  learning.fruitless += 1;
-  learning.request = { id: core.election.fetchId, sentMs: now.monoMs };
+  learner.fruitless += 1;
+  learner.request = { id: core.election.fetchId, sentMs: now.monoMs };
   send(core, source, {
     type: 'fetch',
     ...header(core),
-    id: learning.request.id,
+    id: learner.request.id,
     purpose: 'learn',
     lastIndex: log.lastIndex,
     lastTerm: log.lastTerm,
@@ -180,31 +180,31 @@ export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply)
     onSuffix(core, from, message);
     return;
   }
-  const { learning } = core;
+  const { learner } = core;
   if (!pulls(core)) return;
-  const { request, vain } = learning;
+  const { request, vain } = learner;
   if (request?.id !== message.id) {
     // A late reply is still useful: its entries are committed, and its leader hint has an age.
     if (message.code === 'ok') learn(core, message);
     return;
   }
   const waitedMs = core.now.monoMs - request.sentMs;
-  if (vain > 0 && waitedMs < answerMsMax(core, vain - 1)) learning.vain = vain - 1;
-  learning.request = null;
+  if (vain > 0 && waitedMs < answerMsMax(core, vain - 1)) learner.vain = vain - 1;
+  learner.request = null;
   if (message.code === 'not-member') core.out.facts.push({ type: 'not-a-member', from });
   if (message.code === 'not-member' || message.code === 'behind') {
-    learning.nextMs = core.now.monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
+    learner.nextMs = core.now.monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
     return;
   }
   const { monoMs, skippedMs } = core.now;
   // The request was parked for at most this long; the remaining time was transit.
   const wayMs = Math.max(0, waitedMs - parkHeartbeats * core.options.timing.heartbeatMs);
-  const saidAt = { monoMs: monoMs - wayMs - (message.silentMs ?? 0), skippedMs };
+  const asOf = { monoMs: monoMs - wayMs - (message.silentMs ?? 0), skippedMs };
   // A restarted source that knows no leader measures `silentMs` from its own start.
-  noteCommit(core, message.commit, message.leader === null ? null : saidAt);
+  noteCommit(core, message.commit, message.leader === null ? null : asOf);
   if (message.code === 'compacted') {
-    noteWord(core, message);
-    learning.nextMs = core.now.monoMs + 20 * core.options.timing.heartbeatMs;
+    noteLeaderHint(core, message);
+    learner.nextMs = core.now.monoMs + 20 * core.options.timing.heartbeatMs;
     core.election.fetchId += 1;
     send(core, from, { type: 'snapshot-request', ...header(core), id: core.election.fetchId });
     return;
@@ -212,22 +212,22 @@ export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply)
   if (!learn(core, message)) return;
   // The source has too many parked requests: it answered immediately and would do so again.
   if (message.entries.length === 0 && waitedMs < core.options.timing.heartbeatMs) {
-    learning.nextMs = monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
+    learner.nextMs = monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
     return;
   }
   // Keep a source that has new entries; otherwise try another, which may know more.
-  if (message.entries.length === 0) learning.source = chooseSource(core) ?? learning.source;
+  if (message.entries.length === 0) learner.source = chooseSource(core) ?? learner.source;
   pull(core);
 }
 
 /** Appends the new part of a page of committed entries. Returns false if it does not fit. */
 function learn(core: RaftState, message: FetchReply): boolean {
-  noteWord(core, message);
+  noteLeaderHint(core, message);
   if (acceptEntries(core, message) !== 'ok') return false;
   const end = message.prevIndex + message.entries.length;
   advanceCommit(core, Math.min(message.commit, end));
-  const { learning } = core;
-  if (message.entries.length > 0 || core.commit >= learning.commitHeard) learning.fruitless = 0;
+  const { learner } = core;
+  if (message.entries.length > 0 || core.commit >= learner.commitHeard) learner.fruitless = 0;
   return true;
 }
 
@@ -236,17 +236,17 @@ function learn(core: RaftState, message: FetchReply): boolean {
  * interval.
  */
 export function onNoAnswer(core: RaftState, from: PeerId): void {
-  const { learning, now, options } = core;
-  if (learning.request === null || learning.source !== from) return;
-  learning.request = null;
-  learning.nextMs = now.monoMs + options.timing.heartbeatMs;
+  const { learner, now, options } = core;
+  if (learner.request === null || learner.source !== from) return;
+  learner.request = null;
+  learner.nextMs = now.monoMs + options.timing.heartbeatMs;
 }
 
 /**
  * Adopts the term and leader that the source reports. Two pulling nodes could keep reporting a dead
  * leader to each other, so the report carries its age, and the leader of an old report is ignored.
  */
-function noteWord(core: RaftState, message: FetchReply): void {
+function noteLeaderHint(core: RaftState, message: FetchReply): void {
   const { term, silentMs = 0 } = message;
   const old = silentMs > hearsayTimeouts * core.options.timing.electionMsMax;
   const leader = old ? null : message.leader;

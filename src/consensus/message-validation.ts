@@ -35,10 +35,10 @@ const acknowledgement: ReadonlySet<Message['type']> = new Set([
 const termsAheadMax = 1000;
 const concedeEveryMs: Ms = 3_600_000;
 
-function concedes({ lead, learning, hard, now }: RaftState, term: Term): boolean {
+function concedes({ lead, learner, hard, now }: RaftState, term: Term): boolean {
   if (lead === null || term > hard.term + termsAheadMax) return false;
-  if (now.monoMs - learning.concededMs < concedeEveryMs) return false;
-  learning.concededMs = now.monoMs;
+  if (now.monoMs - learner.concededMs < concedeEveryMs) return false;
+  learner.concededMs = now.monoMs;
   return true;
 }
 
@@ -67,11 +67,14 @@ export const createTermJumpLimit = (): TermJumpLimit => ({
  * so they can follow a node that was pushed ahead, and a candidate's next term is always within
  * reach. A new node accepts any term; otherwise it could not join a cluster that was pushed ahead.
  */
-export function isImpossible({ hard, learning: { belief }, now }: RaftState, term: Term): boolean {
-  belief.left -= belief.term === 0 ? 0 : hard.term - belief.term;
-  belief.term = hard.term;
-  refill(belief, termsAheadOnce, msPerTerm, now.monoMs);
-  return hard.term > 0 && term > hard.term + belief.left;
+export function isImpossible(
+  { hard, learner: { termJumpLimit }, now }: RaftState,
+  term: Term,
+): boolean {
+  termJumpLimit.left -= termJumpLimit.term === 0 ? 0 : hard.term - termJumpLimit.term;
+  termJumpLimit.term = hard.term;
+  refill(termJumpLimit, termsAheadOnce, msPerTerm, now.monoMs);
+  return hard.term > 0 && term > hard.term + termJumpLimit.left;
 }
 
 /** The highest term that this node would adopt from a message, including its entries. */

@@ -129,10 +129,10 @@ export function noteMatch(progress: Progress, match: LogIndex): boolean {
  */
 export function takeBack(
   progress: Progress,
-  said: { refused: LogIndex; match: LogIndex },
+  reply: { refused: LogIndex; match: LogIndex },
 ): boolean {
-  if (progress.mode !== 'probe' || said.refused !== progress.next - 1) return false;
-  progress.match = Math.min(progress.match, said.match);
+  if (progress.mode !== 'probe' || reply.refused !== progress.next - 1) return false;
+  progress.match = Math.min(progress.match, reply.match);
   return true;
 }
 

@@ -31,7 +31,7 @@ export function takeProposal(core: RaftState, origin: Origin, proposed: Proposed
   const { lead } = core;
   if (!lead) return { code: 'not-leader', detail: 'this node does not lead' };
   if (proposed.kind === 'transfer') return askTransfer(core, lead, origin, proposed.data);
-  if (lead.handover?.closed || lead.leaseDropped) return 'later';
+  if (lead.transfer?.closed || lead.leaseDropped) return 'later';
   if (proposed.kind === 'reconfigure') return queueChange(core, lead, origin, proposed.data);
   const refused = refuse(core, lead, proposed.data);
   if (refused) return refused;

@@ -48,7 +48,7 @@ export function createPendingReads(prng: Prng): PendingReads {
 export function startRead(core: RaftState, ref: number, deadlineMs: Ms): void {
   const { pendingReads } = core;
   if (pendingReads.pending.size >= readsMax) {
-    const detail = `${pendingReads.pending.size} reads wait on this node`;
+    const detail = `${pendingReads.pending.size} reads are pending on this node`;
     core.out.reads.push({ ref, outcome: { type: 'refused', code: 'overloaded', detail } });
     return;
   }

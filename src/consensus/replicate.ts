@@ -80,7 +80,7 @@ export function flushAppends(core: RaftState, lead: LeaderState): void {
 /** Whether to delay the next entries for batching. If so, schedules the flush. */
 function gathers(core: RaftState, lead: LeaderState, progress: Progress): boolean {
   const last = progress.inflight.at(-1);
-  if (lead.handover?.closed) return false;
+  if (lead.transfer?.closed) return false;
   if (!last || core.log.lastIndex - progress.next >= gatherEntriesMax) return false;
   const dueMs = last.sentMs + gatherMs;
   if (core.now.monoMs >= dueMs) return false;
@@ -111,8 +111,8 @@ function flushTo(core: RaftState, lead: LeaderState, progress: Progress, made: A
   }
   if (progress.mode === 'probe') {
     const { waitingSinceMs } = progress;
-    const patience = Math.max(heartbeatMs, 3 * (progress.rttMs ?? 0));
-    if (waitingSinceMs !== null && nowMs - waitingSinceMs < patience) return;
+    const timeoutMs = Math.max(heartbeatMs, 3 * (progress.rttMs ?? 0));
+    if (waitingSinceMs !== null && nowMs - waitingSinceMs < timeoutMs) return;
     progress.waitingSinceMs = nowMs;
     sendAppend(core, progress, take(core, progress), made);
     return;
@@ -188,7 +188,7 @@ export function onLost(
   const oldest = progress.inflight[0];
   lead.dirty = true;
   if (progress.mode !== 'replicate' || !oldest) return;
-  const patience = Math.max(core.options.timing.heartbeatMs, 3 * (progress.rttMs ?? 0));
-  if (core.now.monoMs - oldest.sentMs < patience || received >= oldest.end) return;
+  const timeoutMs = Math.max(core.options.timing.heartbeatMs, 3 * (progress.rttMs ?? 0));
+  if (core.now.monoMs - oldest.sentMs < timeoutMs || received >= oldest.end) return;
   toProbe(progress, progress.match + 1);
 }

@@ -26,8 +26,8 @@ export function resignationPauseMs(core: RaftState): Ms {
 /** Whether this node, being unfit, still lets others campaign first. */
 export function waitsForBetter(core: RaftState): boolean {
   const { lostAtMs } = core.election;
-  const patientMs = lastResortTimeouts * core.options.timing.electionMsMax;
-  return campaignDelayReason(core) !== null && core.now.monoMs - lostAtMs < patientMs;
+  const waitMs = lastResortTimeouts * core.options.timing.electionMsMax;
+  return campaignDelayReason(core) !== null && core.now.monoMs - lostAtMs < waitMs;
 }
 
 /** How long this node's own fsync or apply has completed nothing while work waits. */
@@ -44,8 +44,7 @@ export function degradation(core: RaftState): string | null {
   if (!lead || lead.leaseDropped) return null;
   const lastsMs = 2 * core.options.timing.electionMsMax;
   if (stalledMs(core) >= lastsMs) return 'stalled';
-  if (lead.reluctantSinceMs === null || core.now.monoMs - lead.reluctantSinceMs < lastsMs)
-    return null;
+  if (lead.unfitSinceMs === null || core.now.monoMs - lead.unfitSinceMs < lastsMs) return null;
   return unfitReason(core);
 }
 
@@ -60,15 +59,15 @@ export function noteDegraded(core: RaftState): void {
 export function maybeResign(core: RaftState, lead: LeaderState): void {
   const why = unfitReason(core);
   if (why === null) {
-    lead.reluctantSinceMs = null;
+    lead.unfitSinceMs = null;
     return;
   }
   const nowMs = core.now.monoMs;
-  lead.reluctantSinceMs ??= nowMs;
-  if (lead.handover || lead.leaseDropped || !lead.committedOwn) return;
+  lead.unfitSinceMs ??= nowMs;
+  if (lead.transfer || lead.leaseDropped || !lead.committedOwn) return;
   const { electionMsMax, holdMs } = core.options.timing;
   if (why !== 'draining') {
-    if (nowMs - lead.reluctantSinceMs < electionMsMax) return;
+    if (nowMs - lead.unfitSinceMs < electionMsMax) return;
     if (nowMs - lead.sinceMs < holdMs) return;
   }
   const to = bestTarget(core, lead);

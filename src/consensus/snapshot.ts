@@ -74,7 +74,7 @@ export function onSnapshotReceived(
   if (meta.term > core.hard.term) becomeFollower(core, meta.term, null, 'snapshot');
   core.commit = meta.index;
   core.matched = Math.max(core.matched, meta.index);
-  core.learning.nextMs = core.now.monoMs;
+  core.learner.nextMs = core.now.monoMs;
   onConfigurationChanged(core);
   // A candidate that needed a snapshot to catch up resumes its campaign.
   if (core.state === 'candidate') startPreVote(core, 'snapshot-received');

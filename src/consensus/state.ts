@@ -70,7 +70,7 @@ export interface RaftState {
   /** This node's current certificate. */
   certificate: Certificate;
   hard: HardState;
-  pledge: AdvanceVote | null;
+  advanceVote: AdvanceVote | null;
   state: NodeState;
   leader: PeerId | null;
   /** Highest index known to equal the log of this term's leader. */
@@ -103,7 +103,7 @@ export interface RaftState {
   lead: LeaderState | null;
   /** Peers that get a snapshot, and the log that they will need after it. */
   readonly held: Map<PeerId, LogRetention>;
-  readonly learning: LearnerState;
+  readonly learner: LearnerState;
   readonly pendingProposals: PendingProposals;
   readonly pendingReads: PendingReads;
   readonly challenge: Challenge;
@@ -125,7 +125,7 @@ function baseOf(options: ConsensusOptions): Base {
 
 export function createRaftState(
   options: ConsensusOptions,
-  queues: Pick<RaftState, 'learning' | 'pendingProposals' | 'pendingReads' | 'challenge'>,
+  queues: Pick<RaftState, 'learner' | 'pendingProposals' | 'pendingReads' | 'challenge'>,
 ): RaftState {
   const { restored, now } = options;
   const base = baseOf(options);
@@ -233,7 +233,7 @@ export function votePauseMs(core: RaftState): Ms {
 }
 
 /** Election timeouts of silence after which a non-voter considers the leader lost. */
-const learnerPatience = 3;
+const learnerTimeouts = 3;
 
 export function resetElectionTimer(core: RaftState): void {
   const { timing, prng } = core.options;
@@ -243,8 +243,8 @@ export function resetElectionTimer(core: RaftState): void {
     loopLagMs: core.local.loopLagMs,
   };
   // A non-voter hears from the leader less often, and cannot replace it anyway.
-  const patience = isVoter(core.log.configuration, core.id) ? 1 : learnerPatience;
-  core.election.deadlineMs = core.now.monoMs + patience * electionMs(timing, stretch, prng);
+  const timeouts = isVoter(core.log.configuration, core.id) ? 1 : learnerTimeouts;
+  core.election.deadlineMs = core.now.monoMs + timeouts * electionMs(timing, stretch, prng);
   core.election.retryAtMs = Number.POSITIVE_INFINITY;
 }
 
@@ -274,17 +274,17 @@ export function cannotLead(core: RaftState): string | null {
 }
 
 /** This node's position by rank among the voters that may lead (0 is best), ignoring `without`. */
-export function placeOf(core: RaftState, without: PeerId | null): number {
+export function rankPositionOf(core: RaftState, without: PeerId | null): number {
   const mine = rankOfPeer(core, core.id);
-  let place = 0;
+  let position = 0;
   for (const peer of votersOf(core.log.configuration)) {
     if (peer === core.id || peer === without) continue;
     const other = certificateOf(core, peer);
     if (!other?.leads) continue;
     const rank = rankOfPeer(core, peer);
-    if (rank > mine || (rank === mine && peer < core.id)) place += 1;
+    if (rank > mine || (rank === mine && peer < core.id)) position += 1;
   }
-  return place;
+  return position;
 }
 
 /** Reports a refused message, which has no other effect. */

@@ -110,9 +110,9 @@ export function cooldownAtStart(core: RaftState): Ms {
 }
 
 export function noteLeadershipEnded(core: RaftState, lead: LeaderState): void {
-  const { handover } = lead;
-  if (!handover) return;
-  const { to, reason, waiting } = handover;
+  const { transfer } = lead;
+  if (!transfer) return;
+  const { to, reason, waiting } = transfer;
   core.challenge.ended = { to, reason, waiting };
 }
 
@@ -165,7 +165,7 @@ function whyNot(core: RaftState, lead: LeaderState, from: PeerId): string | null
   const progress = lead.progress.get(from);
   if (core.local.paused) return 'paused';
   if (!lead.committedOwn || !leaseValid(core, core.now)) return 'no-lease';
-  if (lead.handover || lead.leaseDropped) return 'handing-over';
+  if (lead.transfer || lead.leaseDropped) return 'handing-over';
   if (!core.log.configuration.voters.includes(from)) return 'not-a-voter';
   if (core.log.configuration.outgoing) return 'joint';
   if (rankOfPeer(core, from) <= rankOfPeer(core, core.id)) return 'rank';
@@ -185,9 +185,9 @@ function whyNot(core: RaftState, lead: LeaderState, from: PeerId): string | null
 export function onTakeover(core: RaftState, from: PeerId, message: Takeover): void {
   const { lead } = core;
   if (!lead || message.term !== core.hard.term) return;
-  const { handover } = lead;
-  if (handover?.to === from && message.phase === 'ready') {
-    onPrepared(core, lead, handover);
+  const { transfer } = lead;
+  if (transfer?.to === from && message.phase === 'ready') {
+    onPrepared(core, lead, transfer);
     return;
   }
   const code = whyNot(core, lead, from);

@@ -32,12 +32,13 @@ export function encodeTransfer(to: PeerId | null): Uint8Array {
 
 /** Why `peer` cannot become leader, or null. */
 function unfit(core: RaftState, lead: LeaderState, peer: PeerId): string | null {
-  if (peer === core.id) return 'it leads already';
+  if (peer === core.id) return 'it is already the leader';
   if (!core.log.configuration.voters.includes(peer)) return 'it is not a voter';
   const progress = lead.progress.get(peer);
-  if (!progress || progress.cannotLead === 'unheard') return 'it was not heard yet';
+  if (!progress || progress.cannotLead === 'unheard') return 'it has not answered this leader yet';
   if (progress.cannotLead !== null) return progress.cannotLead;
-  if (core.now.monoMs - progress.lastAckMs > core.options.timing.leaseMs) return 'it is silent';
+  if (core.now.monoMs - progress.lastAckMs > core.options.timing.leaseMs)
+    return 'it is not responding';
   if (core.links.get(peer)?.open === false) return 'its link is closed';
   return null;
 }
@@ -78,11 +79,11 @@ export function askTransfer(
   data: Uint8Array,
 ): Refused | null {
   const asked = textOf(data);
-  if (lead.handover || lead.leaseDropped)
-    return { code: 'conflict', detail: 'a hand-over is under way' };
+  if (lead.transfer || lead.leaseDropped)
+    return { code: 'conflict', detail: 'a leadership transfer is in progress' };
   if (!lead.committedOwn) return { code: 'conflict', detail: 'the leader has just been elected' };
   const to = asked === '' ? heirs(core, lead)[0] : asked;
-  if (!to) return { code: 'conflict', detail: 'no other voter can take the lead' };
+  if (!to) return { code: 'conflict', detail: 'no other voter can become leader' };
   const why = unfit(core, lead, to);
   if (why) return { code: 'conflict', detail: `${to} can't take the lead: ${why}` };
   startTransfer(core, lead, to, 'asked', [origin]);
@@ -99,7 +100,7 @@ export function startTransfer(
   const startedMs = core.now.monoMs;
   // A take-over target made the request itself and already has its advance votes.
   const prepared = reason === 'takeover';
-  lead.handover = {
+  lead.transfer = {
     to,
     startedMs,
     untilMs: startedMs + prepareMsMax,
@@ -116,36 +117,36 @@ export function startTransfer(
 }
 
 export function driveTransfer(core: RaftState, lead: LeaderState): void {
-  const { handover } = lead;
-  if (!handover) return;
+  const { transfer } = lead;
+  if (!transfer) return;
   const nowMs = core.now.monoMs;
-  if (handover.sentMs !== null) {
-    if (nowMs < handover.sentMs + core.options.timing.electionMsMin) return;
+  if (transfer.sentMs !== null) {
+    if (nowMs < transfer.sentMs + core.options.timing.electionMsMin) return;
     core.election.pausedUntilMs = nowMs + core.options.timing.electionMsMax;
     stepDown(core, 'transfer-failed');
     return;
   }
-  const over = whyOver(core, lead, handover);
+  const over = whyOver(core, lead, transfer);
   if (over !== null) {
-    cancel(core, lead, handover, over);
+    cancel(core, lead, transfer, over);
     return;
   }
   const { configuration, index } = core.log.configured;
   const settled = configuration.outgoing === null && index <= core.commit;
-  const match = lead.progress.get(handover.to)?.match ?? 0;
-  const ready = handover.prepared || isOlder(core, lead, handover);
-  if (ready && settled && match >= handover.end) close(core, lead, handover);
-  if (ready && handover.closed && match === core.log.lastIndex) {
+  const match = lead.progress.get(transfer.to)?.match ?? 0;
+  const ready = transfer.prepared || isOlder(core, lead, transfer);
+  if (ready && settled && match >= transfer.end) close(core, lead, transfer);
+  if (ready && transfer.closed && match === core.log.lastIndex) {
     // The order matters: the lease must be gone before TimeoutNow is sent.
     lead.leaseDropped = true;
-    handover.sentMs = nowMs;
-    if (handover.reason === 'resign')
+    transfer.sentMs = nowMs;
+    if (transfer.reason === 'resign')
       core.election.pausedUntilMs = nowMs + resignationPauseMs(core);
-    send(core, handover.to, { type: 'timeout-now', ...header(core) });
+    send(core, transfer.to, { type: 'timeout-now', ...header(core) });
     return;
   }
-  if (nowMs < handover.untilMs) return;
-  cancel(core, lead, handover, 'not-caught-up');
+  if (nowMs < transfer.untilMs) return;
+  cancel(core, lead, transfer, 'not-caught-up');
 }
 
 /**
@@ -153,8 +154,8 @@ export function driveTransfer(core: RaftState, lead: LeaderState): void {
  * majority. Without a majority, the transfer would only depose the leader.
  */
 export function noteAsking(core: RaftState, from: PeerId, consent: Release | null): void {
-  const handover = core.lead?.handover;
-  if (handover?.to === from && consent?.term === core.hard.term) handover.asks = true;
+  const transfer = core.lead?.transfer;
+  if (transfer?.to === from && consent?.term === core.hard.term) transfer.asks = true;
 }
 
 /**
@@ -170,16 +171,16 @@ function isOlder(core: RaftState, lead: LeaderState, { asks, startedMs, to }: Tr
 }
 
 /** Stops accepting proposals, and sends the last entries without a batching delay. */
-function close(core: RaftState, lead: LeaderState, handover: Transfer): void {
-  if (handover.closed) return;
+function close(core: RaftState, lead: LeaderState, transfer: Transfer): void {
+  if (transfer.closed) return;
   lead.dirty = true;
-  handover.closed = true;
-  handover.untilMs = core.now.monoMs + transferMsMax;
+  transfer.closed = true;
+  transfer.untilMs = core.now.monoMs + transferMsMax;
 }
 
 /** The target has collected its advance votes. */
-export function onPrepared(core: RaftState, lead: LeaderState, handover: Transfer): void {
-  handover.prepared = true;
+export function onPrepared(core: RaftState, lead: LeaderState, transfer: Transfer): void {
+  transfer.prepared = true;
   driveTransfer(core, lead);
 }
 
@@ -198,18 +199,18 @@ function isSteady(core: RaftState, lead: LeaderState, peer: PeerId): boolean {
 }
 
 /** Aborts the transfer. The leader keeps its lease and resumes the waiting proposals. */
-function cancel(core: RaftState, lead: LeaderState, handover: Transfer, result: string): void {
-  lead.handover = null;
-  const { to, prepared, closed } = handover;
+function cancel(core: RaftState, lead: LeaderState, transfer: Transfer, result: string): void {
+  lead.transfer = null;
+  const { to, prepared, closed } = transfer;
   if (result !== 'undrained')
     lead.failedHeirs.set(to, core.now.monoMs + core.options.timing.holdMs);
   const detail =
     prepared || closed
       ? `${to} did not catch up within ${closed ? transferMsMax : prepareMsMax} ms`
       : `${to} reached no majority of the voters within ${prepareMsMax} ms`;
-  for (const origin of handover.waiting)
+  for (const origin of transfer.waiting)
     settleOrigin(core, origin, { type: 'refused', code: 'conflict', detail });
-  if (handover.reason === 'takeover') reportTakeover(core, handover.to, result);
+  if (transfer.reason === 'takeover') reportTakeover(core, transfer.to, result);
   onLeaderKnown(core);
 }
 
@@ -219,9 +220,9 @@ export function reportTakeover(core: RaftState, to: PeerId, result: string): voi
 
 /** When the transfer's next timeout is due. */
 export function transferWakeMs(core: RaftState, lead: LeaderState): Ms {
-  const { handover } = lead;
-  if (!handover) return Number.POSITIVE_INFINITY;
-  const { sentMs, startedMs, untilMs, asks } = handover;
+  const { transfer } = lead;
+  if (!transfer) return Number.POSITIVE_INFINITY;
+  const { sentMs, startedMs, untilMs, asks } = transfer;
   if (sentMs !== null) return sentMs + core.options.timing.electionMsMin;
   return !asks && core.now.monoMs < startedMs + askMsMax ? startedMs + askMsMax : untilMs;
 }
@@ -234,7 +235,7 @@ export function onTimeoutNow(core: RaftState, from: PeerId, message: Message): v
 
 /** Resigns because fsync or apply has stalled, provided that another voter is not stalled. */
 export function resignStalled(core: RaftState, lead: LeaderState): void {
-  if (lead.handover || lead.leaseDropped) return;
+  if (lead.transfer || lead.leaseDropped) return;
   const better = heirs(core, lead).filter((peer) => lead.progress.get(peer)?.stalled === false);
   if (better.length === 0) return;
   core.election.pausedUntilMs = core.now.monoMs + 4 * core.options.timing.electionMsMax;

@@ -16,7 +16,8 @@ const voteless: ReadonlySet<string> = new Set([
 ]);
 
 /** Whether this reported reason keeps a voter out of every quorum, though it answers heartbeats. */
-export const isVoteless = (word: string | null): boolean => word !== null && voteless.has(word);
+export const isVoteless = (reason: string | null): boolean =>
+  reason !== null && voteless.has(reason);
 
 /** The quorum without `peer`; the input of `whyUnsafe` (src/replication/plan/safety.ts). */
 export interface QuorumWithout {

@@ -17,7 +17,7 @@ export interface Candidate {
   readonly steady: boolean;
 }
 
-export interface VoterQuestion {
+export interface VoterInput {
   readonly members: readonly Certificate[];
   readonly voters: readonly PeerId[];
   readonly leader: PeerId;
@@ -59,8 +59,8 @@ const better = (a: Certificate, b: Certificate): number =>
   worthOver(b, a) || (a.peerId < b.peerId ? -1 : 1);
 
 /** The next change of the voter set, or null when it is as the rule wants it. */
-export function nextVoters(question: VoterQuestion): VoterChange | null {
-  const { members, voters, leader, stateOf } = question;
+export function nextVoters(input: VoterInput): VoterChange | null {
+  const { members, voters, leader, stateOf } = input;
   const standbys = members
     .filter((member) => member.votes && !voters.includes(member.peerId))
     .filter((member) => stateOf(member.peerId).alive && stateOf(member.peerId).ready)
@@ -71,14 +71,14 @@ export function nextVoters(question: VoterQuestion): VoterChange | null {
   const inSet = voters.flatMap((peer) => byId.get(peer) ?? []).sort(better);
   const hasWitness = inSet.some((member) => member.role === 'witness');
   return (
-    grow(question, standbys, hasWitness) ??
+    grow(input, standbys, hasWitness) ??
     replaceDead(voters, inSet, standbys, leader, stateOf) ??
     displace(voters, inSet, standbys, leader, stateOf)
   );
 }
 
 function grow(
-  { members, voters }: VoterQuestion,
+  { members, voters }: VoterInput,
   standbys: readonly Certificate[],
   hasWitness: boolean,
 ): VoterChange | null {
@@ -97,7 +97,7 @@ function grow(
   return chosen.length > 0 ? { voters: [...voters, ...chosen], reason: 'grow' } : null;
 }
 
-type StateOf = VoterQuestion['stateOf'];
+type StateOf = VoterInput['stateOf'];
 
 const swap = (voters: readonly PeerId[], out: PeerId, into: PeerId): PeerId[] =>
   voters.map((peer) => (peer === out ? into : peer));
@@ -144,12 +144,12 @@ function displace(
  * if the number would be even and no standby can be promoted: a dead voter first, otherwise the
  * lowest. `question.members` are the members after the change.
  */
-export function votersWithout(question: VoterQuestion, peer: PeerId): PeerId[] {
-  const { members, voters, leader, stateOf } = question;
+export function votersWithout(input: VoterInput, peer: PeerId): PeerId[] {
+  const { members, voters, leader, stateOf } = input;
   const left = voters.filter((voter) => voter !== peer);
   // An even number that an operator chose is kept when a non-voter leaves.
   const spare = left.length < voters.length && isOneTooMany(left.length);
-  const grows = spare && nextVoters({ ...question, voters: left })?.reason === 'grow';
+  const grows = spare && nextVoters({ ...input, voters: left })?.reason === 'grow';
   const target = Math.max(1, votersFor(eligibleOf(members)));
   const most = Math.min(target, spare && !grows ? left.length - 1 : left.length);
   const byId = new Map(members.map((member) => [member.peerId, member]));
@@ -168,6 +168,6 @@ export function votersWithout(question: VoterQuestion, peer: PeerId): PeerId[] {
   // As in `grow`, a witness does not vote if the leader is the only other voter.
   const [last] = others;
   const isPair = left.length === 2 && left.length < voters.length && last?.role === 'witness';
-  if (!isPair || nextVoters({ ...question, voters: left })?.reason === 'grow') return left;
+  if (!isPair || nextVoters({ ...input, voters: left })?.reason === 'grow') return left;
   return left.filter((voter) => voter !== last.peerId);
 }

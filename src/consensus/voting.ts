@@ -181,7 +181,7 @@ function decideVote(core: RaftState, from: PeerId, message: Vote): VoteCode {
   if (message.term < core.hard.term) return 'stale-term';
   if (core.hard.vote !== null && core.hard.vote !== from) return 'voted';
   // An advance vote implies that this term has a leader, which consented to it.
-  if (core.lead || core.leader || core.pledge) return 'voted';
+  if (core.lead || core.leader || core.advanceVote) return 'voted';
   if (!core.log.covers(message.lastTerm, message.lastIndex)) return 'log';
   return 'granted';
 }

@@ -31,16 +31,16 @@ export interface CertificateChecks {
     readonly to: PeerId;
     readonly from: PeerId;
     readonly certificate: Certificate;
-    readonly word: LogStatement;
+    readonly logged: LogStatement;
     readonly wallMs: Ms;
   }): void;
 }
 
 export function statementOf({ statements, certificates }: CertificatesAt): LogStatement {
-  const said = statements.map(({ statement }) => read<Statement>(statement).said);
+  const payload = statements.map(({ statement }) => read<Statement>(statement).payload);
   return {
-    revoked: new Set(said.flatMap((one) => (one.kind === 'revocation' ? one.sub : []))),
-    retired: new Set(said.flatMap((one) => (one.kind === 'retirement' ? one.keys : []))),
+    revoked: new Set(payload.flatMap((one) => (one.kind === 'revocation' ? one.sub : []))),
+    retired: new Set(payload.flatMap((one) => (one.kind === 'retirement' ? one.keys : []))),
     generations: new Map(certificates.map(({ peer, generation }) => [peer, generation])),
   };
 }
@@ -57,23 +57,23 @@ export function createCertificateChecks(fail: Fail): CertificateChecks {
       given.push(member);
     },
     onSigned: (text) => {
-      const { by, said: claims } = read<Claims>(text);
+      const { by, payload: claims } = read<Claims>(text);
       const member = memberOf(claims);
       const { peerId, role } = member;
       if (!given.some((one) => one.peerId === peerId && sameRights(one, member)))
         fail('rights-by-nobody', `${by} certifies ${peerId} as ${role}, which nobody made of it`);
       signed.set(peerId, [...(signed.get(peerId) ?? []), { by, claims }]);
     },
-    onHeard: ({ to, from, certificate, word, wallMs }) => {
+    onHeard: ({ to, from, certificate, logged, wallMs }) => {
       const { role } = certificate;
-      if (word.revoked.has(from)) fail('revoked-heard', `${to} hears ${from}, which was revoked`);
-      const generation = word.generations.get(from) ?? 1;
+      if (logged.revoked.has(from)) fail('revoked-heard', `${to} hears ${from}, which was revoked`);
+      const generation = logged.generations.get(from) ?? 1;
       const isOver = ({ exp }: Claims): boolean => wallMs - exp * 1000 > clockToleranceMs;
       const allows = signed
         .get(from)
         ?.some(
           ({ by, claims }) =>
-            !word.retired.has(by) &&
+            !logged.retired.has(by) &&
             !isOver(claims) &&
             claims.gen >= generation &&
             sameRights(memberOf(claims), certificate),

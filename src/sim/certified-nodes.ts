@@ -34,8 +34,8 @@ export interface CertifiedNodes {
 export const lifeMs: Ms = 12_000;
 const haste = certificateLifeMs / lifeMs;
 export const firstKey = 'key-1';
-const lookMsMin: Ms = 100;
-const lookMsMax: Ms = 300;
+const scanMsMin: Ms = 100;
+const scanMsMax: Ms = 300;
 /** A peer that is refused is asked again for its certificate this seldom. */
 const greetAgainMs: Ms = 500;
 const requestBytes = 1000;
@@ -45,8 +45,8 @@ interface Holder {
   readonly greeted: Map<PeerId, Ms>;
   startedMs: Ms;
   /** The log has been scanned up to this index. */
-  lookedTo: number;
-  word: LogStatement;
+  scannedTo: number;
+  logged: LogStatement;
 }
 
 /** `members`: as what they are certified at first. */
@@ -78,8 +78,8 @@ export function createCertifiedNodes(
       isMember: (peer) => recordOf(node, peer) !== null,
     });
     if (member.role === 'master') credentials.secrets.add(firstKey);
-    const word = statementOf({ statements: [], certificates: [] });
-    return { credentials, greeted: new Map(), startedMs: node.startedMs(), lookedTo: 0, word };
+    const logged = statementOf({ statements: [], certificates: [] });
+    return { credentials, greeted: new Map(), startedMs: node.startedMs(), scannedTo: 0, logged };
   }
 
   /** What it knows of the others is of this process. */
@@ -91,18 +91,18 @@ export function createCertifiedNodes(
     holder.credentials.restart();
     holder.greeted.clear();
     // Not 0: a power cut may leave an empty catalog, which invalidates the earlier scan.
-    holder.lookedTo = -1;
+    holder.scannedTo = -1;
     follow(node, holder);
     return holder;
   }
 
   function follow(node: SimNode, holder: Holder): void {
     const index = node.catalog.appliedIndex();
-    if (index === holder.lookedTo) return;
-    const said = log.oracle.credentials.at(index);
-    holder.lookedTo = index;
-    holder.word = statementOf(said);
-    if (holder.credentials.follow(said)) certified(node, holder.credentials);
+    if (index === holder.scannedTo) return;
+    const payload = log.oracle.credentials.at(index);
+    holder.scannedTo = index;
+    holder.logged = statementOf(payload);
+    if (holder.credentials.follow(payload)) certified(node, holder.credentials);
   }
 
   /** The node adopts a new certificate and presents it to its linked peers. */
@@ -178,8 +178,8 @@ export function createCertifiedNodes(
       ?.status(by.now())
       .configuration.members.find(({ peerId }) => peerId === peer) ?? null;
 
-  function look(slot: number): void {
-    queue.in(prng.range(lookMsMin, lookMsMax), () => look(slot));
+  function scan(slot: number): void {
+    queue.in(prng.range(scanMsMin, scanMsMax), () => scan(slot));
     const node = present(world.nodes[slot], 'a node');
     if (node.state() !== 'running') return;
     const holder = holderOf(node);
@@ -191,14 +191,14 @@ export function createCertifiedNodes(
 
   for (const node of world.nodes) {
     certified(node, holderOf(node).credentials);
-    look(node.number);
+    scan(node.number);
   }
-  world.judgeBy((to, from) => {
-    const { credentials, greeted, word } = holderOf(to);
+  world.checkCertificatesBy((to, from) => {
+    const { credentials, greeted, logged } = holderOf(to);
     const { certificate } = credentials.judge(from);
     const nowMs = queue.nowMs();
     if (certificate !== null)
-      checks.onHeard({ to: to.id, from, certificate, word, wallMs: wallMs(to) });
+      checks.onHeard({ to: to.id, from, certificate, logged, wallMs: wallMs(to) });
     else if (nowMs - (greeted.get(from) ?? Number.NEGATIVE_INFINITY) > greetAgainMs) {
       greeted.set(from, nowMs);
       greet(to, present(world.node(from), from));

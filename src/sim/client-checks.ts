@@ -53,7 +53,7 @@ export const requestMs: Ms = 2000;
 const outcomeMsMax: Ms = requestMs * 1.06 + 500;
 
 /** One read in this many is checked against a real catalog. */
-const readsPerLook = 31;
+const readsPerCheck = 31;
 
 export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
   const { queue, fail, log } = deps;
@@ -144,7 +144,7 @@ export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
         const applied = node.catalog.appliedIndex();
         if (applied < request.floor || applied < outcome.index)
           fail('stale-read', `${node.id} reads at ${applied}, ${request.floor} was acknowledged`);
-        if (request.row !== null && reads % readsPerLook === 0) {
+        if (request.row !== null && reads % readsPerCheck === 0) {
           const { type, key } = request.row;
           const found = log.catalogs.versionAt(type, key, applied);
           const truth = log.oracle.versionAt(keyOf(type, key), applied);

@@ -51,7 +51,7 @@ export function createConfigurationChecks(deps: ConfigurationCheckDeps): Configu
     const { outgoing, departed = [] } = before.configuration;
     if (outgoing !== null && next.outgoing === null) checkLeft(node, before);
     const entered = outgoing === null && next.outgoing !== null;
-    if (entered && node.standing().paused && deps.nowMs() > excusedUntilMs)
+    if (entered && node.maintenance().paused && deps.nowMs() > excusedUntilMs)
       fail('paused-voters', `${node.id} changes the voters to ${next.voters} while paused`);
     for (const { peerId } of departed)
       if (!anew.has(peerId) && next.members.some((member) => member.peerId === peerId))

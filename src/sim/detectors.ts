@@ -41,10 +41,10 @@ export function createDetectors(world: World): readonly Blame[] {
   /** Runs immediately, or as soon as the process resumes. */
   function arrive(watcher: Watcher, run: () => void): void {
     watcher.waiting.push(run);
-    turn(watcher);
+    runStep(watcher);
   }
 
-  function turn(watcher: Watcher): void {
+  function runStep(watcher: Watcher): void {
     const { node, detector } = watcher;
     if (node.state() !== 'running') return;
     const acts = (): void => {
@@ -56,13 +56,13 @@ export function createDetectors(world: World): readonly Blame[] {
     acts();
   }
 
-  function turnIfDue(watcher: Watcher): void {
-    if (watcher.detector.nextWakeMs() <= nowMs(watcher.node)) turn(watcher);
+  function runStepIfDue(watcher: Watcher): void {
+    if (watcher.detector.nextWakeMs() <= nowMs(watcher.node)) runStep(watcher);
   }
 
   function tick(watcher: Watcher): void {
     queue.in(tickMs, () => tick(watcher));
-    turnIfDue(watcher);
+    runStepIfDue(watcher);
   }
 
   /** A request that `to` answers once it runs. */
@@ -74,21 +74,23 @@ export function createDetectors(world: World): readonly Blame[] {
     travel(from, to, () => travel(to, from, answered));
   }
 
-  function say(watcher: Watcher): void {
+  function publish(watcher: Watcher): void {
     watcher.beat += 1;
     const accused = watcher.detector.accusations();
-    const word = { incarnation: 1, beat: watcher.beat, leaving: false, accused };
+    const message = { incarnation: 1, beat: watcher.beat, leaving: false, accused };
     const { id } = watcher.node;
     for (const other of watchers.values())
       if (other !== watcher)
-        queue.in(1, () => arrive(other, () => other.detector.record(id, word, nowMs(other.node))));
+        queue.in(1, () =>
+          arrive(other, () => other.detector.record(id, message, nowMs(other.node))),
+        );
   }
 
   function act(watcher: Watcher, action: DetectorAction): void {
     const { node, detector } = watcher;
     if (action.type === 'say') {
       watcher.beat = Math.max(watcher.beat, action.above);
-      say(watcher);
+      publish(watcher);
       return;
     }
     const { peer } = action;
@@ -97,19 +99,19 @@ export function createDetectors(world: World): readonly Blame[] {
       return;
     }
     const { id } = action;
-    const tell = (result: ProbeResult): void => detector.result(result, nowMs(node));
+    const report = (result: ProbeResult): void => detector.result(result, nowMs(node));
     const target = watchers.get(action.type === 'probe' ? peer : action.helper);
     if (target === undefined) return;
     if (action.type === 'probe') {
       if (linked(node, target.node))
-        ask(watcher, target, () => tell({ type: 'answered', id, peer }));
-      else queue.in(0, () => arrive(watcher, () => tell({ type: 'no-link', id, peer })));
+        ask(watcher, target, () => report({ type: 'answered', id, peer }));
+      else queue.in(0, () => arrive(watcher, () => report({ type: 'no-link', id, peer })));
       return;
     }
     const { helper } = action;
     ask(watcher, target, () => {
       const reached = world.node(peer)?.state() === 'running';
-      tell({ type: 'helped', id, helper, answer: reached ? 'reached' : 'not-reached' });
+      report({ type: 'helped', id, helper, answer: reached ? 'reached' : 'not-reached' });
     });
   }
 
@@ -136,14 +138,14 @@ export function createDetectors(world: World): readonly Blame[] {
   world.observer.listen((node, event) => {
     const watcher = watchers.get(node.id);
     if (watcher === undefined) return;
-    turnIfDue(watcher);
+    runStepIfDue(watcher);
     const { detector } = watcher;
     if (event.type === 'message') detector.heard(event.from, nowMs(node));
     if (event.type === 'link' && event.change !== 'redial-failed')
       detector.link(event.peer, event.change === 'opened', nowMs(node));
   });
   for (const watcher of watchers.values()) {
-    say(watcher);
+    publish(watcher);
     tick(watcher);
   }
   return blames;

@@ -1,6 +1,6 @@
 /**
- * Caches decoded entries by their bytes. All nodes share the same bytes, so an entry is decoded at
- * most once, and not at all if a simulated client wrote it.
+ * Caches decoded entries by their bytes, which all nodes share. A configuration is decoded once,
+ * and a command not at all if a simulated client wrote it.
  */
 import { decodeEnvelope, type Envelope, encodeEnvelope } from '../wire/command.ts';
 import { type Configuration, decodeConfiguration } from '../wire/configuration.ts';

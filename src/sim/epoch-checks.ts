@@ -63,8 +63,8 @@ export function createEpochChecks(
     nodes,
     mustLeave: (node) =>
       node.troubled ||
-      queue.nowMs() - node.standing().drainedMs < wornOffMs ||
-      node.standing().draining ||
+      queue.nowMs() - node.maintenance().drainedMs < wornOffMs ||
+      node.maintenance().draining ||
       node.disk.isStuck() ||
       node.applyStuck ||
       queue.nowMs() - node.freedMs < freshlyFreedMs ||

@@ -154,7 +154,7 @@ export function createFaults(deps: FaultDeps): Faults {
     return mine;
   }
 
-  function tellFacts(node: SimNode, facts: LocalConditions, lastsMs: Ms): void {
+  function injectConditions(node: SimNode, facts: LocalConditions, lastsMs: Ms): void {
     const mine = beginTrouble(node);
     node.post({ type: 'local', facts });
     after(lastsMs, () => {
@@ -257,10 +257,12 @@ export function createFaults(deps: FaultDeps): Faults {
       node.clock.setRate(queue.nowMs(), rate);
       if (prng.chance(0.3)) node.clock.setWall(queue.nowMs(), prng.range(-1e7, 1e7));
     },
-    draining: (ms) => tellFacts(victim(), { ...goodConditions, draining: true }, ms),
-    'read-only': (ms) => tellFacts(victim(), { ...goodConditions, storeWritable: false }, ms),
-    trouble: (ms) => tellFacts(victim(), { ...goodConditions, trouble: 'disk-full' }, ms),
-    lag: (ms) => tellFacts(victim(), { ...goodConditions, loopLagMs: prng.range(1, 150) }, ms),
+    draining: (ms) => injectConditions(victim(), { ...goodConditions, draining: true }, ms),
+    'read-only': (ms) =>
+      injectConditions(victim(), { ...goodConditions, storeWritable: false }, ms),
+    trouble: (ms) => injectConditions(victim(), { ...goodConditions, trouble: 'disk-full' }, ms),
+    lag: (ms) =>
+      injectConditions(victim(), { ...goodConditions, loopLagMs: prng.range(1, 150) }, ms),
   };
   const names = deps.only.length === 0 ? faultKinds : deps.only;
 

@@ -136,7 +136,8 @@ export function createLeadershipChecks(deps: LeadershipDeps): LeadershipChecks {
     if (heir === undefined || rankOf(from, to) <= rankOf(from, from.id)) return;
     const nowMs = queue.nowMs();
     if (nodes().some(mayHaveBeenAsked) || deps.mustLeave(from)) return;
-    if (from.standing().paused) fail('paused-lead', `${from.id} hands over to ${to} while paused`);
+    if (from.maintenance().paused)
+      fail('paused-lead', `${from.id} hands over to ${to} while paused`);
     const { holdMs, takeoverCooldownMs } = from.timing;
     const shortest = 1 - clockRateErrorMax * 1.1;
     const lifeMs = nowMs - heir.startedMs();

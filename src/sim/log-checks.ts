@@ -69,7 +69,7 @@ export function createLogChecks(fail: Fail, replicas: number, past: Past | null 
   const catalogs = createRealCatalogs({ history: committed, oracle, onAnswer, fail, replicas });
   for (const { entry, answer, by } of past?.history() ?? []) {
     committed.push({ entry, answer, by });
-    if (oracle.take(entry) === null && answer !== null) oracle.hear(answer.result);
+    if (oracle.take(entry) === null && answer !== null) oracle.compare(answer.result);
   }
 
   function define(id: PeerId, entry: Entry): AppliedResult {
@@ -89,7 +89,7 @@ export function createLogChecks(fail: Fail, replicas: number, past: Past | null 
     const known = present(committed[index - 1], `the committed entry ${index}`);
     if (known.answer === null) {
       known.answer = answer;
-      const complaint = oracle.hear(result);
+      const complaint = oracle.compare(result);
       if (complaint !== null) fail('answer', `entry ${index}, ${textOf(result)}: ${complaint}`);
     } else if (!sameBytes(known.answer.result, result))
       fail('answer', `entry ${index}: ${textOf(result)}, not ${textOf(known.answer.result)}`);

@@ -19,7 +19,7 @@ export interface Maintenance extends Undertaking {
 }
 
 const tries = 20;
-const lookMs: Ms = 300;
+const pollMs: Ms = 300;
 
 export function createMaintenance(world: World, prng: Prng): Maintenance {
   const { queue, clients: checks, log } = world;
@@ -74,7 +74,7 @@ export function createMaintenance(world: World, prng: Prng): Maintenance {
    */
   function clearAll(): void {
     clear();
-    queue.in(lookMs, clearAll);
+    queue.in(pollMs, clearAll);
   }
 
   return {
@@ -94,7 +94,7 @@ export function createMaintenance(world: World, prng: Prng): Maintenance {
       const [leader] = acting();
       if (leader === undefined) return;
       // Its loops stop at a pause that it knows of, mostly: the guard is elsewhere.
-      if (leader.standing().paused && prng.chance(0.5)) return;
+      if (leader.maintenance().paused && prng.chance(0.5)) return;
       const cid = `bafysimulated${prng.int(4)}`;
       const version = leader.catalog.allocationOf(cid);
       if (version === null) return;

@@ -30,10 +30,10 @@ import type { CertificatesAt } from './logged-certificates.ts';
 
 interface Signed<T> {
   readonly by: string;
-  readonly said: T;
+  readonly payload: T;
 }
 
-export const sign = (by: string, said: object): string => JSON.stringify({ by, said });
+export const sign = (by: string, payload: object): string => JSON.stringify({ by, payload });
 export const read = <T>(text: string): Signed<T> => JSON.parse(text);
 
 /** What nodes show each other. */
@@ -88,20 +88,21 @@ export function createNodeCredentials(deps: CredentialsDeps): NodeCredentials {
   );
 
   function shown(text: string): Shown {
-    const { by, said } = read<Claims>(text);
-    if (order.place(by) >= 0) return { text, by, claims: said, member: memberOf(said) };
+    const { by, payload } = read<Claims>(text);
+    if (order.place(by) >= 0) return { text, by, claims: payload, member: memberOf(payload) };
     throw new AgentError('certificate-invalid', `${by} is an authority that nobody knows here`);
   }
-  const judgeWith = (own: Shown): CertificatePolicy =>
+  const policyWith = (own: Shown): CertificatePolicy =>
     createCertificatePolicy({ self, clusterId, wallMs, isMember, keys: order, own });
-  let judge = judgeWith(shown(deps.certificate));
+  let judge = policyWith(shown(deps.certificate));
 
   /** Keys that follow from those that count here, by their own signature. */
   function offer(texts: readonly string[]): void {
     for (const text of texts) {
-      const { by: from, said } = read<{ readonly to?: string }>(text);
-      if (said.to === undefined || !keyCounts(keys, from) || order.place(said.to) >= 0) continue;
-      keys = { ...keys, offered: new Map(keys.offered).set(said.to, { from, text }) };
+      const { by: from, payload } = read<{ readonly to?: string }>(text);
+      if (payload.to === undefined || !keyCounts(keys, from) || order.place(payload.to) >= 0)
+        continue;
+      keys = { ...keys, offered: new Map(keys.offered).set(payload.to, { from, text }) };
     }
   }
 
@@ -109,8 +110,8 @@ export function createNodeCredentials(deps: CredentialsDeps): NodeCredentials {
     let log = firstAuthority(root);
     chain = [];
     for (const { kind, statement, atIndex } of statements) {
-      const { by, said } = read<Statement>(statement);
-      log = afterStatement(log, said, { by, clusterId, atIndex });
+      const { by, payload } = read<Statement>(statement);
+      log = afterStatement(log, payload, { by, clusterId, atIndex });
       if (kind !== 'revocation') chain.push(statement);
     }
     keys = withLogged(keys, log.keys);
@@ -131,7 +132,7 @@ export function createNodeCredentials(deps: CredentialsDeps): NodeCredentials {
     accepted: () => acceptedKeys(keys),
     hello: () => ({ certificate: judge.own().text, chain }),
     restart: () => {
-      judge = judgeWith(judge.own());
+      judge = policyWith(judge.own());
     },
     follow: ({ statements, certificates }) => {
       followStatements(statements);

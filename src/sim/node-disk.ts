@@ -99,7 +99,7 @@ export function createNodeDisk(deps: { queue: EventQueue; prng: Prng }): NodeDis
   const stored: Stored = { hardState: emptyHardState, snapshot: null, entries: [] };
   let waiting: PersistJob[] = [];
   let writing: PersistJob[] | null = null;
-  let told: (job: PersistJob) => void = () => undefined;
+  let onDurable: (job: PersistJob) => void = () => undefined;
   let pace: DiskPace = { fsyncMsMin: 0.1, fsyncMsMax: 1 };
   let stuck = false;
   let startedMs: Ms = 0;
@@ -126,13 +126,13 @@ export function createNodeDisk(deps: { queue: EventQueue; prng: Prng }): NodeDis
     const atMs = queue.nowMs();
     ended = [...ended.slice(1 - rememberedMax), { atMs, tookMs: atMs - startedMs }];
     const ofLife = life;
-    for (const job of batch) if (ofLife === life) told(job);
+    for (const job of batch) if (ofLife === life) onDurable(job);
     start();
   }
 
   return {
     persist: (jobs, done) => {
-      told = done;
+      onDurable = done;
       waiting.push(...jobs);
       start();
     },

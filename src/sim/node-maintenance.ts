@@ -21,7 +21,7 @@ export interface MaintenanceFlags {
 export interface NodeMaintenance {
   view(): MaintenanceFlags;
   /** These conditions, merged with the drain and pause from the catalog. */
-  merged(facts: LocalConditions): LocalConditions;
+  merged(conditions: LocalConditions): LocalConditions;
   onStart(): void;
   /** Entries were applied; null: a whole snapshot. */
   onApplied(entries: readonly Entry[] | null): void;
@@ -33,12 +33,12 @@ export interface NodeMaintenanceDeps {
   readonly prng: Prng;
   readonly catalog: NodeCatalog;
   readonly wallMs: () => Ms;
-  readonly tell: (facts: LocalConditions) => void;
+  readonly report: (conditions: LocalConditions) => void;
 }
 
-const lookMsMax: Ms = 60;
+const syncMsMax: Ms = 60;
 /** An expiry is noticed by looking again. */
-const expiryLookMs: Ms = 1000;
+const expirySyncMs: Ms = 1000;
 const nothing: MaintenanceFlags = {
   draining: false,
   paused: false,
@@ -58,32 +58,32 @@ export function createNodeMaintenance(deps: NodeMaintenanceDeps): NodeMaintenanc
     paused: own.paused || view.paused,
   });
 
-  function lookIn(ms: Ms): void {
+  function syncIn(ms: Ms): void {
     if (looking) return;
     looking = true;
     const ofLife = life;
     queue.in(ms, () => {
       if (ofLife !== life) return;
       looking = false;
-      look();
+      sync();
     });
   }
 
-  function look(): void {
+  function sync(): void {
     const { drained, pausedUntilMs } = catalog.maintenance();
     const draining = drained.includes(id);
     const paused = pausedUntilMs !== null && deps.wallMs() < pausedUntilMs;
     const changed = draining !== view.draining || paused !== view.paused;
     const drainedMs = draining || view.draining ? queue.nowMs() : view.drainedMs;
     view = { draining, paused, drainedMs };
-    if (changed) deps.tell(merged());
-    if (paused && Number.isFinite(pausedUntilMs)) lookIn(expiryLookMs);
+    if (changed) deps.report(merged());
+    if (paused && Number.isFinite(pausedUntilMs)) syncIn(expirySyncMs);
   }
 
   return {
     view: () => view,
-    merged: (facts) => {
-      own = facts;
+    merged: (conditions) => {
+      own = conditions;
       return merged();
     },
     onStart: () => {
@@ -91,11 +91,11 @@ export function createNodeMaintenance(deps: NodeMaintenanceDeps): NodeMaintenanc
       looking = false;
       own = goodConditions;
       view = nothing;
-      lookIn(prng.range(1, lookMsMax));
+      syncIn(prng.range(1, syncMsMax));
     },
     onApplied: (entries) => {
       if (entries === null || entries.some(({ index }) => catalog.maintains(index)))
-        lookIn(prng.range(5, lookMsMax));
+        syncIn(prng.range(5, syncMsMax));
     },
   };
 }

@@ -26,7 +26,7 @@ export interface NodeObserver {
   onDurable(node: SimNode, job: PersistJob): void;
   onInstalled(node: SimNode, index: LogIndex): void;
   onApplied(node: SimNode, entries: readonly Entry[]): void;
-  onFact(node: SimNode, fact: ConsensusEvent): void;
+  onConsensusEvent(node: SimNode, fact: ConsensusEvent): void;
   onOutcome(node: SimNode, ref: number, outcome: Outcome): void;
   onRead(node: SimNode, ref: number, outcome: ReadOutcome): void;
   onOrder(node: SimNode, answer: Ready['orders'][number]): void;

@@ -23,7 +23,7 @@ export interface Oracle {
    */
   take(entry: Entry): Uint8Array | null;
   /** Checks a real catalog's result for the last entry. Returns the mismatch, or null. */
-  hear(answer: Uint8Array): string | null;
+  compare(answer: Uint8Array): string | null;
   /** Version of a row after entry `index` was applied; 0 when there was none. */
   versionAt(key: string, index: LogIndex): number;
   /** Every key that was ever written. */
@@ -53,7 +53,7 @@ function note<T>(histories: Map<string, Since<T>[]>, key: string, since: Since<T
   else history.push(since);
 }
 
-/** `refused`: any refusal, whatever its text. */
+/** `refused` matches every refusal, whatever its text. */
 type Opinion = CommandResult | 'refused';
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
@@ -221,7 +221,7 @@ export function createOracle(): Oracle {
     return answer;
   }
 
-  function hear(answer: Uint8Array): string | null {
+  function compare(answer: Uint8Array): string | null {
     if (keepRefusal === null) return 'nobody asked';
     keepRefusal(answer);
     keepRefusal = null;
@@ -231,7 +231,7 @@ export function createOracle(): Oracle {
   return {
     credentials,
     take,
-    hear,
+    compare,
     versionAt: (key, index) => rows.get(key)?.findLast((row) => row.index <= index)?.value ?? 0,
     keys: () => rows.keys(),
     allocationAt: (cid, index) =>

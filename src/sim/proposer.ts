@@ -35,7 +35,7 @@ export interface Proposer {
 const retryMsMin = 10;
 const retryMsMax = 250;
 /** How long after the deadline it still waits: nobody waits for a stopped process. */
-const patienceMs: Ms = 700;
+const timeoutMs: Ms = 700;
 /** Wall time of a simulation's beginning. */
 export const epochStartMs: Ms = 1_700_000_000_000;
 
@@ -55,7 +55,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
       if (!over) done(answer);
       over = true;
     };
-    queue.in(requestMs + patienceMs, () => end({ type: 'lost' }));
+    queue.in(requestMs + timeoutMs, () => end({ type: 'lost' }));
     return end;
   }
 
@@ -71,22 +71,22 @@ export function createProposer(deps: ProposerDeps): Proposer {
     readonly done: (result: CommandResult | null) => void;
   }
 
-  function attempt(wish: PendingRequest, tries: number): void {
+  function attempt(pending: PendingRequest, tries: number): void {
     if (tries <= 0) {
-      wish.done(null);
+      pending.done(null);
       return;
     }
     const node = pick();
     if (node === null) {
-      later(() => attempt(wish, tries - 1));
+      later(() => attempt(pending, tries - 1));
       return;
     }
     const done = once((answer) => {
-      if (answer.type === 'applied') wish.done(decodeResult(answer.result));
-      else later(() => attempt(wish, tries - 1));
+      if (answer.type === 'applied') pending.done(decodeResult(answer.result));
+      else later(() => attempt(pending, tries - 1));
     });
     const sentMs = queue.nowMs();
-    const { data, floor } = wish;
+    const { data, floor } = pending;
     const ref = checks.open({ kind: 'propose', node, sentMs, floor, row: null, done });
     node.post({ type: 'propose', ref, data, deadlineMs: node.now().monoMs + requestMs });
   }

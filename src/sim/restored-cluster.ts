@@ -19,7 +19,7 @@ const strikesMax = 4;
 const againMs: Ms = 300;
 const joinTries = 40;
 /** Of so many messages one also reaches a machine of the other cluster. */
-const messagesPerMistake = 50;
+const messagesPerMisdelivery = 50;
 
 /** Takes a backup `inMs` from now, of any node that runs then. */
 export function backUpLater(world: World, prng: Prng, inMs: Ms): () => Backup | null {
@@ -49,7 +49,7 @@ export function createRestoredCluster(
   /** Addresses are reused, so nodes send to old addresses that now belong to the other cluster. */
   function issue(other: (node: SimNode) => boolean): void {
     world.observer.tap((from, _, message) => {
-      if (prng.int(messagesPerMistake) > 0) return;
+      if (prng.int(messagesPerMisdelivery) > 0) return;
       const others = world.nodes.filter((node) => other(node) && node.state() === 'running');
       if (others.length > 0) queue.in(1, () => prng.pick(others).receive(from.id, message));
     });

@@ -62,7 +62,7 @@ export interface SimNode {
   admitted: boolean;
   readonly state: () => ProcessState;
   /** What it knows of drains and of a pause. */
-  readonly standing: () => MaintenanceFlags;
+  readonly maintenance: () => MaintenanceFlags;
   readonly core: () => Consensus | null;
   readonly now: () => Now;
   /** What was found to be damaged at the last start, or null. */

@@ -45,13 +45,13 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
   let sent = 0;
 
   const now = (): Now => clock.now(queue.nowMs());
-  const standing = createNodeMaintenance({
+  const maintenance = createNodeMaintenance({
     id,
     queue,
     catalog,
     prng: prng.fork(),
     wallMs: () => clock.wallMs(queue.nowMs()),
-    tell: (facts) => enqueue({ type: 'local', facts }),
+    report: (facts) => enqueue({ type: 'local', facts }),
   });
 
   const node: SimNode = {
@@ -71,7 +71,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
     troubled: false,
     admitted: false,
     state: () => (core === null ? 'absent' : haltedMs === null ? 'running' : 'stopped'),
-    standing: standing.view,
+    maintenance: maintenance.view,
     core: () => core,
     now,
     damage: () => damage,
@@ -134,7 +134,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
     });
     ({ term } = core.status(now()));
     observer.onStart(node);
-    standing.onStart();
+    maintenance.onStart();
     post({ type: 'tick' });
   }
 
@@ -167,7 +167,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
 
   /** Injected local conditions are merged with those from the node's catalog. */
   function post(event: Event): void {
-    if (event.type === 'local') enqueue({ type: 'local', facts: standing.merged(event.facts) });
+    if (event.type === 'local') enqueue({ type: 'local', facts: maintenance.merged(event.facts) });
     else enqueue(event);
   }
 
@@ -192,7 +192,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
         leads = fact.state === 'leader';
         term = fact.term;
       }
-      observer.onFact(node, fact);
+      observer.onConsensusEvent(node, fact);
     }
     if (ready.persist.length > 0) persist(ready.persist);
     if (ready.apply.length > 0) {
@@ -230,7 +230,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
         if (toApply.length > 0) applyNow();
         deps.installSnapshot(job.installSnapshot.ref);
         observer.onInstalled(node, job.installSnapshot.meta.index);
-        standing.onApplied(null);
+        maintenance.onApplied(null);
       }
       post({ type: 'persisted', id: job.id });
     });
@@ -258,7 +258,7 @@ export function createSimNode(deps: SimNodeDeps, options: SimNodeOptions): SimNo
     toApply = [];
     const results = catalog.apply(entries);
     observer.onApplied(node, entries);
-    standing.onApplied(entries);
+    maintenance.onApplied(entries);
     const index: LogIndex = present(entries.at(-1), 'an applied entry').index;
     post({ type: 'applied', index, results });
   }

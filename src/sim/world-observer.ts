@@ -135,7 +135,7 @@ export function createWorldObserver(deps: WorldObserverDeps): WorldObserver {
       trace.mix(index, node.number, Number.parseInt(hash.slice(0, 8), 16));
       leadership.onApplied(entries);
     },
-    onFact: (node, fact) => {
+    onConsensusEvent: (node, fact) => {
       trace.line(queue.nowMs(), () => `${node.id} fact ${describeConsensusEvent(fact)}`);
       if (fact.type === 'state-changed' && fact.state === 'leader') {
         leadership.onLeader(node, fact.term, fact.reason === 'transfer');

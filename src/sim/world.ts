@@ -82,7 +82,10 @@ export interface World {
   /** As `replace`, and the first node of a new cluster that begins with this backup. */
   restore(number: number, certificate: Certificate, backup: Backup): SimNode;
   /** Installs the certificate checker. Until then, every node keeps its initial certificate. */
-  judgeBy(judge: CertificateChecker, onLinked: (at: SimNode, peer: SimNode) => void): void;
+  checkCertificatesBy(
+    checkCertificate: CertificateChecker,
+    onLinked: (at: SimNode, peer: SimNode) => void,
+  ): void;
   /** The newest epoch. */
   epoch(): EpochId;
   /** The node in this slot, which is stopped, goes on in a new epoch as its only voter. */
@@ -142,7 +145,7 @@ export function createWorld(options: WorldOptions): World {
     network,
     slotOf: (peer) => numbers.get(peer),
   });
-  let judge: CertificateChecker = (_, peer) => certificates.get(peer) ?? null;
+  let checkCertificate: CertificateChecker = (_, peer) => certificates.get(peer) ?? null;
   let onLinked = (_at: SimNode, _peer: SimNode): void => undefined;
   const checksOf = (node: SimNode): EpochChecks =>
     present(
@@ -185,7 +188,7 @@ export function createWorld(options: WorldOptions): World {
           if (peer !== undefined)
             network.send(number, peer, { type: 'message', from: node.id, to, message });
         },
-        certificateOf: (peer) => judge(node, peer),
+        certificateOf: (peer) => checkCertificate(node, peer),
         onSnapshotWanted: (want) => snapshots.send(node, want),
         installSnapshot: (ref) => node.catalog.install(snapshots.received(ref).dump),
       },
@@ -264,8 +267,8 @@ export function createWorld(options: WorldOptions): World {
       beginFrom(snapshot, node);
       return node;
     },
-    judgeBy: (next, greet) => {
-      [judge, onLinked] = [next, greet];
+    checkCertificatesBy: (next, greet) => {
+      [checkCertificate, onLinked] = [next, greet];
     },
     forceEpoch: (number) => {
       const old = present(nodes[number], 'a node');

@@ -12,7 +12,7 @@ import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
 /** Maximum number of queries that wait for a free reader. */
 const waitingMax = 1024;
 /** Most queries finish sooner than this, so only a longer wait starts another thread. */
-const patienceMs: Ms = 50;
+const growAfterMs: Ms = 50;
 
 export interface CatalogReaders {
   ask(request: Request): Promise<unknown>;
@@ -55,7 +55,7 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
   const waiting: Waiting[] = [];
   const ending = new Set<Promise<void>>();
   let closed = false;
-  let impatience: NodeJS.Timeout | null = null;
+  let growTimer: NodeJS.Timeout | null = null;
 
   const end = (reader: Reader) => {
     if (reader.timer !== null) clearTimeout(reader.timer);
@@ -90,10 +90,10 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
     if (readers.length === 0) return start();
     if (readers.length >= options.readersMax || readers.some(({ opening }) => opening)) return null;
     if (waitedLong) return start();
-    impatience ??= setTimeout(() => {
-      impatience = null;
+    growTimer ??= setTimeout(() => {
+      growTimer = null;
       next(true);
-    }, patienceMs);
+    }, growAfterMs);
     return null;
   };
 
@@ -149,7 +149,7 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
     },
     close: async () => {
       closed = true;
-      if (impatience !== null) clearTimeout(impatience);
+      if (growTimer !== null) clearTimeout(growTimer);
       const stopped = new AgentError('stopped', 'the catalog is closed');
       for (const { reject } of waiting.splice(0)) reject(stopped);
       for (const reader of readers.filter((one) => !one.busy)) end(reader);

@@ -12,7 +12,7 @@ import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
-import { briefQueries, briefWhereSmall } from '../catalog/inline-queries.ts';
+import { inlineIfSmall, inlineQueries } from '../catalog/inline-queries.ts';
 import type { CatalogStore, LogStore } from './api.ts';
 import {
   type Applied,
@@ -42,7 +42,7 @@ const readersMax = 2;
 /** A reader ends after this long without work. */
 const readerIdleMs: Ms = 30_000;
 /** Maximum number of queued calls that change the catalog. */
-const turnsMax = 64;
+const queuedMax = 64;
 /** A catalog up to this size is read whole when it is opened; a larger one by `verify`. */
 const smallBytesMax = 16 * 1024 * 1024;
 const currentName = 'current';
@@ -87,29 +87,29 @@ function settled(current: Current, startIndex: LogIndex, atStart: boolean): Curr
 async function openCurrent(dir: string): Promise<RedundantFile<Current>> {
   const disk = createDisk();
   await disk.makeDir(dir);
-  const place = { disk, dir, name: currentName };
+  const location = { disk, dir, name: currentName };
   const parse = (value: unknown) => currentSchema.parse(value);
-  const found = await openRedundantFile(place, parse);
-  if (found !== null) return found.twin;
+  const found = await openRedundantFile(location, parse);
+  if (found !== null) return found.file;
   const databases = (await disk.list(dir)).filter((name) => name.endsWith('.sqlite'));
   if (databases.length > 0)
     throw new AgentError(
       'damaged',
       `${join(dir, currentName)}.a and .b are missing beside ${databases.join(', ')}`,
     );
-  await createRedundantFile(place, { number: 1, previous: null });
+  await createRedundantFile(location, { number: 1, previous: null });
   await disk.syncDir(dir);
-  const made = await openRedundantFile(place, parse);
+  const made = await openRedundantFile(location, parse);
   if (made === null) throw new AgentError('internal', `${dir}: the new catalog has no file`);
-  return made.twin;
+  return made.file;
 }
 
 /** Runs calls one after the other; at most `queuedMax` may wait. */
-function createTurns() {
+function createBoundedMutex() {
   let tail: Promise<unknown> = Promise.resolve();
   let waiting = 0;
   return async <T>(work: () => Promise<T>): Promise<T> => {
-    if (waiting >= turnsMax)
+    if (waiting >= queuedMax)
       throw new AgentError('overloaded', `${waiting} calls wait for the catalog's writer`);
     waiting += 1;
     const mine = tail.then(work).finally(() => {
@@ -217,8 +217,8 @@ async function openNamed(
     readersMax,
     idleMs: readerIdleMs,
   });
-  const exclusive = createTurns();
-  const brief = createInlineQueries(writer, readers.any);
+  const exclusive = createBoundedMutex();
+  const inline = createInlineQueries(writer, readers.any);
 
   const apply: CatalogStore['apply'] = (entries) =>
     exclusive(async () => {
@@ -261,8 +261,8 @@ async function openNamed(
     apply,
     query: async (name, args) => {
       const request = { type: 'query', name, args } as const;
-      const isBrief = briefQueries.has(name) || (isSmall && briefWhereSmall.has(name));
-      const answer = (isBrief ? await brief.ask(request) : null) ?? (await readers.ask(request));
+      const isInline = inlineQueries.has(name) || (isSmall && inlineIfSmall.has(name));
+      const answer = (isInline ? await inline.ask(request) : null) ?? (await readers.ask(request));
       return answer as { value: unknown; appliedIndex: LogIndex };
     },
     revive: (how) => exclusive(async () => (await writer.ask({ type: 'revive', how })) as number),

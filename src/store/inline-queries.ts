@@ -10,8 +10,8 @@ import type { CatalogThread } from './catalog-thread.ts';
 /** With more concurrent queries than this, reader threads are worth their cost. */
 const atOnceMax = 4;
 /** Most batches are applied sooner than this; a writer whose disk hangs is not waited for. */
-const patienceMs: Ms = 50;
-const lookMs: Ms = 5;
+const waitMsMax: Ms = 50;
+const pollMs: Ms = 5;
 
 export interface InlineQueries {
   /** The writer's result, or null if the writer is busy and the caller must use a reader. */
@@ -27,9 +27,9 @@ export function createInlineQueries(
 
   return {
     ask: async (request) => {
-      for (let waitedMs = 0; writer.pending() > asked || asked >= atOnceMax; waitedMs += lookMs) {
-        if (waitedMs >= patienceMs || hasReader()) return null;
-        await wait(lookMs);
+      for (let waitedMs = 0; writer.pending() > asked || asked >= atOnceMax; waitedMs += pollMs) {
+        if (waitedMs >= waitMsMax || hasReader()) return null;
+        await wait(pollMs);
       }
       asked += 1;
       try {

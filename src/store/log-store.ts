@@ -60,8 +60,8 @@ export async function readStoreHeader(
   disk: Disk = createDisk(),
 ): Promise<StoreHeader | null> {
   const found = await openRedundantFile({ disk, dir, name: headerName }, parseHeader);
-  await found?.twin.close();
-  return found?.twin.value() ?? null;
+  await found?.file.close();
+  return found?.file.value() ?? null;
 }
 
 /** The initial state of a new log: empty, or the state of an existing catalog. */
@@ -104,7 +104,7 @@ async function neverUsed(disk: Disk, dir: string): Promise<boolean> {
   return numbers.length === 1 && after?.every((byte) => byte === 0) === true;
 }
 
-async function removePassing(disk: Disk, dir: string): Promise<string[]> {
+async function removeTempFiles(disk: Disk, dir: string): Promise<string[]> {
   const left = (await disk.list(dir)).filter((name) => name.endsWith('.tmp'));
   for (const name of left) await disk.remove(join(dir, name));
   return left.map((name) => `${name}, left by an interrupted write, was removed`);
@@ -112,26 +112,26 @@ async function removePassing(disk: Disk, dir: string): Promise<string[]> {
 
 async function openHeader(disk: Disk, options: LogStoreOptions): Promise<readonly string[]> {
   const { dir, identity } = options;
-  const place = { disk, dir, name: headerName };
-  let found = await openRedundantFile(place, parseHeader);
+  const location = { disk, dir, name: headerName };
+  let found = await openRedundantFile(location, parseHeader);
   if (found === null) {
     if (options.mustExist === true)
       throw new AgentError(
         'damaged',
-        `the identity ${identity} is there, the log in ${dir} is not: they live and die together`,
+        `the identity ${identity} exists but its log in ${dir} is missing: they belong together`,
       );
     if (!(await neverUsed(disk, dir)))
       throw new AgentError('damaged', `${join(dir, headerName)}.a and .b are missing`);
     await createLog(disk, options, options.seed ?? emptySeed);
-    found = await openRedundantFile(place, parseHeader);
+    found = await openRedundantFile(location, parseHeader);
   }
   if (found === null) throw new AgentError('internal', `${dir}: the new log has no header`);
-  await found.twin.close();
-  checkHeader(found.twin.value(), options, dir);
+  await found.file.close();
+  checkHeader(found.file.value(), options, dir);
   return found.notes;
 }
 
-async function needTwin<T>(
+async function requireRedundantFile<T>(
   disk: Disk,
   dir: string,
   name: string,
@@ -157,29 +157,29 @@ async function openLocked(
 ): Promise<LogStore> {
   const { dir, epoch } = options;
   const notes: string[] = lock.note === null ? [] : [lock.note];
-  notes.push(...(await removePassing(disk, dir)));
+  notes.push(...(await removeTempFiles(disk, dir)));
   notes.push(...(await openHeader(disk, options)));
-  const hard = await needTwin(disk, dir, hardStateName, parseHardState);
-  opened.push(hard.twin);
-  const start = await needTwin(disk, dir, startName, parseStart);
-  opened.push(start.twin);
+  const hard = await requireRedundantFile(disk, dir, hardStateName, parseHardState);
+  opened.push(hard.file);
+  const start = await requireRedundantFile(disk, dir, startName, parseStart);
+  opened.push(start.file);
   const marked = await readEndMark(disk, dir);
-  const { meta, firstSegment } = start.twin.value();
-  const stored = hard.twin.value();
+  const { meta, firstSegment } = start.file.value();
+  const stored = hard.file.value();
   const recorded = furthest(stored.end, marked.end);
   const input: RecoveryInput = { disk, dir, epoch, start: meta, firstSegment, recorded };
   const log = await recoverLog(input);
   await settleEnd(input, log);
-  await hard.twin.write({ hardState: stored.hardState, end: log.end });
-  if (log.snapshot !== meta) await start.twin.write({ meta: log.snapshot, firstSegment });
+  await hard.file.write({ hardState: stored.hardState, end: log.end });
+  if (log.snapshot !== meta) await start.file.write({ meta: log.snapshot, firstSegment });
   const mark = await openEndMark(disk, dir, log.end);
   opened.push(mark);
   const writer = await openLogWriter(
     {
       disk,
       dir,
-      hardState: hard.twin,
-      start: start.twin,
+      hardState: hard.file,
+      start: start.file,
       mark,
       nowMs: options.nowMs ?? (() => performance.now()),
     },

@@ -193,9 +193,9 @@ export async function openLogWriter(deps: WriterDeps, from: WriterStart): Promis
   };
 
   const lost = async (): Promise<string | null> => {
-    const [looked, path] = [file, join(dir, segmentName(active.number))];
+    const [checked, path] = [file, join(dir, segmentName(active.number))];
     // A segment that filled up meanwhile may have been compacted; the next check uses the new one.
-    return (await looked.isAt(path)) || looked !== file ? null : path;
+    return (await checked.isAt(path)) || checked !== file ? null : path;
   };
 
   /**
@@ -204,11 +204,11 @@ export async function openLogWriter(deps: WriterDeps, from: WriterStart): Promis
    * one after it.
    */
   const whileThere = async (work: Promise<void>) => {
-    const look = lost();
+    const check = lost();
     // Whichever fails, nothing else may start before both have finished.
-    await Promise.allSettled([work, look]);
+    await Promise.allSettled([work, check]);
     await work;
-    const path = await look;
+    const path = await check;
     if (path === null) return;
     throw new AgentError('damaged', `${path} was removed or replaced while the agent runs`);
   };

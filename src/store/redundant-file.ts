@@ -27,7 +27,7 @@ export interface RedundantFile<T> {
 }
 
 export interface FoundRedundantFile<T> {
-  readonly twin: RedundantFile<T>;
+  readonly file: RedundantFile<T>;
   /** What was wrong with a copy; empty if both were intact and equal. */
   readonly notes: readonly string[];
 }
@@ -55,62 +55,65 @@ function decode(bytes: Buffer): Whole | null {
   return { generation, text: bytes.toString('utf8', headBytes, headBytes + length) };
 }
 
-interface Place {
+interface FileLocation {
   readonly disk: Disk;
   readonly dir: string;
   readonly name: string;
 }
 
-const pathOf = (place: Place, copy: Copy): string => join(place.dir, `${place.name}.${copy}`);
+const pathOf = (location: FileLocation, copy: Copy): string =>
+  join(location.dir, `${location.name}.${copy}`);
 
 /** New copies, each complete before it gets its name; the caller syncs the folder. */
-async function createCopy(place: Place, copy: Copy, bytes: Buffer): Promise<void> {
-  const path = pathOf(place, copy);
-  const file = await place.disk.create(`${path}.tmp`);
+async function createCopy(location: FileLocation, copy: Copy, bytes: Buffer): Promise<void> {
+  const path = pathOf(location, copy);
+  const file = await location.disk.create(`${path}.tmp`);
   try {
     await file.write(bytes, 0);
     await file.sync();
   } finally {
     await file.close();
   }
-  await place.disk.rename(`${path}.tmp`, path);
+  await location.disk.rename(`${path}.tmp`, path);
 }
 
 /** Makes both copies of a new value. The names are durable once the caller syncs the folder. */
-export async function createRedundantFile<T>(place: Place, value: T): Promise<void> {
+export async function createRedundantFile<T>(location: FileLocation, value: T): Promise<void> {
   const bytes = encode(JSON.stringify(value), 1, 0);
-  for (const copy of copies) await createCopy(place, copy, bytes);
+  for (const copy of copies) await createCopy(location, copy, bytes);
 }
 
 /** Which copy holds the value, and what was wrong with the other. */
-function choose(place: Place, found: Record<Copy, Buffer | null>) {
+function choose(location: FileLocation, found: Record<Copy, Buffer | null>) {
   const notes: string[] = [];
   const whole: Partial<Record<Copy, Whole>> = {};
   for (const copy of copies) {
     const bytes = found[copy];
     const value = bytes === null ? null : decode(bytes);
     if (value !== null) whole[copy] = value;
-    else notes.push(`${place.name}.${copy} is ${bytes === null ? 'missing' : 'damaged'}`);
+    else notes.push(`${location.name}.${copy} is ${bytes === null ? 'missing' : 'damaged'}`);
   }
   const [a, b] = [whole.a, whole.b];
   if (!a && !b)
     throw new AgentError(
       'damaged',
-      `both copies of ${join(place.dir, place.name)}.a/.b fail their check (from offset 0)`,
+      `both copies of ${join(location.dir, location.name)}.a/.b fail their check (from offset 0)`,
     );
   if (a && b && a.generation !== b.generation)
-    notes.push(`${place.name}.${a.generation > b.generation ? 'b' : 'a'} is older than its twin`);
+    notes.push(
+      `${location.name}.${a.generation > b.generation ? 'b' : 'a'} is older than the other copy`,
+    );
   const best: Copy = !b || (a && a.generation >= b.generation) ? 'a' : 'b';
   return { best, whole: whole[best] as Whole, notes };
 }
 
 /** The checksum matched, so a parse error means that an incompatible version wrote the value. */
-function readValue<T>({ dir, name }: Place, text: string, parse: (value: unknown) => T): T {
+function readValue<T>({ dir, name }: FileLocation, text: string, parse: (value: unknown) => T): T {
   try {
     return parse(JSON.parse(text));
   } catch (cause) {
     if (cause instanceof AgentError) throw cause;
-    throw new AgentError('damaged', `${join(dir, name)}.a/.b has not the expected fields`, {
+    throw new AgentError('damaged', `${join(dir, name)}.a/.b lacks the expected fields`, {
       cause,
     });
   }
@@ -121,26 +124,26 @@ function readValue<T>({ dir, name }: Place, text: string, parse: (value: unknown
  * that the value that was read is durable in both.
  */
 export async function openRedundantFile<T>(
-  place: Place,
+  location: FileLocation,
   parse: (value: unknown) => T,
 ): Promise<FoundRedundantFile<T> | null> {
   const found = {
-    a: await readOrEmpty(place.disk, pathOf(place, 'a')),
-    b: await readOrEmpty(place.disk, pathOf(place, 'b')),
+    a: await readOrEmpty(location.disk, pathOf(location, 'a')),
+    b: await readOrEmpty(location.disk, pathOf(location, 'b')),
   };
   if (found.a === null && found.b === null) return null;
-  const { best, whole, notes } = choose(place, found);
-  const value = readValue(place, whole.text, parse);
+  const { best, whole, notes } = choose(location, found);
+  const value = readValue(location, whole.text, parse);
   const bytes = encode(whole.text, whole.generation, 0);
   const lesser: Copy = best === 'a' ? 'b' : 'a';
   // Do not overwrite a bad sector in place: the write may have to read it first.
   if (found[lesser] === null || found[lesser].length === 0) {
-    await createCopy(place, lesser, bytes);
-    await place.disk.syncDir(place.dir);
+    await createCopy(location, lesser, bytes);
+    await location.disk.syncDir(location.dir);
   }
   const files = {
-    a: await place.disk.open(pathOf(place, 'a'), 'through'),
-    b: await place.disk.open(pathOf(place, 'b'), 'through'),
+    a: await location.disk.open(pathOf(location, 'a'), 'through'),
+    b: await location.disk.open(pathOf(location, 'b'), 'through'),
   };
   for (const copy of [lesser, best]) {
     await files[copy].truncate(bytes.length);
@@ -148,12 +151,12 @@ export async function openRedundantFile<T>(
     await files[copy].sync();
   }
   return {
-    twin: twinOf(files, { value, generation: whole.generation, fileBytes: bytes.length }),
+    file: redundantFileOf(files, { value, generation: whole.generation, fileBytes: bytes.length }),
     notes,
   };
 }
 
-function twinOf<T>(
+function redundantFileOf<T>(
   files: Record<Copy, DiskFile>,
   start: { value: T; generation: number; fileBytes: number },
 ): RedundantFile<T> {

@@ -145,7 +145,7 @@ export function scanSegment(bytes: Buffer, head: SegmentHead): Scan {
     const read = fits ? readRecords(bytes, at, batch) : { badAt: at };
     if (batch === null || 'badAt' in read) {
       const badAt = 'badAt' in read ? read.badAt : at;
-      const tail = judgeTail(bytes, { at, badAt, head: batch, fits, seq, salt });
+      const tail = classifyTail(bytes, { at, badAt, head: batch, fits, seq, salt });
       return { batches, end: at, nextSeq: seq, link, tail };
     }
     const end = at + batchHeadBytes + batch.bodyBytes;
@@ -169,7 +169,7 @@ interface BadBatch {
  * Classifies the tail. A batch is written only after the previous one is durable, so a bad batch
  * that is followed by a later batch, or by any bytes, was once intact.
  */
-function judgeTail(bytes: Buffer, bad: BadBatch): Tail {
+function classifyTail(bytes: Buffer, bad: BadBatch): Tail {
   const { at, head, seq, badAt: offset } = bad;
   const last = lastNonZero(bytes, at);
   if (last < at) return { type: 'clean' };

@@ -67,12 +67,12 @@ export function writeSnapshot(
   chunks: Iterable<Uint8Array>,
   freeBytes = freeBytesIn,
 ): SnapshotStats {
-  const passing = `${path}.tmp`;
-  const file = openSync(passing, 'w', 0o600);
+  const tempPath = `${path}.tmp`;
+  const file = openSync(tempPath, 'w', 0o600);
   const hash = createHash('sha256');
   let bytes = 0;
   let checkedBytes = Number.NEGATIVE_INFINITY;
-  const checkRoom = () => {
+  const checkFreeSpace = () => {
     if (bytes - checkedBytes < stepBytes) return;
     checkedBytes = bytes;
     const free = freeBytes(dirname(path));
@@ -89,7 +89,7 @@ export function writeSnapshot(
     }
   };
   const put = (part: Uint8Array) => {
-    checkRoom();
+    checkFreeSpace();
     hash.update(part);
     onDisk(() => writeAll(file, part));
     bytes += part.length;
@@ -109,12 +109,12 @@ export function writeSnapshot(
     put(footer);
     onDisk(() => fdatasyncSync(file));
   } catch (thrown) {
-    rmSync(passing, { force: true });
+    rmSync(tempPath, { force: true });
     throw thrown;
   } finally {
     closeSync(file);
   }
-  renameSync(passing, path);
+  renameSync(tempPath, path);
   syncPath(dirname(path));
   return { path, index, bytes, sha256: hash.digest('hex') };
 }
@@ -164,9 +164,9 @@ export function readSnapshot<T>(
 /** Checks chunk lengths: the hash proves that the file is unchanged, not that it is well-formed. */
 function* chunksOf(path: string, file: number, end: number): Iterable<Uint8Array> {
   for (let at = headBytes; at < end; ) {
-    const room = end - at - 4;
-    const length = room < 0 ? 0 : readAt(file, at, 4).readUInt32LE(0);
-    if (length > Math.min(room, blockBytes))
+    const remaining = end - at - 4;
+    const length = remaining < 0 ? 0 : readAt(file, at, 4).readUInt32LE(0);
+    if (length > Math.min(remaining, blockBytes))
       throw new AgentError('damaged', `snapshot ${path}: a chunk of ${length} bytes at ${at}`);
     yield readAt(file, at + 4, length);
     at += 4 + length;

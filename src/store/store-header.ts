@@ -41,7 +41,7 @@ export function checkHeader(
     throw new AgentError(
       'damaged',
       `the log in ${dir} belongs to the identity ${found.identity}, but this node's key is ` +
-        `${own.identity}: key and log live and die together`,
+        `${own.identity}: a key and its log belong together`,
     );
   if (found.clusterId !== own.clusterId)
     throw new AgentError(

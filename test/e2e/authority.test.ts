@@ -174,9 +174,9 @@ async function startThief(name: string): Promise<{ ended: Ended; names: string[]
   return { ended, names };
 }
 
-test('the old key lets nobody in any more, by certificate or token', async () => {
+test('the old key admits no new members, by certificate or token', async () => {
   const { ended, names } = await startThief('thief-early');
-  expect([ended.exit, ended.err]).toEqual([6, expect.stringContaining('lets nobody in any more')]);
+  expect([ended.exit, ended.err]).toEqual([6, expect.stringContaining('admits no new members')]);
   expect(names.sort()).toEqual([...all].sort());
   const joined = await joinOnly(tokens[0] ?? '', 'l-during');
   expect([joined.exit, joined.out]).toEqual([6, expect.stringContaining('authority-retired')]);
@@ -207,7 +207,7 @@ test('whoever kept the old key certifies nobody, and old tokens are refused', as
   expect([late.exit, late.out]).toEqual([6, expect.stringMatching(/token-wrong.*was retired/)]);
 
   const { ended, names } = await startThief('thief-late');
-  expect([ended.exit, ended.err]).toEqual([6, expect.stringContaining('counts no more')]);
+  expect([ended.exit, ended.err]).toEqual([6, expect.stringContaining('is retired')]);
   await said('master-1', 'peer-refused', /authority-retired/);
   expect(names.sort()).toEqual([...all].sort());
 });

@@ -23,16 +23,16 @@ export interface Accusation extends Beat {
 const beatsAheadMax = 64;
 
 /** Whether a node whose newest record here is `known` (0: none) may have published `claimed`. */
-export const isCredible = (said: Beat, known: Beat): boolean =>
+export const isCredible = (claimed: Beat, known: Beat): boolean =>
   known.incarnation === 0 ||
-  (said.incarnation === known.incarnation && said.beat <= known.beat + beatsAheadMax);
+  (claimed.incarnation === known.incarnation && claimed.beat <= known.beat + beatsAheadMax);
 
 /** Maximum accusations in one record, so that its size does not grow with the cluster. */
 export const accusationsMax = 32;
 
 export interface Accusations {
   /** Replaces this accuser's earlier accusations. */
-  say(accuser: PeerId, accused: readonly Accusation[]): void;
+  replace(accuser: PeerId, accused: readonly Accusation[]): void;
   /** The accusers of `peer` whose accusation is credible and not older than `known`. */
   of(peer: PeerId, known: Beat): PeerId[];
   forget(accuser: PeerId): void;
@@ -52,7 +52,7 @@ export function createAccusations(): Accusations {
     byAccuser.delete(accuser);
   }
 
-  function say(accuser: PeerId, accused: readonly Accusation[]): void {
+  function replace(accuser: PeerId, accused: readonly Accusation[]): void {
     forget(accuser);
     if (accused.length === 0) return;
     const kept = accused.slice(0, accusationsMax);
@@ -66,7 +66,7 @@ export function createAccusations(): Accusations {
   }
 
   return {
-    say,
+    replace,
     forget,
     of: (peer, known) =>
       [...(byAccused.get(peer) ?? [])]

@@ -64,18 +64,18 @@ const byState = {
   stopping: 'daemon-stopped',
 } as const;
 
-export function daemonComponent(facts: DaemonStats, nowMs: Ms): Component {
+export function daemonComponent(stats: DaemonStats, nowMs: Ms): Component {
   const findings: Finding[] = [];
-  if (facts.state === 'running') {
-    findings.push(...facts.findings);
-    const { progress } = facts;
+  if (stats.state === 'running') {
+    findings.push(...stats.findings);
+    const { progress } = stats;
     if (progress !== null && isStalled(progress, nowMs))
       findings.push({
         code: 'daemon-no-progress',
         detail:
-          `${facts.type} has stood at ${progress.value} for ` +
+          `${stats.type} has been stuck at ${progress.value} for ` +
           `${Math.round((nowMs - progress.movedMs) / 1000)} s while ${progress.phase}`,
       });
-  } else findings.push({ code: byState[facts.state], detail: facts.detail });
-  return componentOf(facts.type, findings, { weight: 2, critical: facts.required });
+  } else findings.push({ code: byState[stats.state], detail: stats.detail });
+  return componentOf(stats.type, findings, { weight: 2, critical: stats.required });
 }

@@ -63,7 +63,7 @@ export interface FailureDetector {
   heard(peer: PeerId, nowMs: Ms): void;
   result(result: ProbeResult, nowMs: Ms): void;
   /** `publishedMs` is when the peer published the record, which may have been relayed for long. */
-  record(peer: PeerId, word: HealthMessage, nowMs: Ms, saidMs?: Ms): void;
+  record(peer: PeerId, message: HealthMessage, nowMs: Ms, publishedMs?: Ms): void;
   /** Runs due timeouts and returns the resulting actions. Call it after every input but `heard`. */
   step(nowMs: Ms): DetectorAction[];
   nextWakeMs(): Ms;
@@ -111,9 +111,9 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
   }
 
   function acquit(member: Member): void {
-    if (member.accused && member.tellMs === null) actions.push({ type: 'say', above: 0 });
+    if (member.accused && member.publishAtMs === null) actions.push({ type: 'say', above: 0 });
     member.accused = false;
-    member.tellMs = null;
+    member.publishAtMs = null;
   }
 
   /**
@@ -127,7 +127,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     member.accused = true;
     member.clearedAbove = member.beat + 1;
     member.why = why;
-    member.tellMs = nowMs;
+    member.publishAtMs = nowMs;
   }
 
   /** One accuser more than the required confirmations is enough. */
@@ -136,10 +136,10 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
 
   /** Publishes a pending accusation unless enough others have; if so, checks again later. */
   function testify(peer: PeerId, member: Member, nowMs: Ms): void {
-    if (member.tellMs === null || nowMs < member.tellMs) return;
+    if (member.publishAtMs === null || nowMs < member.publishAtMs) return;
     const enough = isSettled(peer, member);
     if (!enough) actions.push({ type: 'say', above: 0 });
-    member.tellMs = enough ? witnessAtMs(nowMs + rules.probeEveryMs) : null;
+    member.publishAtMs = enough ? witnessAtMs(nowMs + rules.probeEveryMs) : null;
   }
 
   function failsAtMs(peer: PeerId, member: Member): Ms {
@@ -200,20 +200,20 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     actions.push({ type: 'say', above: Math.max(...against.map(({ beat }) => beat)) });
   }
 
-  function record(peer: PeerId, word: HealthMessage, nowMs: Ms, saidMs = nowMs): void {
+  function record(peer: PeerId, message: HealthMessage, nowMs: Ms, publishedMs = nowMs): void {
     const member = members.get(peer);
-    if (member === undefined || !isOlder(member, word)) return;
-    const restarted = word.incarnation > member.incarnation;
+    if (member === undefined || !isOlder(member, message)) return;
+    const restarted = message.incarnation > member.incarnation;
     const wasDoubted = member.accused || member.state !== 'alive';
     if (restarted && member.incarnation > 0) noteReturn(member, nowMs);
-    member.incarnation = word.incarnation;
-    member.beat = word.beat;
-    member.heardMs = Math.max(member.heardMs ?? saidMs, saidMs);
-    if (restarted || word.beat > member.clearedAbove) acquit(member);
-    accusations.say(peer, word.accused);
-    defend(word.accused, nowMs);
-    if (word.leaving) {
-      member.why = 'it said that it leaves';
+    member.incarnation = message.incarnation;
+    member.beat = message.beat;
+    member.heardMs = Math.max(member.heardMs ?? publishedMs, publishedMs);
+    if (restarted || message.beat > member.clearedAbove) acquit(member);
+    accusations.replace(peer, message.accused);
+    defend(message.accused, nowMs);
+    if (message.leaving) {
+      member.why = 'it announced that it is leaving';
       if (member.state !== 'left') move(peer, member, 'left', nowMs);
     } else if (member.state === 'left' && restarted) move(peer, member, 'suspect', nowMs);
     // The record was relayed, which does not show that this node can reach the peer.
@@ -248,7 +248,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
       weigh(peer, member, nowMs);
       testify(peer, member, nowMs);
       const failsMs = member.state === 'suspect' ? failsAtMs(peer, member) : nextMs;
-      nextMs = Math.min(nextMs, failsMs, member.tellMs ?? nextMs);
+      nextMs = Math.min(nextMs, failsMs, member.publishAtMs ?? nextMs);
     }
     startProbes(nowMs);
     wakeMs = Math.max(nowMs + 1, Math.min(probes.nextWakeMs(), nextMs));
@@ -293,7 +293,7 @@ export function createFailureDetector(options: DetectorOptions): FailureDetector
     knowsLink: (peer) => members.get(peer)?.wasLinked ?? false,
     accusations: () =>
       [...members]
-        .filter(([, one]) => one.accused && one.tellMs === null)
+        .filter(([, one]) => one.accused && one.publishAtMs === null)
         .slice(-accusationsMax)
         .map(([peer, { incarnation, clearedAbove: beat }]) => ({ peer, incarnation, beat })),
     doubt: () => doubt.level(),

@@ -19,17 +19,17 @@ export interface AgentStats {
   readonly identityClash: boolean;
 }
 
-export function agentComponent(facts: AgentStats): Component {
+export function agentComponent(stats: AgentStats): Component {
   const findings: Finding[] = [];
-  if (!facts.storeWritable)
-    findings.push({ code: 'store-not-writable', detail: 'the log or catalog can not be written' });
-  if (facts.identityClash)
+  if (!stats.storeWritable)
+    findings.push({ code: 'store-not-writable', detail: 'the log or catalog cannot be written' });
+  if (stats.identityClash)
     findings.push({ code: 'identity-clash', detail: "another machine runs with this node's key" });
-  const lag = `the event loop was ${Math.round(facts.loopLagMs)} ms late (99th percentile)`;
-  if (facts.loopLagMs >= lagStalledMs) findings.push({ code: 'event-loop-stalled', detail: lag });
-  else if (facts.loopLagMs >= lagSlowMs) findings.push({ code: 'event-loop-slow', detail: lag });
-  if (!facts.contentUp) findings.push({ code: 'content-down', detail: 'no content engine runs' });
-  if (!facts.leaderKnown) findings.push({ code: 'no-leader', detail: 'no leader is known here' });
+  const lag = `the event loop was ${Math.round(stats.loopLagMs)} ms late (99th percentile)`;
+  if (stats.loopLagMs >= lagStalledMs) findings.push({ code: 'event-loop-stalled', detail: lag });
+  else if (stats.loopLagMs >= lagSlowMs) findings.push({ code: 'event-loop-slow', detail: lag });
+  if (!stats.contentUp) findings.push({ code: 'content-down', detail: 'no content engine runs' });
+  if (!stats.leaderKnown) findings.push({ code: 'no-leader', detail: 'no leader is known here' });
   return componentOf('agent', findings, { weight: 3, critical: true });
 }
 
@@ -39,10 +39,10 @@ export interface MachineStats {
   readonly diskFreeBytes: number | null;
 }
 
-export function machineComponent(facts: MachineStats): Component {
+export function machineComponent(stats: MachineStats): Component {
   const findings: Finding[] = [];
-  const { diskFreeBytes, diskPercent, memoryPercent } = facts;
-  const disk = `${diskFreeBytes} bytes are free where the data folder is`;
+  const { diskFreeBytes, diskPercent, memoryPercent } = stats;
+  const disk = `${diskFreeBytes} bytes are free on the data folder's disk`;
   if (diskFreeBytes !== null && diskFreeBytes < diskFullBytes)
     findings.push({ code: 'disk-full', detail: disk });
   else if (diskPercent !== null && diskPercent > 100 * (1 - diskLowShare))

@@ -34,37 +34,37 @@ function median(values: readonly number[]): number | null {
   return sorted[Math.floor(sorted.length / 2)] ?? null;
 }
 
-export function meshComponent(facts: MeshStats): Component {
+export function meshComponent(stats: MeshStats): Component {
   const findings: Finding[] = [];
-  const { members, discovered, wanted, connected, links } = facts;
+  const { members, discovered, wanted, connected, links } = stats;
   if (members > 0 && links === 0)
     findings.push({ code: 'no-peers', detail: `none of ${members} members is linked` });
   else if (wanted > 0 && connected < wanted * connectedShareMin)
     findings.push({
       code: 'low-connectivity',
-      detail: `${connected} of ${wanted} living members that should be linked are`,
+      detail: `only ${connected} of ${wanted} wanted links to live members are open`,
     });
   if (discovered < members)
     findings.push({
       code: 'undiscovered-members',
-      detail: `of ${members - discovered} members no address is known`,
+      detail: `no address is known for ${members - discovered} members`,
     });
-  const roundTripMs = median(facts.roundTripsMs);
+  const roundTripMs = median(stats.roundTripsMs);
   if (roundTripMs !== null && roundTripMs > roundTripMsMax)
     findings.push({
       code: 'slow-round-trips',
       detail: `the median round trip takes ${Math.round(roundTripMs)} ms`,
     });
-  const silentMs = facts.gossipAgeMs ?? facts.upForMs;
+  const silentMs = stats.gossipAgeMs ?? stats.upForMs;
   if (links > 0 && silentMs > gossipSilentMs)
     findings.push({
       code: 'gossip-undelivered',
       detail: `no gossip of another node for ${Math.round(silentMs / 1000)} s`,
     });
-  if (facts.oneSided.length > 0)
+  if (stats.oneSided.length > 0)
     findings.push({
       code: 'one-sided-link',
-      detail: `links that work one way: ${facts.oneSided.slice(0, 5).join(', ')}`,
+      detail: `links that work one way: ${stats.oneSided.slice(0, 5).join(', ')}`,
     });
   return componentOf('mesh', findings, { weight: 2, critical: false });
 }

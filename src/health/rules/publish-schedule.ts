@@ -15,45 +15,45 @@ import { pushedMembersMax, republishIntervalMs } from '../../wire/gossip-pace.ts
 import type { Grade } from './grade.ts';
 
 /** In a small cluster an unchanged record is published this often. */
-const sayEveryMs: Ms = 10_000;
+const publishEveryMs: Ms = 10_000;
 /** A score change of this size is published early ... */
-const pointsWorthTelling = 5;
+const scoreChangeMin = 5;
 /** ... once it has lasted this share of the regular interval, as an election moves all scores. */
 const movedShare = 1 / 10;
 /** In a cluster too large to push every record, a new grade must last this share. */
 const gradeShare = 1 / 20;
 /** How many records may be published early in a burst ... */
-const earlyWordsMax = 4;
+const earlyRecordsMax = 4;
 /** ... of which this many are reserved for grade changes. */
-const wordsForGrades = 2;
+const recordsForGrades = 2;
 
 /** The interval at which an unchanged record is republished. */
-export const republishMs = (members: number): Ms => republishIntervalMs(sayEveryMs, members);
+export const republishMs = (members: number): Ms => republishIntervalMs(publishEveryMs, members);
 
 /** After this a record is stale: a running node would have republished it twice. */
 export const recordLastsMs = (members: number): Ms => 3 * republishMs(members);
 
 /** The fields of the record that decide when it is published. */
-export interface Judged {
+export interface Graded {
   readonly score: number | null;
   readonly grade: Grade | null;
 }
 
 export interface PublishSchedule {
   /** Whether the record is due for publishing; called every second. */
-  due(now: Judged, members: number, nowMs: Ms): 'news' | 'again' | null;
+  due(now: Graded, members: number, nowMs: Ms): 'news' | 'again' | null;
   /** Records a publication for any reason, including accusations, which bypass `due`. */
-  said(now: Judged, members: number, nowMs: Ms): void;
+  said(now: Graded, members: number, nowMs: Ms): void;
 }
 
 export function createPublishSchedule(startMs: Ms): PublishSchedule {
-  let last: Judged | null = null;
+  let last: Graded | null = null;
   let lastMs = startMs;
   /** Since when the score has differed from the published one. */
   let movedMs: Ms | null = null;
   /** Since when the grade has differed from the published one. */
   let regradedMs: Ms | null = null;
-  const words = { left: earlyWordsMax, countedMs: startMs };
+  const tokens = { left: earlyRecordsMax, countedMs: startMs };
 
   return {
     due: ({ score, grade }, members, nowMs) => {
@@ -63,22 +63,22 @@ export function createPublishSchedule(startMs: Ms): PublishSchedule {
       const isCrowd = members > pushedMembersMax;
       // In a large cluster, only accusations and refutations are pushed to every node.
       const change = isCrowd ? 'again' : 'news';
-      refill(words, earlyWordsMax, pauseMs, nowMs);
+      refill(tokens, earlyRecordsMax, pauseMs, nowMs);
       regradedMs = grade === last.grade ? null : (regradedMs ?? nowMs);
       if (regradedMs !== null) {
         const lastsMs = isCrowd ? pauseMs * gradeShare : 0;
-        return isTime || (words.left >= 1 && nowMs - regradedMs >= lastsMs) ? change : null;
+        return isTime || (tokens.left >= 1 && nowMs - regradedMs >= lastsMs) ? change : null;
       }
       if (isTime) return 'again';
-      const moved = Math.abs((last.score ?? 0) - (score ?? 0)) >= pointsWorthTelling;
+      const moved = Math.abs((last.score ?? 0) - (score ?? 0)) >= scoreChangeMin;
       movedMs = moved ? (movedMs ?? nowMs) : null;
       const lasted = movedMs !== null && nowMs - movedMs >= pauseMs * movedShare;
-      return lasted && words.left >= wordsForGrades + 1 ? change : null;
+      return lasted && tokens.left >= recordsForGrades + 1 ? change : null;
     },
     said: (now, members, nowMs) => {
       const pauseMs = republishMs(members);
-      refill(words, earlyWordsMax, pauseMs, nowMs);
-      if (last !== null && nowMs - lastMs < pauseMs) words.left = Math.max(0, words.left - 1);
+      refill(tokens, earlyRecordsMax, pauseMs, nowMs);
+      if (last !== null && nowMs - lastMs < pauseMs) tokens.left = Math.max(0, tokens.left - 1);
       last = { score: now.score, grade: now.grade };
       lastMs = nowMs;
       movedMs = null;

@@ -14,7 +14,7 @@ export interface Held<R extends Beat> {
 export interface RecordTable<R extends Beat> {
   setMembers(peers: readonly PeerId[]): void;
   /** Stores the record. Returns false if it is not newer or the peer is not a member. */
-  take(peer: PeerId, record: R, saidMs: Ms): boolean;
+  take(peer: PeerId, record: R, publishedMs: Ms): boolean;
   of(peer: PeerId): Held<R> | null;
 }
 
@@ -26,11 +26,11 @@ export function createRecordTable<R extends Beat>(): RecordTable<R> {
       members = new Set(peers);
       for (const peer of held.keys()) if (!members.has(peer)) held.delete(peer);
     },
-    take: (peer, record, saidMs) => {
+    take: (peer, record, publishedMs) => {
       const known = held.get(peer);
       if (!members.has(peer) || (known !== undefined && !isOlder(known.record, record)))
         return false;
-      held.set(peer, { record, atMs: saidMs });
+      held.set(peer, { record, atMs: publishedMs });
       return true;
     },
     of: (peer) => held.get(peer) ?? null,

@@ -19,7 +19,7 @@ export interface Member {
   /**
    * When this node publishes its accusation, unless enough others have; null if none is pending.
    */
-  tellMs: Ms | null;
+  publishAtMs: Ms | null;
   why: string;
   doubt: number;
   /** Others have accused it too since it was last alive. */
@@ -38,7 +38,7 @@ export const newcomer = (nowMs: Ms): Member => ({
   beat: 0,
   accused: false,
   clearedAbove: 0,
-  tellMs: null,
+  publishAtMs: null,
   why: 'not heard of yet',
   doubt: 0,
   agreed: false,

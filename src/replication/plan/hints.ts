@@ -6,11 +6,11 @@ import type { PlanRules } from './observed.ts';
 
 export type Hint = Extract<Action, { type: 'hurry' | 'challenge' }>;
 
-export function hintsOf(standing: CopyStates, rules: PlanRules): Hint[] {
-  const { cid } = standing.pin;
+export function hintsOf(states: CopyStates, rules: PlanRules): Hint[] {
+  const { cid } = states.pin;
   const hints: Hint[] = [];
-  const dueMs = standing.verified.length > 1 ? rules.challengeAgeMs : rules.rereadAgeMs;
-  for (const { peer, node, report } of standing.copies) {
+  const dueMs = states.verified.length > 1 ? rules.challengeAgeMs : rules.rereadAgeMs;
+  for (const { peer, node, report } of states.copies) {
     if (node?.state !== 'alive') continue;
     if (report === null) hints.push(hurry(peer, cid, 'not-reported'));
     else if (report.state === 'failed') hints.push(hurry(peer, cid, 'copy-failed'));

@@ -78,7 +78,7 @@ export const planReplication = (
 };
 
 interface DesiredCopies {
-  readonly standing: CopyStates;
+  readonly states: CopyStates;
   readonly code: 'below-min' | 'below-max' | 'zone';
   readonly count: number;
   readonly bytes: number;
@@ -92,7 +92,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
   const actions: Action[] = [];
   const shortfalls: Shortfall[] = [];
   const made = new Map<Action['type'], number>();
-  const wishes: DesiredCopies[] = [];
+  const repairs: DesiredCopies[] = [];
   const hints = {
     hurry: createSample<Hint>(rules.actionsMax, input.prng),
     challenge: createSample<Hint>(rules.actionsMax, input.prng),
@@ -118,37 +118,37 @@ export function createPlanRound(input: PlanInput): PlanRound {
     actions.push(action);
   };
 
-  const request = ({ standing, count, bytes, code }: DesiredCopies): PlacementRequest => ({
-    cid: standing.pin.cid,
+  const request = ({ states, count, bytes, code }: DesiredCopies): PlacementRequest => ({
+    cid: states.pin.cid,
     bytes,
     count,
-    needed: standing.pin.min - standing.counted.length,
-    nodes: code === 'zone' ? outside(standing, input.nodes) : input.nodes,
-    holders: new Set(standing.pin.allocation.peers),
+    needed: states.pin.min - states.counted.length,
+    nodes: code === 'zone' ? outside(states, input.nodes) : input.nodes,
+    holders: new Set(states.pin.allocation.peers),
     failing: new Set([
-      ...standing.copies.filter(({ report }) => isFailing(report)).map(({ peer }) => peer),
-      ...standing.reports.filter((copy) => copy.doubtedForMs !== null).map(({ peer }) => peer),
+      ...states.copies.filter(({ report }) => isFailing(report)).map(({ peer }) => peer),
+      ...states.reports.filter((copy) => copy.doubtedForMs !== null).map(({ peer }) => peer),
     ]),
-    strays: new Set(standing.strays),
-    zones: standing.counted.map((peer) => nodes.get(peer)?.zone ?? ''),
+    strays: new Set(states.strays),
+    zones: states.counted.map((peer) => nodes.get(peer)?.zone ?? ''),
     bytesPlanned,
   });
 
-  const place = (wish: DesiredCopies): readonly PeerId[] => {
-    const { standing, count, bytes } = wish;
-    const { chosen, excluded } = placeCopies(request(wish));
-    const isShort = chosen.length < count && wish.code !== 'zone';
+  const place = (repair: DesiredCopies): readonly PeerId[] => {
+    const { states, count, bytes } = repair;
+    const { chosen, excluded } = placeCopies(request(repair));
+    const isShort = chosen.length < count && repair.code !== 'zone';
     if (isShort && shortfalls.length < rules.actionsMax)
-      shortfalls.push({ cid: standing.pin.cid, wanted: count, found: chosen.length, excluded });
+      shortfalls.push({ cid: states.pin.cid, wanted: count, found: chosen.length, excluded });
     for (const peer of chosen) {
-      if (standing.strays.includes(peer)) continue;
+      if (states.strays.includes(peer)) continue;
       bytesPlanned.set(peer, (bytesPlanned.get(peer) ?? 0) + bytes);
     }
     return chosen;
   };
 
-  const consider = (standing: CopyStates): void => {
-    const { pin } = standing;
+  const consider = (states: CopyStates): void => {
+    const { pin } = states;
     if (pin.expiresAtMs !== null && pin.expiresAtMs <= input.wallMs) {
       act({
         type: 'expire',
@@ -159,43 +159,43 @@ export function createPlanRound(input: PlanInput): PlanRound {
       return;
     }
     const bytes = pin.bytes ?? bytesUnknown;
-    for (const hint of hintsOf(standing, rules)) hints[hint.type].offer(hint);
+    for (const hint of hintsOf(states, rules)) hints[hint.type].offer(hint);
     if (pin.allocation.peers.length === 0) {
-      const peers = place({ standing, code: 'below-min', count: pin.max, bytes });
+      const peers = place({ states, code: 'below-min', count: pin.max, bytes });
       if (peers.length > 0) act(allocation(pin, peers));
       return;
     }
-    const wish =
-      desiredCopiesOf(standing, bytes) ?? desiredZonesOf(standing, bytes, input.term, zoneCount);
-    if (wish !== null && hasCandidate(request(wish))) {
-      wishes.push(wish);
-      if (wishes.length > rules.actionsMax * 4) repairsDeferred += dropLeastUrgent(wishes, rules);
+    const repair =
+      desiredCopiesOf(states, bytes) ?? desiredZonesOf(states, bytes, input.term, zoneCount);
+    if (repair !== null && hasCandidate(request(repair))) {
+      repairs.push(repair);
+      if (repairs.length > rules.actionsMax * 4) repairsDeferred += dropLeastUrgent(repairs, rules);
       return;
     }
-    if (wish !== null && wish.code !== 'zone') place(wish); // records the shortfall
-    const drop = planTrim(standing) ?? planRelease(standing);
+    if (repair !== null && repair.code !== 'zone') place(repair); // records the shortfall
+    const drop = planTrim(states) ?? planRelease(states);
     if (drop !== null) act(drop);
   };
 
   return {
     page: (pins) =>
       pins.map((pin) => {
-        const standing = copyStatesOf(pin, { nodes, reports: input.copiesOf(pin.cid), rules });
-        countPin(totals, standing);
-        consider(standing);
-        return standing;
+        const states = copyStatesOf(pin, { nodes, reports: input.copiesOf(pin.cid), rules });
+        countPin(totals, states);
+        consider(states);
+        return states;
       }),
     finish: () => {
       let spent = 0;
-      wishes.sort(byUrgency);
-      for (const wish of wishes) {
+      repairs.sort(byUrgency);
+      for (const repair of repairs) {
         if (spent >= input.repairBytes || (made.get('reallocate') ?? 0) >= rules.actionsMax) {
           repairsDeferred++;
           continue;
         }
-        const added = place(wish);
+        const added = place(repair);
         if (added.length === 0) continue;
-        const action = reallocation(wish, added);
+        const action = reallocation(repair, added);
         spent += action.bytes;
         act(action);
       }
@@ -209,28 +209,28 @@ export function createPlanRound(input: PlanInput): PlanRound {
 }
 
 /** The kinds of lost copy whose slot is refilled immediately. */
-const placesGiven = { 'not-a-member': true, role: true, draining: true };
+const slotFreed = { 'not-a-member': true, role: true, draining: true };
 
 /** Copies to add: up to `min` if fewer are counted on; up to `max` if fewer were ever allocated. */
-function desiredCopiesOf(standing: CopyStates, bytes: number): DesiredCopies | null {
-  const { pin, counted, lost } = standing;
+function desiredCopiesOf(states: CopyStates, bytes: number): DesiredCopies | null {
+  const { pin, counted, lost } = states;
   if (counted.length < pin.min)
-    return { standing, code: 'below-min', count: pin.min - counted.length, bytes };
+    return { states, code: 'below-min', count: pin.min - counted.length, bytes };
   // A member that is only down keeps its slot, so that an outage alone causes no top-up.
-  const strangers = lost.filter(({ code }) => code in placesGiven).length;
-  const places = pin.allocation.peers.length - strangers;
-  if (places >= pin.max) return null;
-  return { standing, code: 'below-max', count: pin.max - places, bytes };
+  const freed = lost.filter(({ code }) => code in slotFreed).length;
+  const slots = pin.allocation.peers.length - freed;
+  if (slots >= pin.max) return null;
+  return { states, code: 'below-max', count: pin.max - slots, bytes };
 }
 
 /** Adds one copy in a zone that has none; a trim then removes one from a shared zone. */
 function desiredZonesOf(
-  standing: CopyStates,
+  states: CopyStates,
   bytes: number,
   term: Term,
   zones: number,
 ): DesiredCopies | null {
-  return wantsZone(standing, term, zones) ? { standing, code: 'zone', count: 1, bytes } : null;
+  return wantsZone(states, term, zones) ? { states, code: 'zone', count: 1, bytes } : null;
 }
 
 const urgency = { 'below-min': 0, 'below-max': 1, zone: 2 };
@@ -239,17 +239,17 @@ const urgency = { 'below-min': 0, 'below-max': 1, zone: 2 };
 function byUrgency(a: DesiredCopies, b: DesiredCopies): number {
   return (
     urgency[a.code] - urgency[b.code] ||
-    a.standing.verified.length - b.standing.verified.length ||
-    a.standing.counted.length - b.standing.counted.length ||
+    a.states.verified.length - b.states.verified.length ||
+    a.states.counted.length - b.states.counted.length ||
     a.bytes - b.bytes ||
-    (a.standing.pin.cid < b.standing.pin.cid ? -1 : 1)
+    (a.states.pin.cid < b.states.pin.cid ? -1 : 1)
   );
 }
 
 /** Bounds memory with a million pins: the least urgent repairs wait for another round. */
-function dropLeastUrgent(wishes: DesiredCopies[], rules: PlanRules): number {
-  wishes.sort(byUrgency);
-  return wishes.splice(rules.actionsMax).length;
+function dropLeastUrgent(repairs: DesiredCopies[], rules: PlanRules): number {
+  repairs.sort(byUrgency);
+  return repairs.splice(rules.actionsMax).length;
 }
 
 function allocation(pin: PinRecord, peers: readonly PeerId[]): Action {
@@ -263,27 +263,27 @@ function allocation(pin: PinRecord, peers: readonly PeerId[]): Action {
 }
 
 function reallocation(
-  wish: DesiredCopies,
+  repair: DesiredCopies,
   added: readonly PeerId[],
 ): Extract<Action, { type: 'reallocate' }> {
-  const { pin, counted, lost, strays } = wish.standing;
+  const { pin, counted, lost, strays } = repair.states;
   return {
     type: 'reallocate',
     cid: pin.cid,
     peers: [...pin.allocation.peers, ...added],
     added,
-    bytes: added.filter((peer) => !strays.includes(peer)).length * wish.bytes,
+    bytes: added.filter((peer) => !strays.includes(peer)).length * repair.bytes,
     expectedVersion: pin.allocation.version,
-    reason: { code: wish.code, standing: counted.length, wanted: wish.count, lost },
+    reason: { code: repair.code, standing: counted.length, wanted: repair.count, lost },
   };
 }
 
-function countPin(totals: PlanTotals, standing: CopyStates): void {
-  const { pin, verified, counted } = standing;
-  const place = replicationStateOf(standing);
+function countPin(totals: PlanTotals, states: CopyStates): void {
+  const { pin, verified, counted } = states;
+  const state = replicationStateOf(states);
   totals.pins++;
   totals.verifiedCopies += verified.length;
-  if (place !== 'short') totals[place]++;
+  if (state !== 'short') totals[state]++;
   if (counted.length < pin.min) totals.belowMin++;
   if (pin.allocation.peers.length === 0) totals.unallocated++;
 }

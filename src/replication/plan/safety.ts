@@ -57,13 +57,13 @@ export function whyUnsafe(input: SafetyInput): SafetyReason[] {
     if (left < quorum)
       reasons.push({
         code: 'quorum',
-        detail: `${left} of ${voters.length} voters would be left, ${quorum} are the quorum`,
+        detail: `${left} of ${voters.length} voters would be left; the quorum is ${quorum}`,
       });
   }
   if (input.leads && input.heirs === 0)
-    reasons.push({ code: 'no-heir', detail: 'it leads, and nobody else could lead now' });
+    reasons.push({ code: 'no-heir', detail: 'it is the leader and no other node can lead' });
   if (held === null)
-    reasons.push({ code: 'not-reported', detail: 'the leader does not know yet what it holds' });
+    reasons.push({ code: 'not-reported', detail: 'it has not reported its pins to the leader' });
   const risky = atRisk(held ?? []);
   if (risky.length > 0) {
     const named = risky.slice(0, namedMax).map(({ cid }) => cid);

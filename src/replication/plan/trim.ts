@@ -13,8 +13,8 @@ import { type Copy, hasFailedZone, isAwaited, zoneSize } from './zones.ts';
  * Copies outside the allocation (the node that added the content, or one that was trimmed while it
  * was away) may go once enough others are verified; asked once, until the allocation changes.
  */
-export function planRelease(standing: CopyStates): Extract<Action, { type: 'release' }> | null {
-  const { pin, strays, verified } = standing;
+export function planRelease(states: CopyStates): Extract<Action, { type: 'release' }> | null {
+  const { pin, strays, verified } = states;
   const needed = Math.max(1, pin.min);
   if (strays.length === 0 || verified.length < needed) return null;
   if (pin.allocation.reliesOn.length >= needed) return null;
@@ -36,8 +36,8 @@ function keepRank(copy: Copy): number {
   return copy.worth === 'promised' ? 3 : 4;
 }
 
-export function planTrim(standing: CopyStates): Extract<Action, { type: 'trim' }> | null {
-  const { pin, copies } = standing;
+export function planTrim(states: CopyStates): Extract<Action, { type: 'trim' }> | null {
+  const { pin, copies } = states;
   const excess = copies.length - pin.max;
   if (excess <= 0) return null;
   const awaited = copies.filter((copy) => isAwaited(copy, copies));

@@ -122,7 +122,7 @@ export const atomicityBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'catalog/catalog.ts',
-        find: "    if (turn.type === 'repeated') return turn.result;\n",
+        find: "    if (check.type === 'repeated') return check.result;\n",
         replace: '',
       },
     ],
@@ -147,8 +147,8 @@ export const atomicityBugs: readonly PlantedBug[] = [
       },
       {
         file: 'consensus/leader.ts',
-        find: "import { onLeaderKnown } from './forward.ts';",
-        replace: "import { onLeaderKnown, settleOrigin } from './forward.ts';",
+        find: "import { abandonOwn, onLeaderKnown } from './forward.ts';",
+        replace: "import { abandonOwn, onLeaderKnown, settleOrigin } from './forward.ts';",
       },
     ],
   },

@@ -19,8 +19,8 @@ export const leadershipBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'consensus/advance-vote.ts',
-        find: '  if (pledge?.term !== term) return',
-        replace: '  if (pledge === null || term > 0) return',
+        find: '  if (advanceVote?.term !== term) return',
+        replace: '  if (advanceVote === null || term > 0) return',
       },
     ],
   },
@@ -31,8 +31,8 @@ export const leadershipBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'consensus/election.ts',
-        find: 'count(campaign, campaign.configuration, patience)',
-        replace: 'count(campaign, core.log.configuration, patience)',
+        find: 'count(campaign, campaign.configuration, timeout)',
+        replace: 'count(campaign, core.log.configuration, timeout)',
       },
     ],
   },
@@ -76,8 +76,8 @@ export const leadershipBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'consensus/transfer.ts',
-        find: '    lead.leaseDropped = true;\n    handover.sentMs = nowMs;\n',
-        replace: '    handover.sentMs = nowMs;\n',
+        find: '    lead.leaseDropped = true;\n    transfer.sentMs = nowMs;\n',
+        replace: '    transfer.sentMs = nowMs;\n',
       },
     ],
   },
@@ -198,8 +198,8 @@ export const leadershipBugs: readonly PlantedBug[] = [
       },
       {
         file: 'consensus/conf-change.ts',
-        find: '  // Alone, nobody',
-        replace: '  if (next.outgoing !== null) onOwnCommit(core, lead);\n  // Alone, nobody',
+        find: '  // A single voter',
+        replace: '  if (next.outgoing !== null) onOwnCommit(core, lead);\n  // A single voter',
       },
     ],
   },

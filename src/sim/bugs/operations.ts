@@ -62,8 +62,8 @@ export const operationBugs: readonly PlantedBug[] = [
     edits: [
       {
         file: 'consensus/resignation.ts',
-        find: 'core.now.monoMs - lostAtMs < patientMs;',
-        replace: 'lostAtMs < patientMs + core.now.monoMs;',
+        find: 'core.now.monoMs - lostAtMs < waitMs;',
+        replace: 'lostAtMs < waitMs + core.now.monoMs;',
       },
     ],
   },
@@ -238,7 +238,7 @@ export const operationBugs: readonly PlantedBug[] = [
       },
       {
         file: 'consensus/learner.ts',
-        find: 'peer === spares && learning.fruitless <= fruitlessMax',
+        find: 'peer === spares && learner.fruitless <= fruitlessMax',
         replace: 'peer === spares',
       },
     ],

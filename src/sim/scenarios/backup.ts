@@ -53,5 +53,5 @@ function restoredBesideTheOld(seed: number): boolean {
 }
 
 export const backupScenarios: readonly Scenario[] = [
-  { name: 'a backup holds what there was and nothing later', tell: restoredBesideTheOld },
+  { name: 'a backup holds what there was and nothing later', play: restoredBesideTheOld },
 ];

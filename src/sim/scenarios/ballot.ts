@@ -74,9 +74,9 @@ function grantAfterNewVoters(seed: number): boolean {
     };
     until(world, 200, () => statusOf(elected)?.acting === true);
     makeVoters(world, elected, few);
-    const isTold = (): boolean =>
+    const hasLearned = (): boolean =>
       knowsFew(elected) && statusOf(telling)?.appliedIndex === statusOf(elected)?.lastIndex;
-    if (!until(world, 600, isTold)) return false;
+    if (!until(world, 600, hasLearned)) return false;
     world.end(telling.number, 'kill');
     for (const { number } of nodes) if (number !== 3) cutBothWays(world, 3, number, number !== 0);
     world.start(telling.number);
@@ -88,5 +88,5 @@ function grantAfterNewVoters(seed: number): boolean {
 }
 
 export const ballotScenarios: readonly Scenario[] = [
-  { name: 'a ballot is counted by the voters that were asked', tell: grantAfterNewVoters },
+  { name: 'a ballot is counted by the voters that were asked', play: grantAfterNewVoters },
 ];

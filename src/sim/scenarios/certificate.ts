@@ -20,10 +20,10 @@ interface Certified {
   readonly other: (role: 'master' | 'worker') => SimNode;
 }
 
-const patienceMs = 6000;
+const timeoutMs = 6000;
 
 /** Three masters and two workers who have met. */
-function withCertificates(seed: number, tell: (stage: Certified) => boolean): boolean {
+function withCertificates(seed: number, play: (stage: Certified) => boolean): boolean {
   const workers = ['n3', 'n4'].map((id) => certificate(id, 'worker', 0));
   const cast = workers.map((one) => ({ certificate: one, terms: [1] }));
   return withLeader(seed, [...masters(3), ...cast], (world, leader) => {
@@ -37,18 +37,18 @@ function withCertificates(seed: number, tell: (stage: Certified) => boolean): bo
         `another ${role}`,
       );
     mustAgree(world, nodes);
-    return tell({ world, nodes, acts, other });
+    return play({ world, nodes, acts, other });
   });
 }
 
 /** Requires that all members accept each other. */
 function mustAgree(world: World, nodes: CertifiedNodes): void {
-  if (!until(world, patienceMs, () => nodes.unrest() === null))
+  if (!until(world, timeoutMs, () => nodes.unrest() === null))
     broken(world, 'refused', present(nodes.unrest(), 'a complaint'));
 }
 
 function finish(world: World, { underWay }: AuthorityActs): void {
-  if (!until(world, patienceMs, () => underWay() === null))
+  if (!until(world, timeoutMs, () => underWay() === null))
     broken(world, 'unfinished', present(underWay(), 'an act'));
 }
 
@@ -135,9 +135,9 @@ function stolenSecret(seed: number): boolean {
 }
 
 export const certificateScenarios: readonly Scenario[] = [
-  { name: 'certificates are renewed before they end', tell: renewedInTime },
-  { name: 'a certificate that ran out counts for nothing', tell: ranOut },
-  { name: 'who was away while the authority changed is heard again', tell: awayDuringRotation },
-  { name: 'a revoked key is heard by nobody', tell: revokedKey },
-  { name: 'a stolen secret that was retired makes no master', tell: stolenSecret },
+  { name: 'certificates are renewed before they end', play: renewedInTime },
+  { name: 'a certificate that ran out counts for nothing', play: ranOut },
+  { name: 'who was away while the authority changed is heard again', play: awayDuringRotation },
+  { name: 'a revoked key is heard by nobody', play: revokedKey },
+  { name: 'a stolen secret that was retired makes no master', play: stolenSecret },
 ];

@@ -120,7 +120,7 @@ function standstills(seed: number): boolean {
 }
 
 export const lessonScenarios: readonly Scenario[] = [
-  { name: 'a rolling restart that asks before each stop keeps the quorum', tell: gatedRestarts },
-  { name: 'a rolling restart that asks nobody loses no voter for good', tell: hastyRestarts },
-  { name: 'one of 20 that stands still again and again blames nobody else', tell: standstills },
+  { name: 'a rolling restart that asks before each stop keeps the quorum', play: gatedRestarts },
+  { name: 'a rolling restart that asks nobody loses no voter for good', play: hastyRestarts },
+  { name: 'one of 20 that stands still again and again blames nobody else', play: standstills },
 ];

@@ -23,13 +23,13 @@ const quickTiming: Timing = {
 };
 const quick = { timing: quickTiming };
 
-function tell(node: SimNode, facts: Partial<LocalConditions>): void {
+function setConditions(node: SimNode, facts: Partial<LocalConditions>): void {
   node.troubled = true;
   node.post({ type: 'local', facts: { ...goodConditions, ...facts } });
 }
 
-function tellAll(world: World, facts: Partial<LocalConditions>): void {
-  for (const node of world.nodes) tell(node, facts);
+function setAllConditions(world: World, facts: Partial<LocalConditions>): void {
+  for (const node of world.nodes) setConditions(node, facts);
 }
 
 const votersOf = (world: World, node: SimNode): readonly PeerId[] =>
@@ -75,9 +75,9 @@ function pausedCluster(seed: number): boolean {
       world.end(0, 'kill');
       if (!until(world, 5000, () => acting(world) !== null)) return false;
       const leader = present(acting(world), 'a leader');
-      tellAll(world, { paused: true });
+      setAllConditions(world, { paused: true });
       world.start(0);
-      tell(nodeAt(world, 0), { paused: true });
+      setConditions(nodeAt(world, 0), { paused: true });
       const victim = world.nodes.findLast((node) => node !== leader && node.number > 0);
       world.end(present(victim, 'a victim').number, 'kill');
       const before = votersOf(world, leader).join();
@@ -100,12 +100,12 @@ function pausedVoters(seed: number): boolean {
       const [victim, other] = world.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
       const voters = [leader.id, other.id];
       // By hand two vote; the rule would have three, and the third is ready.
-      tellAll(world, { paused: true });
+      setAllConditions(world, { paused: true });
       if (ask(world, leader, { type: 'voters', voters }) !== 'applied') return false;
       run(world, 4000);
       if (votersOf(world, leader).includes(victim.id))
         broken(world, 'paused-voters', `${victim.id} was made a voter while paused`);
-      tellAll(world, {});
+      setAllConditions(world, {});
       return until(world, 5000, () => votersOf(world, leader).includes(victim.id));
     },
     quick,
@@ -114,7 +114,7 @@ function pausedVoters(seed: number): boolean {
 
 function drainedLeader(seed: number): boolean {
   return withLeader(seed, masters(3), (world, leader) => {
-    tell(leader, { draining: true });
+    setConditions(leader, { draining: true });
     const moved = until(world, 2000, () => {
       const now = acting(world);
       return now !== null && now !== leader;
@@ -127,7 +127,7 @@ function drainedLeader(seed: number): boolean {
 /** With all nodes drained there must still be a leader, so that an operator can undrain them. */
 function allDrained(seed: number): boolean {
   return withLeader(seed, masters(3), (world) => {
-    tellAll(world, { draining: true });
+    setAllConditions(world, { draining: true });
     world.end(present(acting(world), 'a leader').number, 'kill');
     if (!until(world, 12_000, () => acting(world) !== null))
       throw new SimFailure('liveness', 'no-last-resort', 'all are drained and nobody leads', 0);
@@ -151,7 +151,8 @@ function wanderingTrouble(seed: number): boolean {
         if (now === null || now === last) return false;
         last = now;
         leads += 1;
-        for (const node of world.nodes) tell(node, { trouble: node === now ? 'disk-full' : null });
+        for (const node of world.nodes)
+          setConditions(node, { trouble: node === now ? 'disk-full' : null });
         return false;
       });
       const most = 2 + (world.queue.nowMs() - sinceMs) / timing.holdMs;
@@ -170,7 +171,7 @@ function commonTrouble(seed: number): boolean {
     (world) => {
       run(world, 2000);
       const leader = present(acting(world), 'a leader');
-      tellAll(world, { trouble: 'content-gone' });
+      setAllConditions(world, { trouble: 'content-gone' });
       run(world, 10_000);
       if (acting(world) !== leader) broken(world, 'ping-pong', 'the lead moved to nobody better');
       const degraded = leader.core()?.status(leader.now()).degraded;
@@ -277,13 +278,13 @@ function pauseInTheLog(seed: number): boolean {
 }
 
 export const operationScenarios: readonly Scenario[] = [
-  { name: 'a paused cluster moves neither lead nor voters', tell: pausedCluster },
-  { name: 'a standby waits for the end of a pause', tell: pausedVoters },
-  { name: 'a pause is bound where commands are applied', tell: pauseInTheLog },
-  { name: 'a drained leader hands over', tell: drainedLeader },
-  { name: 'all are drained and somebody leads', tell: allDrained },
-  { name: 'trouble does not drag the lead along', tell: wanderingTrouble },
-  { name: 'trouble of all moves nothing', tell: commonTrouble },
-  { name: 'a forgotten member stays gone', tell: forgottenMember },
-  { name: 'no change of voters on the word of the silent', tell: silentVoters },
+  { name: 'a paused cluster moves neither lead nor voters', play: pausedCluster },
+  { name: 'a standby waits for the end of a pause', play: pausedVoters },
+  { name: 'a pause is bound where commands are applied', play: pauseInTheLog },
+  { name: 'a drained leader hands over', play: drainedLeader },
+  { name: 'all are drained and somebody leads', play: allDrained },
+  { name: 'trouble does not drag the lead along', play: wanderingTrouble },
+  { name: 'trouble of all moves nothing', play: commonTrouble },
+  { name: 'a forgotten member stays gone', play: forgottenMember },
+  { name: 'no change of voters on the word of the silent', play: silentVoters },
 ];

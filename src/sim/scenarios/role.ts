@@ -77,7 +77,7 @@ function leaderStays(seed: number): boolean {
 }
 
 export const roleScenarios: readonly Scenario[] = [
-  { name: 'a leecher by change of role is no voter', tell: leecherInPlace },
-  { name: 'a leecher with old papers does not campaign', tell: leecherWithOldCertificate },
-  { name: 'a leader gives itself no role that never leads', tell: leaderStays },
+  { name: 'a leecher by change of role is no voter', play: leecherInPlace },
+  { name: 'a leecher with old papers does not campaign', play: leecherWithOldCertificate },
+  { name: 'a leader gives itself no role that never leads', play: leaderStays },
 ];

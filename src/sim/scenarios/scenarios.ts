@@ -21,7 +21,7 @@ import { acting, cutBothWays, masters, nodeAt, until, withLeader, withStage } fr
 export interface Scenario {
   readonly name: string;
   /** Returns true if the scenario played out as intended. */
-  readonly tell: (seed: number) => boolean;
+  readonly play: (seed: number) => boolean;
 }
 
 export interface ScenarioResult {
@@ -29,7 +29,7 @@ export interface ScenarioResult {
   readonly failure: SimFailure | null;
 }
 
-const timesTold = 4;
+const timesPlayed = 4;
 const seedsMax = 30;
 
 /**
@@ -199,7 +199,7 @@ function hiddenSleep(seed: number): boolean {
 /** A read waits at a node whose snapshot has arrived, but is not installed: its disk is stuck. */
 function readBeforeInstall(seed: number): boolean {
   const limits = { trailingEntriesMax: 2, trailingBytesMax: 1_000_000 };
-  const tell = (world: World, leader: SimNode): boolean => {
+  const play = (world: World, leader: SimNode): boolean => {
     const { network, queue, nodes } = world;
     const late = present(
       nodes.find((node) => node !== leader),
@@ -237,18 +237,18 @@ function readBeforeInstall(seed: number): boolean {
     until(world, 2000, () => answered);
     return world.tally.snapshots > 0;
   };
-  return withLeader(seed, masters(3), tell, { limits });
+  return withLeader(seed, masters(3), play, { limits });
 }
 
 export const scenarios: readonly Scenario[] = [
-  { name: 'restart keeps the promise', tell: (seed) => restartedVoter(seed, 0) },
-  { name: 'a longer lease survives a restart', tell: (seed) => restartedVoter(seed, 100) },
-  { name: 'a late fetch is dropped', tell: lateFetch },
-  { name: 'an old entry is not committed by counting', tell: oldEntry },
-  { name: 'a transfer releases no older promise', tell: quickTransfer },
-  { name: 'a wall clock set right hides no sleep', tell: hiddenSleep },
-  { name: 'a read waits for the installation of a snapshot', tell: readBeforeInstall },
-  { name: 'a deaf higher rank does not stop an election', tell: deafHigherRank },
+  { name: 'restart keeps the promise', play: (seed) => restartedVoter(seed, 0) },
+  { name: 'a longer lease survives a restart', play: (seed) => restartedVoter(seed, 100) },
+  { name: 'a late fetch is dropped', play: lateFetch },
+  { name: 'an old entry is not committed by counting', play: oldEntry },
+  { name: 'a transfer releases no older promise', play: quickTransfer },
+  { name: 'a wall clock set right hides no sleep', play: hiddenSleep },
+  { name: 'a read waits for the installation of a snapshot', play: readBeforeInstall },
+  { name: 'a deaf higher rank does not stop an election', play: deafHigherRank },
   ...ballotScenarios,
   ...operationScenarios,
   ...roleScenarios,
@@ -257,11 +257,12 @@ export const scenarios: readonly Scenario[] = [
   ...lessonScenarios,
 ];
 
-function runScenario({ name, tell }: Scenario): ScenarioResult {
+function runScenario({ name, play }: Scenario): ScenarioResult {
   try {
-    let told = 0;
-    for (let seed = 1; seed <= seedsMax && told < timesTold; seed++) if (tell(seed)) told += 1;
-    if (told === 0) throw new SimFailure('liveness', 'story', `${name}: it never happened`, 0);
+    let played = 0;
+    for (let seed = 1; seed <= seedsMax && played < timesPlayed; seed++)
+      if (play(seed)) played += 1;
+    if (played === 0) throw new SimFailure('liveness', 'story', `${name}: it never happened`, 0);
     return { name, failure: null };
   } catch (thrown) {
     return { name, failure: asSimFailure(thrown, 0) };

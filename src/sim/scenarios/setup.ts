@@ -42,12 +42,12 @@ export function cutBothWays(world: World, a: number, b: number, cut: boolean): v
 export function withStage(
   seed: number,
   cast: readonly Cast[],
-  tell: (world: World) => boolean,
+  play: (world: World) => boolean,
   more: Partial<StageOptions> = {},
 ): boolean {
   const world = createStage({ seed, timing: stageTiming, cast, ...more });
   try {
-    return tell(world);
+    return play(world);
   } finally {
     world.close();
   }
@@ -57,7 +57,7 @@ export function withStage(
 export const withLeader = (
   seed: number,
   cast: readonly Cast[],
-  tell: (world: World, leader: SimNode) => boolean,
+  play: (world: World, leader: SimNode) => boolean,
   more: Partial<StageOptions> = {},
 ): boolean =>
   withStage(
@@ -65,7 +65,7 @@ export const withLeader = (
     cast,
     (world) =>
       until(world, 5000, () => acting(world) !== null) &&
-      tell(world, present(acting(world), 'a leader')),
+      play(world, present(acting(world), 'a leader')),
     more,
   );
 

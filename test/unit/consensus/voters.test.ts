@@ -5,7 +5,7 @@ import {
   type Candidate,
   eligibleOf,
   nextVoters,
-  type VoterQuestion,
+  type VoterInput,
   votersFor,
   votersWithout,
 } from '../../../src/consensus/voters.ts';
@@ -151,7 +151,7 @@ const clusters = fc.record({
 });
 
 /** The voters once the rule wants no change any more; every change on the way is looked at. */
-function settled(question: VoterQuestion): readonly string[] {
+function settled(question: VoterInput): readonly string[] {
   const { members, leader } = question;
   let { voters } = question;
   for (let step = 0; step < 30; step += 1) {

@@ -33,7 +33,7 @@ function leave(writers: readonly string[], there: readonly string[], bySnapshot 
   const nodes = ids.map((id) => {
     const entries = [first];
     const disk = { durable: () => ({ snapshot: null, entries }) };
-    const rest = { leads: () => id === 'a', term: () => 1, standing: () => ({ paused: false }) };
+    const rest = { leads: () => id === 'a', term: () => 1, maintenance: () => ({ paused: false }) };
     return { entries, node: { id, disk, ...rest } as unknown as SimNode };
   });
   let present = nodes;

@@ -30,7 +30,7 @@ function stage() {
       term: () => term,
       core: () => core,
       now: () => null,
-      standing: () => ({ paused: false }),
+      maintenance: () => ({ paused: false }),
       startedMs: () => 0,
       lastLifeMs: () => 0,
     }) as unknown as SimNode;
@@ -101,7 +101,7 @@ test.each([
   checks.excuseHandOver(4000);
   queue.runUntil(atMs);
   Object.assign(heir, { ranMs: () => atMs - slept, state: () => state });
-  const leader = { ...heir, id: 'a', standing: () => ({ paused: true }) } as SimNode;
+  const leader = { ...heir, id: 'a', maintenance: () => ({ paused: true }) } as SimNode;
   checks.onSend(leader, heir.id, { type: 'timeout-now', term: 1 } as Message);
   expect(failed).toEqual(found);
 });

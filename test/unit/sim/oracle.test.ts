@@ -96,9 +96,9 @@ test('leaves the words of some refusals to a real catalog, which may do nothing 
   ask(0, open);
   expect(ask(1, resume)).toBeNull();
   const refusal = encodeResult({ ok: false, index: 2, code: 'not-found', detail: 'no pause' });
-  expect(oracle.hear(refusal)).toBeNull();
-  expect(oracle.hear(refusal)).toBe('nobody asked');
+  expect(oracle.compare(refusal)).toBeNull();
+  expect(oracle.compare(refusal)).toBe('nobody asked');
   expect(ask(1, resume)).toEqual(decodeResult(refusal));
   expect(ask(2, resume)).toBeNull();
-  expect(oracle.hear(encodeResult(ok(4, 4)))).toMatch(/refused/);
+  expect(oracle.compare(encodeResult(ok(4, 4)))).toMatch(/refused/);
 });

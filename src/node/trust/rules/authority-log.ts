@@ -43,25 +43,25 @@ const wrong = (why: string): AgentError => new AgentError('certificate-invalid',
 export function afterStatement(
   { keys, floors }: LoggedAuthority,
   statement: Statement,
-  place: { readonly by: string; readonly clusterId: ClusterId; readonly atIndex: LogIndex },
+  context: { readonly by: string; readonly clusterId: ClusterId; readonly atIndex: LogIndex },
 ): LoggedAuthority {
-  const { by, clusterId, atIndex } = place;
+  const { by, clusterId, atIndex } = context;
   const head = keys.at(-1)?.x;
   if (statement.iss !== clusterId) throw wrong(`the ${statement.kind} is of another cluster`);
   if (statement.kind === 'revocation') {
     if (!keys.some(({ x, endIndex }) => x === by && endIndex === null))
-      throw wrong('the revocation is signed by a key that does not count');
+      throw wrong('the revocation is signed by an unknown or retired CA key');
     const { sub, floor } = statement;
     return { keys, floors: new Map(floors).set(sub, Math.max(floor, floors.get(sub) ?? 0)) };
   }
   // Only the first successor of a key is valid: a second one is signed by a former key.
-  if (by !== head) throw wrong(`the ${statement.kind} is not signed by the newest authority`);
+  if (by !== head) throw wrong(`the ${statement.kind} is not signed by the current CA key`);
   if (statement.kind === 'succession') {
     const { to } = statement;
-    if (keys.some(({ x }) => x === to)) throw wrong('the succession leads back');
+    if (keys.some(({ x }) => x === to)) throw wrong('the succession names an earlier CA key');
     return { keys: [...keys, { x: to, sinceIndex: atIndex, endIndex: null }], floors };
   }
-  if (statement.keys.includes(head)) throw wrong('the newest authority retires itself');
+  if (statement.keys.includes(head)) throw wrong('the current CA key cannot retire itself');
   const ends = ({ x, endIndex }: AuthorityKey): boolean =>
     endIndex === null && statement.keys.includes(x);
   return { keys: keys.map((key) => (ends(key) ? { ...key, endIndex: atIndex } : key)), floors };

@@ -99,7 +99,7 @@ export function createCertificatePolicy(deps: CertificatePolicyDeps): Certificat
     const isMember = deps.isMember(peer);
     const wrong = isMember ? keys.refusal(by) : refusal;
     if (wrong === null) return null;
-    const way = isMember ? '' : '; whoever joins needs a new token and an empty folder';
+    const way = isMember ? '' : '; joining needs a new token and an empty folder';
     return { ...wrong, detail: `the certificate of ${claims.name}: ${wrong.detail}${way}` };
   };
   const wrongWith = (peer: PeerId, found: Shown): Refusal | null =>
@@ -155,11 +155,11 @@ export function createCertificatePolicy(deps: CertificatePolicyDeps): Certificat
     isNewer,
     issued: (peer) => issued.get(peer) ?? null,
     setIssued: (all) => {
-      const sound = all.filter(
+      const valid = all.filter(
         ({ peer, atIndex, found: { claims, by } }) =>
           claims.sub === peer && claims.iss === clusterId && !cameTooLate(by, atIndex),
       );
-      issued = new Map(sound.map(({ peer, found }) => [peer, found]));
+      issued = new Map(valid.map(({ peer, found }) => [peer, found]));
     },
     setFloors: (next) => {
       floors = next;

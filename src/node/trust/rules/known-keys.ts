@@ -92,7 +92,7 @@ export function keyOrder(known: () => KnownKeys, nameOf: (x: string) => string):
     detail: `it is signed by the authority ${nameOf(x)}, which ${why}`,
   });
   const refusal = (x: string): Refusal | null =>
-    keyCounts(known(), x) ? null : refused(x, 'counts no more');
+    keyCounts(known(), x) ? null : refused(x, 'is retired');
   return {
     refusal,
     signer: () => signerOf(known()),
@@ -101,6 +101,6 @@ export function keyOrder(known: () => KnownKeys, nameOf: (x: string) => string):
     logged: () => known().logged,
     entryRefusal: (x) =>
       refusal(x) ??
-      (isFormer(known(), x) ? refused(x, 'has a successor and lets nobody in any more') : null),
+      (isFormer(known(), x) ? refused(x, 'has a successor and admits no new members') : null),
   };
 }

@@ -20,7 +20,7 @@ export function whyNotRole(
   if (role !== 'master' && !others.some((one) => one.role === 'master'))
     return (
       `${name} is the only master: as a ${role} it would take the authority key with it, and ` +
-      'nobody could let anybody in; make another master first'
+      'no node could admit new members; make another master first'
     );
   if (!next.leads && !others.some((one) => one.leads))
     return `${name} is the only member that may lead: as a ${role} it would leave no leader`;

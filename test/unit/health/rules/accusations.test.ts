@@ -7,15 +7,15 @@ const of = (peer: string, beat: number, incarnation = 1) => ({ peer, incarnation
 test('accusers are those whose newest record names the peer at its newest word', () => {
   const accusations = createAccusations();
   const accusers = (peer: string, beat: number) => accusations.of(peer, of(peer, beat)).sort();
-  accusations.say('a', [of('x', 5), of('y', 2)]);
-  accusations.say('b', [of('x', 4), of('x', 7), of('x', 6)]);
+  accusations.replace('a', [of('x', 5), of('y', 2)]);
+  accusations.replace('b', [of('x', 4), of('x', 7), of('x', 6)]);
   expect(accusers('x', 5)).toEqual(['a', 'b']);
   expect(accusers('x', 6)).toEqual(['b']);
   expect(accusers('x', 8)).toEqual([]);
   expect(accusers('y', 2)).toEqual(['a']);
-  accusations.say('a', [of('x', 9)]);
+  accusations.replace('a', [of('x', 9)]);
   expect([accusers('x', 8), accusers('y', 2)]).toEqual([['a'], []]);
-  accusations.say('a', []);
+  accusations.replace('a', []);
   accusations.forget('b');
   accusations.forget('stranger');
   expect(accusers('x', 0)).toEqual([]);
@@ -24,7 +24,7 @@ test('accusers are those whose newest record names the peer at its newest word',
 test('what one accuser says is bounded', () => {
   const accusations = createAccusations();
   const many = Array.from({ length: accusationsMax + 1 }, (_, i) => of(`x${i}`, 1));
-  accusations.say('a', many);
+  accusations.replace('a', many);
   const heard = many.filter((one) => accusations.of(one.peer, one).length > 0);
   expect(heard).toHaveLength(accusationsMax);
 });

@@ -2,14 +2,14 @@
 import { expect, test } from 'vitest';
 import {
   createPublishSchedule,
-  type Judged,
+  type Graded,
   type PublishSchedule,
   recordLastsMs,
 } from '../../../../src/health/rules/publish-schedule.ts';
 
-const healthy: Judged = { score: 90, grade: 'healthy' };
-const degraded: Judged = { score: 80, grade: 'degraded' };
-const less: Judged = { score: 85, grade: 'healthy' };
+const healthy: Graded = { score: 90, grade: 'healthy' };
+const degraded: Graded = { score: 80, grade: 'degraded' };
+const less: Graded = { score: 85, grade: 'healthy' };
 
 /** One that has said `healthy` at 0. */
 function spoken(members: number): PublishSchedule {
@@ -62,16 +62,16 @@ test('a score that is back before it was told is not told', () => {
 });
 
 /** Words of an hour by a node whose grade, or only whose score, is another one again and again. */
-function wordsOf(members: number, other: Judged): number {
+function wordsOf(members: number, other: Graded): number {
   const saying = spoken(members);
-  let words = 0;
+  let tokens = 0;
   for (let atMs = 1000; atMs <= 3_600_000; atMs += 1000) {
     const now = Math.floor(atMs / 30_000) % 2 === 0 ? healthy : other;
     if (saying.due(now, members, atMs) === null) continue;
     saying.said(now, members, atMs);
-    words += 1;
+    tokens += 1;
   }
-  return words;
+  return tokens;
 }
 
 test.each([

@@ -178,7 +178,7 @@ test('once a key has a successor, what it signed counts for members alone', asyn
   await trust.follow([{ kind: 'succession', statement, atIndex: 10 }], []);
   expect(trust.judge('thief')).toMatchObject({ refusal: { code: 'authority-retired' } });
   await expect(trust.learn('thief', forged)).rejects.toThrow(
-    'has a successor and lets nobody in any more; whoever joins needs a new token',
+    'has a successor and admits no new members; joining needs a new token',
   );
   expect(await trust.learn('p', await certify('p'))).toMatchObject({ name: 'p' });
   expect(await trust.learn('q', await certify('q', { by: next }))).toMatchObject({ name: 'q' });
