@@ -1,7 +1,7 @@
 /**
- * The port behind which content lives. One conformance suite holds for every engine. Content never
- * shares the event loop or the connection of consensus: the embedded engine runs in a thread of its
- * own with a libp2p host of its own, whose key and addresses are told to the others by gossip.
+ * The interface of a content engine. Every engine passes the same conformance suite. Content never
+ * shares an event loop or a connection with consensus: the embedded engine runs in its own thread
+ * with its own libp2p host, and the node gossips that host's key and addresses.
  */
 import type { CidText, Ms } from '../base/brand.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
@@ -12,7 +12,7 @@ export interface AddEntry {
   readonly content: AsyncIterable<Uint8Array> | null; // null: an empty directory
 }
 
-/** A part of a file: this many bytes from there on; what is beyond its end is left out. */
+/** A byte range of a file. Bytes beyond the end of the file are omitted. */
 export interface Span {
   readonly offset: number;
   readonly length: number;
@@ -28,7 +28,7 @@ export interface AddedItem {
 
 /** What an add has stored and pinned here. */
 export interface StoredItem extends AddedItem {
-  /** It was not pinned here before. */
+  /** True if the root was not pinned here before. */
   readonly isNew: boolean;
 }
 
@@ -52,17 +52,17 @@ export interface PinStatus {
   readonly lastError: string | null;
 }
 
-/** Pins in a page when nothing else is asked for. */
+/** Default number of pins in a page. */
 export const pinPageMax = 1000;
 
 export interface ContentEngine {
   readonly name: 'embedded' | 'kubo' | 'ipfs-cluster';
   start(): Promise<void>;
   stop(): Promise<void>;
-  /** This node's content host, for the others. */
+  /** This node's content host, as other nodes dial it. */
   provider(): Provider;
   setProviders(providers: readonly Provider[]): void;
-  /** Resolves once connections from here on go by these, also after a restart of the engine. */
+  /** Resolves once new connections use these keys. They survive a restart of the engine. */
   setNetworkKeys(keys: NetworkKeys): Promise<void>;
   /** Imports as UnixFS by streaming and pins the root here once every block is fsynced. */
   add(entries: AsyncIterable<AddEntry>, onProgress: (bytes: number) => void): Promise<StoredItem>;
@@ -77,16 +77,16 @@ export interface ContentEngine {
   ): AsyncIterable<Uint8Array>;
   /** The whole DAG as a CAR stream, for another engine; fetches what is missing, as `cat` does. */
   car(cid: CidText, options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
-  /** The tree below, in order; files are then read by `cat`. */
+  /** Lists the tree below `path` in order. Use `cat` to read the files. */
   ls(
     cid: CidText,
     path: string,
     options: { timeoutMs: Ms },
   ): Promise<{ path: string; type: 'file' | 'directory'; bytes: number }[]>;
   /**
-   * The blocks of these pins as one CAR, also of those that are removed meanwhile; fetches what is
-   * missing, as `cat` does. The CAR names all of them, also one that can't be had whole: its reader
-   * finds out. Not every engine has it.
+   * Streams the blocks of these pins as one CAR, including pins that are removed meanwhile. Fetches
+   * missing blocks as `cat` does. The CAR lists every root, even one whose DAG is incomplete, so
+   * the reader must check. Not every engine supports it.
    */
   exportCar?(cids: readonly CidText[], options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
   /**
@@ -94,15 +94,15 @@ export interface ContentEngine {
    * harmless.
    */
   pin(cid: CidText): void;
-  /** Forgets the pin; blocks go with the next collection. */
+  /** Removes the pin. The next garbage collection deletes its blocks. */
   unpin(cid: CidText): Promise<void>;
-  /** A page in the order of the CIDs, after this one; the last page is a shorter one. */
+  /** Returns the page of pins that follows `after`, in CID order. A short page is the last. */
   pins(after?: CidText | null, limit?: number): Promise<PinStatus[]>;
-  /** Of these, the ones that are here or shall be, in no special order. */
+  /** Returns the status of those CIDs that are pinned or requested here, in no fixed order. */
   pinsOf(cids: readonly CidText[]): Promise<PinStatus[]>;
   /**
-   * Of these, the ones whose root is here although no pin here needs it: with the next collection
-   * they would be gone.
+   * Returns those CIDs whose root block is stored here although no local pin needs it. The next
+   * garbage collection would delete them.
    */
   abandoned(cids: readonly CidText[]): Promise<CidText[]>;
   onPinChange(listener: (status: PinStatus) => void): void;
@@ -116,7 +116,7 @@ export interface ContentEngine {
    * `damaged`.
    */
   verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
-  /** Deletes blocks of no pin, but for those that these would need. */
+  /** Deletes blocks that no pin needs, except those of the `spared` DAGs. */
   collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
   usage(): Promise<{ bytesStored: number; bytesFree: number; blocks: number }>;
 }

@@ -1,7 +1,7 @@
 /**
- * CIDs as text at the border, as objects inside. Blocks are stored and compared by their multihash
- * alone, so that one block under two codecs is kept once; the file name is the multihash in upper
- * case base32, which is what blockstore-fs uses too.
+ * Converts between CID text, used at module boundaries, and CID objects. Blocks are stored and
+ * compared by multihash alone, so a block under two codecs is stored once. The file name is the
+ * multihash in upper-case base32, as in blockstore-fs.
  */
 import { base32, base32upper } from 'multiformats/bases/base32';
 import { CID } from 'multiformats/cid';
@@ -12,7 +12,7 @@ import { AgentError, errorText } from '../base/error.ts';
 /** Name of a stored block: multibase base32upper of its multihash. */
 export type BlockKey = string;
 
-/** Longest text that is taken for a CID. */
+/** Maximum length of a CID's text. */
 export const cidCharsMax = 200;
 type Sha2 = typeof sha256 | typeof sha512;
 const hashers: Readonly<Record<number, Sha2>> = { [sha256.code]: sha256, [sha512.code]: sha512 };
@@ -27,7 +27,7 @@ function refuse(field: string, text: string, why: string): AgentError {
   return new AgentError('bad-request', `${field} ${JSON.stringify(shown)} ${why}`);
 }
 
-/** Parses a CID of any version; what comes back is version 1. */
+/** Parses a CID of any version and returns it as version 1. */
 export function parseCid(text: string, field: string): CID {
   if (typeof text !== 'string') throw refuse(field, String(text), 'is not a CID');
   if (text.length > cidCharsMax) throw refuse(field, text, `is longer than ${cidCharsMax}`);
@@ -45,7 +45,7 @@ export function parseCid(text: string, field: string): CID {
   return cid;
 }
 
-/** Null where nothing of it can be here: an older program let in pins of other codecs. */
+/** Returns null for a CID that cannot be stored here. Older versions accepted other codecs. */
 export function wantedCid(text: string): CID | null {
   try {
     return parseCid(text, 'cid');
@@ -68,7 +68,7 @@ export function hasherOf(code: number): Sha2 | null {
   return hashers[code] ?? null;
 }
 
-/** Hashes `bytes` anew and tells whether they are what `key` promises. */
+/** Hashes `bytes` and returns whether they match `key`. */
 export async function matchesKey(key: BlockKey, bytes: Uint8Array): Promise<boolean> {
   const multihash = base32upper.decode(key);
   const hasher = hasherOf(multihash[0] ?? 0);

@@ -1,7 +1,7 @@
 /**
- * The paths that callers may add or read. A bad one is refused before a byte is stored; the text
- * names the field, the path and the rule. The importer treats a backslash before a slash as an
- * escape, so a name may not end with one.
+ * Validates the paths that callers add or read. A bad path is refused before any of its bytes are
+ * stored, and the error names the field, the path and the rule. A name may not end with a
+ * backslash, because the importer treats a backslash before a slash as an escape.
  */
 import { AgentError } from '../base/error.ts';
 

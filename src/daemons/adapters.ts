@@ -1,6 +1,6 @@
 /**
- * Which adapter runs which kind of daemon. An adapter is made once per agent from what the agent
- * knows (`AdapterDeps`); a kind without one refuses to be configured instead of pretending.
+ * Maps each daemon type to its adapter. An adapter is created once per agent from `AdapterDeps`.
+ * Configuring a type that has no adapter is an error.
  */
 import { AgentError } from '../base/error.ts';
 import type { Role } from '../wire/member.ts';
@@ -12,12 +12,12 @@ import { createClusterServiceAdapter } from './cluster/service.ts';
 import { createKubo } from './kubo/kubo.ts';
 import { createLotus } from './lotus/lotus.ts';
 
-/** What adapters may know of the node; whoever needs more of the agent adds it here. */
+/** The parts of the node that adapters may use. */
 export interface AdapterDeps {
   readonly role: Role;
   /** Host that swarms listen on. */
   readonly swarmHost: string;
-  /** Text of the flock's network key file; null: this node has none yet. */
+  /** Text of the cluster's network key file; null: this node has none yet. */
   readonly networkKey: () => Promise<string | null>;
   readonly federation: Federation;
   readonly foreignPeers: ForeignPeers;

@@ -1,8 +1,8 @@
 /**
- * The face of `daemons`: what an adapter for one kind of daemon has to know (`DaemonAdapter`), and
- * what the rest of the agent sees of a daemon (`Daemon`). The runner owns processes,
- * ports, logs, limits, pid files and the order of everything; an adapter only says how its daemon
- * is prepared, asked and ended, and never starts or signals a process itself.
+ * The interface of the `daemons` module. `DaemonAdapter` describes one type of daemon, and `Daemon`
+ * is what the rest of the agent uses. The runner owns processes, ports, logs, limits, pid files and
+ * sequencing. An adapter only defines how its daemon is prepared, probed and shut down. It never
+ * starts or signals a process itself.
  */
 import type { Ms } from '../base/brand.ts';
 import type { DaemonClient } from './daemon-client.ts';
@@ -19,7 +19,7 @@ export const daemonTypes = [
 ] as const;
 export type DaemonType = (typeof daemonTypes)[number];
 
-/** Where one daemon answers: the base of its API, with whatever it asks callers to show. */
+/** The base URL of a daemon's API and the credentials that it requires. */
 export interface Endpoint {
   /** Without a slash at its end, such as http://127.0.0.1:5001. */
   readonly url: string;
@@ -28,7 +28,7 @@ export interface Endpoint {
   readonly tls: { readonly ca: string | null; readonly serverName: string | null } | null;
 }
 
-/** What an adapter is given to work with; the ports are chosen and free when it gets them. */
+/** The context passed to an adapter. Its ports are already chosen and free. */
 export interface DaemonContext {
   readonly options: DaemonOptions;
   /** The daemon's own folder (repo, config): the one in the options, or one in the data folder. */
@@ -37,13 +37,13 @@ export interface DaemonContext {
   readonly binary: string;
   /** Port name to number: `{rpc: 5001, gateway: 8080, swarm: 4001}`. */
   readonly ports: Readonly<Record<string, number>>;
-  /** Where a daemon that this one needs answers; null: it is off. */
+  /** Returns the endpoint of a daemon that this one depends on; null: it is off. */
   readonly endpointOf: (type: DaemonType) => Endpoint | null;
-  /** Who answers there, as of the last look at it; null: not known now. */
+  /** Returns that daemon's peer id as of its last probe; null: unknown. */
   readonly peerIdOf: (type: DaemonType) => string | null;
   /**
-   * Runs the daemon's binary to its end; throws with the last line of what it said. `msMax` 0: it
-   * may take as long as it needs. @default a minute
+   * Runs the daemon's binary to completion. A failure throws with the last line of its output. An
+   * `msMax` of 0 disables the timeout. @default a minute
    */
   readonly run: (
     args: readonly string[],
@@ -60,25 +60,25 @@ export interface Launch {
 }
 
 /**
- * Code of the problem that a daemon runs with what no longer holds (a key, an address) and reads it
- * only when it starts. The agent starts it again, unless something holds that back.
+ * Problem code for a daemon that runs with an outdated key or address, which it reads only at
+ * startup. The agent restarts it unless restarts are held back.
  */
 export const outdated = 'outdated';
-/** The same for what changed on all machines at once: one after another starts its own again. */
+/** Like `outdated`, for a change on all machines at once. They restart one at a time. */
 export const outdatedEverywhere = 'outdated-everywhere';
 
-/** One look at a daemon through its API. */
+/** The result of one probe of a daemon's API. */
 export interface Finding {
   /** Ready for its work; `false`: it answers, but is still loading. */
   readonly ready: boolean;
   readonly version: string | null;
   /** One line for a person: version, peers, pins by state. */
   readonly detail: string;
-  /** Changes while it gets on; null where there is nothing to show progress of. */
+  /** Changes while the daemon makes progress; null if it reports none. */
   readonly progress: string | null;
-  /** What scores and pages are made of; names are the adapter's, values plain. */
+  /** Statistics for health scores and status pages. The adapter chooses the names. */
   readonly facts: Readonly<Record<string, string | number | boolean | null>>;
-  /** What is wrong although it answers, as codes of the adapter with a sentence each. */
+  /** Problems of a daemon that answers, each with an adapter's code and a message. */
   readonly problems: readonly { readonly code: string; readonly text: string }[];
 }
 
@@ -91,36 +91,37 @@ export interface Exit {
 
 export interface DaemonAdapter {
   readonly type: DaemonType;
-  /** Name for people: `kubo`. */
+  /** Display name, such as `kubo`. */
   readonly title: string;
   /** Names of its binary, best first: `['lotus', 'forest']`. */
   readonly binaries: readonly string[];
-  /** Without them it neither starts nor is blamed for its silence. */
+  /** Dependencies. While one is down, this daemon is not started and its silence is no failure. */
   readonly needs: readonly DaemonType[];
   /** The ports that it listens on with their usual numbers; `api` names the one of its API. */
   readonly ports: Readonly<Record<string, number>>;
   /** Names of the ports that it uses for UDP too. */
   readonly udpPorts?: readonly string[];
   readonly api: string;
-  /** How long one look may take. */
+  /** Timeout of one probe. */
   readonly checkMsMax: Ms;
-  /** Where its kind needs more time than most. */
+  /** Overrides for a daemon type that needs more time than the defaults. */
   readonly patience?: Partial<DaemonTimeouts>;
-  /** Is this the command line of such a daemon, whoever's it is? */
+  /** Whether this is the command line of such a daemon, regardless of who started it. */
   matches(argv: readonly string[]): boolean;
   /**
-   * Makes folder and config ready, keeps a copy of what a person wrote before it changes it, and
-   * removes lock files whose owner is gone. Throws a `CauseError` where it knows the cause.
+   * Prepares the folder and configuration, backs up an operator's configuration before changing it,
+   * and removes stale lock files. Throws a `CauseError` if the cause is known.
    */
   prepare(place: DaemonContext, signal: AbortSignal): Promise<Launch>;
   /** Where a managed daemon answers; reads tokens that the daemon itself writes. */
   endpoint(place: DaemonContext): Endpoint;
   /**
-   * Throws when it can't be had; the runner owns the deadline behind `signal`. An open port is no
-   * answer yet: with a `place` it makes sure that its own daemon answers there; null: external.
+   * Probes the daemon and throws on failure. The runner sets the deadline of `signal`. An open port
+   * is not enough: given a context, the adapter verifies that its own daemon answers there. The
+   * context is null for an external daemon.
    */
   check(client: DaemonClient, signal: AbortSignal, place: DaemonContext | null): Promise<Finding>;
-  /** Its own graceful way to end; null: SIGTERM is the graceful way. */
+  /** Requests a graceful shutdown through the API; null: SIGTERM does that. */
   readonly shutdown: ((client: DaemonClient, signal: AbortSignal) => Promise<void>) | null;
   /** The cause behind an exit; null: nothing known beyond code and signal. */
   classify(exit: Exit): Cause | null;
@@ -128,7 +129,7 @@ export interface DaemonAdapter {
   sockets(place: Pick<DaemonContext, 'folder' | 'options'>): readonly string[];
 }
 
-/** What is seen of one daemon from outside, always from memory (`/status.daemons`). */
+/** The reported state of one daemon (`/status.daemons`), always served from memory. */
 export interface DaemonView {
   readonly type: DaemonType;
   readonly title: string;
@@ -153,30 +154,30 @@ export interface DaemonView {
   readonly lastFailure: { cause: Cause; detail: string; at: string } | null;
   readonly lastHealAt: string | null;
   readonly alertSince: string | null;
-  /** The last look that got an answer, and when. */
+  /** The result and time of the last successful probe. */
   readonly finding: Finding | null;
   readonly findingAt: string | null;
-  /** When it was last looked at, with or without an answer. */
+  /** Time of the last probe, successful or not. */
   readonly lastCheckAt: string | null;
-  /** Why the last look got no answer; null after one that did. */
+  /** Why the last probe failed; null if it succeeded. */
   readonly checkError: string | null;
   /** Limits that this machine cannot enforce, one sentence each. */
   readonly unenforced: readonly string[];
-  /** What to know about its ports: who holds the usual one, which one was taken instead. */
+  /** Notes on its ports: which process holds the default port, and which port replaced it. */
   readonly notes: readonly string[];
 }
 
-/** What a daemon waits for that has not failed itself, such as `waits for kubo`; else null. */
+/** Returns a text such as `waits for kubo` if a dependency is down, otherwise null. */
 export const waitingOf = ({ held }: Pick<DaemonView, 'held'>): string | null =>
   held?.startsWith('waits for ') ? held : null;
 
-/** What is on this machine right now, looked up when asked. */
+/** The result of a scan of this machine's processes. */
 export interface ProcessProbe {
-  /** Processes with such a command line, whoever's they are. */
+  /** All processes with a matching command line, regardless of who started them. */
   readonly pids: readonly number[];
-  /** This node's own daemon is there. */
+  /** Whether this node's own daemon is running. */
   readonly running: boolean;
-  /** An API socket lies there, stale or not. */
+  /** Whether an API socket exists, stale or not. */
   readonly socketExists: boolean;
 }
 
@@ -185,21 +186,21 @@ export interface Daemon {
   /** Adopts what an earlier agent left, or starts what is wanted; does not wait for readiness. */
   start(): Promise<void>;
   /**
-   * Ends exactly the process that is ours; what a person wants is kept for the next start.
-   * `leave`: only looks away, and the next agent takes the process over.
+   * Stops only the process that this agent owns, and keeps the desired state for the next start.
+   * With `leave`, it only stops supervising, and the next agent adopts the process.
    */
   stop(options: { readonly leave: boolean }): Promise<void>;
   view(): DaemonView;
-  /** Looks once more, within `timeoutMs`, and answers with the view after it. */
+  /** Probes the daemon within `timeoutMs` and returns the updated view. */
   check(timeoutMs: Ms): Promise<DaemonView>;
   look(): Promise<ProcessProbe>;
   /**
-   * A person's wish; resolves once it has come about, has failed, or `timeoutMs` is over. Throws
+   * Applies an operator's request. Resolves when it has succeeded, failed or timed out. Throws
    * `daemon-external`, `daemon-off` or `cooling-down`.
    */
   ask(what: Ask, options: { readonly force: boolean; readonly timeoutMs: Ms }): Promise<DaemonView>;
   setAutoHeal(on: boolean): Promise<DaemonView>;
-  /** Paused or draining: nothing is healed. `null`: over. */
+  /** Suspends healing while the node is paused or draining. `null` resumes it. */
   suspend(reason: string | null): void;
   /** Its output; `null` where there is none to read. */
   readonly output: OutputLog | null;

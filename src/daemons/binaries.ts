@@ -1,7 +1,7 @@
 /**
- * Where the programs of the daemons are: the one that is named in the configuration, else in the
- * folder that scripts/install-daemons fills (BELLWETHER_DAEMONS_DIR names one that holds binaries,
- * BELLWETHER_DAEMONS another cache), else on PATH.
+ * Locates daemon binaries. The configured path comes first, then the folder that
+ * scripts/install-daemons fills, then PATH. BELLWETHER_DAEMONS_DIR replaces that folder, and
+ * BELLWETHER_DAEMONS selects another install cache.
  */
 import { accessSync, constants, statSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -35,7 +35,7 @@ export function findOnPath(name: string, env: Env): string | null {
   return folders.map((folder) => join(folder, name)).find(isProgram) ?? null;
 }
 
-/** Full path of the first that is there; throws `binary-missing` and tells where it was sought. */
+/** Returns the full path of the first binary found. Throws `binary-missing` otherwise. */
 export function findBinary(names: readonly string[], named: string | undefined, env: Env): string {
   if (named !== undefined) {
     if (isProgram(named)) return named;

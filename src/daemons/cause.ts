@@ -1,6 +1,6 @@
 /**
- * Why something about a daemon failed. An adapter names the cause where it knows it; for the rest
- * the texts that every program takes from the system decide.
+ * Classifies daemon failures. An adapter supplies the cause if it knows it. Otherwise the cause is
+ * derived from the operating system's standard error texts.
  */
 import { AgentError, errorText } from '../base/error.ts';
 import type { Exit } from './api.ts';
@@ -47,7 +47,7 @@ export function failureOf(thrown: unknown): { cause: Cause; detail: string } {
   return { cause: causeInText(detail) ?? 'failed', detail };
 }
 
-/** Is it the line by which a program in Go says why it crashes? */
+/** Whether this is the line in which a Go program reports why it crashed. */
 export const isCrash = (line: string): boolean => /^(fatal error|panic): /.test(line);
 
 const stackFrame = /^\s+\S+\.(go|s):\d+/;
@@ -55,8 +55,8 @@ const logLine = /^\d{4}[-/]\d\d[-/]\d\d[T ]/;
 const wordsMax = 3;
 
 /**
- * What a program said last that tells a person something: no stack frames of Go, and of an error
- * with its causes, printed one below the other, all of them, the outermost first.
+ * Returns the last useful output of a program. It skips Go stack frames, and joins an error that is
+ * printed with its causes on several lines, outermost first.
  */
 export function lastOutput(lines: readonly string[]): string | null {
   const told = lines.filter((line, i) => {

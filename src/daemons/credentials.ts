@@ -1,6 +1,6 @@
 /**
- * Credentials inside URLs, such as the token in the URL that a follower reads its configuration
- * from: daemons print them and write them down, and nobody else needs to see them.
+ * Masks credentials in URLs, such as the token in a follower's configuration URL. Daemons print and
+ * store these URLs, and readers of their output must not see the secret.
  */
 const inUrl = /:\/\/[^\s/@:"']*:[^\s/@"']*@/g;
 

@@ -1,8 +1,8 @@
 /**
- * Asks a daemon's HTTP API. Everything that comes back passes a schema and a size limit; a stream
- * of lines that ends before its end, or whose trailer carries an error, is an error and never a
- * shorter list. Every call has the caller's deadline; a daemon that hangs costs nobody but its
- * own check. Redirects are not followed: an answer comes from who was asked.
+ * An HTTP client for daemon APIs. Every response is checked against a schema and a size limit. A
+ * truncated NDJSON stream, or one with an error trailer, is an error and never a shorter list.
+ * Every call uses the caller's deadline, so a hung daemon delays only its own probe. Redirects are
+ * not followed.
  */
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
@@ -56,7 +56,7 @@ function codeOf(thrown: unknown): string {
   return code === '' && thrown instanceof Error && thrown.cause ? codeOf(thrown.cause) : code;
 }
 
-/** What broke a call, in the words of whom it concerns. */
+/** Converts a failed call into an `AgentError` that names the request. */
 function brokenOf(where: string, thrown: unknown, signal: AbortSignal): AgentError {
   if (thrown instanceof AgentError) return thrown;
   if (signal.aborted)
@@ -68,7 +68,7 @@ function brokenOf(where: string, thrown: unknown, signal: AbortSignal): AgentErr
   });
 }
 
-/** One JSON document of a daemon; throws `unavailable` that tells what is wrong with it. */
+/** Parses one JSON document of a daemon. Throws `unavailable` with the reason. */
 export function readAnswer<T>(schema: z.ZodType<T>, text: string, where: string): T {
   let value: unknown;
   try {
@@ -98,7 +98,7 @@ async function textOf(opened: Opened, bytesMax: number, where: string): Promise<
   return Buffer.concat(chunks).toString('utf8');
 }
 
-/** A body that ends with the connection has no end that could be told from a broken one. */
+/** Rejects a body that ends only with the connection, because truncation would go unnoticed. */
 function mustHaveEnd({ headers }: Opened, where: string): void {
   const chunked = String(headers['transfer-encoding'] ?? '').includes('chunked');
   if (!chunked && headers['content-length'] === undefined)

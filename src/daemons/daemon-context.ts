@@ -1,4 +1,4 @@
-/** Where a managed daemon lives and what its adapter may run: made anew for every start. */
+/** Builds the context that an adapter gets for each start of a managed daemon. */
 import { join } from 'node:path';
 import type { Ms } from '../base/brand.ts';
 import { run } from '../system/run.ts';

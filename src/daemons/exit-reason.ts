@@ -1,6 +1,4 @@
-/**
- * Why a daemon has ended, as far as its exit, its own last words and the kernel tell.
- */
+/** Determines why a daemon exited from its exit status, its last output and the kernel. */
 
 import type { DaemonAdapter } from './api.ts';
 import { causeOfExit, isCrash, lastOutput } from './cause.ts';
@@ -12,7 +10,7 @@ import type { Cause } from './supervise/api.ts';
 const tailLines = 40;
 const linesMax = 10_000;
 const detailMax = 400;
-/** Of a line; some programs print whole documents in one, and it is searched for many texts. */
+/** Limit per line. Some programs print whole documents on one, and many patterns scan it. */
 const charactersMax = 1000;
 
 export interface Course {
@@ -20,7 +18,7 @@ export interface Course {
   readonly output: OutputLog;
   /** Where its own output begins. */
   readonly outputFrom: string;
-  /** What the kernel had ended for want of memory when it began. */
+  /** The kernel's count of OOM kills when the daemon started. */
   readonly oomBefore: number | null;
 }
 
@@ -33,7 +31,7 @@ export async function exitReason(
 ): Promise<{ readonly cause: Cause; readonly detail: string }> {
   const printed = await output.after(outputFrom, linesMax);
   const lines = printed.lines.map((line) => line.slice(0, charactersMax));
-  // A program in Go that crashes says why before it prints its stacks, which may be long.
+  // A crashing Go program prints the reason before its stack traces, which may be long.
   const crash = lines.findLast(isCrash);
   const tail = [...(crash === undefined ? [] : [crash]), ...lines.slice(-tailLines)];
   const exit = { ...end, logTail: tail.join('\n') };

@@ -1,6 +1,6 @@
 /**
- * A daemon that somebody else runs: it is only watched. Its endpoint comes from the configuration;
- * what callers have to show is read from its file at every look, so that it can be changed there.
+ * Monitors a daemon that the agent does not run. Its endpoint comes from the configuration. Its
+ * credentials are read from their file at every probe, so they can change at run time.
  */
 import { readFileSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
@@ -35,7 +35,7 @@ function readSecret(file: string): string {
   }
 }
 
-/** Where it answers and what it asks for; throws when one of the files can't be read. */
+/** Builds the endpoint with its credentials. Throws if one of the files cannot be read. */
 export function externalEndpoint(options: DaemonOptions): Endpoint {
   const { url = '', auth, tls } = options;
   const secret = auth === undefined ? null : readSecret(auth.file);
@@ -64,7 +64,7 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
     deps.onFailure,
   );
   const nowMs = (): Ms => clock.now().monoMs;
-  /** Not looked at yet: neither running nor gone. */
+  /** Before the first probe it counts as neither running nor stopped. */
   let state: DaemonState = 'starting';
   let answeredMs = nowMs();
   let broken: string | null = null;

@@ -1,2 +1,2 @@
-/** The HTTP client that the daemons' APIs are asked with, loaded only where there is a daemon. */
+/** The HTTP client library for daemon APIs, loaded only on nodes that have a daemon. */
 export { Agent as HttpAgent, request } from 'undici';

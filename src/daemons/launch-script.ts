@@ -1,15 +1,16 @@
 /**
- * The shell script between the agent and a daemon. It says who it is before the daemon takes its
- * place (same pid, so no daemon is ever started without a note), sets the limits, and starts the
- * loop that keeps the daemon's output within its size. The loop outlives the agent and ends with
- * the daemon, when `dd` has read nothing. A full or broken disk, or a log that somebody took away,
- * costs output, never the daemon's next line: so what opens the log is `true`, as a shell ends when
- * that fails for its `:`.
+ * The shell script that launches a daemon. It records its process identity before it execs the
+ * daemon under the same pid, so no daemon runs without a record. It also sets the limits and starts
+ * the loop that writes and rotates the daemon's output.
+ *
+ * The loop outlives the agent and ends with the daemon, when `dd` reads nothing. A full or broken
+ * disk, or a deleted log, loses output but never blocks the daemon. The log is opened with `true`
+ * instead of `:`, because a failed redirection of `:` exits the shell.
  */
 import { fileBytesSoft, filesKept, turnBlockBytes, turnBlocks } from './output-log.ts';
 
 export const statFile = 'process.stat';
-/** What the daemon and all that it starts write into, unless they turn away from it. */
+/** The FIFO that the daemon and its children write to, unless they redirect their output. */
 export const outputPipe = 'output.fifo';
 
 /** Arguments: folder, limits (KiB of memory or 0, files or 0, processors or -), the command. */

@@ -1,8 +1,10 @@
 /**
- * What a daemon may use, as this machine can enforce it. Memory: the kernel refuses more data than
- * the limit, and a program in Go collects earlier, near nine tenths of it. Files: the kernel's
- * limit, and kubo's own idea of it. Processors: the kernel keeps it on so many of them (Linux with
- * `taskset`), and programs in Go are told; a part of a processor is no limit that can be set.
+ * Translates a daemon's resource limits into what this machine can enforce.
+ *
+ * - Memory: the kernel limits the data segment, and GOMEMLIMIT is 90 % of that limit.
+ * - Files: the kernel limits open files, and kubo gets the number in IPFS_FD_MAX.
+ * - Processors: `taskset` sets the affinity on Linux, and Go programs get GOMAXPROCS. A fraction of
+ *   a processor cannot be enforced.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { systemCode } from '../base/error.ts';
@@ -16,7 +18,7 @@ export interface Limits {
   readonly files: number | null;
   /** Numbers of the processors that it is kept on; null: all. */
   readonly processors: readonly number[] | null;
-  /** One sentence for each limit that is asked for and not surely kept. */
+  /** One message for each configured limit that may not be enforced. */
   readonly unenforced: readonly string[];
 }
 
@@ -43,7 +45,7 @@ export function machineOf(env: NodeJS.ProcessEnv): Machine {
   try {
     status = readFileSync('/proc/self/status', 'utf8');
   } catch (thrown) {
-    // No Linux: nothing is pinned there.
+    // Not Linux, so no affinity is set.
     if (systemCode(thrown) !== 'ENOENT') throw thrown;
   }
   const list = /^Cpus_allowed_list:\s*(\S+)$/m.exec(status)?.[1] ?? '';
@@ -91,17 +93,17 @@ export function limitsOf(
   };
 }
 
-/** Files that a process may still open count as none from here on. */
+/** A process this close to its file limit counts as having reached it. */
 const filesLeft = 2;
 
-/** The limit that a silent process has run into, as far as the kernel tells; null: none known. */
+/** Returns the limit that a process has reached according to /proc, or null. */
 export function limitHitBy(pid: number, files: number | null) {
   if (files === null) return null;
   let open: number;
   try {
     open = readdirSync(`/proc/${pid}/fd`).length;
   } catch (thrown) {
-    // Gone meanwhile, no Linux, or not ours to look at.
+    // The process exited, this is not Linux, or access is denied.
     if (thrown instanceof Error && 'code' in thrown) return null;
     throw thrown;
   }

@@ -1,7 +1,7 @@
 /**
- * The daemons of this node as a whole: which there are, in which order they start and stop, who may
- * have which port, and what of them is told as events. Each looks after itself; one that hangs or
- * fails holds up neither the others nor the agent.
+ * Creates this node's daemons, starts and stops them in dependency order, keeps their ports apart
+ * and forwards their events. Each daemon is supervised independently, so one that hangs or fails
+ * blocks neither the others nor the agent.
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -31,12 +31,12 @@ export interface DaemonsDeps {
 export interface Daemons {
   /** Every kind, in the order in which they start. */
   views(): DaemonView[];
-  /** Throws `not-found` for a kind that there is none of. */
+  /** Throws `not-found` for an unknown daemon type. */
   one(type: string): Daemon;
   start(): Promise<void>;
-  /** Ends exactly ours, the dependent ones first; `leave`: the next agent takes them over. */
+  /** Stops the managed daemons, dependents first. With `leave`, the next agent adopts them. */
   stop(options: { readonly leave: boolean }): Promise<void>;
-  /** Paused or draining: the reason; null: over. */
+  /** Suspends healing while the node is paused or draining. `null` resumes it. */
   suspend(reason: string | null): void;
 }
 
@@ -48,7 +48,7 @@ export function policyOf(
     coolDownMs,
     successMs: Math.min(30_000, coolDownMs),
     readyMsMax: readyMs,
-    // It is only heard when it is asked.
+    // A daemon answers only when probed, so allow at least three probe intervals.
     silentMsMax: Math.max(unresponsiveMs, silentMs, 3 * checkMs),
     backoffMsMin: 500,
     backoffMsMax: Math.min(30_000, coolDownMs),
@@ -99,7 +99,7 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
     return managed;
   }
 
-  /** The first of them that does not answer now; one that is off is nobody's to wait for. */
+  /** Returns the title of the first dependency that is down. Those that are off are ignored. */
   function missingOf(types: readonly DaemonType[]): string | null {
     const views = types.map((type) => one(type).view());
     const isThere = ({ mode, state, checkError }: DaemonView): boolean =>
@@ -136,7 +136,7 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
     },
     stop: async (options) => {
       if (starting === null) return;
-      // Only then is known what an earlier agent has left running, which is to end as well.
+      // Wait for adoption, so that processes left by an earlier agent are stopped too.
       if (!options.leave) await starting;
       const stops = new Map<DaemonType, Promise<void>>();
       for (const daemon of [...daemons].reverse()) {

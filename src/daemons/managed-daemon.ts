@@ -1,6 +1,7 @@
 /**
- * A daemon that is ours: carries out what the state machine of `supervise` decides, one action at a
- * time, tells it of exits, looks and time, and owns the process, its ports and its notes on disk.
+ * Runs a daemon that the agent owns. It executes the actions of the state machine in `supervise/`
+ * in order, and feeds it exits, probe results and ticks. It owns the process, its ports and its
+ * records on disk.
  */
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
@@ -38,20 +39,19 @@ import { socketExists, viewOf } from './view.ts';
 import { createWatchers } from './watchers.ts';
 
 const tickMs = 200;
-/** Who starts is looked at more often, so that ready is told when it is. */
+/** A starting daemon is probed more often, so that readiness is reported promptly. */
 const startingCheckMs = 250;
 const shutdownAskMs = 1500;
-/** An agent that stops waits for so long; who needs more ends behind its back. */
+/** A stopping agent waits this long. A slower daemon finishes exiting on its own. */
 const stopMsMax = 10_500;
 const tailLines = 40;
 const lookAgainMs = 1000;
 
-/** What an event needs besides its kind; both name the daemon. */
 
 export interface ManagedDeps {
   readonly adapter: DaemonAdapter;
   readonly options: DaemonOptions;
-  /** Notes, output and, unless the options name another one, the daemon's own folder. */
+  /** Holds process records, output and, by default, the daemon's own folder. */
   readonly runFolder: string;
   readonly policy: SupervisePolicy;
   readonly checkMs: Ms;
@@ -93,7 +93,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   let oomBefore: number | null = null;
   let outputFrom = '0:0';
   let unenforced: readonly string[] = [];
-  /** What the process has run into, as of the last look. */
+  /** The resource limit that the process had reached at the last probe. */
   let limit: ReturnType<typeof limitHitBy> = null;
   let notes: readonly string[] = [];
   let timer: NodeJS.Timeout | null = null;
@@ -148,13 +148,13 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   }
 
   async function onEnd(taken: DaemonProcess, end: ProcessEnd): Promise<void> {
-    // What it started and left behind holds its ports and its folder.
+    // Surviving child processes would keep its ports and its folder locked.
     await taken
       .end(stopMs)
       .catch((thrown: unknown) => deps.onFailure(`${title} left processes behind`, thrown));
     const why = await exitReason({ adapter, output, outputFrom, oomBefore }, end).catch(
       (thrown: unknown) => {
-        // Whatever can't be read now, it has gone, and that must be known.
+        // The supervisor must learn of the exit even if the output is unreadable.
         deps.onFailure(`${title}: its last words can't be read`, thrown);
         return { cause: 'exited' as const, detail: howOf(end) };
       },
@@ -165,22 +165,22 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     post({ type: 'exited', pid: taken.pid, ...why });
   }
 
-  /** Its own graceful way first, where it has one and can still hear us. */
+  /** Stops the process, first through its API if it supports that and still responds. */
   async function end(reason: string): Promise<void> {
     const ending = process;
     if (ending === null) return;
     const silent = reason === 'unresponsive';
-    // Another program may have taken the port: only who was heard there as our own is asked.
+    // Another program may own the port, so use the API only if the last probe verified it.
     const { finding, error } = looks.state();
     const at = finding !== null && error === null ? endpoint() : null;
     if (adapter.shutdown !== null && !silent && at !== null) {
       const asked = adapter.shutdown(looks.client(at), AbortSignal.timeout(shutdownAskMs));
       await asked.catch((thrown: unknown) => {
-        // It is told by signal next; that it did not listen is worth a line and no more.
+        // A signal follows, so a failed shutdown request only produces an event.
         deps.tell('daemon-deaf', { daemon: type, detail: failureOf(thrown).detail });
       });
     }
-    // Who does not answer seldom ends gracefully either.
+    // An unresponsive daemon rarely exits gracefully, so it gets less time.
     await ending.end(silent ? stopMs / 4 : stopMs);
   }
 
@@ -224,7 +224,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     timer = setInterval(onTick, tickMs);
   }
 
-  /** Who can't look now (no file left to open) looks again: an earlier agent's may well run. */
+  /** Retries a failed adoption (no free file descriptors), as an earlier daemon may be running. */
   async function begin(): Promise<void> {
     await takeOver().catch((thrown: unknown) => {
       deps.onFailure(`${title}: what an earlier agent left can't be looked up`, thrown);
@@ -257,7 +257,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     stop: async ({ leave }) => {
       ending = true;
       if (!leave) post({ type: 'shutdown' });
-      // Whoever still waits for others before its start waits no longer, and so holds up nobody.
+      // Abort a start that still waits for other nodes, so that it does not delay the stop.
       aborter.abort();
       if (!leave) await watchers.until(({ state }) => state === 'stopped', stopMsMax);
       if (timer !== null) clearInterval(timer);

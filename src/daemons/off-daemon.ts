@@ -1,4 +1,4 @@
-/** A daemon that this node has nothing to do with: shown as off, and nothing more. */
+/** A daemon type that is disabled on this node. It reports `off` and refuses all requests. */
 import { AgentError } from '../base/error.ts';
 import type { Daemon, DaemonAdapter, DaemonType, DaemonView } from './api.ts';
 import { findProcesses } from './proc.ts';
@@ -39,7 +39,7 @@ export const offView = (type: DaemonType): DaemonView => ({
   notes: [],
 });
 
-/** Without an adapter nobody knows what such a process looks like, and none is counted. */
+/** Without an adapter no command line can be matched, so no process is counted. */
 export function createOffDaemon(type: DaemonType, adapter: DaemonAdapter | null): Daemon {
   const refuse = (): never => {
     throw new AgentError(

@@ -1,7 +1,7 @@
 /**
- * What an operator sets about daemons: the `daemons:` section of the configuration, one entry per
- * kind. Rules across fields are in `daemonIssues`; defaults that depend on the node's role
- * belong to the adapters.
+ * The schema of the configuration's `daemons:` section, with one entry per daemon type.
+ * `daemonIssues` checks the rules that span fields. The adapters own the defaults that depend on
+ * the node's role.
  */
 import { z } from 'zod';
 import { followIssues, followSchema } from './cluster/foreign.ts';
@@ -16,14 +16,14 @@ const authSchema = z.strictObject({
 });
 
 const tlsSchema = z.strictObject({
-  /** Certificate of the authority that signed the daemon's certificate; default: the system's. */
+  /** Certificate of the CA that signed the daemon's certificate. @default the system's CAs */
   caFile: z.string().min(1).optional(),
   /** The name its certificate is made out to, where the URL has another one. */
   serverName: z.string().min(1).optional(),
 });
 
 const limitsSchema = z.strictObject({
-  /** Its memory; a daemon in Go collects earlier near it, and no daemon gets more. */
+  /** Hard memory limit. A Go daemon also collects garbage earlier near it. */
   memoryBytes: bytes.optional(),
   /** Processors at a time. */
   cpus: z.number().min(0.1).max(1024).optional(),
@@ -33,32 +33,32 @@ const limitsSchema = z.strictObject({
 
 const daemonSchema = z.strictObject({
   /**
-   * managed: we start it and own it; external: we only watch; off. by-role, for the two of
-   * ipfs-cluster: managed where the node's role runs it, else off. @default off
+   * managed: the agent runs it. external: the agent only monitors it. by-role (ipfs-cluster daemons
+   * only): managed if the node's role runs it, otherwise off. @default off
    */
   mode: z.enum(['managed', 'external', 'off', 'by-role']).optional(),
   /** Path of its binary. @default looked for in the install folder, then on PATH */
   binary: z.string().min(1).optional(),
   /** Its folder. @default <data>/daemons/<type>/home */
   folder: z.string().min(1).optional(),
-  /** The ports it shall have, by name; one that is taken is replaced by the next free one. */
+  /** Preferred ports by name. A port in use is replaced by the next free one. */
   ports: z.record(z.string().max(32), port).optional(),
   /** external: the base of its API. */
   url: z.url({ protocol: /^https?$/ }).optional(),
   auth: authSchema.optional(),
   tls: tlsSchema.optional(),
   limits: limitsSchema.optional(),
-  /** kubo: how much its repo may hold. @default its disk; a person's repo keeps its own limit */
+  /** kubo: repo size limit. @default the disk's size; an operator's repo keeps its own limit */
   storageMax: bytes.optional(),
-  /** kubo: `local` finds and serves nobody beyond this machine. @default public */
+  /** kubo: `local` confines it to this machine. @default public */
   network: z.enum(['public', 'local']).optional(),
-  /** kubo: talks only to kubos that have the flock's network key. @default false */
+  /** kubo: connects only to peers that have the cluster's network key. @default false */
   privateNetwork: z.boolean().optional(),
   /** Whether it is restarted when it fails. @default true; `daemon heal` changes it */
   autoHeal: z.boolean().optional(),
-  /** ipfs_cluster_follow: somebody else's cluster. @default the one that the agents run */
+  /** ipfs_cluster_follow: a foreign cluster to follow. @default the agents' own federation */
   follow: followSchema.optional(),
-  /** Settings of the daemon itself, by its own names, which go over ours. */
+  /** The daemon's own settings, under its own names. They override the agent's. */
   settings: z.record(z.string().max(200), z.json()).optional(),
 });
 export type DaemonOptions = z.infer<typeof daemonSchema>;
@@ -67,14 +67,14 @@ export type DaemonMode = NonNullable<DaemonOptions['mode']>;
 const ms = z.int().min(1).max(86_400_000);
 
 export const daemonsSchema = z.strictObject({
-  /** Time between one act of healing and the next. @default 300000 */
+  /** Minimum time between two automatic restarts. @default 300000 */
   coolDownMs: ms.optional(),
   /**
-   * Without an answer for so long a running daemon is unresponsive; never less than its kind needs,
-   * which is 15 s for ipfs-cluster and 5 min for a Filecoin node. @default 10000
+   * A running daemon is unresponsive after this long without an answer. The minimum is 15 s for
+   * ipfs-cluster and 5 min for a Filecoin node. @default 10000
    */
   unresponsiveMs: ms.optional(),
-  /** How often each daemon is looked at. @default 1000 */
+  /** Interval between probes of each daemon. @default 1000 */
   checkMs: ms.optional(),
   ipfs: daemonSchema.optional(),
   ipfs_cluster_service: daemonSchema.optional(),
@@ -83,7 +83,7 @@ export const daemonsSchema = z.strictObject({
 });
 export type DaemonsOptions = z.infer<typeof daemonsSchema>;
 
-/** What contradicts itself in one daemon's settings, one sentence each. */
+/** Returns one message for each inconsistency in a daemon's settings. */
 export function daemonIssues(type: string, options: DaemonOptions): string[] {
   const at = `daemons.${type}`;
   const issues: string[] = [];

@@ -1,18 +1,17 @@
 /**
- * What a daemon prints, kept in at most four files. Nobody in the agent holds the pipe: a small
- * shell loop beside the daemon does (`launch-script.ts`), so output survives the agent, the daemon
- * never stalls on it, and the disk it takes has a limit while nobody watches, too. Here it is only
- * read, without the credentials that a daemon prints. A cursor names file and offset, and survives
- * that the files move on.
+ * Reads a daemon's output, which is kept in at most four files, and masks credentials in it. A
+ * shell loop beside the daemon (launch-script.ts) holds the pipe and writes the files. Output
+ * therefore survives the agent, never blocks the daemon, and stays bounded while no agent runs. A
+ * cursor holds an inode and an offset, so it survives rotation.
  */
 import { open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemCode } from '../base/error.ts';
 import { hideCredentials } from './credentials.ts';
 
-/** A file is followed by the next one from this size on. */
+/** A file is rotated once it reaches this size. */
 export const fileBytesSoft = 1024 * 1024;
-/** One turn of the loop adds at most this to a file. */
+/** One iteration of the shell loop appends at most this many blocks. */
 export const turnBlocks = 256;
 export const turnBlockBytes = 4096;
 export const filesKept = 4;
@@ -24,7 +23,7 @@ const name = 'output.log';
 
 export interface OutputPart {
   readonly lines: readonly string[];
-  /** Where the next look goes on. */
+  /** Where the next read continues. */
   readonly cursor: string;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Whether a port is listened on, from one read of the kernel's table, and by whom as far as
- * that is known without looking through every process: our own daemon.
+ * Reports which ports are in use from the kernel's socket tables. It names the owning process only
+ * if that is our own daemon, which avoids scanning every process.
  */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';

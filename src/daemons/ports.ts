@@ -1,8 +1,8 @@
 /**
- * Which ports a daemon gets: the ones it had, the ones it shall have, or, where somebody holds one,
- * the next free ones. Whoever holds a port is named and left alone. Ports that another daemon of
- * this agent has are not given away while that one is down, nor those that are kept for others. A
- * port that is used for UDP too (QUIC) has to be free in both.
+ * Chooses a daemon's ports: those of its last start, else the configured ones, else the next free
+ * ones. A process that holds a port is reported and left alone. Reserved ports are skipped, as are
+ * those of this agent's other daemons, even while they are down. A port that also carries UDP
+ * (QUIC) must be free in both protocols.
  */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -13,23 +13,23 @@ import { CauseError } from './cause.ts';
 import { holderOf, type ProcessInfo, type Protocol } from './proc.ts';
 
 const triesMax = 200;
-/** Never taken unasked: the follower's proxy has this one where there is such a proxy. */
+/** Used only if configured explicitly. A follower's proxy, if there is one, listens here. */
 const reserved: ReadonlySet<number> = new Set([9098]);
 
 export interface ChosenPorts {
   readonly ports: Readonly<Record<string, number>>;
-  /** One sentence for each port that is not the one it shall have. */
+  /** Messages about ports that differ from the configured ones. */
   readonly notes: readonly string[];
 }
 
-/** Is the failure that somebody has it, or that this user may not? */
+/** Whether the bind failed because the port is in use or forbidden to this user. */
 const isTaken = (thrown: unknown): boolean => ['EADDRINUSE', 'EACCES'].includes(systemCode(thrown));
 
 /** On a machine without IPv6 nobody listens there. */
 const lacksFamily = (thrown: unknown): boolean =>
   ['EAFNOSUPPORT', 'EADDRNOTAVAIL'].includes(systemCode(thrown));
 
-/** Nobody listens on it, on any address of this machine; one may have it in IPv6 alone. */
+/** Whether the port is free on all addresses. A listener may hold it in IPv6 alone. */
 async function isFreeTcp(port: number): Promise<boolean> {
   for (const host of ['0.0.0.0', '::']) {
     const server = createServer();
@@ -64,7 +64,7 @@ export interface PortRequests {
   readonly wanted: Readonly<Record<string, number>>;
   /** Names of the ports that it uses for UDP as well. */
   readonly udp?: readonly string[];
-  /** The ports of its last start, if the wishes were the same then. */
+  /** The ports of its last start, if the same ports were requested then. */
   readonly last: Readonly<Record<string, number>> | null;
   /** Belongs to another daemon of this agent. */
   readonly claimed: (port: number) => boolean;
@@ -72,7 +72,7 @@ export interface PortRequests {
   readonly isOrphan: (holder: ProcessInfo) => boolean;
 }
 
-/** In which protocol somebody has the port; null: nobody has. */
+/** Returns the protocol in which the port is in use, or null if it is free. */
 async function takenIn(port: number, udp: boolean): Promise<Protocol | null> {
   if (!(await isFreeTcp(port))) return 'tcp';
   return udp && !(await isFreeUdp(port)) ? 'udp' : null;
@@ -108,7 +108,7 @@ export async function choosePorts(wishes: PortRequests): Promise<ChosenPorts> {
       continue;
     }
     let port = wanted;
-    // Whoever asks for a reserved port by its number gets it.
+    // A reserved port is allowed if it was requested explicitly.
     const kept = (): boolean => port !== wanted && reserved.has(port);
     for (let tries = 0; kept() || !(await usable(name, port)); tries++) {
       if (tries === 0) notes.push(await noteFor(name, port, wishes));

@@ -1,6 +1,6 @@
 /**
- * The looks at one daemon through its API, one at a time and each with its deadline, and what the
- * last of them found. Whoever asks for the state gets the last look and never waits for one.
+ * Probes one daemon through its API and keeps the last result. Background probes run one at a time,
+ * and every probe has a deadline. Reading the state never waits for a probe.
  */
 import type { Ms } from '../base/brand.ts';
 import { errorText } from '../base/error.ts';
@@ -19,9 +19,9 @@ export interface ProbeState {
 export interface Prober {
   /** Answers with the finding, or null when there was no answer in time. */
   look(endpoint: Endpoint, timeoutMs: Ms): Promise<Finding | null>;
-  /** Starts a look unless one is under way; `done` hears how it ended. */
+  /** Starts a background probe unless one is running, and passes the result to `done`. */
   lookAside(endpoint: Endpoint, done: (finding: Finding | null) => void): void;
-  /** The process has gone: what it said is history, and connections to it are closed. */
+  /** Discards the last finding and closes the connections after the process has exited. */
   forget(): void;
   client(endpoint: Endpoint): DaemonClient;
   state(): ProbeState;
@@ -30,7 +30,7 @@ export interface Prober {
 const sameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
   a.url === b.url && a.authorization === b.authorization;
 
-/** Who answers although it has run into a limit serves those who are connected, and nobody else. */
+/** Adds a reached limit as a problem: the daemon answers, but only on existing connections. */
 export function withLimit(state: ProbeState, limit: ReturnType<typeof limitHitBy>): ProbeState {
   if (limit === null || state.finding === null) return state;
   const problem = { code: limit.cause, text: limit.detail };

@@ -1,8 +1,13 @@
+/**
+ * Reads process and socket information from Linux's /proc: a process's identity (boot id, start
+ * time, command line), its group and open files, and the holder of a port. Other systems yield
+ * empty results, so no daemon is adopted there and no port holder is named.
+ */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { systemCode } from '../base/error.ts';
 import { bootId, orNull, pidExists, readProcFile, statFields } from '../system/process-identity.ts';
 
-/** Tells one process from every other that ever had its pid. */
+/** Distinguishes a process from all others that ever had its pid. */
 export interface ProcessId {
   readonly pid: number;
   /** Start time in ticks since boot. */
@@ -46,7 +51,7 @@ const isOutOfFiles = (thrown: unknown): boolean =>
 
 const isLiving = (fields: readonly string[]): boolean => fields[0] !== 'Z' && fields[0] !== 'X';
 
-/** The very process is still there and no zombie. */
+/** Whether this exact process still exists and is not a zombie. */
 export function isAlive({ pid, started, boot }: ProcessId): boolean {
   try {
     const stat = readProcFile(`/proc/${pid}/stat`);
@@ -54,7 +59,7 @@ export function isAlive({ pid, started, boot }: ProcessId): boolean {
     const fields = statFields(stat);
     return isLiving(fields) && fields[19] === started && boot === bootId();
   } catch (thrown) {
-    // Who has no file left to look with must not take the living for dead, nor fail over it.
+    // Running out of file descriptors must neither throw nor make a live process look dead.
     if (isOutOfFiles(thrown)) return pidExists(pid);
     throw thrown;
   }
@@ -62,7 +67,7 @@ export function isAlive({ pid, started, boot }: ProcessId): boolean {
 
 const sigterm = 1n << 14n;
 
-/** What a process does at a SIGTERM: something of its own, nothing, or it just ends. */
+/** Whether a process handles SIGTERM, ignores it or is terminated by it. */
 export function atSigterm(pid: number): 'handles' | 'ignores' | 'ends' {
   const has = (text: string, sets: string): boolean =>
     [...text.matchAll(new RegExp(`^Sig(?:${sets}):\\s*(\\w+)$`, 'gm'))].some(
@@ -71,7 +76,7 @@ export function atSigterm(pid: number): 'handles' | 'ignores' | 'ends' {
   try {
     const text = readProcFile(`/proc/${pid}/status`) ?? '';
     if (has(text, 'Ign')) return 'ignores';
-    // Who holds it back waits for it, as an init of a container does.
+    // A process that blocks the signal waits for it, as a container's init does.
     return has(text, 'Cgt|Blk') ? 'handles' : 'ends';
   } catch (thrown) {
     if (isOutOfFiles(thrown)) return 'ends';
@@ -79,7 +84,7 @@ export function atSigterm(pid: number): 'handles' | 'ignores' | 'ends' {
   }
 }
 
-/** How often the kernel ended somebody for want of memory; null where it doesn't tell. */
+/** The kernel's count of OOM kills; null if unavailable. */
 export function oomKills(): number | null {
   const found = /^oom_kill (\d+)$/m.exec(readProcFile('/proc/vmstat') ?? '');
   return found === null ? null : Number(found[1]);
@@ -88,8 +93,8 @@ export function oomKills(): number | null {
 const workBytes = 16 * 1024 * 1024;
 
 /**
- * Moves while a process reads or writes much on the disk, as one does that recovers a large repo or
- * imports a snapshot before it answers anybody; null where it can't be seen.
+ * Returns a value that changes during heavy disk I/O, as when a daemon recovers a large repo or
+ * imports a snapshot before it answers. Returns null if unavailable.
  */
 export function diskWork(pid: number): string | null {
   try {
@@ -110,7 +115,7 @@ async function pids(): Promise<number[]> {
   return names.filter((name) => /^\d+$/.test(name)).map(Number);
 }
 
-/** Who lives in the process group that `leader` made, in its session, with or without it. */
+/** Returns the live members of `leader`'s process group and session, even if it has exited. */
 async function groupOf(leader: number, among: readonly number[]): Promise<number[]> {
   const members: number[] = [];
   for (const pid of among) {
@@ -123,23 +128,23 @@ async function groupOf(leader: number, among: readonly number[]): Promise<number
 }
 
 /**
- * Does anybody of the group that `leader` made live on after it has gone? A living process with its
- * pid is another one with a group of its own. Zombies that nobody collects don't count.
+ * Whether members of `leader`'s process group have outlived it. A live process with its pid is an
+ * unrelated one with its own group. Unreaped zombies do not count.
  */
 export async function outlives(leader: number): Promise<boolean> {
   if (!pidExists(-leader)) return false;
   try {
     const all = await pids();
-    if (all.length === 0) return true; // no /proc: the signal's word is all there is
+    if (all.length === 0) return true; // no /proc: rely on the signal check
     const members = await groupOf(leader, all);
     return members.length > 0 && !members.includes(leader);
   } catch (thrown) {
-    if (isOutOfFiles(thrown)) return true; // known at the next look
+    if (isOutOfFiles(thrown)) return true; // the next check decides
     throw thrown;
   }
 }
 
-/** Who else lives in the group that `leader` made and would hear a SIGTERM. */
+/** Returns the other members of `leader`'s process group that do not ignore SIGTERM. */
 export async function listenersOf(leader: number): Promise<number[]> {
   try {
     const members = await groupOf(leader, await pids());
@@ -150,7 +155,7 @@ export async function listenersOf(leader: number): Promise<number[]> {
   }
 }
 
-/** Does somebody in the group have this file open? */
+/** Whether a member of the process group has this file open. */
 export async function isOpenInGroup(leader: number, path: string): Promise<boolean> {
   if (!pidExists(-leader)) return false;
   for (const pid of await groupOf(leader, await pids())) if (await hasOpen(pid, path)) return true;
@@ -176,7 +181,7 @@ export type Protocol = 'tcp' | 'udp';
 /** In the kernel's tables: a TCP socket that listens, a UDP socket that is bound to no one peer. */
 const takenState: Readonly<Record<Protocol, string>> = { tcp: '0A', udp: '07' };
 
-/** Whoever has a port by one of these tables: user and socket. */
+/** Parses a /proc/net table into the port, user and socket inode of each bound port. */
 export function takenIn(table: string, protocol: Protocol) {
   return table.split('\n').flatMap((line) => {
     const [, local = '', , state, , , , uid, , inode = ''] = line.trim().split(/\s+/);
@@ -195,7 +200,7 @@ async function socketsOn(port: number, protocol: Protocol): Promise<Set<string>>
   return inodes;
 }
 
-/** Who has a port; null: nobody, or somebody that we may not look at. */
+/** Returns the process that holds a port; null if there is none or access is denied. */
 export async function holderOf(
   port: number,
   protocol: Protocol = 'tcp',
@@ -220,7 +225,7 @@ export async function hasOpen(pid: number, path: string): Promise<boolean> {
   return false;
 }
 
-/** Who has a file open; who may not be looked at is left out. */
+/** Returns the processes that have a file open, omitting those that cannot be inspected. */
 export async function openersOf(path: string): Promise<ProcessInfo[]> {
   const found: ProcessInfo[] = [];
   for (const pid of await pids())

@@ -1,9 +1,10 @@
 /**
- * The process of one daemon with all that it starts: in a group of its own with its limits, found
- * again by a later agent, ended gracefully and at last by force. A program may be a script that
- * starts the real one, so it is always the group that ends. Invariant: only a group is signalled
- * whose leader this folder's notes describe by boot, pid and start time, and that runs what was
- * noted or writes into this folder.
+ * Launches a daemon in its own process group with its limits, adopts one that an earlier agent
+ * left, and stops it with SIGTERM and then SIGKILL. The program may be a wrapper script, so the
+ * whole group is always stopped.
+ *
+ * Invariant: a group is signalled only if this folder's records identify its leader by boot id, pid
+ * and start time, and it runs the recorded command or writes its output into this folder.
  */
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +30,7 @@ import {
   type ProcessId,
 } from './proc.ts';
 
-/** What is written down before a process is started. */
+/** The record that is written before a process starts. */
 const noteSchema = z.object({
   boot: z.string(),
   argv: z.array(z.string()),
@@ -51,11 +52,12 @@ export interface DaemonProcess {
   readonly ended: Promise<ProcessEnd>;
   alive(): boolean;
   /**
-   * SIGTERM, and SIGKILL to its group after `graceMs`. Resolves when all of it has gone, also what
-   * outlived the process itself. Whoever calls while that is under way waits for the same end.
-   * Everybody hears one SIGTERM, as kubo takes a second one for "at once": a process that handles
-   * it is told alone, since a script passes it on. If one keeps it to itself, those behind it are
-   * told when the time is over, and have a little more.
+   * Sends SIGTERM, then SIGKILL to the group after `graceMs`. Resolves when the whole group has
+   * exited. Concurrent calls share one attempt.
+   *
+   * Each process gets one SIGTERM, because kubo exits immediately on a second. If the group leader
+   * handles the signal, only the leader gets it, since a script forwards it. Members that remain
+   * after `graceMs` are then signalled directly and get a little more time.
    */
   end(graceMs: Ms): Promise<void>;
 }
@@ -83,7 +85,7 @@ export function readJson<T>(path: string, schema: z.ZodType<T>): T | null {
     const parsed = schema.safeParse(JSON.parse(readFileSync(path, 'utf8')));
     return parsed.success ? parsed.data : null;
   } catch (thrown) {
-    // Half a file, as an earlier version left after a power cut: as good as none.
+    // A partial file, which older versions could leave after a power cut, counts as absent.
     if (thrown instanceof SyntaxError) return null;
     throw thrown;
   }
@@ -93,9 +95,9 @@ export const readNote = (folder: string): ProcessNote | null =>
   readJson(join(folder, noteFile), noteSchema);
 
 /**
- * Boot, pid and start time name the process; this makes sure that it runs what was started. A
- * program that is a script shows its interpreter first; one that became another program by `exec`
- * shows only that, and is known by where its output goes.
+ * Checks that the identified process runs the recorded command. A script's command line starts with
+ * its interpreter. A program that called `exec` shows only the new command, and is recognized by
+ * its output pipe instead.
  */
 function runsNoted(pid: number, note: ProcessNote): boolean {
   const shown = commandLine(pid) ?? [];
@@ -106,7 +108,7 @@ async function goneWithin(alive: () => boolean | Promise<boolean>, ms: Ms): Prom
   const endMs = performance.now() + ms;
   while (await alive()) {
     if (performance.now() >= endMs) return false;
-    // An agent that stops does not stay for one that takes its time.
+    // Unreferenced, so a slow daemon does not keep a stopping agent alive.
     await wait(50, undefined, { ref: false });
   }
   return true;
@@ -126,7 +128,7 @@ function handle(pid: number, made: Omit<DaemonProcess, 'pid' | 'end'>): DaemonPr
   const isThere = async (): Promise<boolean> => made.alive() || (await outlives(pid));
 
   async function endGroup(graceMs: Ms): Promise<void> {
-    // Looked at just before: it is still the group that our process made.
+    // Check just before signalling that this is still our process group.
     if (!(await isThere())) return;
     const passesOn = atSigterm(pid) === 'handles';
     signalTo(passesOn ? pid : -pid, 'SIGTERM');
@@ -151,7 +153,7 @@ function handle(pid: number, made: Omit<DaemonProcess, 'pid' | 'end'>): DaemonPr
   };
 }
 
-/** Starts it; throws if not even the shell before it could be started. */
+/** Launches the daemon. Throws if the launch shell cannot be spawned. */
 export async function launch(options: LaunchOptions): Promise<DaemonProcess> {
   const { folder, note, env, dataKib, files, processors } = options;
   rmSync(join(folder, statFile), { force: true });
@@ -179,22 +181,22 @@ export async function launch(options: LaunchOptions): Promise<DaemonProcess> {
   });
   child.unref();
   assert(pid > 1, 'who was started has a pid');
-  // Without /proc, or a file to read it with, the child object is all that there is to go by.
+  // Without /proc or a free file descriptor, only the child object tracks the process.
   const id = identityOf(pid);
   let gone = false;
   void ended.then(() => {
     gone = true;
   });
-  // The shell has said who it is before anybody counts on being able to find it again.
+  // Wait until the shell has recorded its identity, so that a later agent can adopt it.
   await goneWithin(() => !gone && !existsSync(join(folder, statFile)), leavesMsMax);
   const alive = (): boolean => !gone && (id === null || isAlive({ ...id, boot: note.boot }));
   return handle(pid, { note, ended, alive });
 }
 
 /**
- * The process that an earlier agent started in this folder and that still runs, or null. One that
- * has gone while others of its group live on is handed over as ended: they are ours to end.
- * `refused` tells why what the note names is not taken over.
+ * Returns the running process that an earlier agent started in this folder, or null. If it has
+ * exited but its group survives, it is returned as ended so that the caller stops the group.
+ * `refused` explains why the recorded process is not adopted.
  */
 export async function adopt(
   folder: string,

@@ -1,8 +1,8 @@
 /**
- * The home of a daemon, made by the daemon's own `init`. One that breaks off (a full disk, a lost
- * machine) leaves half a home, which no `init` goes on with and nobody can tell from a person's. So
- * it works on a draft, in a folder of its own inside the home, and what it made moves up once it is
- * whole and on the disk. What is in the home already stays as it is: only drafts are ever removed.
+ * Creates a daemon's home folder crash-safely with the daemon's own `init`. An interrupted `init`
+ * (full disk, power cut) leaves a partial home that cannot be resumed or distinguished from an
+ * operator's. `init` therefore runs in a draft folder inside the home, and its files move up once
+ * they are complete and fsynced. Existing files stay unchanged. Only drafts are ever removed.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
@@ -13,16 +13,16 @@ const draftPrefix = 'bellwether-draft-';
 const wholeDraft = 'bellwether-whole-draft';
 
 export interface NewHome {
-  /** The files without which it is no home; they move up last. */
+  /** The files that mark a complete home. They move up last. */
   readonly needs: readonly string[];
-  /** Makes the folder that it is given, which has the home's name and is not there yet. */
+  /** Creates the given folder, which has the home's base name and does not exist yet. */
   readonly init: (draft: string) => Promise<unknown>;
 }
 
 const isMade = (home: string, needs: readonly string[]): boolean =>
   needs.every((name) => existsSync(join(home, name)));
 
-/** Brings home what a whole draft has, also one of an earlier start, and removes all drafts. */
+/** Moves a complete draft into the home, even one of an earlier start, and removes all drafts. */
 async function settle(home: string, needs: readonly string[]): Promise<void> {
   const there = await readdir(home);
   if (there.includes(wholeDraft) && !isMade(home, needs)) {
@@ -37,7 +37,7 @@ async function settle(home: string, needs: readonly string[]): Promise<void> {
       await rm(join(home, name), { recursive: true, force: true });
 }
 
-/** `init` leaves it open when its files reach the disk; after a power cut they would be empty. */
+/** `init` does not fsync its files, so a power cut could leave them empty. */
 async function syncBelow(folder: string): Promise<void> {
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true }))
     if (entry.isFile() || entry.isDirectory()) await syncPath(join(entry.parentPath, entry.name));

@@ -1,7 +1,7 @@
 /**
- * What `mode: by-role` means on this node: ipfs-cluster-service where the node may lead, since only
- * the services of those are trusted by the others' pinsets; a follower where it may not. A witness
- * keeps no content and runs neither.
+ * Resolves `mode: by-role`. A node that may lead runs ipfs-cluster-service, because peers trust
+ * only the services of such nodes. Other nodes run a follower. A witness stores no content and runs
+ * neither.
  */
 
 import { type Role, rightsOf } from '../wire/member.ts';

@@ -1,7 +1,8 @@
 /**
- * The lock of a repo that others may share: another container with the same folder, another user.
- * Pids and /proc prove nothing about those, so the kernel is asked for the lock itself. The lock
- * file always stays: a living owner's lock is on that very file, and a dead one's binds nobody.
+ * Removes stale files from a repo unless its lock is held. The repo may be shared with another
+ * container or user, where pids and /proc prove nothing, so the kernel's lock is tested directly.
+ * The lock file always stays: a live owner's lock is on that inode, and a dead owner's file blocks
+ * nothing.
  */
 import { existsSync, realpathSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
@@ -20,14 +21,14 @@ function isHeld(lock: string): boolean {
   } catch (thrown) {
     const code = thrown instanceof Error && 'errcode' in thrown ? thrown.errcode : null;
     if (code === sqliteBusy) return true;
-    if (code === sqliteNoDatabase) return false; // it got the lock and read what is no table
+    if (code === sqliteNoDatabase) return false; // it got the lock; the file is not a database
     throw thrown;
   } finally {
     file.close();
   }
 }
 
-/** Removes `files`, which mean nothing without a living owner; throws `repo-locked` if one is. */
+/** Removes the stale `files`. Throws `repo-locked` if a process holds `lock`. */
 export async function removeStale(
   lock: string,
   files: readonly string[],

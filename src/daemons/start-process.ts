@@ -1,6 +1,6 @@
 /**
- * One start of a managed daemon: its binary, its ports, its adapter's preparations, its limits, and
- * then the process. Whatever fails throws, and nothing is left running.
+ * Starts a managed daemon once: finds its binary, chooses its ports, lets the adapter prepare,
+ * computes the limits and launches the process. A failure throws and leaves nothing running.
  */
 import { mkdirSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';

@@ -1,6 +1,7 @@
 /**
- * What supervision remembers over restarts of the agent: what a person wants, whether it is healed,
- * and when that last happened, by wall time, so that a cool-down outlives the agent.
+ * Persists supervision state across restarts of the agent: the desired state, auto-heal, the
+ * counters and the time of the last heal. That time is wall time, so a cool-down outlives the
+ * agent.
  */
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -13,7 +14,7 @@ import type { SuperviseRecord } from './supervise/api.ts';
 const fileSchema = z.object({
   desired: z.enum(['started', 'stopped']),
   autoHeal: z.boolean(),
-  /** What the configuration said when `autoHeal` was stored: a changed configuration wins. */
+  /** The configured value when `autoHeal` was stored. A changed configuration overrides it. */
   configured: z.boolean(),
   failures: z.int().min(0),
   restarts: z.int().min(0),
@@ -23,13 +24,13 @@ const fileSchema = z.object({
 export interface SupervisionFile {
   restored(): SuperviseRecord;
   /**
-   * Has it written if anything changed since it was last written; a busy disk holds up nobody. On a
-   * full one a person's wish still counts, for this run; it is told, and tried again at every call.
+   * Writes the record in the background if it changed. If the disk is full, the desired state still
+   * applies to this run. The failure is reported, and every call retries the write.
    */
   save(record: SuperviseRecord): void;
   /** Resolves when what was saved is on the disk, or is known as unsaved. */
   written(): Promise<void>;
-  /** What the next agent would not know, and why; none: all is written. */
+  /** Describes what could not be written and why; empty if everything is on disk. */
   unsaved(): readonly string[];
 }
 
@@ -92,7 +93,7 @@ export function createSupervisionFile(
       latest = { text, wish: record.desired };
       if (writing !== null) return;
       if (text !== stored) writing = write();
-      else unsaved = []; // a wish that could not be written was taken back
+      else unsaved = []; // the unsaved change was reverted
     },
   };
 }

@@ -1,16 +1,16 @@
 /**
- * How long a daemon may take, by its kind. For most of them seconds are much; a Filecoin node works
- * for minutes before it answers, while it answers nobody, and until its store is closed.
+ * Timeouts per daemon type. Most daemons need only seconds. A Filecoin node can take minutes to
+ * start, to answer while busy and to close its store.
  */
 import type { Ms } from '../base/brand.ts';
 import type { DaemonAdapter } from './api.ts';
 
 export interface DaemonTimeouts {
-  /** Running, but without an answer for less than this, it does not hang. */
+  /** A running daemon may be silent for at least this long before it counts as hung. */
   readonly silentMs: Ms;
   /** A start that neither gets ready nor makes progress for so long has failed. */
   readonly readyMs: Ms;
-  /** From the word to end until it is ended by force; a silent one has a quarter of it. */
+  /** Time from SIGTERM to SIGKILL. An unresponsive daemon gets a quarter of it. */
   readonly stopMs: Ms;
 }
 

@@ -1,4 +1,4 @@
-/** A daemon as it is shown: supervision, its last look and its place in one plain object. */
+/** Builds a daemon's `DaemonView` from its supervision state, last probe and context. */
 import { existsSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import type { DaemonAdapter, DaemonView } from './api.ts';
@@ -62,7 +62,7 @@ export function viewOf(parts: ViewParts): DaemonView {
   };
 }
 
-/** Does an API socket of such a daemon lie in its folder? */
+/** Whether the daemon's folder contains an API socket. */
 export const socketExists = (
   adapter: Pick<DaemonAdapter, 'sockets'>,
   folder: string,

@@ -1,10 +1,10 @@
-/** Who waits until a daemon has come to a certain state; told after every step of it. */
+/** Lets callers wait for a daemon to reach a state. It rechecks after every supervisor step. */
 import type { Ms } from '../base/brand.ts';
 import type { DaemonView } from './api.ts';
 
 export interface Watchers {
   stepped(): void;
-  /** Resolves when `done` says so, or when the time is over. */
+  /** Resolves when `done` returns true or the timeout expires. */
   until(done: (view: DaemonView) => boolean, timeoutMs: Ms): Promise<void>;
 }
 

@@ -1,9 +1,8 @@
 /**
- * One process per data folder. A lock file `lock.N` names its owner by boot, pid and start time, so
- * that a pid that was given to another process is not taken for the owner. A lock whose owner is
- * gone is never moved away by a stranger: the successor makes `lock.N+1`, which only one can, and
- * removes the old one as the owner. Linux tells start times under /proc; elsewhere the pid alone
- * must do.
+ * Ensures that one process uses a data folder. The lock file `lock.N` identifies its owner by boot
+ * id, pid and start time, so a reused pid is not mistaken for the owner. Only the lock holder
+ * removes a stale lock: a successor first creates `lock.N+1`, which only one process can do, and
+ * then removes the old file. Start times come from Linux's /proc. Other systems use the pid alone.
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
@@ -13,13 +12,13 @@ import { type Disk, readOrEmpty } from './disk.ts';
 
 export interface Owner {
   readonly pid: number;
-  /** Start time of the process in ticks since boot; empty where the system doesn't tell. */
+  /** Start time of the process in ticks since boot; empty if unavailable. */
   readonly started: string;
-  /** Id of the machine's boot; empty where the system doesn't tell. */
+  /** The machine's boot id; empty if unavailable. */
   readonly boot: string;
 }
 
-/** What tells one process from another; tests put other processes in. */
+/** Identifies processes. Tests substitute their own. */
 export interface Processes {
   self(): Owner;
   alive(owner: Owner): boolean;
@@ -46,7 +45,7 @@ export const processes: Processes = {
 };
 
 export interface FolderLock {
-  /** What was found, for the report: a lock left by a process that is gone. */
+  /** A note for the startup report if a stale lock was removed. */
   readonly note: string | null;
   release(): Promise<void>;
 }
@@ -58,7 +57,7 @@ function parseOwner(bytes: Buffer): Owner | null {
     const whole = typeof pid === 'number' && typeof started === 'string';
     return whole && typeof boot === 'string' ? { pid, started, boot } : null;
   } catch (thrown) {
-    // A lock gets its name with its text, so only a machine that went down leaves half of one.
+    // A lock is written before it is linked, so only a machine crash leaves a partial one.
     if (thrown instanceof SyntaxError) return null;
     throw thrown;
   }
@@ -90,7 +89,7 @@ function refuseWhileAlive(locks: readonly FoundLock[], dir: string, world: Proce
       );
 }
 
-/** Takes the lock of `dir`; throws `already-running` and names the owner while that one lives. */
+/** Locks `dir`. Throws `already-running` with the owner's pid if the owner is alive. */
 export async function lockFolder(
   disk: Disk,
   dir: string,
@@ -107,7 +106,7 @@ export async function lockFolder(
   try {
     return await takeNext(disk, dir, world, mine);
   } catch (thrown) {
-    // Only who holds the lock removes passing files: another agent has just taken it.
+    // Only the lock holder removes temporary files, so another agent has just taken the lock.
     if (systemCode(thrown) !== 'ENOENT') throw thrown;
     throw new AgentError('already-running', `another agent has just started in ${dir}`);
   } finally {
@@ -128,7 +127,7 @@ async function takeNext(
     const path = join(dir, nameOf(number));
     if (!(await disk.link(mine, path))) continue;
     try {
-      // Somebody may have come and gone and come between the look and the link.
+      // Other agents may have taken and released locks between the scan and the link.
       const others = (await findLocks(disk, dir)).filter((lock) => lock.number !== number);
       refuseWhileAlive(others, dir, world);
     } catch (thrown) {

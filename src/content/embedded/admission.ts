@@ -1,8 +1,8 @@
 /**
- * Who may connect to the content host: exactly the content hosts of certified members, which the
- * agent names as providers. A content host has a key of its own; its node says in signed gossip
- * which one it is. That word may arrive a moment after the first dial, so whoever is not named yet
- * is kept waiting for it, and refused when it doesn't come.
+ * Admits to the content host only the content hosts of certified members, which the agent passes in
+ * as providers. A content host has its own key, and its node publishes that key in signed gossip.
+ * The gossip may arrive just after the first dial, so an unknown peer waits briefly and is refused
+ * if it is still unknown.
  */
 import type { Ms } from '../../base/brand.ts';
 
@@ -13,9 +13,9 @@ export interface Admission {
   /** Replaces the set. */
   set(peers: readonly string[]): void;
   has(peer: string): boolean;
-  /** Whether the peer is let in, now or within the time that it may wait. */
+  /** Resolves to true if the peer is a member now or becomes one within the wait. */
   admits(peer: string): Promise<boolean>;
-  /** Nobody waits any longer. */
+  /** Refuses all waiting peers. */
   stop(): void;
 }
 

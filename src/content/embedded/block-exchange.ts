@@ -1,10 +1,12 @@
 /**
- * Fetching blocks. A lookup asks all providers who has a root; a fetch then asks one provider at a
- * time, spread by what each has outstanding, and goes on to the next when one doesn't have the
- * block, closes or falls silent. Wants are sent in batches within a window of bytes per provider,
- * which is small where blocks come slowly: whoever wants one more would wait behind all of them.
- * Every want ends in a block, in `unavailable` or by its signal, and is cancelled at the provider,
- * which otherwise remembers it and would not answer a second time.
+ * Fetches blocks over bitswap. A lookup asks all providers for a root. A fetch then asks one
+ * provider at a time, preferring the least loaded, and moves on if that provider lacks the block,
+ * disconnects or stops responding.
+ *
+ * Wants go out in batches within a byte window per provider. The window shrinks on a slow link,
+ * because a new want waits behind all outstanding ones. Every want ends with a block, `unavailable`
+ * or an abort. It is then cancelled at the provider, which would otherwise remember it and not
+ * answer a second time.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
@@ -19,9 +21,9 @@ import { createWantQueue } from './want-queue.ts';
 
 const windowBytesMin = 2 * 1024 * 1024;
 const windowBytesMax = 16 * 1024 * 1024;
-/** Once a window is full, so much of it must have come before more is asked for. */
+/** A full window must drain to this fraction before more wants are sent. */
 const windowLow = 0.6;
-/** A block that takes longer is one of too many for the line. */
+/** A block that takes longer than this shrinks the window. */
 const promptMs: Ms = 2000;
 const peerWantsMax = 256;
 const queueMax = 10_000;
@@ -31,15 +33,15 @@ const silentMsMax: Ms = 15_000;
 const tickMs: Ms = 250;
 const keepLinkedMs: Ms = 10_000;
 
-/** Who has (part of) one DAG; grows while lookups answer. */
+/** The providers that have all or part of one DAG. It grows as lookup answers arrive. */
 export interface FetchSession {
   readonly peers: Set<string>;
 }
 
 export interface FetchOptions {
-  /** What its parent says of its size. */
+  /** The block's size according to its parent. */
   readonly bytesHint: number | null;
-  /** Whether somebody waits for it; blocks of copies and these take turns. */
+  /** True if a reader waits for the block. Reads and replication fetches alternate. */
   readonly isRead: boolean;
   readonly signal: AbortSignal;
 }

@@ -1,8 +1,8 @@
 /**
- * Block files on disk, laid out as blockstore-fs does (last two letters of the name as folder). A
- * write goes to a file in `tmp/`, is fdatasynced and renamed; the folder entry is durable after
- * `syncFolders`. All waiting for the disk happens on few lanes (see lanes.ts). Leftovers of crashed
- * writes are removed at the start.
+ * Stores block files in the layout of blockstore-fs: the last two letters of a name select the
+ * folder. A write goes to a file in `tmp/`, which is fdatasynced and renamed. The directory entry
+ * is durable only after `syncFolders`. A semaphore limits concurrent disk operations. Leftovers of
+ * crashed writes are removed at startup.
  */
 import {
   closeSync,
@@ -41,7 +41,7 @@ export interface BlockFiles {
 }
 
 async function readWhole(handle: FileHandle, bytes: number): Promise<Uint8Array> {
-  // One byte more than expected: a file that grew is told from a whole one.
+  // Read one extra byte to detect a file that is longer than expected.
   const buffer = Buffer.allocUnsafeSlow(bytes + 1);
   let filled = 0;
   while (filled < buffer.length) {
@@ -126,7 +126,7 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
   function found(key: BlockKey): number | null {
     const path = fileOf(key);
     const stat = statSync(path, { throwIfNoEntry: false });
-    if (!stat?.isFile()) return null; // it lies in another folder than its name says
+    if (!stat?.isFile()) return null; // the file is not in the folder that its name selects
     unsynced.add(dirname(path)).add(folder);
     return stat.size;
   }

@@ -1,14 +1,14 @@
 /**
- * Sends blocks in bitswap messages without copying them: the few bytes of protobuf around a block
- * are made by hand and the block itself goes into the stream as it was read. The library's encoder
- * copies each block three times, and the garbage of that took half of the thread's time. One
- * message a block: receivers need no more, and nothing has to be split.
+ * Sends blocks in bitswap messages without copying them. The protobuf framing is encoded here, and
+ * the block goes into the stream as it was read. The library's encoder copies each block three
+ * times, and collecting that garbage takes half of the thread's time. Each message carries one
+ * block, so no message has to be split.
  */
 import type { Libp2p, PeerId, Stream } from '@libp2p/interface';
 
 export const bitswapProtocol = '/ipfs/bitswap/1.2.0';
 const dialMsMax = 60_000;
-/** So long may a connection take nothing of a block. */
+/** A send fails if the connection accepts no bytes for this long. */
 const stalledMsMax = 60_000;
 
 export interface WireBlock {
@@ -37,7 +37,7 @@ export function encodeHead({ prefix, data }: WireBlock): Uint8Array {
 }
 
 /**
- * Until the connection has taken all that was sent, however slowly. A stream's own `onDrain` waits
+ * Waits until the write buffer is empty, however slowly it drains. A stream's own `onDrain` waits
  * only the first time.
  */
 async function allTaken(stream: Stream): Promise<void> {
@@ -64,8 +64,8 @@ async function allTaken(stream: Stream): Promise<void> {
 }
 
 /**
- * `work` sends one block after another, each until the connection has taken it. Resolves when all
- * are; rejects when the connection breaks or stalls.
+ * Opens a stream and passes `work` a function that sends one block and waits for it to drain.
+ * Rejects if the connection breaks or stalls.
  */
 export async function sendBlocks(
   libp2p: Pick<Libp2p, 'dialProtocol'>,

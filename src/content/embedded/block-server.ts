@@ -1,8 +1,8 @@
 /**
- * What others get of this node's blocks. Bitswap's server side reads all blocks that a message asks
- * for, up to a thousand, before it sends the first one. So it is given their names instead, and the
- * blocks are read a slice at a time, the next one while the last is on its way: whoever wants many
- * and takes them slowly, or not at all, holds a few of them in this node's memory.
+ * Serves this node's blocks with bounded memory. Bitswap's server reads every block that a message
+ * asks for, up to a thousand, before it sends the first. It is therefore given CIDs in place of
+ * block data. The real blocks are read one slice at a time while the previous slice is being sent,
+ * so a slow or stalled peer holds only a few of them in memory.
  */
 import type { BitswapComponents } from '@helia/bitswap';
 import type { Libp2p, PeerId } from '@libp2p/interface';
@@ -13,12 +13,12 @@ import { blockKey } from '../cid-text.ts';
 import { sendBlocks, type WireBlock } from './block-sender.ts';
 import type { BlockStore } from './block-store.ts';
 
-/** Small blocks go out together: each by itself would be answered by a message of its own. */
+/** Small blocks are sent together, or the peer would answer each with a separate message. */
 const sliceBytes = 1024 * 1024;
-/** Slices of one message, and of one asker, that are read and not taken by its connection yet. */
+/** Limits on slices that are read but not yet sent, per message and per peer. */
 const messageSlicesMax = 2;
 const askerSlicesMax = 8;
-/** Blocks that one asker waits for; ours want far fewer of a provider at once. */
+/** Limit on the blocks that one peer waits for. Our own nodes request far fewer at once. */
 const owedMax = 4096;
 
 interface Asker {
@@ -27,9 +27,9 @@ interface Asker {
 }
 
 export interface BlockServer {
-  /** The store as bitswap sees it: the CID of a block in the place of its bytes. */
+  /** The store as bitswap sees it: it returns a block's CID instead of its bytes. */
   readonly names: BitswapComponents['blockstore'];
-  /** Sends the blocks of these names; answers which of them can't be read. */
+  /** Sends the named blocks and returns the CIDs of those that cannot be read. */
   send(peer: PeerId, named: readonly WireBlock[]): Promise<CID[]>;
 }
 
@@ -73,7 +73,7 @@ export function createBlockServer(deps: {
       const blocks: WireBlock[] = [];
       for (const { prefix, data: name } of slice) {
         const cid = CID.decode(name);
-        // Collected since, or its file is gone: the asker turns to somebody else.
+        // The block was collected or its file is gone. The peer will try another provider.
         const data = await store.get(blockKey(cid)).catch(() => null);
         if (data === null) missing.push(cid);
         else blocks.push({ prefix, data });

@@ -1,8 +1,9 @@
 /**
- * Blocks of this node, durable in batches. `put` hands a block to the disk lanes and returns while
- * a bounded number of bytes is under way; `flush` resolves when all that was put before is written,
- * its folders are fsynced and its rows are committed: only then may a pin be called pinned.
- * Holders (an add or a pin in progress) keep blocks from collection until they release them.
+ * Stores this node's blocks and makes them durable in batches. `put` starts the write and returns
+ * while a bounded number of bytes is in flight. `flush` resolves once all earlier puts are written,
+ * their folders are fsynced and their rows are committed. Only then may a pin become `pinned`. A
+ * holder (an add or a pin in progress) protects its blocks from garbage collection until it
+ * releases them.
  */
 import { AgentError, systemCode } from '../../base/error.ts';
 import type { BlockKey } from '../cid-text.ts';
@@ -20,9 +21,9 @@ export interface BlockStore {
   get(key: BlockKey): Promise<Uint8Array>;
   /** Throws `disk-full` with numbers; a failed write fails the holder's flush as well. */
   put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
-  /** Keeps a block that is here already from collection. */
+  /** Protects a stored block from garbage collection. */
   hold(holder: number, key: BlockKey): void;
-  /** Records, with the next flush, a block whose file is there without a row; false: it isn't. */
+  /** Indexes, with the next flush, a block file that has no row. Returns false otherwise. */
   adopt(holder: number, key: BlockKey): boolean;
   flush(holder: number): Promise<void>;
   /** Like flush, but a failure of the holder's writes is not thrown: it is about to be dropped. */
@@ -33,11 +34,11 @@ export interface BlockStore {
   forget(key: BlockKey): Promise<void>;
   /** True while the block is being written, is held in memory only, or is being deleted. */
   busy(key: BlockKey): boolean;
-  /** Deletes rows first, then files; the caller made sure that nothing refers to them. */
+  /** Deletes rows first, then files. The caller must ensure that nothing refers to them. */
   remove(keys: readonly BlockKey[]): Promise<void>;
   bytesFree(): number;
   totals(): { bytes: number; blocks: number };
-  /** Refuses with `disk-full` when `bytes` more are more than may be stored. */
+  /** Throws `disk-full` if `bytes` more would exceed the quota. */
   ensureRoom(bytes: number): void;
 }
 
@@ -144,7 +145,7 @@ export function createBlockStore(
     }
   }
 
-  /** Tells it once: the holder's next try begins anew, and puts what is missing again. */
+  /** Throws a failure only once, so the holder's next attempt can put the missing blocks again. */
   function throwFailure(holder: number): void {
     const failure = failures.get(holder);
     failures.delete(holder);
@@ -213,7 +214,7 @@ export function createBlockStore(
 
   function settle(): Promise<void> {
     const mine = flushing.then(flushNow, flushNow);
-    flushing = mine.catch(() => undefined); // told to whoever asked for that flush
+    flushing = mine.catch(() => undefined); // the caller of that flush gets the error
     return mine;
   }
 
@@ -228,7 +229,7 @@ export function createBlockStore(
     deleteHolds.run(holder);
   }
 
-  /** The row stays, so that pins' lists keep naming it; its negative size says that it is lost. */
+  /** The row stays because pin lists refer to it. A negative size marks the block as lost. */
   async function forget(key: BlockKey): Promise<void> {
     const bytes = bytesOf(key);
     if (bytes === null || fresh.has(key)) return;

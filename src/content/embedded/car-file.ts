@@ -1,7 +1,7 @@
 /**
- * Blocks in and out as CAR files (version 1), the format that every IPFS program reads. Out go
- * DAGs, each block once, to a backup or another engine such as kubo; what comes in is believed only
- * block by block, after hashing, and a pin only when all of its blocks came.
+ * Reads and writes CAR files (version 1). An export writes each block of its DAGs once, for a
+ * backup or another engine such as kubo. An import verifies the hash of every block and pins a root
+ * only if all of its blocks arrived.
  */
 import { CarBlockIterator } from '@ipld/car/iterator';
 import { CarWriter } from '@ipld/car/writer';
@@ -17,12 +17,12 @@ import type { PinTable } from './pin-table.ts';
 /** Keys remembered so that a block goes out once; above it a block may be sent again. */
 const seenMax = 1_000_000;
 
-/** The blocks of one root, from wherever; throws for one that can't be had. */
+/** Loads the blocks of one root, locally or remotely. Throws if a block is unavailable. */
 export type BlockLoader = (cid: CID) => Promise<Uint8Array>;
 
 /**
- * Puts what is below `root` and not in `sent`, which grows once all of it is put. The root comes
- * last: an engine that has it has all of the DAG, also when the stream broke off.
+ * Writes the blocks below `root` that are not in `sent`, then adds them to `sent`. The root is
+ * written last, so an engine that has the root has the whole DAG even if the stream broke.
  */
 async function putDag(
   writer: Pick<CarWriter, 'put'>,
@@ -38,7 +38,7 @@ async function putDag(
     if (sent.has(key) || own.has(key)) continue;
     if (own.size < seenMax) own.add(key);
     const bytes = await load(cid);
-    const links = linksOf(cid, bytes); // throws for what no reader would take
+    const links = linksOf(cid, bytes); // throws for a block that no reader would accept
     if (rootBytes === null) rootBytes = bytes;
     else await writer.put({ cid, bytes });
     for (const link of links.reverse()) stack.push(link.cid);
@@ -48,8 +48,8 @@ async function putDag(
 }
 
 /**
- * The DAGs of `roots`, in order, each block once. One that can't be had whole ends the stream with
- * its error, or is left where it is if `goesOn` says so.
+ * Streams the DAGs of `roots` in order, each block once. An incomplete DAG ends the stream with its
+ * error, unless `goesOn` returns true. The stream then continues with the next root.
  */
 export async function* carOf(
   roots: readonly CID[],
@@ -71,20 +71,20 @@ export async function* carOf(
     }
   };
   const filled = fill();
-  // The error is thrown after what was written before it; until then nobody waits for it.
+  // The error is thrown after the preceding output. Until then nothing awaits the promise.
   filled.catch(() => undefined);
   yield* out;
   await filled;
 }
 
 export interface CarStats {
-  /** Those that are whole in it. */
+  /** The roots whose DAG is complete in the CAR. */
   readonly roots: readonly CidText[];
   readonly blocks: number;
   readonly bytes: number;
 }
 
-/** The roots of which every block is among `links`, which has those of each block. */
+/** Returns the roots whose DAG is complete. `links` maps each received block to its links. */
 function wholeOf(
   roots: readonly CID[],
   links: ReadonlyMap<BlockKey, readonly BlockKey[]>,
@@ -119,8 +119,8 @@ async function* verifyBlocks(
 }
 
 /**
- * Reads a CAR to its end and hands every block, once and hashed, to `keep`. Throws `damaged` when a
- * block is not what its CID says.
+ * Reads a CAR to its end and passes each verified block to `keep` once. Throws `damaged` if a block
+ * does not match its CID.
  */
 export async function readCar(
   source: AsyncIterable<Uint8Array>,

@@ -1,9 +1,10 @@
 /**
- * The content thread's SQLite file: which blocks are durable, which pin lists which blocks in which
- * order, and what is held for work in progress. Invariant: a row in `blocks` means that the block's
- * file and its directory entry were fsynced before the row was committed; a file without a row is
- * a leftover and never trusted, except under a new or an older table (found-blocks.ts). Rows go
- * before files when blocks are deleted.
+ * The content thread's SQLite database. It records the durable blocks, the ordered block list of
+ * each pin, and the holds of work in progress.
+ *
+ * Invariant: a block's file and directory entry are fsynced before its row in `blocks` is
+ * committed, and the row is deleted before the file. A file without a row is a leftover and is
+ * never trusted, unless the table is new or outdated (orphan-blocks.ts).
  */
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -56,7 +57,7 @@ export function openContentDb(dir: string): ContentDb {
   const sql = new DatabaseSync(join(dir, 'content.sqlite'));
   sql.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -2000;');
   sql.exec(schema);
-  // Holds of adds (negative holders) belong to a process that is gone; those of pins go on.
+  // Holds of adds (negative holders) ended with the previous process. Holds of pins persist.
   sql.exec('DELETE FROM holds WHERE holder < 0');
 
   function together<T>(work: () => T): T {
@@ -66,7 +67,7 @@ export function openContentDb(dir: string): ContentDb {
       sql.exec('COMMIT');
       return result;
     } catch (thrown) {
-      // Where the disk took no more, SQLite has undone it already, and that is what is to be told.
+      // On a full disk SQLite has already rolled back. A second ROLLBACK would hide the error.
       if (sql.isTransaction) sql.exec('ROLLBACK');
       throw thrown;
     }

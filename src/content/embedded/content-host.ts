@@ -1,10 +1,12 @@
 /**
- * The libp2p host of the content thread, with a key and connections of its own, and bitswap on it.
- * The private network key guards it as it guards the mesh, and only content hosts of certified
- * members are let in (admission.ts). Bitswap's server side answers who wants what, and the blocks
- * go out by themselves (block-server.ts). Of its client side only the sending and arrival are used
- * (`network` and `wantList`, public on the class of 3.2.3 but not in its interface): its own want
- * list broadcasts to every peer and never sends a cancel, so each block would come from everybody.
+ * The content thread's libp2p host, which runs bitswap with its own key and connections. The
+ * private network key protects it as it protects the mesh, and only content hosts of certified
+ * members are admitted (admission.ts).
+ *
+ * Bitswap's server answers wants, but block-server.ts sends the blocks. Of bitswap's client only
+ * sending and receiving are used (`network` and `wantList`, public on the class in 3.2.3 but absent
+ * from its interface). Its own want list broadcasts to every peer and never cancels, so every peer
+ * would send every block.
  */
 import { yamux } from '@chainsafe/libp2p-yamux';
 import { type BitswapComponents, createBitswap } from '@helia/bitswap';
@@ -31,16 +33,16 @@ import type { WireBlock } from './block-sender.ts';
 import { type BlockServer, createBlockServer } from './block-server.ts';
 import type { BlockStore } from './block-store.ts';
 
-const connectionsMax = 2 * membersMax; // whoever looks for a root asks everybody
+const connectionsMax = 2 * membersMax; // a root lookup asks every member
 const inboundPerSecondMax = 1000; // agents behind one address are not an attack
-const inboundPendingMax = 1024; // of all addresses; each has a share (pnet/porch.ts)
+const inboundPendingMax = 1024; // total; handshake-limiter.ts limits each address
 const messageTimeoutMs = 60_000;
 /**
- * Messages on their way to all peers together. libp2p lets each peer have a thousand streams; with
- * room for fewer in all, one machine that stands still would soon keep them all waiting.
+ * Limit on messages in flight to all peers. libp2p allows a thousand streams per peer. With a lower
+ * total, one stalled peer would soon block the messages to all others.
  */
 const sendingMax = 1024 * connectionsMax;
-const questionBytesMax = 64 * 1024; // more are blocks; who only asks for some has not answered
+const questionBytesMax = 64 * 1024; // more than this is block data, not just wants
 
 export type WantKind = 'have' | 'block' | 'cancel';
 
@@ -50,7 +52,7 @@ export interface Want {
 }
 
 export interface HostHandlers {
-  /** A part of a block arrived: on a slow line whole ones are far between. */
+  /** Part of a block arrived. On a slow link, complete blocks arrive far apart. */
   onBytes(from: string): void;
   /** `cid` was computed from the bytes: they are verified. */
   onBlock(from: string, cid: CID, bytes: Uint8Array): void;
@@ -58,7 +60,7 @@ export interface HostHandlers {
   onLink(peer: string, connected: boolean): void;
 }
 
-/** Somebody who was not let in. */
+/** A peer whose connection was refused. */
 export interface RefusedPeer {
   readonly code: 'handshake-failed' | 'not-a-member';
   readonly address: string;
@@ -72,7 +74,7 @@ export interface ContentHost {
   addresses(): string[];
   dial(peerId: string, addresses: readonly string[], timeoutMs: number): Promise<void>;
   connected(peerId: string): boolean;
-  /** Who may be connected: the content hosts of certified members; others are cut off. */
+  /** Sets the content hosts of certified members and disconnects all other peers. */
   setMembers(peers: readonly string[]): void;
   /** One message; rejects when it could not be sent. */
   send(peerId: string, wants: readonly Want[]): Promise<void>;
@@ -138,7 +140,7 @@ async function createHost(
     },
     connectionMonitor: { enabled: false },
     services: { identify: identify(), ownAddresses },
-    // Inside a private network every address is one that we were told to use.
+    // In a private network every address comes from a member, so none is filtered.
     connectionGater: {
       denyDialMultiaddr: () => false,
       denyDialPeer: (peer) => !admission.has(peer.toString()),
@@ -163,7 +165,7 @@ function startBitswap(libp2p: Libp2p, store: BlockStore): BitswapInside {
     libp2p,
     logger: (libp2p as unknown as { logger: BitswapComponents['logger'] }).logger,
     blockstore: server.names,
-    // Providers are exactly those that we are told; nothing is looked up.
+    // The agent supplies all providers. There is no content routing.
     routing: { findProviders: async function* () {} },
     getHasher: (code: number) => {
       const hasher = hasherOf(code);
@@ -175,7 +177,7 @@ function startBitswap(libp2p: Libp2p, store: BlockStore): BitswapInside {
     messageSendTimeout: messageTimeoutMs,
     messageReceiveTimeout: messageTimeoutMs,
     messageSendConcurrency: sendingMax,
-    // Names are short: it would take each of them for a block that is sent at once.
+    // Bitswap sees short CIDs as block data and would answer every want-have with the block.
     maxSizeReplaceHasWithBlock: 0,
   }) as unknown as BitswapInside;
   assert(typeof made.network?.sendMessage === 'function', 'bitswap has a network');
@@ -202,7 +204,7 @@ export interface HostOptions {
   readonly privateKey: PrivateKey;
   readonly listen: readonly string[];
   readonly announce: readonly string[];
-  /** Asked for at every connection: they may change while the host runs. */
+  /** Called for every connection, because the keys may change while the host runs. */
   readonly networkKeys: () => NetworkKeys;
 }
 
@@ -223,7 +225,7 @@ function messageOf(wants: readonly Want[], missing: readonly CID[] = []): Messag
   return { full: false, pendingBytes: 0, wantlist, blocks: new Map(), blockPresences };
 }
 
-/** Tells whenever more of a block came, if only a part of it. */
+/** Reports each arrival of block data on the stream, even of a partial block. */
 export function noticeBytes(stream: Pick<AbstractStream, 'onData'>, tell: () => void): void {
   const take = stream.onData.bind(stream);
   let bytes = 0;
@@ -241,7 +243,7 @@ export async function createContentHost(
   const admission = createAdmission();
   const libp2p = await createHost(options, { admission, onRefused: deps.onRefused });
   const bitswap = startBitswap(libp2p, deps.store);
-  /** Asked by names that come from gossip, where a member may have made one up. */
+  /** Keyed by text, because peer ids come from gossip and may be malformed. */
   const linked = new Set<string>();
 
   function listenTo(handlers: HostHandlers): void {

@@ -1,7 +1,7 @@
 /**
- * The content thread's composition: store, table, host, exchange and runner, and the operations on
- * them. Started in order, stopped in reverse. It is the same whether it runs in a thread or, in a
- * test, in the caller's own.
+ * Wires up the content thread (store, pin table, host, block exchange and pin runner) and
+ * implements the engine's operations. The parts start in order and stop in reverse. Tests run the
+ * same service in their own thread.
  */
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
@@ -32,19 +32,19 @@ import {
 import { createVerifiedBlocks } from './verified-blocks.ts';
 import type { EmbeddedOptions } from './worker-protocol.ts';
 
-/** Who is silent is given up much sooner; on a slow line the blocks of other pins come first. */
+/** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
 const stallMsDefault = 120_000;
 const backoffMsMaxDefault = 300_000;
 const addsMax = 16;
-/** Gossip carries no more of one host. */
+/** Gossip carries at most this many addresses per host. */
 const addressesMax = 16;
-/** The machine may get its address after the agent has started, and another one any time. */
+/** The machine may get its address after the agent starts, and it may change at any time. */
 const lookAgainMs: Ms = 5000;
 
 export interface ContentService {
   provider(): Provider;
   setProviders(providers: readonly Provider[]): void;
-  /** Holds for connections from here on. */
+  /** Applies to new connections. */
   setNetworkKeys(keys: NetworkKeys): void;
   add(
     entries: AsyncIterable<ImportEntry>,
@@ -58,7 +58,7 @@ export interface ContentService {
   unpin(cid: CidText): Promise<void>;
   pins(after?: CidText | null, limit?: number): PinStatus[];
   pinsOf(cids: readonly CidText[]): PinStatus[];
-  /** Of these, the ones whose root is here and would go with the next collection. */
+  /** Returns those CIDs whose root is stored here and would go with the next collection. */
   abandoned(cids: readonly CidText[]): CidText[];
   prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
   verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
@@ -70,9 +70,9 @@ export interface ContentService {
 export interface ServiceDeps extends StorageDeps {
   readonly onPinChange: (status: PinStatus) => void;
   readonly onRefused: (refused: RefusedPeer) => void;
-  /** So many blocks were there that the table, a new or an older one, knew nothing of. */
+  /** Reports how many block files a new or outdated table did not list. */
   readonly onFound: (blocks: number) => void;
-  /** Others reach this host elsewhere from now on. */
+  /** Reports that this host's addresses changed. */
   readonly onMoved: (provider: Provider) => void;
 }
 
@@ -127,7 +127,7 @@ export async function openContentService(
   });
   let place = provider();
   const looking = setInterval(() => {
-    checkFolder(); // what it throws ends the thread, and the next one opens the right table
+    checkFolder(); // an error ends the thread, and the next thread opens the right table
     const last = place;
     place = provider();
     if (place.addresses.join() !== last.addresses.join()) deps.onMoved(place);

@@ -1,7 +1,7 @@
 /**
- * The parts of the embedded engine that only touch this machine: block files, their table and the
- * table of pins. They can be opened without the content thread, where no agent runs: that is how a
- * backup's blocks get into a new folder.
+ * Opens the local parts of the embedded engine: block files, block table and pin table. They work
+ * without the content thread or a running agent, which is how a restore imports a backup's blocks
+ * into a new folder.
  */
 import { mkdirSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ function statDiskFree(dir: string): number {
 
 function largestDatabase(dir: string): number {
   const names = readdirSync(dir).filter((name) => name.endsWith('.sqlite'));
-  // One that is replaced may go at any moment.
+  // A database that is being replaced may disappear at any moment.
   const sizes = names.map((name) => statSync(join(dir, name), { throwIfNoEntry: false })?.size);
   return Math.max(0, ...sizes.map((size) => size ?? 0));
 }
@@ -63,8 +63,8 @@ export function openStorage(
 }
 
 /**
- * Throws once another folder is where `dir` was, as when a disk is mounted there late: its files
- * are not the ones that the open table speaks of.
+ * Returns a check that throws once `dir` is a different folder, for example after a disk was
+ * mounted there late. The open table does not describe that folder's files.
  */
 export function createSameFolder(dir: string): () => void {
   const identity = (): string => {

@@ -1,18 +1,18 @@
 /**
- * Starts the content thread with a heap for its kind of work. Its objects are few and its blocks
- * many and outside of the heap; by default V8 collects the whole heap for every 64 MB of them that
- * come by, which took a third of the processor time of a replication.
+ * Starts the content thread with tuned heap settings. The thread has few objects but many block
+ * buffers outside the heap. By default V8 runs a full collection for every 64 MB of such buffers,
+ * which takes a third of the CPU time of replication.
  */
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { workerFile } from '../../base/worker-file.ts';
 import type { EmbeddedOptions } from './worker-protocol.ts';
 
-/** Heap and blocks together may grow to about this before the first whole collection, MB. */
+/** Heap and buffers may grow to about this many MB before the first full collection. */
 const heapMbFirst = 64;
 
 export function spawnContentWorker(options: EmbeddedOptions): Worker {
-  // Read when a thread makes its heap: that of the main thread was made long ago.
+  // V8 reads these flags when it creates a heap, so they do not affect the main thread's.
   setFlagsFromString('--external-memory-accounted-in-global-limit');
   setFlagsFromString(`--initial-heap-size=${heapMbFirst}`);
   return new Worker(workerFile('content-worker', import.meta.url), {

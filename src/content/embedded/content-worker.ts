@@ -1,7 +1,7 @@
 /**
- * The content thread: answers calls from the main thread with the service, turns ports into byte
- * streams and gathers pin changes into few messages. An error that nobody caught ends the thread;
- * the main thread reports that and starts a new one.
+ * Entry point of the content thread. It serves calls from the main thread, converts message ports
+ * to byte streams and batches pin changes. An uncaught error ends the thread. The main thread then
+ * reports it and starts a new one.
  */
 import { getPriority, setPriority } from 'node:os';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
@@ -24,16 +24,16 @@ const port = present(parentPort, 'the port to the main thread');
 const pinEventMs = 20;
 const strangerEventMs = 500;
 const progressMsMin = 100;
-/** A little nicer than the thread that beats: with all cores busy, hashing waits and not it. */
+/** Lower priority than the main thread, so hashing yields to heartbeats on a busy machine. */
 const niceness = 5;
 
-/** Only on Linux does this mean the calling thread and not the whole process. */
+/** Only on Linux does the priority apply to the calling thread instead of the process. */
 function beNicer(): void {
   if (process.platform !== 'linux' || getPriority() >= niceness) return;
   try {
     setPriority(niceness);
   } catch {
-    // Forbidden here, as by a service's filter of system calls. It works as well without.
+    // A system call filter may forbid this. The thread works without it.
   }
 }
 beNicer();
@@ -81,7 +81,7 @@ async function* entriesOf(reader: PartReader): AsyncGenerator<ImportEntry> {
     }
     const content = contentOf(reader, part.bytes);
     yield { path, content: content.parts() };
-    if (!(await content.readToEnd)) return; // its import failed, and that is what counts
+    if (!(await content.readToEnd)) return; // its import failed and reports the error
   }
 }
 
@@ -107,7 +107,7 @@ function contentOf(reader: PartReader, first: Uint8Array | null) {
   return { readToEnd, parts };
 }
 
-/** Sends what `open` yields until it ends, fails, or the reader goes. */
+/** Sends what `open` yields until it ends or fails, or the reader closes the port. */
 async function sendBytes(
   stream: MessagePort,
   open: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
@@ -116,7 +116,7 @@ async function sendBytes(
   stream.on('close', () => abort.abort(new AgentError('stopped', 'the reader has gone')));
   const writer = createPartWriter(stream, { onProgress: () => undefined });
   try {
-    // A copy: what is sent is moved away, and a block on its way to the disk is still needed here.
+    // Copy the bytes: sending transfers the buffer, and a pending disk write may still need it.
     for await (const bytes of open(abort.signal))
       await writer.write({
         path: null,
@@ -162,7 +162,7 @@ function handlersOf(service: ContentService): OperationHandlers {
     pin: (cids) => done(() => service.pin(cids)),
     unpin: async (cid) => {
       await service.unpin(cid);
-      tellChanges(); // later than the answer, they would say that the pin is still here
+      tellChanges(); // if sent after the answer, they would show the pin as present
       return null;
     },
     pins: (after, limit) => service.pins(after, limit),

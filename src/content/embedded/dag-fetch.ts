@@ -1,7 +1,7 @@
 /**
- * Brings a whole DAG here: a walk with many blocks under way, depth first, that fetches what is not
- * here or was damaged. Blocks arrive verified, are put into the store under the pin's hold and are
- * durable when this resolves. The time limit counts from the last progress, never from the start.
+ * Fetches a whole DAG. A depth-first walk keeps many blocks in flight and fetches those that are
+ * missing or damaged. Blocks arrive verified, are stored under the pin's hold and are durable when
+ * the fetch resolves. The timeout counts from the last progress, not from the start.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
@@ -14,7 +14,7 @@ import { createStallGuard, type StallGuard } from './stall-guard.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const underWayMax = 128;
-/** Bytes of blocks under way: a block that has come waits here for a disk slower than the line. */
+/** Limit on bytes in flight. Received blocks wait in memory if the disk is slower than the link. */
 const inHandMax = 16 * blockBytesGuess;
 const visitedMax = 50_000_000;
 
@@ -50,7 +50,7 @@ function claimedTotal(root: Uint8Array, links: readonly DagLink[]): number | nul
   return total;
 }
 
-/** The walk: what is known and not visited yet, and what is under way. */
+/** Creates the walk, which tracks unvisited links and blocks in flight. */
 function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGuard) {
   const { store, sound, exchange } = deps;
   const { signal } = guard.controller;
@@ -137,7 +137,7 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
   return { run, ended: () => Promise.all(active) };
 }
 
-/** Whether all of it is here now; only a DAG of more than `bytesMax` is not. */
+/** Resolves to true once the DAG is stored, or to false if it claims more than `bytesMax`. */
 export async function fetchDag(
   deps: DagFetchDeps,
   root: CID,
@@ -158,7 +158,7 @@ export async function fetchDag(
   }
 }
 
-/** What is still to come at most: links whose blocks are here count as here with all below them. */
+/** Estimates the missing bytes. A link whose block is stored counts as a complete subtree. */
 function missingBytes(store: BlockStore, total: number, links: readonly DagLink[]): number {
   const here = links.filter((link) => store.has(blockKey(link.cid)));
   return total - here.reduce((sum, link) => sum + (link.bytes ?? 0), 0);

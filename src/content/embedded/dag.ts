@@ -1,7 +1,7 @@
 /**
- * The shape of a DAG: the links of a block, and the order of its blocks (depth first, each block
- * once, at its first place). The order depends on the root alone, so two nodes mean the same block
- * by the same number. Only dag-pb blocks are read for it; raw leaves are known from their links.
+ * Decodes the links of a block and lists the blocks of a DAG, depth first, each at its first
+ * occurrence. The order depends only on the root, so a block index means the same block on every
+ * node. Only dag-pb blocks are read. Raw leaves are known from their links.
  */
 import { decode } from '@ipld/dag-pb';
 import type { CID } from 'multiformats/cid';
@@ -59,7 +59,7 @@ export async function listDag(root: CID, store: BlockStore): Promise<DagList> {
   return { keys: [...seen], bytes };
 }
 
-/** Below a block that is damaged nothing is known; it is fetched anew. */
+/** A damaged block yields no links. It will be fetched again. */
 async function linksHere(cid: CID, store: Pick<BlockStore, 'get'>): Promise<DagLink[]> {
   try {
     return linksOf(cid, await store.get(blockKey(cid)));
@@ -68,7 +68,7 @@ async function linksHere(cid: CID, store: Pick<BlockStore, 'get'>): Promise<DagL
   }
 }
 
-/** Holds what is here of a DAG that need not be whole. */
+/** Holds the locally stored blocks of a DAG that may be incomplete. */
 export async function holdPart(
   root: CID,
   store: Pick<BlockStore, 'has' | 'get' | 'hold'>,

@@ -1,16 +1,16 @@
 /**
- * How much more may be stored here: what the disk has left above its reserve, and no more in all
- * than the operator allows. The disk is asked a few times a second; what was written since then is
- * reckoned.
+ * Computes how many more bytes may be stored: the disk's free space above the reserve, capped by
+ * the operator's limit. Free space is read a few times a second, and writes since the last reading
+ * are subtracted.
  */
 import { AgentError } from '../../base/error.ts';
 
 const recheckMs = 250;
 
 export interface DiskQuotaOptions {
-  /** Bytes of the disk that stay free; asked as often as the disk is. */
+  /** Bytes of the disk that must stay free. Called with each reading of free space. */
   readonly reserveBytes: () => number;
-  /** At most so many bytes of blocks; null: what the disk holds. */
+  /** Limit on the bytes of all blocks; null: only the disk limits them. */
   readonly storeBytesMax: number | null;
 }
 
@@ -18,7 +18,7 @@ export interface DiskQuotaDeps {
   readonly monoMs: () => number;
   /** Free bytes of the disk, reserve included. */
   readonly diskFree: () => number;
-  /** Bytes of all blocks, and of those among them that are still on their way to the disk. */
+  /** Bytes of all blocks, and of those that are still being written. */
   readonly taken: () => { readonly bytes: number; readonly writingBytes: number };
 }
 
@@ -49,7 +49,7 @@ export function createDiskQuota(
     bytesFree: (): number => Math.max(0, Math.min(look().leftBytes, allowed())),
     /** Refuses with `disk-full` what does not fit. */
     ensure: (bytes: number): void => {
-      if (bytes <= 0) return; // what is here already stays, also above the operator's limit
+      if (bytes <= 0) return; // stored blocks stay, even above the operator's limit
       if (bytes > look().leftBytes) throw diskFull(bytes);
       if (bytes <= allowed()) return;
       const why = `${deps.taken().bytes} bytes are stored, content.storeBytesMax: ${storeBytesMax}`;
@@ -59,7 +59,7 @@ export function createDiskQuota(
     wrote: (bytes: number): void => {
       disk.bytes -= bytes;
     },
-    /** The disk is asked anew: it has more room than is known here, or less. */
+    /** Discards the cached reading because the free space has changed. */
     askAgain: (): void => {
       disk.atMs = Number.NEGATIVE_INFINITY;
     },

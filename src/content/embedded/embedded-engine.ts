@@ -1,7 +1,8 @@
 /**
- * The embedded engine as the main thread sees it. Hashing, disk and bitswap happen in one worker
- * thread; here are only calls, byte windows and the watch over the thread: when it dies, everything
- * pending is rejected, the death is reported, and a new thread starts, ever more slowly.
+ * The main thread's proxy for the embedded engine. Hashing, disk access and bitswap run in one
+ * worker thread. This file forwards calls and byte streams and supervises that thread. If the
+ * thread dies, it rejects all pending calls, reports the death and restarts the thread with
+ * exponential backoff.
  */
 import {
   MessageChannel,
@@ -41,7 +42,7 @@ export type EngineEvent =
 
 export interface EngineDeps {
   readonly report: (event: EngineEvent) => void;
-  /** Makes the content thread; tests hand in one that they can end. */
+  /** Creates the content thread. Tests supply one that they can terminate. */
   readonly spawn?: (options: EmbeddedOptions) => Worker;
 }
 
@@ -124,7 +125,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     const lost = new AgentError('unavailable', `the content thread ended: ${error}`);
     for (const waiter of pending.values()) waiter.reject(lost);
     pending.clear();
-    // What is configured wrongly stays so until the agent starts anew.
+    // A restart of the thread cannot fix a configuration error.
     if (stopping || refusal?.code === 'bad-request') return;
     const nowMs = performance.now();
     while (nowMs - (deathsMs[0] ?? nowMs) > deathWindowMs) deathsMs.shift();
@@ -135,7 +136,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       ready = open().then(() => {
         deps.report({ type: 'content-restarted', provider: present(provider, 'provider') });
       });
-      // A start that failed is a death of its own and was reported as one.
+      // A failed start was already reported as a death.
       ready.catch(() => undefined);
     }, restartInMs);
   }
@@ -152,7 +153,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     try {
       made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey });
     } catch (thrown) {
-      // The system gives no thread now.
+      // The system cannot create a thread now.
       dead(errorText(thrown));
       throw thrown;
     }
@@ -179,7 +180,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     if (target === null) return;
     const late = setTimeout(() => void target.terminate(), stopMsMax);
     await Promise.allSettled([call('stop', [])]);
-    // Its store is closed; a stream that nobody reads would keep the thread.
+    // The store is closed, but an unread stream would keep the thread alive.
     await target.terminate();
     clearTimeout(late);
   }
@@ -190,7 +191,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
   ): Promise<StoredItem> {
     const { port1, port2 } = new MessageChannel();
     const writer = createPartWriter(port1, { onProgress });
-    // Where no thread took the other end, nobody else would tell the writer to stop.
+    // If no thread received the other port, only closing this one stops the writer.
     const result = call('add', [port2], [port2]).finally(() => port1.close());
     const sent = sendEntries(writer, entries).then(
       () => writer.end(),
@@ -199,7 +200,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
         throw thrown;
       },
     );
-    // The worker's answer says more than "the reader has gone", which a refusal causes here.
+    // Prefer the worker's error. A refusal only shows up here as a closed stream.
     const [answered, sending] = await Promise.allSettled([result, sent]);
     if (answered.status === 'rejected') throw answered.reason;
     if (sending.status === 'rejected') throw sending.reason;
@@ -229,7 +230,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     setImmediate(() => {
       const cids = [...toPin];
       toPin.clear();
-      // Level-triggered: whoever wants it pinned asks again after the restart.
+      // Level-triggered: the caller requests the pin again after the restart.
       call('pin', [cids]).catch((thrown: unknown) => tellUnpinned(cids, thrown));
     });
   }
@@ -265,7 +266,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     setNetworkKeys: async (keys) => {
       networkKey = keys;
       const target = worker;
-      if (target === null) return; // the next thread begins with them, also after a death
+      if (target === null) return; // the next thread starts with these keys
       await Promise.allSettled([ready]);
       if (worker === target) await Promise.allSettled([call('setNetworkKeys', [keys])]);
     },
@@ -285,7 +286,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     prove: (cid, blockIndex, nonce) => call('prove', [cid, blockIndex, nonce]),
     verify: (cid) => call('verify', [cid]),
     collectGarbage: async (spared = []) => {
-      // Behind the pins that were asked for just now.
+      // Let pins that were just requested reach the thread first.
       await new Promise(setImmediate);
       return call('collectGarbage', [spared]);
     },

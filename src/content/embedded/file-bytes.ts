@@ -1,8 +1,8 @@
 /**
- * The bytes of a UnixFS file in order, out of its DAG. A few blocks are read ahead of the reader
- * and no more, however slow it is, and none is begun once it has gone. The exporter's own
- * `content()` reads to the end into memory, and a block that is missing two levels below the root
- * rejects a promise there that nobody holds, which ends the thread.
+ * Streams the bytes of a UnixFS file from its DAG. It reads only a few blocks ahead, however slow
+ * the reader is, and starts no read after the reader has left. The exporter's own `content()`
+ * buffers the whole file, and a missing block two levels below the root causes an unhandled
+ * rejection there, which ends the thread.
  */
 import type { UnixFSEntry } from 'ipfs-unixfs-exporter';
 import type { CID } from 'multiformats/cid';
@@ -29,7 +29,7 @@ function once(cid: CID, load: Load): Part['load'] {
   return () => {
     if (loading === null) {
       loading = load(cid);
-      loading.catch(() => undefined); // thrown when its turn comes, if it comes
+      loading.catch(() => undefined); // thrown later, if the part is read
     }
     return loading;
   };
@@ -70,7 +70,7 @@ export async function* fileBytes(
     const { own, below } = open(entry, part.at, load);
     for (const child of below.reverse())
       if (child.at < end && child.at + child.bytes > start && child.bytes > 0) parts.push(child);
-    // Blocks come in the order in which they are asked for: what is needed next is the last part.
+    // Blocks arrive in request order, and the top of the stack is needed next.
     for (const soon of parts.slice(-readAhead).reverse()) void soon.load();
     const wanted = own.subarray(Math.max(0, start - part.at), Math.max(0, end - part.at));
     if (wanted.length > 0) yield wanted;

@@ -1,12 +1,12 @@
 /**
- * Deleting blocks of no pin. A block goes only if no pin lists it, no pin or add in progress holds
- * it, and nothing is writing it at that very moment; its row goes first, so a crash leaves a file
- * that nobody trusts, never a row without a file. Files without a row are leftovers and go as well:
- * those that a new or an older table did not know have got theirs by now (found-blocks.ts).
+ * Garbage collection of blocks. A block is deleted only if no pin lists it, no pin or add in
+ * progress holds it, and nothing is writing it. Its row is deleted first, so a crash leaves an
+ * untrusted file, never a row without a file. Files without a row are deleted too. Those unknown to
+ * a new or outdated table were indexed at startup (orphan-blocks.ts).
  *
- * A pin that is not whole yet holds only what it has walked over, and all that is missing may lie
- * here: somebody took the pin away and made it again. So what such pins need is held first; on the
- * other nodes the same content is in the same danger at the same time.
+ * An unfinished pin holds only the blocks that it has visited, yet the rest may be stored here, for
+ * example if the pin was removed and added again. A collection therefore first holds the blocks of
+ * unfinished pins. Other nodes may be collecting the same content at the same time.
  */
 import type { CidText } from '../../base/brand.ts';
 import { type BlockKey, wantedCid } from '../cid-text.ts';
@@ -30,15 +30,15 @@ export interface GarbageDeps {
 }
 
 export interface Collector {
-  /** These became pins just now, or ceased to be: no collection under way takes their blocks. */
+  /** Protects pins that were just added or removed from a collection in progress. */
   arrived(cids: readonly CidText[]): void;
-  /** `holder` is nobody else's; what `spared` would need stays. */
+  /** Runs a collection that keeps the DAGs of `spared`. `holder` must be unused. */
   collect(holder: number, spared: readonly CidText[]): Promise<Collected>;
 }
 
 export function createCollector(deps: GarbageDeps): Collector {
   const { table, store } = deps;
-  /** Pins that came during a collection; null: there is none. */
+  /** Pins that changed during the current collection; null: none is running. */
   let importQueue: CidText[] | null = null;
 
   async function holdAll(cids: readonly CidText[], holder: number): Promise<void> {
@@ -81,7 +81,7 @@ export async function collectGarbage(
 
   async function removeBatch(batch: readonly BlockKey[]): Promise<void> {
     await before();
-    // Between the look at the folder and now a pin may have taken a block: ask again.
+    // A pin may have claimed a block since the folder scan, so check again.
     const keys = batch.filter(isGarbage);
     for (const key of keys) bytes += store.bytesOf(key) ?? 0;
     blocks += keys.length;
@@ -100,7 +100,7 @@ export async function collectGarbage(
   return { blocks, bytes };
 }
 
-/** Gives up the blocks that only this holder wanted, at once: a refused add leaves no trace. */
+/** Deletes the blocks that only this holder needs, so a refused add leaves nothing behind. */
 export async function discardHolder(
   { table, store }: Pick<GarbageDeps, 'table' | 'store'>,
   holder: number,

@@ -1,8 +1,8 @@
 /**
- * Tells a table of blocks that is older than the block files: one that somebody put back from a
- * copy. The table has a generation (SQLite's `user_version`; 0: new) that goes up with the first
- * blocks that are written after a start, and every minute while more are; the file `generation`
- * beside it says the same. Only a table that is older says less than the file.
+ * Detects a block table that is older than the block files, such as one restored from a copy. The
+ * table has a generation (SQLite's `user_version`, 0 if new). It increases with the first blocks
+ * written after a start, and then every minute while blocks are written. The file `generation`
+ * holds the same number, so only an outdated table has a lower number than the file.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,15 +14,15 @@ import type { ContentDb } from './content-db.ts';
 const raiseEveryMs: Ms = 60_000;
 
 export interface Generation {
-  /** Whether there may be block files that the table has never heard of. */
+  /** Whether block files may exist that the table does not list. */
   isBehind(): boolean;
-  /** The table knows all files now. */
+  /** Records that the table now lists all files. */
   caughtUp(): void;
-  /** New blocks are about to get their rows. */
+  /** Called before the rows of new blocks are inserted. */
   raise(): void;
 }
 
-/** 0: none was noted yet. Infinity: it can't be told, so any table may be too old. */
+/** Returns 0 if there is no file, and Infinity if it is corrupt, so any table is outdated. */
 function readNoted(path: string): number {
   try {
     const noted = Number(readFileSync(path, 'utf8'));
@@ -44,11 +44,11 @@ export function createGeneration(
   let raisedMs = -Infinity;
 
   function raise(): void {
-    // Whoever ends before it has caught up has to begin again.
+    // Stay behind until the scan ends, so that a crash repeats it.
     if (behind || monoMs() - raisedMs < raiseEveryMs) return;
     const noted = readNoted(path);
     const next = Math.max(own(), noted === Infinity ? 0 : noted) + 1;
-    // The table first: one that is newer than the file says is taken for what it is.
+    // Update the table first. A table that is ahead of the file counts as current.
     db.durably(() => db.sql.exec(`PRAGMA user_version = ${next}`));
     writeDurablySync(path, String(next));
     raisedMs = monoMs();

@@ -1,6 +1,6 @@
 /**
- * The content host's own identity: an Ed25519 key in `host.key`, made at the first start. It is not
- * the node's key; the node tells the others by signed gossip which content host is its own.
+ * Loads the content host's Ed25519 key from `host.key`, or creates it at the first start. It is
+ * separate from the node's key. The node publishes its content host's id in signed gossip.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,8 +1,8 @@
 /**
- * Who has a root? Every connected provider is asked "have"; those still being dialled are waited
- * for. The first yes ends the wait (later ones still join the session); when all have said no, or
- * say nothing for a while, the root is unavailable. A provider that is silent to everything is not
- * waited for again and again: that keeps ten thousand dead roots from holding up live ones.
+ * Finds the providers of a root. A lookup sends want-have to every connected provider and waits for
+ * dials in progress. The first positive answer resolves it, and later ones still join the session.
+ * The root is unavailable once every provider has answered no or timed out. Lookups stop waiting
+ * for a provider that answers nothing, so thousands of dead roots cannot delay live ones.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
@@ -13,7 +13,7 @@ import type { ProviderLinks } from './provider-links.ts';
 import type { WantOutbox } from './want-outbox.ts';
 
 const silentMsMax: Ms = 3000;
-/** Once somebody has the root, the others are waited for no longer, whatever else they say. */
+/** Once a provider has the root, the lookup closes at this age even if others are active. */
 const lateMsMax: Ms = 15_000;
 const lookupsMax = 2000;
 
@@ -29,9 +29,9 @@ interface Lookup {
 export interface Lookups {
   find(cid: CID, signal: AbortSignal): Promise<FetchSession>;
   answer(peer: string, cid: CID, has: boolean): void;
-  /** Something came from a provider: what it owes may be behind it. */
+  /** Notes data from a provider. Its outstanding answers may be queued behind that data. */
   heard(peer: string): void;
-  /** A provider came, went or failed to be dialled. */
+  /** Re-evaluates all lookups after a provider connected, disconnected or failed a dial. */
   check(): void;
   drop(peer: string): void;
   tick(): void;
@@ -61,7 +61,9 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
     }
   }
 
-  /** A provider that has answered remembers the want as well, and would not answer the next one. */
+  /**
+   * Cancels at all asked providers: even one that answered remembers the want and ignores a repeat.
+   */
   function close(key: BlockKey, lookup: Lookup): void {
     lookups.delete(key);
     for (const peer of lookup.asked) if (!isFetching(peer, key)) outbox.cancel(peer, lookup.cid);

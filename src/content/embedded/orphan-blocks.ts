@@ -1,9 +1,9 @@
 /**
- * Block files that the table doesn't know: it was lost, or replaced by an older copy of itself, and
- * they may be the only copies. Each gets its row back, by its name and size, before anything else
- * happens; whoever reads it hashes it. Which of them a pin needs is known only when the pins have
- * been walked anew, so all are held, also after a restart, until the table of pins lets go of them
- * (see `foundHolder`); what no pin has listed for a week is let go of here.
+ * Re-indexes block files that the table lacks because it was lost or replaced by an older copy.
+ * They may be the only copies. At startup each file gets a row from its name and size, and readers
+ * verify its hash later. The pins must be walked again to learn which blocks they need, so all
+ * orphans are held, across restarts, until the pin table releases them (see `foundHolder`). This
+ * file releases those that no pin has listed for a week.
  */
 import type { Ms } from '../../base/brand.ts';
 import type { BlockFiles } from './block-files.ts';
@@ -14,7 +14,7 @@ import { foundHolder } from './pin-table.ts';
 
 const batchMax = 1000;
 const unlistedMsMax: Ms = 7 * 86_400_000;
-/** A clock that is wrong at a start may say that a week is over: first the pins get their time. */
+/** Minimum uptime before a release, because a wrong clock at startup may skip the week. */
 const upMsMin: Ms = 3_600_000;
 
 export interface OrphanDeps {
@@ -25,7 +25,7 @@ export interface OrphanDeps {
   readonly nowMs: Ms;
 }
 
-/** How many blocks were found, if the table is new or older than the files. */
+/** Indexes orphan files if the table is new or outdated, and returns their number. */
 export async function adoptOrphans(deps: OrphanDeps): Promise<number> {
   const { db, store, files, generation } = deps;
   if (!generation.isBehind()) return 0;
@@ -45,7 +45,7 @@ function noteFound({ sql }: ContentDb, nowMs: Ms): void {
   sql.prepare('INSERT OR REPLACE INTO found (one, since_ms) VALUES (1, ?)').run(nowMs);
 }
 
-/** Lets go of the found blocks if no pin has wanted them for long; collections take them then. */
+/** Releases the orphans for garbage collection once no pin has listed them for a week. */
 export function releaseOrphans(db: ContentDb, { nowMs, upMs }: { nowMs: Ms; upMs: Ms }): void {
   const { sql } = db;
   const held = sql.prepare('SELECT 1 FROM holds WHERE holder = ? LIMIT 1').get(foundHolder);

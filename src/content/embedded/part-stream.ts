@@ -1,8 +1,8 @@
 /**
- * A stream of parts over a message port. The reader grants credit in bytes as it consumes, the
- * writer waits when it has none, so at most one window is under way however slow the reader is.
- * Either side ends the stream by closing its port or by sending an error. Bytes are moved, not
- * copied: a part's buffer belongs to the receiver once sent.
+ * Streams parts over a message port with credit-based flow control. The reader grants credit in
+ * bytes as it consumes, and the writer waits when it has none, so at most one window is in flight.
+ * Either side ends the stream by closing its port or sending an error. Buffers are transferred, not
+ * copied: a sent buffer belongs to the receiver.
  */
 import type { MessagePort, Transferable } from 'node:worker_threads';
 import { AgentError } from '../../base/error.ts';
@@ -33,7 +33,7 @@ type ToWriter =
 const costOf = (part: Part): number => partCostBytes + (part.bytes?.length ?? 0);
 
 export interface PartWriter {
-  /** Resolves when there is room for more; throws `stopped` when the reader has gone. */
+  /** Waits for credit and sends. Throws `stopped` if the reader has closed the port. */
   write(part: Part): Promise<void>;
   end(): void;
   fail(thrown: unknown): void;

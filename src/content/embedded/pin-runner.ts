@@ -1,9 +1,9 @@
 /**
- * Drives pins to `pinned`. Two lanes, fresh and tried, have slots of their own for the cheap
- * question (who has the root?) and for the fetch, so that content that nobody has, or that keeps
- * failing, never holds up content that is there. A large DAG, which may take hours, goes on in a
- * third one once its root has told its size. Failures back off with jitter and never give up;
- * level-triggered: everything is read from the table, so a lost event costs one tick.
+ * Drives pins to `pinned`. Fresh and retried pins have separate lanes, each with its own slots for
+ * root lookups and for fetches, so unavailable or failing content never delays available content. A
+ * large DAG, which may take hours, moves to a third lane once its root reveals its size. Failures
+ * are retried forever with jittered backoff. The runner is level-triggered: it reads all state from
+ * the table, so a lost event costs one tick.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import { type AgentError, asAgentError } from '../../base/error.ts';
@@ -19,14 +19,16 @@ import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const lookupsMax = { fresh: 512, tried: 128 };
 const fetchesMax = { fresh: 6, tried: 2, large: 2 };
-/** Large ones under way or next; others come back later and leave their places to small ones. */
+/**
+ * Limit on large pins running or queued. Others retry later and free their slots for small ones.
+ */
 const largeMax = 64;
-/** What claims more than this is large. */
+/** A DAG whose root claims more bytes than this is large. */
 const smallBytesMax = 1024 ** 3;
 const progressMsMin: Ms = 250;
 const wakeMsMax: Ms = 1000;
 const backoffMsMin: Ms = 300;
-const restMsMax: Ms = 30_000; // once there is room again, nobody should have to wait for long
+const restMsMax: Ms = 30_000; // short, so that pins resume soon after space is freed
 const hurrySpreadMs: Ms = 500;
 
 type Lane = 'fresh' | 'tried';
@@ -44,7 +46,7 @@ export interface PinRunnerDeps {
   readonly wallMs: () => Ms;
   readonly random: () => number;
   readonly onChange: (status: PinStatus) => void;
-  /** Drops the partial blocks of a pin that the disk has no room for. */
+  /** Drops the partial blocks of a pin that does not fit on the disk. */
   readonly discard: (holder: number) => Promise<void>;
 }
 
@@ -52,7 +54,7 @@ export interface PinRunner {
   pin(cids: readonly CidText[]): void;
   /** Ends the pin's attempt, if there is one, and starts none until `work` has ended. */
   exclusively(cid: CidText, work: () => Promise<void>): Promise<void>;
-  /** Something that may make unavailable content available: ask again soon. */
+  /** Retries unavailable pins soon, for example because a provider appeared. */
   hurry(): void;
   kick(): void;
   stop(): Promise<void>;
@@ -87,7 +89,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   };
   let large = 0;
   let timer: NodeJS.Timeout | null = null;
-  /** Nothing is tried until it ends: the table did not take how the last try had ended. */
+  /** Pauses all attempts after the result of one could not be written to the table. */
   let rest: NodeJS.Timeout | null = null;
   let restsInRow = 0;
   let stopped = false;
@@ -166,7 +168,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     try {
       await fetchAll(job);
     } catch (thrown) {
-      if (job.abort.signal.aborted) return; // unpinned or stopping; the table says what is next
+      if (job.abort.signal.aborted) return; // unpinned or stopping; the table decides the rest
       const error = asAgentError(thrown);
       if (error.code === 'disk-full') await deps.discard(job.row.id);
       const state = error.code === 'unavailable' ? 'unavailable' : 'failed';
@@ -197,7 +199,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     );
   }
 
-  /** By the table, which can't be written, what has just failed is still due. */
+  /** Pauses the runner. The table cannot be written, so the failed pin still appears due. */
   function startRest(): void {
     if (stopped || rest !== null) return;
     restsInRow += 1;
@@ -252,7 +254,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   async function exclusively(cid: CidText, work: () => Promise<void>): Promise<void> {
     const before = claims.get(cid);
     const claim = (async () => {
-      await before?.catch(() => undefined); // its own caller is told
+      await before?.catch(() => undefined); // its own caller gets the error
       const job = jobs.get(cid);
       job?.abort.abort(new Error('the pin is being changed'));
       await job?.done;

@@ -1,8 +1,10 @@
 /**
- * The durable table of pins: state, attempts, since when, and for a pinned one the ordered list of
- * its blocks (depth first, each block once: the same on every node, so that a challenge can name a
- * block by number). Invariant: `pinned` is committed together with the last of its list, after the
- * blocks are durable. A pin that is not done keeps its partial blocks by holds.
+ * The durable pin table. It stores each pin's state, attempts and time of the last change, and the
+ * ordered block list of a pinned DAG. The order is depth first with each block once. It is the same
+ * on every node, so a challenge can name a block by index.
+ *
+ * Invariant: `pinned` is committed with the end of the list, after the blocks are durable. An
+ * unfinished pin keeps its partial blocks through holds.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -13,8 +15,8 @@ import type { ContentDb } from './content-db.ts';
 const listChunkMax = 2000;
 
 /**
- * Holds the blocks whose files the table did not know (found-blocks.ts). Once every pin is whole,
- * those that a pin lists are like all others; what no pin lists stays for a week.
+ * The holder of orphan blocks (orphan-blocks.ts). Once every pin is complete, it releases the
+ * blocks that a pin lists. The others stay for a week.
  */
 export const foundHolder = 0;
 
@@ -26,14 +28,14 @@ export interface PinTable {
   /** Makes sure that the pins exist; new ones start as queued. */
   ensure(cids: readonly CidText[], nowMs: Ms): PinRow[];
   find(cid: CidText): PinRow | null;
-  /** In the order of their CIDs, after this one. */
+  /** Returns the page of pins that follows `after`, in CID order. */
   page(after: CidText | null, limit: number): PinStatus[];
   /**
-   * Pins that are due, fresh ones (never tried) or tried ones, oldest due time first. Those being
-   * fetched are among them: one whose end could not be written is known by nothing else.
+   * Returns the due pins of a lane, oldest due time first. Pins in `fetching` are included, because
+   * an attempt whose result could not be written leaves its pin in that state.
    */
   due(lane: 'fresh' | 'tried', nowMs: Ms, limit: number): PinRow[];
-  /** Pins that are not whole yet, in the order of their CIDs, after this one. */
+  /** Returns the page of unfinished pins that follows `after`, in CID order. */
   unfinished(after: CidText | null, limit: number): CidText[];
   /** When the next tried pin is due, or null. */
   nextDueMs(): Ms | null;
@@ -45,7 +47,7 @@ export interface PinTable {
   holdList(id: number, holder: number): void;
   /** The block with that number in the pin's order, or null. */
   blockAt(id: number, seq: number): BlockKey | null;
-  /** What would wait for longer than any pause lasts is due now: the clock was set back. */
+  /** Makes pins due that would wait longer than `waitMsMax`, as after the clock was set back. */
   endWaits(nowMs: Ms, waitMsMax: Ms): void;
   /** Every unavailable pin becomes due within `spreadMs`. */
   hurry(nowMs: Ms, spreadMs: Ms): void;
@@ -84,7 +86,7 @@ interface Raw {
 
 const columns = 'id, cid, state, since_ms, attempts, bytes_done, bytes_total, blocks, last_error';
 
-/** By the index, which `<>` would not use. */
+/** Lists the states so that SQLite uses the index, which it does not for `<>`. */
 const isUnfinished = "state IN ('queued', 'fetching', 'failed', 'unavailable')";
 
 const requeuePinned = `UPDATE pins SET state = 'queued', since_ms = ?, next_try_ms = 0,
@@ -102,7 +104,7 @@ const rowOf = (raw: Raw): PinRow => ({
   lastError: raw.last_error,
 });
 
-/** The status without what only this room needs. */
+/** Returns the status without the internal row id. */
 export function statusOf(row: PinRow): PinStatus {
   const { id: _, ...status } = row;
   return status;

@@ -1,6 +1,6 @@
 /**
- * Proof that this node has what it says: the answer to a challenge on one block, and a re-reading
- * of every block of a pin, after which a pin with a hole goes back to be fetched.
+ * Proves that this node stores a pin. `prove` answers a challenge on one block. `verify` re-reads
+ * every block and requeues the pin if one is missing or damaged.
  */
 import { createHash } from 'node:crypto';
 import type { CidText } from '../../base/brand.ts';
@@ -48,7 +48,7 @@ export function createPossession({ table, store, sound, onLost }: PossessionDeps
     return createHash('sha256').update(nonce).update(bytes).digest('hex');
   }
 
-  /** From the root by the blocks themselves: what a list leaves out is missed all the same. */
+  /** Walks the DAG from its root, so it also notices blocks that the stored list omits. */
   async function reread({ id, cid }: PinRow): Promise<Reread> {
     const seen = new Set<BlockKey>();
     const stack = [parseCid(cid, 'cid')];
@@ -74,7 +74,7 @@ export function createPossession({ table, store, sound, onLost }: PossessionDeps
     throw new AgentError('damaged', `${cid}: ${why}`);
   }
 
-  /** A large copy is read for longer than anybody waits: whoever asks again gets that answer. */
+  /** Verifying a large pin can outlast the caller's timeout, so a repeated call joins the read. */
   async function verify(cid: CidText): Promise<Reread> {
     const row = pinnedRow(cid);
     const read = reading.get(row.cid) ?? reread(row).finally(() => reading.delete(row.cid));

@@ -1,8 +1,8 @@
 /**
- * Connections to the providers that the agent names; nobody else is ever dialled. Dials happen when
- * there is something to fetch, and to stay within reach of those who can't dial this host. They are
- * few at a time, with jittered backoff per provider, so that a list of dead addresses costs a
- * trickle and never a storm.
+ * Manages connections to the providers that the agent supplies, and dials no other peer. It dials
+ * when there is something to fetch, and to stay reachable for providers that cannot dial this host.
+ * Dials have limited concurrency and jittered backoff per provider, so dead addresses never cause a
+ * dial storm.
  */
 import { isIP } from 'node:net';
 import { isPrivateIp } from '@libp2p/utils';
@@ -16,10 +16,10 @@ const dialsMax = 16;
 const dialTimeoutMs: Ms = 5000;
 const backoffMsMin: Ms = 250;
 const backoffMsMax: Ms = 30_000;
-/** So many all stay linked; among more, links would grow with the square of the members. */
+/** Up to this many providers keep a full mesh. Its links grow quadratically. */
 const allLinkedMax = 32;
 
-/** From where a host can be dialled by its addresses, as far as these tell. */
+/** How widely a host is reachable, judging by its addresses. */
 const reaches = { nowhere: 0, privateNetwork: 1, everywhere: 2 } as const;
 
 interface Link {
@@ -36,9 +36,9 @@ export interface ProviderLinks {
   set(providers: readonly Provider[]): boolean;
   connected(): string[];
   isDialing(): boolean;
-  /** Starts dialling whoever is not connected and may be dialled now. */
+  /** Dials every provider that is neither connected nor in backoff. */
   connectAll(): void;
-  /** Dials those who may be unable to dial this host: they get its content over its own links. */
+  /** Dials providers that may be unable to dial this host, so that they can fetch from it. */
   keepLinked(): void;
   /** Why providers are out of reach, for the text of an error. */
   describe(): string;
@@ -53,14 +53,14 @@ export interface LinkDeps {
   };
   readonly monoMs: () => Ms;
   readonly random: () => number;
-  /** A dial ended, well or not. */
+  /** Called when a dial succeeds or fails. */
   readonly onSettled: () => void;
 }
 
 function reachOf(addresses: readonly string[]): number {
   if (addresses.length === 0) return reaches.nowhere;
   const hosts = addresses.map((address) => address.split('/')[2] ?? '');
-  // Of a text that only looks like an address, isPrivateIp may throw.
+  // isPrivateIp may throw for text that is not a valid IP address.
   const isPublic = hosts.some((host) => isIP(host) === 0 || !isPrivateIp(host));
   return isPublic ? reaches.everywhere : reaches.privateNetwork;
 }

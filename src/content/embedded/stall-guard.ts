@@ -1,4 +1,4 @@
-/** Ends a wait for content when nothing has moved for a time, however long it all takes. */
+/** Aborts a wait for content after a period without progress, whatever its total duration. */
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 

@@ -78,7 +78,7 @@ interface Stored {
 type Target = Parameters<typeof importer>[1];
 const profile = 'unixfs-v1-2025';
 
-/** Stores the files, at most so many at once, and yields each as it is done. */
+/** Stores up to `filesAtOnceMax` files concurrently and yields each as it completes. */
 async function* importFiles(
   entries: AsyncIterable<ImportEntry>,
   storeOne: (entry: ImportEntry) => Promise<Stored>,
@@ -150,7 +150,7 @@ export async function importUnixfs(
   return { root, bytes, files };
 }
 
-/** Path of a folder ('' for the one around all) and what is in it, by name. */
+/** Maps a folder's path ('' for the top level) to its entries by name. */
 type Folders = Map<string, Map<string, ImportResult>>;
 
 function placeOf(path: string): readonly [folder: string, name: string] {
@@ -158,7 +158,7 @@ function placeOf(path: string): readonly [folder: string, name: string] {
   return [path.slice(0, Math.max(0, at)), path.slice(at + 1)];
 }
 
-/** What is in the folder; made with the folders above it, which stand before it in the map. */
+/** Returns a folder's entries, creating it if needed. Parents precede children in the map. */
 function childrenOf(folders: Folders, path: string): Map<string, ImportResult> {
   const known = folders.get(path);
   if (known !== undefined) return known;
@@ -169,9 +169,10 @@ function childrenOf(folders: Folders, path: string): Map<string, ImportResult> {
 }
 
 /**
- * Gives the files their folders; the only top entry is the root, several get a folder around. Each
- * folder is made once all in it is: the importer's own tree loses entries where a folder comes
- * after its files, or grows on after another one was sharded, and never shards a folder of folders.
+ * Builds the directory tree. A single top-level entry is the root, and several get a wrapping
+ * directory. Each directory is built after all of its entries. The importer's own tree builder
+ * loses entries if a directory follows its files or grows after another was sharded, and it never
+ * shards a directory of directories.
  */
 async function buildTree(stored: AsyncIterable<Stored>, target: Target): Promise<CID> {
   const folders: Folders = new Map();

@@ -1,8 +1,7 @@
 /**
- * Reading UnixFS: bytes of a file, the tree below a directory. Blocks that are not here, or were
- * damaged, are fetched from the providers and not kept, so that reading never fills the disk; small
- * nodes stay in a bounded memory for the length of one read. The time limit counts from the last
- * progress.
+ * Reads UnixFS files and directory trees. Missing or damaged blocks are fetched from providers but
+ * not stored, so reading never fills the disk. Inner nodes stay in a bounded cache for the duration
+ * of one read. The timeout counts from the last progress.
  */
 import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import type { CID } from 'multiformats/cid';
@@ -38,7 +37,7 @@ export interface ReadDeps {
   readonly store: BlockStore;
   readonly sound: VerifiedBlocks;
   readonly exchange: BlockExchange;
-  /** What to call when a block has come, one for each wait: all reads share the line. */
+  /** One progress callback per waiting read. Reads share the link, so any block resets all. */
   readonly waiting: Set<() => void>;
 }
 
@@ -103,7 +102,7 @@ export function readCar(deps: ReadDeps, cid: CidText, options: ReadOptions) {
   return carOf([root], (one) => createLoader(deps, one, options));
 }
 
-/** The root of what content can be here; older catalogs have pins of other kinds. */
+/** Returns the root, or nothing for a CID that this engine cannot store (older catalogs). */
 function rootsOf(cid: CidText): CID[] {
   try {
     return [parseCid(cid, 'cid')];
@@ -112,7 +111,7 @@ function rootsOf(cid: CidText): CID[] {
   }
 }
 
-/** The DAGs of these pins as one CAR stream; one that can't be had whole may be there in part. */
+/** Streams the DAGs of these pins as one CAR. An unavailable DAG may be included in part. */
 export function exportCar(deps: ReadDeps, cids: readonly CidText[], options: ReadOptions) {
   const roots = cids.flatMap(rootsOf);
   const goesOn = () => !options.signal.aborted;
@@ -129,7 +128,7 @@ function createSource(deps: ReadDeps, root: CID, options: ReadOptions): Source {
   return source as unknown as Source;
 }
 
-/** Errors of the exporter by their names; the rest as they are. */
+/** Maps the exporter's errors to error codes by name. */
 function readError(thrown: unknown, shown: string): AgentError {
   const name = thrown instanceof Error ? thrown.name : '';
   if (name === 'NotFoundError' || name === 'BadPathError' || name === 'NoPropError')

@@ -1,10 +1,12 @@
 /**
- * Stored blocks as they are on the disk now. Whoever hands on a block's bytes, or calls it here,
- * reads it by this: it is hashed each time. One that is missing or has other bytes is forgotten,
- * and every pin that lists it goes back to be fetched: damage is told, never served, never counted
- * as a copy. One that the disk fails to read (EIO) is no copy either, but its file stays until its
- * bytes come from elsewhere: it may be the only one, and the next read may succeed. An error that
- * says nothing about the block (too many open files) is thrown and takes nothing.
+ * Reads stored blocks and verifies their hash on every read. Code that passes on a block's bytes,
+ * or counts the block as stored, reads it through this file.
+ *
+ * - A missing or corrupt block is forgotten, and every pin that lists it is requeued. Damage is
+ *   reported, and the block is never served or counted as a copy.
+ * - A block that fails with EIO is not a copy either, but its file stays until the bytes arrive
+ *   from elsewhere. It may be the only copy, and the next read may succeed.
+ * - An error unrelated to the block, such as too many open files, is thrown and changes nothing.
  */
 import { AgentError } from '../../base/error.ts';
 import type { PinStatus } from '../api.ts';
@@ -13,9 +15,9 @@ import type { BlockStore } from './block-store.ts';
 import { type PinTable, statusOf } from './pin-table.ts';
 
 export interface VerifiedBlocks {
-  /** The block's bytes, or what is wrong with it; then it is forgotten, if that is proved. */
+  /** Returns the block's bytes or a description of its defect. A proven defect forgets it. */
   look(key: BlockKey): Promise<Uint8Array | string>;
-  /** The same for who can get it elsewhere: null when it is not here, or can't be used. */
+  /** For callers that can fetch elsewhere: returns null if the block is missing or unusable. */
   read(key: BlockKey): Promise<Uint8Array | null>;
   /** Stores a block; one that is here already is written anew if it can't be used. */
   put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
@@ -30,11 +32,11 @@ export interface VerifiedBlocksDeps {
 
 interface Defect {
   readonly why: string;
-  /** The file is gone or has other bytes, as opposed to a disk that doesn't give them. */
+  /** True if the file is missing or corrupt, false if the disk failed to read it. */
   readonly isProved: boolean;
 }
 
-/** What the error says about the block, or null: it is about this process. */
+/** Returns the defect that the error indicates, or null if the error concerns the process. */
 function defectOf(thrown: unknown): Defect | null {
   if (!(thrown instanceof Error && 'code' in thrown)) return null;
   const isProved = thrown instanceof AgentError && thrown.code === 'not-found';
@@ -59,7 +61,7 @@ export function createVerifiedBlocks({ table, store, onLost }: VerifiedBlocksDep
     }
   }
 
-  /** Looks once more: it may have been written anew since, and is lost for good otherwise. */
+  /** Reads the block again, as it may have been rewritten, and otherwise marks it as lost. */
   async function lose(key: BlockKey): Promise<Uint8Array | string> {
     const seen = await see(key);
     if (seen instanceof Uint8Array) return seen;
@@ -72,7 +74,7 @@ export function createVerifiedBlocks({ table, store, onLost }: VerifiedBlocksDep
   async function look(key: BlockKey): Promise<Uint8Array | string> {
     const seen = await see(key);
     if (seen instanceof Uint8Array) return seen;
-    // One at a time for a block: nobody forgets what another has just seen damaged and mended.
+    // Serialize per block, so that one caller does not forget a block that another just repaired.
     const before = losing.get(key);
     const mine = (before ?? Promise.resolve()).then(
       () => lose(key),
@@ -95,8 +97,8 @@ export function createVerifiedBlocks({ table, store, onLost }: VerifiedBlocksDep
     look,
     read,
     put: async (holder, key, bytes) => {
-      store.hold(holder, key); // not collected while it is looked at
-      // What the disk doesn't give back is let go of now that its bytes are at hand.
+      store.hold(holder, key); // protects it from collection during the read
+      // An unreadable file can be dropped now that its bytes are available.
       if (store.has(key) && (await read(key)) === null) await store.forget(key);
       await store.put(holder, key, bytes);
     },

@@ -1,6 +1,6 @@
 /**
- * Wants on their way to providers, gathered for one turn of the event loop so that many share one
- * message. A cancel alone waits for company or the next tick: it only tidies the provider's memory.
+ * Batches wants per provider for one event-loop iteration, so that many share a message. A lone
+ * cancel waits for another want or the next tick, because it only frees the provider's memory.
  */
 import type { CID } from 'multiformats/cid';
 import { type BlockKey, blockKey } from '../cid-text.ts';
@@ -12,7 +12,7 @@ export interface WantOutbox {
   want(peer: string, cid: CID, kind: 'have' | 'block'): void;
   cancel(peer: string, cid: CID): void;
   flush(): void;
-  /** The connection is gone, and with it what the provider remembered. */
+  /** Drops the pending wants of a disconnected provider, which has forgotten the earlier ones. */
   drop(peer: string): void;
 }
 

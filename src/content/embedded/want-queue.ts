@@ -1,7 +1,7 @@
 /**
- * Blocks that no provider was asked for yet. Those of reads, for which somebody waits, and those of
- * copies take turns: a copy wants a hundred at once, and a read that came after them all would wait
- * for minutes on a thin line.
+ * Queues the wants that have no provider assigned yet. Wants of reads and wants of replication
+ * alternate. Replication requests a hundred blocks at once, and on a slow link a read queued behind
+ * them would wait for minutes.
  */
 export interface Queued {
   readonly isRead: boolean;
@@ -9,13 +9,13 @@ export interface Queued {
 
 export interface WantQueue<W extends Queued> {
   add(want: W): void;
-  /** Somebody waits now for what a copy wanted. */
+  /** Promotes a replication want because a reader now waits for it. */
   hurry(want: W): void;
   delete(want: W): void;
-  /** Takes out the one that a provider is asked for now; the next turn is the others'. */
+  /** Removes a want that was assigned to a provider. The other kind goes next. */
   take(want: W): void;
   isEmpty(): boolean;
-  /** All of them, in the order in which they are to be asked for. */
+  /** Returns all wants in the order in which to request them. */
   exclusive(): W[];
 }
 

@@ -1,7 +1,7 @@
 /**
- * What the main thread and the content thread say to each other. A call is answered once, by value
- * or by error; byte streams run on a message port of their own with credit (see part-stream.ts);
- * events come unasked. Only plain data crosses: CIDs and addresses are text.
+ * The messages between the main thread and the content thread. Each call gets one answer, a value
+ * or an error. Byte streams use their own message port with flow control (part-stream.ts). Events
+ * arrive unsolicited. Only plain data crosses: CIDs and addresses are text.
  */
 
 import type { MessagePort } from 'node:worker_threads';
@@ -12,12 +12,12 @@ import type { PinStatus, Provider, StoredItem } from '../api.ts';
 import type { RefusedPeer } from './content-host.ts';
 import type { FilePart, Listing } from './unixfs-read.ts';
 
-/** The largest database in a folder, and what it needs so that it can be made anew at any time. */
+/** The free space needed to rebuild the largest database in `dir` at any time. */
 export interface DatabaseSpace {
   readonly dir: string;
-  /** Bytes, whatever its size. */
+  /** Fixed part, in bytes. */
   readonly leastBytes: number;
-  /** And so many times its own. */
+  /** Additional part, as a multiple of the database's size. */
   readonly times: number;
 }
 
@@ -26,15 +26,15 @@ export interface EmbeddedOptions {
   readonly dir: string;
   /** Multiaddrs to listen on; port 0 takes a free one. */
   readonly listen: readonly string[];
-  /** Multiaddrs to tell the others instead of those listened on; empty: the latter. */
+  /** Multiaddrs to announce; empty: the listen addresses. */
   readonly announce?: readonly string[];
   /** Swarm key file's text, or its 64 hex digits; or several of them. */
   readonly networkKey: string | NetworkKeys;
   /** Bytes of the disk that content leaves free. @default 256 MiB */
   readonly reserveBytes?: number;
-  /** More stays free if this database needs it. */
+  /** Raises the reserve if this database needs more. */
   readonly roomFor?: DatabaseSpace;
-  /** At most so many bytes of blocks; null: what the disk holds. @default null */
+  /** Limit on the bytes of all blocks; null: only the disk limits them. @default null */
   readonly storeBytesMax?: number | null;
   /** A pin's attempt ends after this long without a block. @default 120_000 */
   readonly stallMs?: Ms;
@@ -42,7 +42,7 @@ export interface EmbeddedOptions {
   readonly backoffMsMax?: Ms;
 }
 
-/** The calls, as they look from the main thread (there each returns a promise). */
+/** The operations of the content thread. On the main thread each returns a promise. */
 export interface Operations {
   add(port: MessagePort): StoredItem;
   cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
@@ -90,9 +90,9 @@ export type FromWorker =
   | { readonly type: 'moved'; readonly provider: Provider }
   | { readonly type: 'answer'; readonly id: number; readonly value: unknown }
   | { readonly type: 'error'; readonly id: number; readonly error: ErrorData }
-  /** Some were not let in since the last word: how many, and the last of them. */
+  /** The number of connections refused since the last such message, and the latest one. */
   | { readonly type: 'strangers'; readonly count: number; readonly last: RefusedPeer }
-  /** The table of blocks was lost; so many were found on the disk and are kept. */
+  /** The block table was lost or outdated, and this many block files were re-indexed. */
   | { readonly type: 'found'; readonly blocks: number }
   | { readonly type: 'pins'; readonly statuses: readonly PinStatus[] };
 

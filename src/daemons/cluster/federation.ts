@@ -1,7 +1,7 @@
 /**
- * What the adapters of ipfs-cluster need to know of the cluster that the agents run together (the
- * federation): its secret, who its peers are and whom to trust. All of it comes from the
- * replicated catalog; the secret goes to daemons and followers and into no other answer.
+ * What the ipfs-cluster adapters need to know about the federation, the ipfs-cluster that the
+ * agents run together: its secret, its peers and which of them to trust. All of it comes from the
+ * replicated catalog. The secret goes only to daemons and followers.
  */
 import { multiaddr } from '@multiformats/multiaddr';
 import { base58btc } from 'multiformats/bases/base58';
@@ -20,11 +20,11 @@ export interface FederationPeer {
   readonly peerId: string;
   /** Multiaddrs without the peer id. */
   readonly addresses: readonly string[];
-  /** A service of a node that may lead: its word about pins counts. */
+  /** True for the service of a node that may lead. Peers accept its pinset changes. */
   readonly trusted: boolean;
 }
 
-/** What followers of our own call it, in their folders too; the secret keeps clusters apart. */
+/** The federation's cluster name and follower folder. The secret keeps clusters apart. */
 export const federationName = 'bellwether';
 
 export interface FederationView {
@@ -36,20 +36,20 @@ export interface Federation {
   /** The name that this node's daemons show. */
   readonly peerName: string;
   /**
-   * Tells the cluster who this node's daemon is and on which port its peers reach it, and waits
-   * until the catalog says so, and a little for the other nodes that are starting too.
+   * Publishes the peer id and port of this node's daemon. Waits until the catalog has them, and
+   * briefly for other nodes that are also starting.
    */
   announce(
     own: Pick<FederationPeer, 'kind' | 'peerId'> & { readonly port: number },
     signal: AbortSignal,
   ): Promise<FederationView>;
-  /** As this node's catalog has it now; null before there is a secret. */
+  /** The current view from the local catalog; null until a secret exists. */
   view(): FederationView | null;
   /** Peer id of the service on the leader's node; null: nobody leads, or it has none. */
   leaderService(): string | null;
   /**
-   * Pins that the leader's service wants this follower to hold; null: not known. `onPart` hears of
-   * each page.
+   * Returns the pins that the leader's service allocates to this follower; null: unknown. `onPart`
+   * is called for each page.
    */
   expectedPins(
     peerId: string,
@@ -60,7 +60,7 @@ export interface Federation {
   templateUrl(): string;
 }
 
-/** Shorter is no key and no hash of one. */
+/** A shorter digest is neither a key nor the hash of one. */
 const peerIdBytesMin = 32;
 const addressShape = /^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+$/;
 
@@ -83,7 +83,7 @@ function isAddress(text: string): boolean {
 
 type Told = Pick<FederationPeer, 'peerId' | 'addresses'>;
 
-/** Why ipfs-cluster would not start with what a member says of its daemon, or null. */
+/** Returns why ipfs-cluster would reject a member's announced peer id or addresses, or null. */
 export function daemonIssue({ peerId, addresses }: Told): string | null {
   if (!isPeerId(peerId)) return `peerId: got '${peerId}'. It takes a peer id in base58`;
   const wrong = addresses.find((address) => !isAddress(address));
@@ -92,8 +92,8 @@ export function daemonIssue({ peerId, addresses }: Told): string | null {
 }
 
 /**
- * Addresses with the peer id at their end, as ipfs-cluster takes them. It exits at one that it
- * can't read, and the log may hold some that were not looked at when they were told.
+ * Returns the peers' addresses with `/p2p/PEERID` appended. Invalid ones are dropped: ipfs-cluster
+ * exits on one, and the log may contain entries that were never validated.
  */
 export const peerAddresses = (view: FederationView, own: string): string[] =>
   view.peers
@@ -102,7 +102,7 @@ export const peerAddresses = (view: FederationView, own: string): string[] =>
       addresses.filter(isAddress).map((address) => `${address}/p2p/${peerId}`),
     );
 
-/** Only real ones, too: `*` would mean everybody. */
+/** Returns only valid peer ids, because `*` would trust every peer. */
 export const trustedPeers = (view: FederationView): string[] =>
   view.peers
     .filter(({ trusted, peerId }) => trusted && isPeerId(peerId))

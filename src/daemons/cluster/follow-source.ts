@@ -1,7 +1,7 @@
 /**
- * Where a follower reads its configuration from at every start: a URL in its `service.json`. It may
- * carry a token, and everybody on a machine can read the arguments of a program. So `init` is given
- * an address that says nothing, and the real one goes into the file, which only its owner reads.
+ * Manages the URL in a follower's `service.json`, from which it loads its configuration at every
+ * start. The URL may contain a token, and every local user can read a program's arguments. `init`
+ * therefore gets a placeholder, and the real URL goes into the file, which only its owner can read.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,12 +9,12 @@ import { z } from 'zod';
 import { writeDurably } from '../../system/durable-file.ts';
 import { CauseError } from '../cause.ts';
 
-/** What `init` is given; it only writes it down. */
+/** The placeholder for `init`, which stores the URL without fetching it. */
 export const sourceToCome = 'http://127.0.0.1/';
 
 const sourceSchema = z.looseObject({ source: z.string() });
 
-/** null: a person wrote the configuration out. */
+/** Returns the URL, or null if an operator wrote a full configuration instead. */
 export function readSource(home: string): string | null {
   const file = join(home, 'service.json');
   let value: unknown;

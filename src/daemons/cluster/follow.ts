@@ -1,9 +1,9 @@
 /**
- * ipfs-cluster-follow: a peer that pins what the trusted peers say and changes nothing. It takes
- * its configuration from a URL at every start: this node's own status port for the cluster that
- * the agents run, or the given one for other people's clusters. Its API is moved from a socket to a
- * port. It is connected when the leader's service (or, where that has none, any trusted peer) is
- * among its peers and its ping counts.
+ * The adapter for ipfs-cluster-follow, a peer that replicates the trusted peers' pinset and cannot
+ * change it. It loads its configuration from a URL at every start: this node's HTTP API for the
+ * federation, or the configured URL for a foreign cluster. Its API is moved from a socket to a
+ * port. It counts as connected if the leader's service (without one, any trusted peer) is among its
+ * peers and has a valid ping metric.
  */
 import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -54,7 +54,7 @@ async function initialise(place: DaemonContext, name: string, url: string): Prom
     if (source !== sourceToCome) await copyDurably(service, `${service}.before`);
     await writeSource(home, url);
   }
-  // For its owner only; a file of somebody else can be replaced, and not be given another mode.
+  // Rewrite it with owner-only access. Another user's file can be replaced but not chmodded.
   await writeDurably(service, readFileSync(service, 'utf8'));
   const peerId = identityIn(home);
   if (peerId === null) throw new CauseError('bad-config', `init made no identity in ${home}`);
@@ -128,7 +128,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     };
   }
 
-  /** Whose ping decides: the leader's service; where it has none, anybody we trust. */
+  /** The peers whose ping counts: the leader's service or, without one, all trusted peers. */
   function sources(): string[] {
     if (foreign !== null)
       return foreignPeers.addresses(foreign).flatMap((at) => peerIdOf(at) ?? []);
@@ -206,7 +206,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     ports: { api: 9097, cluster: 9196 },
     api: 'api',
     checkMsMax: 5000,
-    // It answers only after its kubo has: that one is found to hang first.
+    // Its answers depend on kubo, so a hung kubo must be detected first.
     patience: { silentMs: 15_000 },
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-follow' && args.at(-1) === 'run',

@@ -1,7 +1,7 @@
 /**
- * The peers of somebody else's cluster with their ids: who is given without one is dialled with the
- * cluster's secret and asked. One that does not answer is told and left out; only when nobody is
- * left to start from does the follower wait.
+ * Resolves the peer ids of a foreign cluster's bootstrap peers. A peer configured without an id is
+ * dialled with the cluster's secret to learn it. A peer that does not answer is reported and
+ * skipped. The follower waits only if it has nothing left to start from.
  */
 import { readFileSync } from 'node:fs';
 import { z } from 'zod';
@@ -14,7 +14,7 @@ import { type Foreign, peerIdOf } from './foreign.ts';
 const templateSchema = z.looseObject({ cluster: z.looseObject({ secret: z.string().optional() }) });
 const secretPattern = /^[0-9a-fA-F]{64}$/;
 
-/** Who answers at a TCP multiaddr; `secret`: 64 hex digits, null: a cluster without one. */
+/** Returns the peer id at a TCP multiaddr. `secret` is 64 hex digits, or null for none. */
 export type AskPeerId = (
   address: string,
   secret: string | null,
@@ -22,15 +22,15 @@ export type AskPeerId = (
 ) => Promise<string>;
 
 export interface ForeignPeers {
-  /** Every peer that could be told by its id; throws `dependency-down` when none is left. */
+  /** Returns the addresses whose peer id is known. Throws `dependency-down` if none is left. */
   resolve(foreign: Foreign, signal: AbortSignal): Promise<string[]>;
   /** As of the last `resolve`; before it, those that the configuration gives with their ids. */
   addresses(foreign: Foreign): string[];
-  /** Who could not be asked, one sentence each. */
+  /** One message for each peer that did not answer. */
   silent(): readonly string[];
 }
 
-/** The cluster's secret as the configuration gives it: a file, or what followers start from. */
+/** Reads the cluster's secret from `secretFile` or from the template at `initUrl`. */
 async function secretOf(foreign: Foreign, signal: AbortSignal): Promise<string | null> {
   const { secretFile, initUrl } = foreign;
   if (secretFile !== undefined) return readFileSync(secretFile, 'utf8').trim();

@@ -1,7 +1,7 @@
 /**
- * Somebody else's cluster that a node follows: its name, where its configuration comes from, and
- * peers to start from. A peer is a multiaddr or `host:port`; ipfs-cluster dials peers by their id,
- * so one that is given without `/p2p/PEERID` is asked for it when the follower starts.
+ * The configuration of a foreign cluster that a node follows: its name, configuration URL and
+ * bootstrap peers. A peer is a multiaddr or `host:port`. ipfs-cluster dials peers by id, so a
+ * missing `/p2p/PEERID` is resolved when the follower starts.
  */
 import { z } from 'zod';
 import { tcpAddress } from '../../base/tcp-address.ts';
@@ -14,7 +14,7 @@ export const peerIdOf = (address: string): string | null => peerId.exec(address)
 
 const udp = /^\/[a-z0-9]+\/[^/]+\/udp\//;
 
-/** `host:port` as a multiaddr, with the peer id where one is given; throws with what it takes. */
+/** Converts `host:port` to a multiaddr and keeps a given peer id. Throws on invalid input. */
 export function bootstrapAddress(text: string): string {
   const id = peerIdOf(text);
   const where = id === null ? text : text.slice(0, text.length - `/p2p/${id}`.length);
@@ -52,14 +52,14 @@ export const followSchema = z.strictObject({
   clusterName: z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/),
   /** Where its followers get their `service.json` from. @default made from the bootstrapPeers */
   initUrl: z.url({ protocol: /^https?$/ }).optional(),
-  /** Peers to start from: multiaddrs or host:port; who has no /p2p/PEERID is asked for it. */
+  /** Bootstrap peers as multiaddrs or host:port. A missing /p2p/PEERID is resolved by dialling. */
   bootstrapPeers: z.array(bootstrapPeer).max(64).default([]),
   /** Holds its secret, 64 hex digits; only without initUrl. @default a cluster without a secret */
   secretFile: z.string().min(1).optional(),
 });
 export type Foreign = z.infer<typeof followSchema>;
 
-/** What contradicts itself in `follow`, one sentence each. */
+/** Returns one message for each inconsistency in `follow`. */
 export function followIssues(at: string, follow: Foreign): string[] {
   const { initUrl, bootstrapPeers, secretFile } = follow;
   if (initUrl === undefined && bootstrapPeers.length === 0)

@@ -1,6 +1,6 @@
 /**
- * The folder of an ipfs-cluster daemon: how it is made, its identity, and what stays behind when it
- * is killed. Settings go in by environment and nothing in it is overwritten.
+ * Manages the folder of an ipfs-cluster daemon: its creation, its identity, and the socket that a
+ * killed daemon leaves behind. Settings are passed by environment, so no file is overwritten.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { createConnection } from 'node:net';
@@ -43,7 +43,7 @@ export const makeServiceHome = (folder: string, run: Run): Promise<void> =>
     init: (draft) => run(['init', '--consensus', 'crdt'], { IPFS_CLUSTER_PATH: draft }),
   });
 
-/** A follower's folder has the name of the cluster, and waits for the real source. */
+/** A follower's folder is named after its cluster and starts with a placeholder source URL. */
 export const makeFollowHome = (folder: string, run: Run): Promise<void> =>
   makeHome(folder, {
     needs,
@@ -64,9 +64,9 @@ export function kuboMultiaddr({ endpointOf }: DaemonContext): string {
 }
 
 /**
- * What is wrong between a cluster daemon and its kubo. It keeps the address that it was started
- * with, and kubo may have moved since, with nobody or somebody else's in its place: what is pinned
- * there is not on this node. An address that the operator set is meant.
+ * Returns the problems between a cluster daemon and its kubo. The daemon keeps the kubo address
+ * that it started with. If kubo has moved, that address is dead or belongs to another kubo, whose
+ * pins are not on this node. An address that the operator set is accepted as intended.
  */
 export function kuboProblems(
   ipfs: { readonly id: string; readonly error: string },
@@ -105,7 +105,7 @@ export async function removeStaleSocket(path: string): Promise<void> {
   const socket = createConnection(path);
   socket.setTimeout(socketMsMax, () => resolve(true));
   socket.once('connect', () => resolve(true));
-  // Anything else (no right to ask, too many who wait) says nothing about who listens.
+  // Other errors (no permission, full backlog) do not prove that the socket is stale.
   const nobody = ['ECONNREFUSED', 'ENOENT'];
   socket.once('error', (error: NodeJS.ErrnoException) =>
     resolve(!nobody.includes(error.code ?? '')),
@@ -116,7 +116,7 @@ export async function removeStaleSocket(path: string): Promise<void> {
   rmSync(path, { force: true });
 }
 
-/** Causes by what the program itself says; the system's texts are known elsewhere. */
+/** Classifies an exit by ipfs-cluster's own messages. cause.ts handles system errors. */
 export function classifyCluster({ logTail }: Exit): Cause | null {
   if (/resource temporarily unavailable|cannot acquire lock|lock .*held/i.test(logTail))
     return 'repo-locked';

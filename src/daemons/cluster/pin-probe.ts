@@ -1,8 +1,8 @@
 /**
- * The pins of a peer, listed beside the looks at it: the list has a line for every pin of the
- * cluster, and ipfs-cluster has none to give while its kubo is away. A look waits for it a moment
- * only. A list that takes long or did not arrive whole leaves the last one standing and is told as
- * a problem: never as fewer pins, and never as silence of a daemon that answers.
+ * Lists a peer's pins in the background of its health probes. The list has a line for every pin of
+ * the cluster and is unavailable while kubo is down, so a probe waits for it only briefly. If a
+ * listing is slow or incomplete, the previous list stays in effect, and a failure is reported as a
+ * problem. It never shows up as fewer pins or as an unresponsive daemon.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../../base/brand.ts';
@@ -10,7 +10,7 @@ import { errorText } from '../../base/error.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 
-/** `onPart` is called while the list comes: only silence is limited, as pinsets may be large. */
+/** `onPart` is called as data arrives. Only idle time is limited, as pinsets may be large. */
 type AskPins<T> = (
   client: DaemonClient,
   own: string,
@@ -19,9 +19,9 @@ type AskPins<T> = (
 ) => Promise<T>;
 
 const everyMs: Ms = 3000;
-/** Long lists are asked for at most this share of the time. */
+/** The pause after a listing is at least this multiple of its duration. */
 const restShare = 9;
-/** Before its first line ipfs-cluster reads all pins of its kubo, and says nothing meanwhile. */
+/** Idle timeout. ipfs-cluster reads all of kubo's pins before it sends the first line. */
 const silentMsMax: Ms = 45_000;
 const waitMsMax: Ms = 1500;
 

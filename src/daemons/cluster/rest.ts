@@ -1,7 +1,7 @@
 /**
- * What the REST API of ipfs-cluster answers, for service and follower alike. A port is one of ours
- * only if `/id` has cluster peers and names the peer that we expect: the service's pinning API
- * answers `/health` and `/pins` on the follower's usual port as well, and is no follower.
+ * A client for the REST API of ipfs-cluster, for both service and follower. A port counts as ours
+ * only if `/id` returns cluster peers and the expected peer id. The service's pinning API also
+ * answers `/health` and `/pins` on the follower's default port, so those prove nothing.
  */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
@@ -50,7 +50,7 @@ const metricSchema = z.looseObject({
 /** Lists of pins grow with the cluster; this is some millions of them. */
 const listBytesMax = 1024 * 1024 * 1024;
 
-/** Who answers; throws when it is not the peer we expect (null: whoever it is). */
+/** Fetches `/id`. Throws if the peer is not `expected`; null accepts every peer. */
 export async function askId(
   client: DaemonClient,
   expected: string | null,
@@ -65,7 +65,7 @@ export async function askId(
   return id;
 }
 
-/** The state of every pin on this very peer; `onPart` hears that the list goes on. */
+/** Returns the state of every pin on this peer. `onPart` is called as data arrives. */
 export async function ownPins(
   client: DaemonClient,
   own: string,
@@ -108,8 +108,8 @@ export const pingingPeers = (
 ): Promise<ReadonlySet<string>> => peersWith('ping', client, signal);
 
 /**
- * Peers that the service would give a pin to: one whose kubo is above its StorageMax tells no free
- * space. Where nobody does, the service allocates by something else.
+ * Returns the peers that the service would allocate a pin to. A peer whose kubo exceeds its
+ * StorageMax reports no free space. If no peer reports any, the service uses another metric.
  */
 export async function allocatablePeers(
   client: DaemonClient,
@@ -120,7 +120,7 @@ export async function allocatablePeers(
   return roomy.size === 0 ? pinging : new Set([...pinging].filter((peer) => roomy.has(peer)));
 }
 
-/** Is it this peer's to hold? No allocations at all mean every peer. */
+/** Whether the pin is allocated to this peer. An empty allocation list means every peer. */
 export const isFor = ({ allocations: to }: ClusterAllocation, peer: string): boolean =>
   to === null || to.length === 0 || to.includes(peer);
 
@@ -131,12 +131,12 @@ export function countsOf(states: Iterable<string>): [string, number][] {
   return [...counts].sort(([a, m], [b, n]) => n - m || (a < b ? -1 : 1));
 }
 
-/** Put there by the mirror, so the mirror may take it away. */
+/** The metadata key that marks the mirror's pins, which the mirror may remove. */
 const markName = 'bellwether';
 export const isOurs = ({ metadata }: Pick<ClusterAllocation, 'metadata'>): boolean =>
   metadata?.[markName] === 'pin';
 
-/** Those of the mirror that a peer could not fetch; peers know them without asking their kubo. */
+/** Returns the mirror's pins that a peer failed to fetch. Peers answer without asking kubo. */
 export async function failedPins(client: DaemonClient, signal: AbortSignal): Promise<string[]> {
   const query = { filter: 'pin_error' };
   const ask = { path: '/pins', query, bytesMax: listBytesMax, signal };

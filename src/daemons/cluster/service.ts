@@ -1,7 +1,8 @@
 /**
- * ipfs-cluster-service: the peer that may change the pinset. Its folder comes from its own `init`;
- * secret, peers and trust come from the replicated catalog by environment at every start, so a
- * restart is all it takes to learn of a change. Its pinning API is moved off the follower's port.
+ * The adapter for ipfs-cluster-service, the peer that may change the pinset. Its own `init` creates
+ * its folder. Secret, peers and trusted peers come from the replicated catalog and are passed by
+ * environment at every start, so a restart applies any change. Its pinning API is moved off the
+ * follower's port.
  */
 import { basename, join } from 'node:path';
 import { tcpAddress } from '../../base/tcp-address.ts';
@@ -117,7 +118,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 },
     api: 'api',
     checkMsMax: 5000,
-    // It answers only after its kubo has: that one is found to hang first.
+    // Its answers depend on kubo, so a hung kubo must be detected first.
     patience: { silentMs: 15_000 },
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-service' && args.includes('daemon'),

@@ -6,9 +6,9 @@
 import { type FederationView, federationName, peerAddresses, trustedPeers } from './federation.ts';
 import { type Foreign, peerIdOf } from './foreign.ts';
 
-/** A peer that starts can be allocated to within about this. */
+/** A newly started peer can receive allocations within about this time. */
 export const metricTtl = '10s';
-/** A peer that missed the first word of a change hears of it by the next of these. */
+/** Rebroadcast interval. A peer that missed a change receives it with the next broadcast. */
 export const rebroadcast = '10s';
 
 interface Source {

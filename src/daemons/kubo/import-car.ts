@@ -1,4 +1,4 @@
-/** The blocks of a CAR stream, put into kubo; pinning them is somebody else's decision. */
+/** Imports the blocks of a CAR stream into kubo without pinning them. */
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import type { Endpoint } from '../api.ts';
@@ -19,7 +19,7 @@ async function* heard(
   }
 }
 
-/** Resolves with the number of blocks when kubo has all; `onPart` hears that it takes more. */
+/** Resolves to the number of imported blocks. `onPart` is called as kubo consumes the stream. */
 export async function importCar(
   kubo: Endpoint,
   car: AsyncIterable<Uint8Array>,
@@ -44,15 +44,15 @@ export async function importCar(
 }
 
 /**
- * Whether kubo has this block itself. Its garbage collection spares a root only together with all
- * that is below it.
+ * Whether kubo stores this block locally. Its garbage collection keeps a root only together with
+ * the whole DAG.
  */
 export async function hasBlock(kubo: Endpoint, cid: string, signal: AbortSignal): Promise<boolean> {
   const client = createDaemonClient(kubo);
   try {
     const query = { arg: cid, offline: true };
     const ask = { method: 'POST', path: '/api/v0/block/stat', query, signal } as const;
-    // Kubo says 500 to whatever it can't do.
+    // kubo answers 500 for every failed command.
     return (await client.status(ask)) !== 500;
   } finally {
     await client.close();

@@ -1,7 +1,7 @@
 /**
- * kubo's configuration as this agent wants it. In a repo that a person made only addresses and what
- * the operator asked for are changed; in one of our own also what the role asks for. Every change
- * goes through `ipfs config replace`, after a copy of the file as it was.
+ * Prepares kubo's repo and configuration. In a repo that an operator created, only the addresses
+ * and the configured settings change. A repo that the agent created also gets the settings for the
+ * node's role. Every change backs up the file and goes through `ipfs config replace`.
  */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
@@ -37,7 +37,7 @@ export const kuboConfigSchema = z
     Swarm: z.looseObject({ AddrFilters: z.array(z.string()).nullish() }).nullish(),
     Datastore: z.looseObject({ Spec: z.looseObject({}).nullish() }),
   })
-  // It was read as JSON: looking at each value again would take seconds for a large file.
+  // The input is parsed JSON. Validating each value would take seconds for a large file.
   .and(z.record(z.string(), z.custom<Json>()));
 export type KuboConfig = z.infer<typeof kuboConfigSchema>;
 
@@ -73,8 +73,8 @@ function roleSettings(role: Role): JsonObject {
 }
 
 /**
- * Kubo would stop at 10 GB, and ipfs-cluster gives a full repo no pin. The agent's own store has
- * the same blocks on the disk, so what has no pin is cleaned up before the repo has half of it.
+ * kubo's default limit is 10 GB, and ipfs-cluster allocates no pin to a full repo. The agent's own
+ * store keeps the same blocks on this disk, so kubo collects garbage before it fills half.
  */
 const diskSettings = (diskBytes: number): JsonObject => ({
   'Datastore.StorageMax': `${diskBytes}B`,
@@ -96,8 +96,8 @@ function withoutOwn(ranges: readonly string[]): string[] {
 }
 
 /**
- * kubo's profile for servers bars all private networks: to scan them gets people into trouble with
- * their hoster. The other machines of a cluster may be in one that this machine is in, too.
+ * kubo's server profile blocks all private networks, because hosting providers object to scans.
+ * This unblocks those that this machine is in, as other cluster members may be there too.
  */
 const neighbourSettings = ({ Addresses, Swarm }: KuboConfig): JsonObject => ({
   'Swarm.AddrFilters': withoutOwn(Swarm?.AddrFilters ?? []),
@@ -117,7 +117,7 @@ const nothingAutomatic: JsonObject = {
   'Addresses.NoAnnounce': [],
 };
 
-/** Among those who have the key, on the transport that can ask for it. */
+/** Settings for a private network. Only TCP-based transports support the pre-shared key. */
 function privateSettings(addresses: readonly string[], swarmPort: number): JsonObject {
   return {
     ...nothingAutomatic,
@@ -131,7 +131,7 @@ function privateSettings(addresses: readonly string[], swarmPort: number): JsonO
   };
 }
 
-/** Finds and serves nobody beyond this machine. */
+/** Settings that confine kubo to this machine. */
 function localSettings(swarmPort: number): JsonObject {
   return {
     ...nothingAutomatic,
@@ -143,7 +143,7 @@ function localSettings(swarmPort: number): JsonObject {
   };
 }
 
-/** The listen addresses with another port; those on a port of their own choice stay. */
+/** Replaces the swarm port in the listen addresses. Addresses on other ports are unchanged. */
 export function withSwarmPort(addresses: readonly string[], port: number): string[] {
   const first = /\/(?:tcp|udp)\/(\d+)/.exec(addresses[0] ?? '')?.[1];
   if (first === undefined || first === '0') return [...addresses];
@@ -155,7 +155,7 @@ export function withSwarmPort(addresses: readonly string[], port: number): strin
 const isObject = (value: Json | undefined): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Objects add to what is there, however deep; an empty one takes its place. */
+/** Merges objects recursively. An empty object replaces the existing value. */
 function merge(config: JsonObject, change: JsonObject): JsonObject {
   const changed = Object.entries(change).map(([name, value]): [string, Json] => {
     const there = Object.hasOwn(config, name) ? config[name] : undefined;
@@ -172,11 +172,11 @@ function nested(path: string, value: Json): JsonObject {
   return nested(path.slice(0, dot), { [path.slice(dot + 1)]: value });
 }
 
-/** The config that this start wants: of its settings the later ones go over the earlier ones. */
+/** Returns the desired configuration for this start. Later settings override earlier ones. */
 export function wantedConfig(
   current: KuboConfig,
   place: Pick<DaemonContext, 'options' | 'ports'>,
-  /** `diskBytes`: of the disk that holds the repo; 0 where it doesn't tell. */
+  /** `diskBytes` is the size of the disk that holds the repo, or 0 if unknown. */
   how: { readonly role: Role; readonly ours: boolean; readonly diskBytes: number },
 ): JsonObject {
   const { options, ports } = place;
@@ -198,7 +198,7 @@ export function wantedConfig(
   const next = wanted
     .flatMap((settings) => Object.entries(settings))
     .reduce((config, [path, value]) => merge(config, nested(path, value)), current as JsonObject);
-  // Without it kubo opens the repo never again, not even to be given another config.
+  // Without Datastore.Spec kubo cannot open the repo again, even to replace the configuration.
   const spec = isObject(next.Datastore) ? next.Datastore.Spec : undefined;
   if (current.Datastore.Spec && !(isObject(spec) && Object.keys(spec).length > 0))
     throw new CauseError(
@@ -216,11 +216,11 @@ async function keepCopy(folder: string): Promise<void> {
   const stamp = new Date().toISOString().replace(/[:.]/g, '-');
   await copyDurably(join(folder, 'config'), join(folder, `${copyPrefix}${stamp}`));
   const copies = readdirSync(folder).filter((name) => name.startsWith(copyPrefix));
-  // The oldest copy is the one that a person wrote; what goes is the oldest of the later ones.
+  // Always keep the oldest copy, which is the operator's original.
   for (const name of copies.sort().slice(1, -(copiesMax - 1))) rmSync(join(folder, name));
 }
 
-/** A command that writes the config; kubo leaves it open when that reaches the disk. */
+/** Runs a command that writes the configuration, then fsyncs it, which kubo does not do. */
 async function runSynced(place: DaemonContext, args: readonly string[], msMax?: Ms): Promise<void> {
   const { folder } = place;
   await place.run(args, { IPFS_PATH: folder }, msMax);
@@ -228,8 +228,8 @@ async function runSynced(place: DaemonContext, args: readonly string[], msMax?: 
 }
 
 /**
- * After an upgrade kubo opens no repo of an earlier version, not even to change its config. The
- * kubo from before opens no migrated one, so in a person's repo that is the person's decision.
+ * Migrates an older repo, which an upgraded kubo refuses to open even to change its configuration.
+ * The previous kubo cannot open a migrated repo, so an operator's repo is left to the operator.
  */
 async function migrate(place: DaemonContext, ours: boolean): Promise<void> {
   const { folder, binary } = place;
@@ -237,21 +237,21 @@ async function migrate(place: DaemonContext, ours: boolean): Promise<void> {
   const version = existsSync(path) ? Number(readFileSync(path, 'utf8')) : Number.NaN;
   if (Number.isNaN(version)) return;
   const wanted = Number(await place.run(['version', '--repo'], { IPFS_PATH: folder }));
-  // Of a later version kubo tells itself.
+  // kubo itself reports a repo that is too new.
   if (!(version < wanted)) return;
   if (!ours) {
     const how = `IPFS_PATH=${folder} ${binary} repo migrate`;
     const what = `${folder} is a repo of version ${version}, and this kubo needs ${wanted}`;
     throw new CauseError('wrong-version', `${what}; to migrate it: ${how}`);
   }
-  // Most only rewrite the config; one that takes longer than a start may is found done by a later.
+  // No timeout. Most migrations are short, and a later start finds a long one finished.
   await runSynced(place, ['repo', 'migrate'], 0);
   await syncPath(path);
 }
 
 /**
- * Makes the repo if there is none, and its config what this start wants. `ours`: the agent made it,
- * so what it holds without a pin may be cleaned up; in a person's repo nobody knows what it is for.
+ * Creates the repo if needed and applies the desired configuration. `ours` is true if the agent
+ * created the repo. Only then may unpinned blocks be collected, as an operator may need them.
  */
 export async function prepareRepo(
   place: DaemonContext,
@@ -263,7 +263,7 @@ export async function prepareRepo(
     needs: ['config'],
     init: async (draft) => {
       await place.run(['init', '--profile', 'server'], { IPFS_PATH: draft });
-      // One that has data and no config is a person's.
+      // A repo with data but no configuration belongs to an operator.
       if (!existsSync(join(folder, 'datastore_spec')))
         await writeDurably(join(draft, mark), markText);
     },

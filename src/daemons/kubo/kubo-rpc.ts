@@ -1,4 +1,4 @@
-/** The part of kubo's RPC that looks at it: POST only, every answer through a schema. */
+/** The kubo RPC calls for probes and shutdown. All use POST, and a schema checks each body read. */
 import { z } from 'zod';
 import type { DaemonClient } from '../daemon-client.ts';
 
@@ -18,13 +18,13 @@ const rpc = (name: string, signal: AbortSignal) =>
 export interface KuboProbe {
   readonly peerId: string;
   readonly version: string;
-  /** null, here and below: this kubo doesn't tell, as it is set to count no bandwidth. */
+  /** Here and below, null means that kubo did not report it (bandwidth metrics may be off). */
   readonly peers: number | null;
   readonly bytesIn: number | null;
   readonly bytesOut: number | null;
 }
 
-/** An answer that is no use costs its own figures; silence is still the look's failure. */
+/** Returns null for an unusable answer. A timeout still fails the whole probe. */
 async function orUntold<T>(answer: Promise<T>, signal: AbortSignal): Promise<T | null> {
   try {
     return await answer;
@@ -34,7 +34,7 @@ async function orUntold<T>(answer: Promise<T>, signal: AbortSignal): Promise<T |
   }
 }
 
-/** What is cheap enough for every look. Who answers with its identity is there. */
+/** Makes the calls that are cheap enough for every probe. Only `id` must succeed. */
 export async function probeKubo(client: DaemonClient, signal: AbortSignal): Promise<KuboProbe> {
   const [id, peers, bandwidth] = await Promise.all([
     client.json(idSchema, rpc('id', signal)),
@@ -60,7 +60,7 @@ export interface KuboStock {
 
 const objectsMsMaxDefault = 25_000;
 
-/** What is asked for now and then; to count the objects kubo walks through the whole repo. */
+/** Collects the expensive statistics. kubo walks the whole repo to count its objects. */
 export async function takeStock(
   client: DaemonClient,
   signal: AbortSignal,

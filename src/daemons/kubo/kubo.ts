@@ -1,7 +1,7 @@
 /**
- * kubo (`ipfs daemon`): the adapter. Every look asks who answers, so that another node's API on the
- * same port is never taken for ours; the repo's size and pins are counted beside, once a minute,
- * because that walks through the whole repo.
+ * The adapter for kubo (`ipfs daemon`). Every probe checks the peer id, so another node's API on
+ * the same port is never mistaken for ours. Repo size and pins are counted in the background at
+ * most once a minute, because counting walks the whole repo.
  */
 import { basename, join } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
@@ -23,9 +23,9 @@ import { hasOldKey, setSwarmKey } from './swarm-key.ts';
 
 const stockEveryMs = 60_000;
 const stockMsMax = 45_000;
-/** A large repo is walked through at most this share of the time. */
+/** The pause after a count is at least this multiple of its duration. */
 const restShare = 9;
-/** Of its StorageMax; from here on the next pins may not fit. */
+/** Above this fraction of StorageMax, new pins may not fit. */
 const fullShare = 0.95;
 
 const knownTexts: readonly (readonly [RegExp, Cause])[] = [
@@ -35,7 +35,7 @@ const knownTexts: readonly (readonly [RegExp, Cause])[] = [
   [/'auto' (placeholder|is used)|AutoConf/, 'bad-config'],
 ];
 
-/** The pins and the size of one repo, counted beside the looks. */
+/** Counts the pins and size of one repo in the background of the probes. */
 function createStock() {
   let stock: KuboStock | null = null;
   let error: string | null = null;
@@ -110,13 +110,13 @@ function findingOf(
 
 export interface KuboDeps {
   readonly role: Role;
-  /** Text of the flock's network key file; null: this node has none yet. */
+  /** Text of the cluster's network key file; null: this node has none yet. */
   readonly networkKey: () => Promise<string | null>;
 }
 
 export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
   const stock = createStock();
-  /** Read from the config once per place; it does not change while the daemon runs. */
+  /** Read from the configuration once per context. It does not change while the daemon runs. */
   let known: { place: DaemonContext; peerId: string | null; datastore: string | null } | null =
     null;
 
@@ -131,7 +131,7 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
     return known;
   }
 
-  /** A key file that can't be used says nothing about the kubo that runs: only its next start. */
+  /** An unusable key file affects only kubo's next start, so it does not fail the probe. */
   async function keyProblem({
     folder,
   }: DaemonContext): Promise<Finding['problems'][number] | null> {
@@ -196,7 +196,7 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
         env: {
           IPFS_PATH: folder,
           IPFS_TELEMETRY: 'off',
-          // Without the key it does not start, so it never talks to everybody by mistake.
+          // kubo then refuses to start without the key, so it never joins the public network.
           ...(isPrivate ? { LIBP2P_FORCE_PNET: '1' } : {}),
         },
       };

@@ -1,7 +1,7 @@
 /**
- * The key of a kubo's private network, in its repo. The agent writes the flock's key there, puts
- * the next one in its place after a rotation, takes it away again when that is no longer wanted,
- * and touches no other key. Which keys it wrote is noted beside them, by their hashes.
+ * Manages `swarm.key` in a kubo repo. The agent writes the cluster's network key there, replaces it
+ * after a rotation and removes it when the private network is disabled. It never touches a key that
+ * it did not write. A file beside the key records the hashes of the keys that it wrote.
  */
 import { hash } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
@@ -11,12 +11,12 @@ import { CauseError } from '../cause.ts';
 
 const noteName = 'swarm.key.written-by-bellwether';
 
-/** An empty file, as an earlier version left after a power cut, says nothing and is nobody's. */
+/** An empty file, which older versions could leave after a power cut, counts as absent. */
 const textIn = (file: string): string | null =>
   (existsSync(file) && readFileSync(file, 'utf8').trim()) || null;
 const hashOf = (key: string): string => hash('sha256', key, 'hex');
 
-/** `flock`: text of the flock's key file; `wanted`: this kubo shall be private. */
+/** `cluster` is the text of the cluster's key file. `wanted` enables the private network. */
 export async function setSwarmKey(folder: string, cluster: string, wanted: boolean): Promise<void> {
   const file = join(folder, 'swarm.key');
   const note = join(folder, noteName);
@@ -34,12 +34,12 @@ export async function setSwarmKey(folder: string, cluster: string, wanted: boole
       'bad-config',
       `${file} holds another key than the flock's; take it away, or set privateNetwork to false`,
     );
-  // Both are noted before the key changes: whichever a crash leaves there is known as ours.
+  // Record both hashes first, so that either key is recognized as ours after a crash.
   const hashes = [...new Set([there ?? key, key])].map(hashOf).join('\n');
   if (written.join('\n') !== hashes) await writeDurably(note, `${hashes}\n`);
   if (there !== key) await writeDurably(file, cluster);
 }
 
-/** The flock's key has changed since this kubo read its own, which it does only when it starts. */
+/** Whether the cluster's key has changed since this kubo started and read its own. */
 export const hasOldKey = (folder: string, cluster: string): boolean =>
   textIn(join(folder, 'swarm.key')) !== cluster.trim();

@@ -1,4 +1,4 @@
-/** Balances: attoFIL as the node tells them, FIL for people. Never through a float. */
+/** Formats attoFIL balances as FIL, without floating-point arithmetic. */
 
 const attoPerFil = 10n ** 18n;
 

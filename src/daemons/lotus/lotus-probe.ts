@@ -1,11 +1,11 @@
-/** One look at a Filecoin node: its calls side by side, each answer into its own field. */
+/** Probes a Filecoin node with concurrent RPC calls, each of which fills its own fields. */
 import { z } from 'zod';
 import type { Finding } from '../api.ts';
 import { filText } from './fil.ts';
 import { isUnauthorized, type LotusRpc, type RpcAnswer, resultOf } from './lotus-rpc.ts';
 import { type SyncView, syncViewOf } from './sync-status.ts';
 
-/** Wallets whose balance is asked for. */
+/** Limit on the wallets whose balance is queried. */
 const walletsMax = 32;
 const blockDelayDefaultS = 30;
 export const unavailable = 'unavailable';
@@ -45,7 +45,7 @@ export interface Wallet {
   readonly default: boolean;
 }
 
-/** What seldom changes and is asked for now and then. */
+/** Values that rarely change and are queried less often. */
 export interface LotusStock {
   readonly version: string;
   readonly commit: string;
@@ -53,7 +53,7 @@ export interface LotusStock {
   readonly blockDelayS: number;
   readonly network: string;
   readonly peerId: string;
-  /** null: they can't be had. */
+  /** null: the wallets are unavailable. */
   readonly wallets: readonly Wallet[] | null;
   readonly unauthorized: string | null;
 }
@@ -181,7 +181,7 @@ export function lotusFinding(look: LotusProbe, stock: LotusStock, apiAddress: st
       epochs_behind: sync.epochsBehind,
       peers_count: peers ?? unavailable,
       wallet_balance: balanceOf(stock.wallets),
-      // A fact is a plain value: the list as JSON, null where it can't be had.
+      // `facts` holds only scalars, so the list is JSON text, or null if unavailable.
       wallets: stock.wallets === null ? null : JSON.stringify(stock.wallets),
       bandwidth_in_bytes: look.bytesIn,
       bandwidth_out_bytes: look.bytesOut,

@@ -1,7 +1,7 @@
 /**
- * The Filecoin JSON-RPC (2.0, at /rpc/v1) of Lotus and Forest. A method that the node doesn't have,
- * refuses, answers oddly or is slow with costs the field that it fills and nothing else: nobody is
- * started again for one answer of ten. A node that can't tell its head is an error of the look.
+ * A client for the Filecoin JSON-RPC 2.0 API (/rpc/v1) of Lotus and Forest. An optional method that
+ * is missing, refused, malformed or slow loses only its own field, so it never causes a restart.
+ * The probe fails if the node gives no usable response to the chain head call.
  */
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
@@ -26,12 +26,12 @@ export type RpcAnswer<T> =
 
 const methodNotFound = -32601;
 
-/** How long a look waits for all that it can do without. */
+/** How long a probe waits for its optional calls. */
 const extrasMsMax: Ms = 3500;
 
 export interface LotusRpc {
   ask<T>(method: string, params: readonly unknown[], schema: z.ZodType<T>): Promise<RpcAnswer<T>>;
-  /** The same for what a look can't do without: throws when the node gives no useful answer. */
+  /** Like `ask`, for a required call. Throws if the node gives no usable response. */
   need: LotusRpc['ask'];
 }
 
@@ -78,6 +78,6 @@ export function createLotusRpc(client: DaemonClient, signal: AbortSignal): Lotus
 export const resultOf = <T>(answer: RpcAnswer<T>): T | null =>
   answer.type === 'value' ? answer.value : null;
 
-/** Whoever asks without a token that is good enough. */
+/** Whether the call was refused because the token lacks permission. */
 export const isUnauthorized = (answer: RpcAnswer<unknown>): boolean =>
   answer.type === 'refused' && (answer.code === -32003 || /permission/i.test(answer.text));

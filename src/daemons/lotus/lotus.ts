@@ -1,7 +1,7 @@
 /**
- * A Filecoin node, Lotus or Forest: the adapter. Both speak the same JSON-RPC with a token that the
- * node itself writes; how they are started differs. Identity, network and wallets are asked for
- * every few seconds, head and peers at every look.
+ * The adapter for a Filecoin node, Lotus or Forest. Both serve the same JSON-RPC API with a token
+ * that the node writes, but they are launched differently. Identity, network and wallets are
+ * queried every few seconds, head and peers at every probe.
  */
 import { readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
@@ -41,7 +41,7 @@ function settingsOf(settings: Readonly<Record<string, unknown>>) {
   return { env, args, file };
 }
 
-/** Ours is the file's whole content, so it has a name of its own and no person's is touched. */
+/** The agent overwrites Forest's configuration, so it uses a file name of its own. */
 async function launchForest({ folder, ports, options }: DaemonContext): Promise<Launch> {
   const { env, args, file } = settingsOf(options.settings ?? {});
   const client = file.get('client') ?? [];
@@ -85,8 +85,8 @@ function tokenIn(folder: string): string | null {
   try {
     return readFileSync(join(folder, 'token'), 'utf8').trim();
   } catch (thrown) {
-    // The node writes it while it starts; until then, and where its disk fails, it can be asked
-    // what needs none.
+    // The node writes the token during startup. Until then, or if the disk fails, calls that need
+    // no token still work.
     if (systemCode(thrown) !== '') return null;
     throw thrown;
   }
@@ -102,7 +102,7 @@ export function createLotus(): DaemonAdapter {
     const known = stock === null || isDue ? await takeLotusStock(rpc) : stock;
     const { blockDelayS } = known;
     const look = await probeLotus(rpc, { blockDelayS, nowS: Math.floor(Date.now() / 1000) });
-    // Only what was told by a node that answers is kept for the next looks.
+    // Cache the values only after a successful probe.
     if (known !== stock) [stock, stockMs] = [known, performance.now()];
     return lotusFinding(look, known, `${client.url}/rpc/v1`);
   }

@@ -1,13 +1,13 @@
 /**
- * How far a Filecoin node has come, from whatever it tells: Lotus its active syncs, Forest a status
- * of its own, both the head's age. Synced means: no active sync that is behind, and a head within a
- * few epochs of now.
+ * Derives a Filecoin node's sync status from the age of its head, and from the active syncs (Lotus)
+ * or the sync status (Forest). A node is synced if no active sync is behind and its head is within
+ * a few epochs of now.
  */
 import type { DaemonPhase } from '../supervise/api.ts';
 
 export type SyncStatus = 'synced' | 'syncing' | 'checking' | 'error';
 
-/** Epochs that a head may be behind and still count as there. */
+/** A head at most this many epochs behind counts as synced. */
 const epochsMax = 5;
 
 const stageErrored = 5;
@@ -25,7 +25,7 @@ export interface SyncProbe {
   readonly head: { readonly height: number; readonly timestampS: number } | null;
   /** null: the node has no such method. */
   readonly activeSyncs: readonly ActiveSync[] | null;
-  /** Forest's word for it; null: it has none. */
+  /** Forest's sync status; null: not reported. */
   readonly forestStatus: string | null;
   /** Epochs behind by the node's own count; null: unknown. */
   readonly behind: number | null;
@@ -36,7 +36,7 @@ export interface SyncProbe {
 export interface SyncView {
   readonly status: SyncStatus;
   readonly phase: DaemonPhase;
-  /** Moves while the node gets on in this phase. */
+  /** Changes while the node makes progress in this phase. */
   readonly progress: string | null;
   readonly headAgeS: number | null;
   readonly epochsBehind: number | null;

@@ -1,14 +1,15 @@
 /**
- * The face of `supervise`: what to do about one daemon, as a state machine without a world. The
- * caller feeds events with the monotonic time and carries out the actions in order; every action
- * is answered by an event (`start` by `spawned` or `start-failed`, `stop` by `exited`). Level, not
- * edge: `tick` alone gets the daemon where it is wanted, so a lost wake-up costs a period only.
- * Never given up for good: whoever is wanted and may be healed has a next start within the
- * cool-down plus its jitter.
+ * The interface of `supervise`, a pure state machine that supervises one daemon. The caller feeds
+ * it events with the monotonic time and executes the returned actions in order. `spawned` or
+ * `start-failed` answers `start`, and `exited` answers `stop`.
+ *
+ * It is level-triggered: `tick` alone drives the daemon to its desired state, so a lost wake-up
+ * costs one period. It never gives up: a daemon that should run and may be healed starts again
+ * within the cool-down plus jitter.
  */
 import type { Ms } from '../../base/brand.ts';
 
-/** What a person wants; a stop is remembered over restarts and never healed. */
+/** The operator's desired state. `stopped` persists across restarts and is never healed. */
 export type Desired = 'started' | 'stopped';
 
 /** The states of the status page. */
@@ -53,15 +54,15 @@ export type Cause = keyof typeof coldCauses;
 export const isCold = (cause: Cause): boolean => coldCauses[cause];
 
 export interface SupervisePolicy {
-  /** At least this long between an act of healing and the next one. */
+  /** Minimum time between two automatic restarts. */
   readonly coolDownMs: Ms;
-  /** Healthy for so long in one go: the start was a success and old failures are forgotten. */
+  /** After this long of continuous health, a start counts as a success and failures are reset. */
   readonly successMs: Ms;
   /** A start that neither gets ready nor makes progress for so long has failed. */
   readonly readyMsMax: Ms;
   /** Running, but without an answer for so long: unresponsive. */
   readonly silentMsMax: Ms;
-  /** Pause before the first and at most before any further try of a start that never got ready. */
+  /** Bounds of the backoff between starts that never became ready. */
   readonly backoffMsMin: Ms;
   readonly backoffMsMax: Ms;
   /** So many failures in a row make a crash loop, which is probed once per cool-down. */
@@ -70,13 +71,13 @@ export interface SupervisePolicy {
   readonly startsMax: number;
 }
 
-/** What outlives the agent. */
+/** The state that persists across restarts of the agent. */
 export interface SuperviseRecord {
   readonly desired: Desired;
   readonly autoHeal: boolean;
   readonly failures: number;
   readonly restarts: number;
-  /** When it was last healed, on the clock of this run; may lie before its zero. */
+  /** Time of the last heal on this run's monotonic clock. It may be negative. */
   readonly lastHealMs: Ms | null;
 }
 
@@ -85,7 +86,7 @@ export type Ask = 'start' | 'stop' | 'restart';
 export type SuperviseEvent =
   /** The first event: the process that an earlier agent left and that is surely ours, or none. */
   | { readonly type: 'found'; readonly pid: number | null }
-  /** A person's wish. `force` restarts what runs and does not wait for a cool-down. */
+  /** An operator's request. `force` restarts a running daemon and skips the cool-down. */
   | { readonly type: 'ask'; readonly what: Ask; readonly force: boolean }
   | { readonly type: 'spawned'; readonly pid: number }
   | { readonly type: 'start-failed'; readonly cause: Cause; readonly detail: string }
@@ -100,17 +101,17 @@ export type SuperviseEvent =
       readonly pid: number;
       /** `busy`: it answers and is not ready yet (loading, downloading). */
       readonly answer: 'ready' | 'busy' | 'silent';
-      /** Anything that changes while it gets on, also before it answers; text or null. */
+      /** A value that changes while the daemon makes progress, even before it answers, or null. */
       readonly progress: string | null;
-      /** `silent`: the limit of its own that it has run into, if that is known. */
+      /** With `silent`: the resource limit that it has reached, if known. */
       readonly limit?: { readonly cause: Cause; readonly detail: string } | null;
     }
   | { readonly type: 'auto-heal'; readonly on: boolean }
-  /** The daemon that it needs and that does not answer now, by its name for people; null: none. */
+  /** The display name of a dependency that is down; null: all are up. */
   | { readonly type: 'missing'; readonly what: string | null }
-  /** Paused or draining: the reason; null: over. */
+  /** Suspends healing while the node is paused or draining. `null` resumes it. */
   | { readonly type: 'suspend'; readonly reason: string | null }
-  /** The agent stops: ours are ended, and what a person wants stays as it is. */
+  /** The agent is stopping. The daemon is stopped and its desired state is kept. */
   | { readonly type: 'shutdown' }
   | { readonly type: 'tick' };
 
@@ -120,7 +121,7 @@ export type StopReason = 'asked' | 'restart' | 'unresponsive' | 'not-ready' | 's
 export type SuperviseAction =
   | { readonly type: 'start'; readonly reason: StartReason }
   | { readonly type: 'stop'; readonly pid: number; readonly reason: StopReason }
-  /** What is worth an event; the sentence is made at the edge. */
+  /** Emits an event. The caller formats its message. */
   | { readonly type: 'tell'; readonly fact: SupervisorReport };
 
 export type SupervisorReport =
@@ -147,7 +148,7 @@ export type SupervisorReport =
     }
   /** It does not run and starts once what it needs does; it has not failed. */
   | { readonly type: 'daemon-waits'; readonly what: string }
-  /** Healing does not help or has to wait: somebody should look. */
+  /** Healing failed or is delayed, so an operator should investigate. */
   | { readonly type: 'daemon-alert'; readonly cause: Cause; readonly detail: string };
 
 export interface Supervision {
@@ -170,7 +171,7 @@ export interface Supervision {
   readonly lastHealMs: Ms | null;
   /** It has been healthy for `successMs` in one go. */
   readonly steady: boolean;
-  /** Since when the alert stands, or null. */
+  /** When the current alert was raised, or null. */
   readonly alertSinceMs: Ms | null;
 }
 

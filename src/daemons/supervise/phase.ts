@@ -1,6 +1,6 @@
 /**
- * Where one daemon stands, with what each phase has to remember, and how a phase is shown. The
- * machine moves between phases in `supervisor.ts`.
+ * The phases of a supervised daemon, the data of each, and their mapping to reported states.
+ * supervisor.ts implements the transitions.
  */
 import type { Ms } from '../../base/brand.ts';
 import type { Cause, DaemonState, StartReason, SupervisePolicy } from './api.ts';
@@ -10,7 +10,7 @@ export interface Starting {
   readonly sinceMs: Ms;
   progress: string | null;
   deadlineMs: Ms;
-  /** Its time was over while nobody might heal it, and that has been told. */
+  /** The deadline passed while healing was not allowed, and that was reported. */
   late: boolean;
 }
 
@@ -32,7 +32,7 @@ export type Phase =
   | Starting
   | { readonly type: 'running'; answeredMs: Ms }
   | { readonly type: 'unresponsive'; healAtMs: Ms }
-  /** For its next start; `loop`: it is a crash loop. */
+  /** Waits for its next start. `loop` marks a crash loop. */
   | { readonly type: 'waiting'; readonly untilMs: Ms; readonly loop: boolean }
   /** `next`: what follows once the process has gone. */
   | {
@@ -40,18 +40,18 @@ export type Phase =
       next: 'rest' | 'start' | 'failed';
       readonly cause: Cause;
       readonly detail: string;
-      /** It is ended in order to be started again, and has waited for that. */
+      /** It is being stopped for an automatic restart whose cool-down has already passed. */
       readonly healing: boolean;
     };
 
-/** What is known of the process that is there. */
+/** What is known about the current process. */
 export interface Life {
   pid: number | null;
   adopted: boolean;
   healthySinceMs: Ms | null;
   /** Healthy for long enough for its start to count as a success. */
   steady: boolean;
-  /** What it has run into, as of the last look. */
+  /** The resource limit that it had reached at the last probe. */
   limitHit: { readonly cause: Cause; readonly detail: string } | null;
 }
 
@@ -63,13 +63,13 @@ export const noLife = (): Life => ({
   limitHit: null,
 });
 
-/** Ticks come many times a second: whoever ticks later than this stood still itself. */
+/** Ticks come several times a second. A longer gap means that the agent itself stalled. */
 const tickMsMax: Ms = 1000;
 
 /**
- * Time in which the agent itself stood still since its last tick counts against no daemon, nor does
- * time in which one has nobody to work with: twice, as it was kept waiting before that was noticed.
- * A daemon that hangs while the other one is merely slow is still found out.
+ * Extends a daemon's deadlines by the time that the agent stalled or a dependency was down. The
+ * latter counts twice, because the daemon was already blocked before that was noticed. A daemon
+ * that hangs while its dependency is merely slow is still detected.
  */
 export function excuse(
   phase: Phase,
@@ -85,7 +85,7 @@ export function excuse(
     phase.healAtMs = Math.max(phase.healAtMs, nowMs + silentMsMax);
 }
 
-/** `heals`: a failure is healed now; who isn't has stopped, and waits for nothing. */
+/** `heals` is whether healing is enabled. Without it, a failed daemon is shown as stopped. */
 export function stateOf(phase: Phase, heals: boolean): DaemonState {
   if (phase.type === 'new') return 'stopped';
   if (phase.type === 'needing') return heals || phase.reason !== 'heal' ? 'starting' : 'stopped';

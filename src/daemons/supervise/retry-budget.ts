@@ -1,14 +1,15 @@
 /**
- * When a failed daemon may be started again: growing jittered pauses, the cool-down after an act of
- * healing, and a budget by time window. It keeps what a start costs and knows nothing of processes.
- * Invariant: no window of one cool-down holds more than `startsMax` automatic starts.
+ * Decides when a failed daemon may start again, using jittered exponential backoff, a cool-down
+ * after each heal, and a budget per time window. It knows nothing about processes.
+ *
+ * Invariant: no window of one cool-down contains more than `startsMax` automatic starts.
  */
 import { assert } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import { type Cause, isCold, type SupervisePolicy, type SuperviseRecord } from './api.ts';
 
-/** A cool-down is stretched by up to this share, so that a fleet doesn't start in one beat. */
+/** A cool-down is stretched by up to this fraction, so a fleet does not restart in lockstep. */
 const jitterShare = 0.1;
 const failuresCountedMax = 1_000_000;
 
@@ -18,10 +19,10 @@ export interface RetryBudget {
   kept(): Kept;
   /** So many failures in a row that it is a crash loop. */
   loops(): boolean;
-  /** Counts a failure; `afterSuccess`: the first one of a new row. */
+  /** Counts a failure. `afterSuccess` restarts the count at one. */
   failed(afterSuccess: boolean): void;
   forgive(): void;
-  /** When the next automatic start is due. `wasReady`: the last act of healing is spent. */
+  /** When the next automatic start is due. With `wasReady`, the last heal's cool-down applies. */
   dueAtMs(cause: Cause, wasReady: boolean, nowMs: Ms): Ms;
   /** When a running daemon that is silent may be healed. */
   healAtMs(nowMs: Ms): Ms;

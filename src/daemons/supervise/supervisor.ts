@@ -1,9 +1,11 @@
 /**
- * The state machine behind one daemon (the face is in `api.ts`). The first failure after a healthy
- * time is healed at once, a further one within the cool-down waits for its end; a start that never
- * got ready is tried again with a growing, jittered pause, and after `failuresMax` in a row it is a
- * crash loop that is probed once per cool-down, for ever. While what it needs is down it is left
- * alone, and nothing counts as its failure.
+ * The state machine that supervises one daemon (interface in api.ts).
+ *
+ * - The first failure after a healthy period is healed at once. Another failure within the
+ *   cool-down waits for its end.
+ * - A start that never became ready is retried with jittered backoff. After `failuresMax` failures
+ *   in a row it is a crash loop, which is retried once per cool-down forever.
+ * - While a dependency is down, the daemon is left alone and nothing counts as its failure.
  */
 import { assert } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
@@ -49,7 +51,7 @@ export function createSupervisor(
   const tell = (fact: SupervisorReport): void => {
     actions.push({ type: 'tell', fact });
   };
-  /** By the will of people, whatever it needs. */
+  /** Whether healing is enabled, regardless of dependencies. */
   const heals = (): boolean => desired === 'started' && autoHeal && suspended === null && !ending;
   const mayHeal = (): boolean => heals() && missing === null;
   const held = (): string | null =>
@@ -99,7 +101,7 @@ export function createSupervisor(
     phase = { type: 'waiting', untilMs, loop };
     const retryInMs = mayHeal() ? untilMs - nowMs : null;
     tell({ type: 'daemon-failed', cause, detail, failures, retryInMs, held: held() });
-    // Whoever waits for more than the first short pause was not helped by healing.
+    // A wait beyond the first short backoff means that healing did not help.
     const long = untilMs - nowMs > policy.backoffMsMin;
     if (loop || long || isCold(cause) || !mayHeal()) alert(cause, detail, nowMs);
   }
@@ -134,7 +136,7 @@ export function createSupervisor(
   function onAsk(event: Extract<SuperviseEvent, { type: 'ask' }>, nowMs: Ms): void {
     const cools = phase.type === 'waiting' && heals() && !event.force;
     desired = event.what === 'stop' ? 'stopped' : 'started';
-    // The cool-down holds for everybody who does not force.
+    // Only a forced request skips the cool-down.
     if (cools && event.what !== 'stop') return;
     if (event.what !== 'stop') {
       budget.forgive();
@@ -159,7 +161,7 @@ export function createSupervisor(
     assert(phase.type === 'preparing', 'a process is announced after a start');
     life.pid = spawnedPid;
     phase = phases.startingAt(nowMs, policy.readyMsMax);
-    // Somebody changed their mind while it was being prepared.
+    // A stop or shutdown arrived while the start was being prepared.
     if (ending) stop('shutdown', 'rest');
     else if (desired === 'stopped') stop('asked', 'rest');
   }
@@ -229,7 +231,7 @@ export function createSupervisor(
     if (healAtMs > nowMs || !mayHeal()) alert(cause, detail, nowMs);
   }
 
-  /** Whom nobody may heal is left alone, but no longer said to be starting. */
+  /** Handles a missed start deadline. If healing is not allowed, the daemon is only reported. */
   function tickLate(starting: phases.Starting, nowMs: Ms): void {
     const tookMs = nowMs - starting.sinceMs;
     const detail = `not ready within ${Math.round(tookMs)} ms`;
