@@ -41,6 +41,6 @@ export function adapterFor(
 ): DaemonAdapter | null {
   const make = factories[type];
   if (make === null && mode !== 'off')
-    throw new AgentError('not-built', `daemons.${type}: this agent can't look after it yet`);
+    throw new AgentError('not-built', `daemons.${type}: this agent does not support this daemon yet`);
   return make?.(deps) ?? null;
 }

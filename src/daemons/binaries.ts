@@ -39,12 +39,12 @@ export function findOnPath(name: string, env: Env): string | null {
 export function findBinary(names: readonly string[], named: string | undefined, env: Env): string {
   if (named !== undefined) {
     if (isProgram(named)) return named;
-    throw new CauseError('binary-missing', `${named} is not a program that can be run`);
+    throw new CauseError('binary-missing', `${named} is not an executable file`);
   }
   for (const folder of binaryFolders(env))
     for (const name of names) if (isProgram(join(folder, name))) return join(folder, name);
   throw new CauseError(
     'binary-missing',
-    `no ${names.join(' or ')} in the install folder or on PATH; scripts/install-daemons gets it`,
+    `no ${names.join(' or ')} in the install folder or on PATH; run scripts/install-daemons`,
   );
 }

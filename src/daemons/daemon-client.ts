@@ -79,7 +79,7 @@ export function readAnswer<T>(schema: z.ZodType<T>, text: string, where: string)
   const result = schema.safeParse(value, briefly);
   if (result.success) return result.data;
   const problem = firstLine(z.prettifyError(result.error));
-  throw new AgentError('unavailable', `${where}: not what is expected: ${problem}`);
+  throw new AgentError('unavailable', `${where}: unexpected response: ${problem}`);
 }
 
 async function* chunksOf(opened: Opened, bytesMax: number, where: string): AsyncIterable<Buffer> {
@@ -122,7 +122,7 @@ async function* splitLines(
   }
   const trailer = String((opened.trailers as Record<string, unknown>)['x-stream-error'] ?? '');
   if (trailer !== '')
-    throw new AgentError('unavailable', `${where}: the list broke off: ${trailer}`);
+    throw new AgentError('unavailable', `${where}: the list was interrupted: ${trailer}`);
   if (rest + decoder.end() !== '')
     throw new AgentError('unavailable', `${where}: the last line is cut off`);
 }

@@ -38,6 +38,6 @@ export async function exitReason(
   const oomKilled = oomBefore !== null && (oomKills() ?? 0) > oomBefore;
   const known = end.signal === null ? adapter.classify(exit) : null;
   const said = crash ?? lastOutput(tail);
-  const detail = said === null ? howOf(end) : `${howOf(end)}; last said: ${said}`;
+  const detail = said === null ? howOf(end) : `${howOf(end)}; last output: ${said}`;
   return { cause: known ?? causeOfExit(exit, oomKilled), detail: detail.slice(0, detailMax) };
 }

@@ -139,7 +139,7 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
   const refuse = (): never => {
     throw new AgentError(
       'daemon-external',
-      `${title} at ${options.url} is only watched; whoever runs it starts, stops and heals it`,
+      `${title} at ${options.url} is external; the agent only monitors it`,
     );
   };
 

@@ -78,7 +78,7 @@ export function limitsOf(
     processors = processorsFor(cpus, machine, spread);
     if (processors === null)
       unenforced.push(
-        `cpus ${cpus}: told to programs in Go as GOMAXPROCS ${whole}; ` +
+        `cpus ${cpus}: passed to Go programs as GOMAXPROCS ${whole}; ` +
           'without taskset not enforced by the kernel',
       );
     else if (whole !== cpus)

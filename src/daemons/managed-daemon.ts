@@ -144,7 +144,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     checkedMs = Number.NEGATIVE_INFINITY;
     taken.ended
       .then((end) => onEnd(taken, end))
-      .catch((thrown: unknown) => deps.onFailure(`${title}: its end was not understood`, thrown));
+      .catch((thrown: unknown) => deps.onFailure(`${title}: its exit could not be handled`, thrown));
   }
 
   async function onEnd(taken: DaemonProcess, end: ProcessEnd): Promise<void> {
@@ -155,7 +155,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     const why = await exitReason({ adapter, output, outputFrom, oomBefore }, end).catch(
       (thrown: unknown) => {
         // The supervisor must learn of the exit even if the output is unreadable.
-        deps.onFailure(`${title}: its last words can't be read`, thrown);
+        deps.onFailure(`${title}: its last output can't be read`, thrown);
         return { cause: 'exited' as const, detail: howOf(end) };
       },
     );
@@ -227,7 +227,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   /** Retries a failed adoption (no free file descriptors), as an earlier daemon may be running. */
   async function begin(): Promise<void> {
     await takeOver().catch((thrown: unknown) => {
-      deps.onFailure(`${title}: what an earlier agent left can't be looked up`, thrown);
+      deps.onFailure(`${title}: can't check for a process left by an earlier agent`, thrown);
       if (!ending) timer = setTimeout(begin, lookAgainMs);
     });
   }
@@ -284,7 +284,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
         throw new AgentError(
           'cooling-down',
           `${title} failed (${before.lastFailure?.cause}) and starts again in ` +
-            `${Math.ceil(before.cooldownMsRemaining / 1000)} s; force does it now`,
+            `${Math.ceil(before.cooldownMsRemaining / 1000)} s; use force to start it now`,
         );
       post({ type: 'ask', what, force });
       const other = what === 'restart' || (what === 'start' && force);

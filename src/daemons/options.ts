@@ -96,7 +96,7 @@ export function daemonIssues(type: string, options: DaemonOptions): string[] {
     issues.push(`${at}.tls: the url ${url} is not https`);
   if (mode === 'by-role' && type !== 'ipfs_cluster_service' && type !== 'ipfs_cluster_follow')
     issues.push(
-      `${at}.mode: by-role is for the two of ipfs-cluster. It takes managed, external, off`,
+      `${at}.mode: by-role is only for ipfs-cluster daemons. It takes managed, external, off`,
     );
   if (mode === 'by-role' && options.follow !== undefined)
     issues.push(
@@ -106,7 +106,7 @@ export function daemonIssues(type: string, options: DaemonOptions): string[] {
     issues.push(`${at}.privateNetwork: only ipfs (kubo) takes the network key`);
   if (options.follow !== undefined) {
     if (type !== 'ipfs_cluster_follow')
-      issues.push(`${at}.follow: only ipfs_cluster_follow follows somebody's cluster`);
+      issues.push(`${at}.follow: only ipfs_cluster_follow can follow a foreign cluster`);
     issues.push(...followIssues(`${at}.follow`, options.follow));
   }
   if (mode === 'external')
@@ -122,7 +122,7 @@ export function daemonIssues(type: string, options: DaemonOptions): string[] {
       'ports',
     ] as const)
       if (options[name] !== undefined)
-        issues.push(`${at}.${name}: we only watch an external daemon and change nothing of it`);
+        issues.push(`${at}.${name}: not allowed for an external daemon, which is only monitored`);
   return issues;
 }
 

@@ -84,7 +84,7 @@ async function noteFor(name: string, port: number, wishes: PortRequests): Promis
   if (wishes.claimed(port) || taken === null)
     return `${at} belongs to another daemon of this agent`;
   const holder = await holderOf(port, taken);
-  if (holder === null) return `${at} is held by a process that this user may not look at`;
+  if (holder === null) return `${at} is held by a process that this user cannot inspect`;
   const [command = 'unknown', ...rest] = holder.argv;
   const line = [basename(command), ...rest].join(' ').slice(0, 200);
   const orphan = wishes.isOrphan(holder)

@@ -59,7 +59,7 @@ export function createSupervisionFile(
     } catch (thrown) {
       const isNew = unsaved.length === 0;
       const { message } = asAgentError(thrown);
-      const why = `the next agent will not know that it shall be ${latest.wish}: ${message}`;
+      const why = `could not save the desired state ${latest.wish}: ${message}`;
       unsaved = [why];
       if (isNew) onUnsaved(why);
     }

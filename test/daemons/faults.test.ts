@@ -276,7 +276,7 @@ test('reads end while the answer of every daemon is held back', async () => {
 const reasons: Record<(typeof faults)[number], RegExp> = {
   hang: /no answer/,
   error: /HTTP 500: .*broken inside/,
-  garbage: /not JSON|not what is expected|without an end mark/,
+  garbage: /not JSON|unexpected response|without an end mark/,
   cut: /closed|terminated|reset|hang up|aborted|not JSON|cut off/i,
   slow: /no answer/,
   reset: /closed|reset|hang up|ECONNRESET/i,

@@ -152,7 +152,7 @@ test('a bootstrap peer that answers nobody is told as that, and nothing is start
     expect(view.lastFailure).toMatchObject({
       cause: 'dependency-down',
       detail: expect.stringMatching(
-        new RegExp(`bootstrapPeers: .*tcp/${nobody} did not tell its peer id.*ECONNREFUSED`),
+        new RegExp(`bootstrapPeers: .*tcp/${nobody} did not report its peer id.*ECONNREFUSED`),
       ),
     });
     expect(view.pid).toBeNull();

@@ -177,7 +177,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       if (peer === null) continue;
       if (peer !== 'none') assign(want, peer);
       else if (!links.isDialing()) {
-        const text = `block ${cidText(want.cid)} is with no provider: ${links.describe()}`;
+        const text = `block ${cidText(want.cid)} is not available from any provider: ${links.describe()}`;
         fail(want, new AgentError('unavailable', text));
       }
     }

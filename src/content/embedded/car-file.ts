@@ -113,7 +113,7 @@ async function* verifyBlocks(
 ): AsyncGenerator<{ cid: CID; key: BlockKey; data: Uint8Array }> {
   for await (const { cid, bytes: data } of blocks) {
     const key = blockKey(cid);
-    if (!(await matchesKey(key, data))) throw damaged(`block ${cidText(cid)} has other bytes`);
+    if (!(await matchesKey(key, data))) throw damaged(`block ${cidText(cid)} does not match its hash`);
     yield { cid, key, data };
   }
 }

@@ -73,7 +73,7 @@ export function createSameFolder(dir: string): () => void {
   };
   const opened = identity();
   return () => {
-    if (identity() !== opened) throw new AgentError('damaged', `${dir} is another folder now`);
+    if (identity() !== opened) throw new AgentError('damaged', `${dir} was replaced by another folder`);
   };
 }
 

@@ -27,7 +27,7 @@ export function linksOf(cid: CID, bytes: Uint8Array): DagLink[] {
       bytes: Tsize ?? null,
     }));
   } catch (cause) {
-    const why = `block ${cidText(cid)} is no dag-pb: ${errorText(cause)}`;
+    const why = `block ${cidText(cid)} is not valid dag-pb: ${errorText(cause)}`;
     throw new AgentError('bad-request', why, { cause });
   }
 }

@@ -36,7 +36,7 @@ function once(cid: CID, load: Load): Part['load'] {
 }
 
 function unsound(cid: CID, why: string): AgentError {
-  return new AgentError('bad-request', `block ${cidText(cid)} is not sound UnixFS: ${why}`);
+  return new AgentError('bad-request', `block ${cidText(cid)} is not valid UnixFS: ${why}`);
 }
 
 /** The bytes in the node itself, and what follows them. */
@@ -66,7 +66,7 @@ export async function* fileBytes(
   for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
     const entry = await part.load();
     if (sizeOf(entry) !== part.bytes)
-      throw unsound(entry.cid, `it has ${sizeOf(entry)} bytes, above it stands ${part.bytes}`);
+      throw unsound(entry.cid, `it has ${sizeOf(entry)} bytes, but its parent records ${part.bytes}`);
     const { own, below } = open(entry, part.at, load);
     for (const child of below.reverse())
       if (child.at < end && child.at + child.bytes > start && child.bytes > 0) parts.push(child);

@@ -124,7 +124,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
     const away = [...links].filter(([peerId]) => !deps.host.connected(peerId));
     const why = away.find(([, link]) => link.lastError !== null)?.[1].lastError ?? null;
     const head = `${links.size} providers known, ${links.size - away.length} connected`;
-    const hint = away.length === links.size ? '; is content.port set and let through there?' : '';
+    const hint = away.length === links.size ? '; check that content.port is set and reachable on the providers' : '';
     return why === null ? head : `${head}; last dial: ${why}${hint}`;
   }
 

@@ -42,7 +42,7 @@ function createPathLedger() {
   function note(path: string, kind: 'file' | 'directory', twice: boolean): void {
     const known = kinds.get(path);
     if (known !== undefined && (known !== kind || twice)) {
-      const text = `path ${JSON.stringify(path)} comes twice`;
+      const text = `path ${JSON.stringify(path)} appears twice`;
       throw new AgentError(
         'bad-request',
         known === kind ? text : `${text}, as ${known} and ${kind}`,

@@ -53,7 +53,7 @@ export function createVerifiedBlocks({ table, store, onLost }: VerifiedBlocksDep
     try {
       const bytes = await store.get(key);
       if (await matchesKey(key, bytes)) return bytes;
-      return { why: 'has other bytes', isProved: true };
+      return { why: 'does not match its hash', isProved: true };
     } catch (thrown) {
       const defect = defectOf(thrown);
       if (defect === null) throw thrown;

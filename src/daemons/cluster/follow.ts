@@ -57,7 +57,7 @@ async function initialise(place: DaemonContext, name: string, url: string): Prom
   // Rewrite it with owner-only access. Another user's file can be replaced but not chmodded.
   await writeDurably(service, readFileSync(service, 'utf8'));
   const peerId = identityIn(home);
-  if (peerId === null) throw new CauseError('bad-config', `init made no identity in ${home}`);
+  if (peerId === null) throw new CauseError('bad-config', `init created no identity in ${home}`);
   return peerId;
 }
 
@@ -187,7 +187,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
         pinset_last_synced: lastSynced,
       },
       problems: [
-        ...(connected ? [] : [{ code: 'leader-disconnected', text: 'no trusted peer is heard' }]),
+        ...(connected ? [] : [{ code: 'leader-disconnected', text: 'no trusted peer is connected' }]),
         ...listed.problems,
         ...kuboProblems(id.ipfs, place),
         ...(foreign === null ? [] : foreignPeers.silent()).map((text) => ({

@@ -68,7 +68,7 @@ export function createForeignPeers(ask: AskPeerId): ForeignPeers {
         } catch (thrown) {
           signal.throwIfAborted();
           const why = errorText(thrown);
-          wrong.push(`${address} did not tell its peer id: ${why}`);
+          wrong.push(`${address} did not report its peer id: ${why}`);
           return null;
         }
       }),

@@ -28,7 +28,7 @@ export function identityIn(folder: string): string | null {
   try {
     return identitySchema.parse(JSON.parse(readFileSync(file, 'utf8'))).id;
   } catch (cause) {
-    throw new CauseError('bad-config', `${file} is no identity of ipfs-cluster`, { cause });
+    throw new CauseError('bad-config', `${file} is not a valid ipfs-cluster identity`, { cause });
   }
 }
 
@@ -86,7 +86,7 @@ export function kuboProblems(
 export function ownSettings({ options }: DaemonContext): Record<string, string> {
   const entries = Object.entries(options.settings ?? {}).map(([name, value]) => {
     if (!/^CLUSTER_[A-Z0-9_]+$/.test(name))
-      throw new CauseError('bad-config', `settings: ${name} is no CLUSTER_... setting`);
+      throw new CauseError('bad-config', `settings: ${name} is not a CLUSTER_... setting`);
     return [name, typeof value === 'string' ? value : JSON.stringify(value)] as const;
   });
   return Object.fromEntries(entries);

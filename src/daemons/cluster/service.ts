@@ -43,7 +43,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     await removeStaleSocket(socketIn(folder));
     await makeServiceHome(folder, place.run);
     const peerId = identityIn(folder);
-    if (peerId === null) throw new CauseError('bad-config', `init made no identity in ${folder}`);
+    if (peerId === null) throw new CauseError('bad-config', `init created no identity in ${folder}`);
     const own = { kind: 'ipfs_cluster_service', peerId, port: ports.cluster ?? 0 } as const;
     const view = await federation.announce(own, signal);
     const kubo = kuboMultiaddr(place);

@@ -36,7 +36,7 @@ export async function importCar(
       signal,
     });
     const stats = lines.find((line) => line.Stats != null)?.Stats;
-    if (stats == null) throw new AgentError('unavailable', 'kubo did not tell what it imported');
+    if (stats == null) throw new AgentError('unavailable', 'kubo did not report what it imported');
     return stats.BlockCount;
   } finally {
     await client.close();

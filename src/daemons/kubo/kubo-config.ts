@@ -203,7 +203,7 @@ export function wantedConfig(
   if (current.Datastore.Spec && !(isObject(spec) && Object.keys(spec).length > 0))
     throw new CauseError(
       'bad-config',
-      'daemons.ipfs.settings: they would remove Datastore.Spec. They take only what is to change',
+      'daemons.ipfs.settings: they would remove Datastore.Spec. List only the values to change',
     );
   return next;
 }
@@ -272,7 +272,7 @@ export async function prepareRepo(
   await migrate(place, ours);
   signal.throwIfAborted();
   const current = readKuboConfig(folder);
-  if (current === null) throw new CauseError('bad-config', `ipfs init made no config in ${folder}`);
+  if (current === null) throw new CauseError('bad-config', `ipfs init created no config in ${folder}`);
   const { blocks, bsize } = await statfs(folder);
   const next = wantedConfig(current, place, { role, ours, diskBytes: blocks * bsize });
   if (JSON.stringify(next) === JSON.stringify(current)) return { ours };

@@ -138,7 +138,7 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
     try {
       const key = await networkKey();
       if (key === null || !hasOldKey(folder, key)) return null;
-      const text = 'the network key was rotated, and this kubo still has the one before';
+      const text = 'the network key was rotated, and this kubo still uses the previous key';
       return { code: outdatedEverywhere, text };
     } catch (thrown) {
       return {

@@ -32,7 +32,7 @@ export async function setSwarmKey(folder: string, cluster: string, wanted: boole
   if (!ours && there !== key)
     throw new CauseError(
       'bad-config',
-      `${file} holds another key than the flock's; take it away, or set privateNetwork to false`,
+      `${file} is not the cluster's network key; remove it or set privateNetwork to false`,
     );
   // Record both hashes first, so that either key is recognized as ours after a crash.
   const hashes = [...new Set([there ?? key, key])].map(hashOf).join('\n');

@@ -60,7 +60,7 @@ export function createLotusRpc(client: DaemonClient, signal: AbortSignal): Lotus
     if (!parsed.success)
       throw new AgentError(
         'unavailable',
-        `${method}: not what is expected: ${z.prettifyError(parsed.error).slice(0, textMax)}`,
+        `${method}: unexpected response: ${z.prettifyError(parsed.error).slice(0, textMax)}`,
       );
     return { type: 'value', value: parsed.data };
   }

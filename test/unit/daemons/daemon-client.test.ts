@@ -109,7 +109,7 @@ test('silence, garbage, another shape, too much and refusals each have their own
     client.json(pin, { path, signal, bytesMax: 1000, method: 'POST' });
   await expect(ask('/silent', AbortSignal.timeout(200))).rejects.toMatchObject({ code: 'timeout' });
   await expect(ask('/garbage')).rejects.toThrow('not JSON: <html>');
-  await expect(ask('/shape')).rejects.toThrow('not what is expected');
+  await expect(ask('/shape')).rejects.toThrow('unexpected response');
   await expect(ask('/large')).rejects.toMatchObject({ code: 'too-large' });
   await expect(ask('/broken')).rejects.toThrow('HTTP 500: {"Message":"no disk"}');
   await expect(ask('/locked')).rejects.toMatchObject({ code: 'unauthorized' });

@@ -104,7 +104,7 @@ test('a stop that can not be stored is done and told, and stored once that is po
   mkdirSync(blocked);
   const stopped = await daemon.ask('stop', stop);
   expect(stopped).toMatchObject({ state: 'stopped', desired: 'stopped', pid: null });
-  expect(stopped.notes.join()).toContain('will not know that it shall be stopped: EISDIR');
+  expect(stopped.notes.join()).toContain('could not save the desired state stopped: EISDIR');
   expect(told.filter((type) => type === 'daemon-not-stored')).toHaveLength(1);
   rmdirSync(blocked);
   await until('it is stored', () => daemon.view().notes.length === 0);
@@ -148,7 +148,7 @@ test('an exit whose reason can not be read is an exit, and is healed', async () 
     const view = daemon.view();
     return view.state === 'running' && view.pid !== pid;
   });
-  expect(failures).toEqual(["a daemon: its last words can't be read"]);
+  expect(failures).toEqual(["a daemon: its last output can't be read"]);
 });
 
 test('what an earlier agent left is taken over as soon as it can be looked up', async (context) => {
@@ -162,7 +162,7 @@ test('what an earlier agent left is taken over as soon as it can be looked up', 
   mkdirSync(note);
   const next = await startDaemon();
   expect(next.view().pid).toBeNull();
-  expect(failures).toEqual(["a daemon: what an earlier agent left can't be looked up"]);
+  expect(failures).toEqual(["a daemon: can't check for a process left by an earlier agent"]);
   rmdirSync(note);
   renameSync(`${note}.aside`, note);
   await until('it is taken over', () => next.view().adopted);

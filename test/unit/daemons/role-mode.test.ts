@@ -30,7 +30,7 @@ describe('which of the two of ipfs-cluster runs by role', () => {
 
   test('it is refused where it means nothing', () => {
     expect(daemonIssues('ipfs', { mode: 'by-role' })).toEqual([
-      'daemons.ipfs.mode: by-role is for the two of ipfs-cluster. It takes managed, external, off',
+      'daemons.ipfs.mode: by-role is only for ipfs-cluster daemons. It takes managed, external, off',
     ]);
     const foreign = { clusterName: 'theirs', bootstrapPeers: ['10.0.0.7:9096'] };
     const issues = daemonIssues(follow, { mode: 'by-role', follow: foreign });

@@ -148,7 +148,7 @@ describe('durability', () => {
     expect(await second.engine.pins()).toEqual([]);
     renameSync(first.dir, `${first.dir}-hidden`);
     renameSync(`${first.dir}-disk`, first.dir);
-    await expect(second.engine.collectGarbage()).rejects.toThrow('another folder now');
+    await expect(second.engine.collectGarbage()).rejects.toThrow('replaced by another folder');
     expect(blockFiles(first.dir)).toEqual(files);
     await vi.waitFor(
       async () => expect(await second.engine.pins()).toMatchObject([{ cid: item.cid }]),

@@ -128,5 +128,5 @@ test('a block of another size than its parent says is refused', async () => {
   const { blocks, read } = await openFile();
   const leaf = [...blocks.keys()][50] ?? '';
   blocks.set(leaf, new Uint8Array(99));
-  await expect(readAll(read())).rejects.toThrow('it has 99 bytes, above it stands 100');
+  await expect(readAll(read())).rejects.toThrow('it has 99 bytes, but its parent records 100');
 });

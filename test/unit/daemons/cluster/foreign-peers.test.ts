@@ -46,7 +46,7 @@ test('who is not is asked with the secret, and left out with a word if it is sil
   expect(asked.map(([, key]) => key)).toEqual([secret, secret]);
   expect(peers.addresses(given)).toEqual(found);
   expect(peers.silent()).toEqual([
-    '/ip4/10.0.0.2/tcp/7 did not tell its peer id: connection refused',
+    '/ip4/10.0.0.2/tcp/7 did not report its peer id: connection refused',
   ]);
   rmSync(folder, { recursive: true });
 });
@@ -61,7 +61,7 @@ test('nobody to start from is a reason to wait, unless the template names peers'
   const bootstrapPeers = ['10.0.0.2:7'];
   await expect(peers.resolve(follow({ bootstrapPeers }), soon())).rejects.toMatchObject({
     why: 'dependency-down',
-    message: expect.stringContaining('10.0.0.2/tcp/7 did not tell its peer id'),
+    message: expect.stringContaining('10.0.0.2/tcp/7 did not report its peer id'),
   });
   expect(await peers.resolve(follow({ bootstrapPeers, initUrl }), soon())).toEqual([]);
   expect(asked.map(([, key]) => key)).toEqual([null, secret]);

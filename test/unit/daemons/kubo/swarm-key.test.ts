@@ -28,7 +28,7 @@ test('written once, kept, and taken away when it is not wanted any more', async 
 test("a person's own key is neither overwritten nor removed", async () => {
   writeFileSync(file(), other);
   await expect(setSwarmKey(folder, cluster, true)).rejects.toThrow(
-    /holds another key than the flock's/,
+    /is not the cluster's network key/,
   );
   await setSwarmKey(folder, cluster, false);
   expect(readFileSync(file(), 'utf8')).toBe(other);
@@ -60,7 +60,7 @@ test('a key that a person put in the place of ours is theirs', async () => {
   await setSwarmKey(folder, cluster, true);
   writeFileSync(file(), other);
   await expect(setSwarmKey(folder, cluster, true)).rejects.toThrow(
-    /holds another key than the flock's/,
+    /is not the cluster's network key/,
   );
 });
 

@@ -262,7 +262,7 @@ describe('a node that can not be asked', () => {
 
   test('an answer that is none of ours is an error', async () => {
     const node = await startNode(lotusMethods(), { 'Filecoin.ChainHead': { result: 'head' } });
-    await expect(node.look()).rejects.toThrow(/Filecoin.ChainHead: not what is expected/);
+    await expect(node.look()).rejects.toThrow(/Filecoin.ChainHead: unexpected response/);
   });
 
   test('a server error is an error, and silence ends at the deadline', async () => {
