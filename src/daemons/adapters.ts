@@ -41,6 +41,9 @@ export function adapterFor(
 ): DaemonAdapter | null {
   const make = factories[type];
   if (make === null && mode !== 'off')
-    throw new AgentError('not-built', `daemons.${type}: this agent does not support this daemon yet`);
+    throw new AgentError(
+      'not-built',
+      `daemons.${type}: this agent does not support this daemon yet`,
+    );
   return make?.(deps) ?? null;
 }

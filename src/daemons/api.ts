@@ -105,28 +105,28 @@ export interface DaemonAdapter {
   /** Timeout of one probe. */
   readonly checkMsMax: Ms;
   /** Overrides for a daemon type that needs more time than the defaults. */
-  readonly patience?: Partial<DaemonTimeouts>;
+  readonly timeouts?: Partial<DaemonTimeouts>;
   /** Whether this is the command line of such a daemon, regardless of who started it. */
   matches(argv: readonly string[]): boolean;
   /**
    * Prepares the folder and configuration, backs up an operator's configuration before changing it,
    * and removes stale lock files. Throws a `CauseError` if the cause is known.
    */
-  prepare(place: DaemonContext, signal: AbortSignal): Promise<Launch>;
+  prepare(context: DaemonContext, signal: AbortSignal): Promise<Launch>;
   /** Where a managed daemon answers; reads tokens that the daemon itself writes. */
-  endpoint(place: DaemonContext): Endpoint;
+  endpoint(context: DaemonContext): Endpoint;
   /**
    * Probes the daemon and throws on failure. The runner sets the deadline of `signal`. An open port
    * is not enough: given a context, the adapter verifies that its own daemon answers there. The
    * context is null for an external daemon.
    */
-  check(client: DaemonClient, signal: AbortSignal, place: DaemonContext | null): Promise<Finding>;
+  check(client: DaemonClient, signal: AbortSignal, context: DaemonContext | null): Promise<Finding>;
   /** Requests a graceful shutdown through the API; null: SIGTERM does that. */
   readonly shutdown: ((client: DaemonClient, signal: AbortSignal) => Promise<void>) | null;
   /** The cause behind an exit; null: nothing known beyond code and signal. */
   classify(exit: Exit): Cause | null;
   /** API sockets that a killed daemon leaves behind. */
-  sockets(place: Pick<DaemonContext, 'folder' | 'options'>): readonly string[];
+  sockets(context: Pick<DaemonContext, 'folder' | 'options'>): readonly string[];
 }
 
 /** The reported state of one daemon (`/status.daemons`), always served from memory. */

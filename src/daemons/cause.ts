@@ -52,23 +52,23 @@ export const isCrash = (line: string): boolean => /^(fatal error|panic): /.test(
 
 const stackFrame = /^\s+\S+\.(go|s):\d+/;
 const logLine = /^\d{4}[-/]\d\d[-/]\d\d[T ]/;
-const wordsMax = 3;
+const messagesMax = 3;
 
 /**
  * Returns the last useful output of a program. It skips Go stack frames, and joins an error that is
  * printed with its causes on several lines, outermost first.
  */
 export function lastOutput(lines: readonly string[]): string | null {
-  const told = lines.filter((line, i) => {
+  const useful = lines.filter((line, i) => {
     const isFrame = stackFrame.test(line) || stackFrame.test(lines[i + 1] ?? '');
     return line.trim() !== '' && !isFrame;
   });
-  const last = told.at(-1);
+  const last = useful.at(-1);
   if (last === undefined || !lines.some((line) => stackFrame.test(line))) return last ?? null;
-  const words: string[] = [];
-  for (const line of [...told].reverse()) {
-    if (logLine.test(line) || words.length === wordsMax) break;
-    words.push(line);
+  const messages: string[] = [];
+  for (const line of [...useful].reverse()) {
+    if (logLine.test(line) || messages.length === messagesMax) break;
+    messages.push(line);
   }
-  return words.length === 0 ? last : words.join(': ');
+  return messages.length === 0 ? last : messages.join(': ');
 }

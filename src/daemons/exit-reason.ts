@@ -37,7 +37,7 @@ export async function exitReason(
   const exit = { ...end, logTail: tail.join('\n') };
   const oomKilled = oomBefore !== null && (oomKills() ?? 0) > oomBefore;
   const known = end.signal === null ? adapter.classify(exit) : null;
-  const said = crash ?? lastOutput(tail);
-  const detail = said === null ? howOf(end) : `${howOf(end)}; last output: ${said}`;
+  const lastLine = crash ?? lastOutput(tail);
+  const detail = lastLine === null ? howOf(end) : `${howOf(end)}; last output: ${lastLine}`;
   return { cause: known ?? causeOfExit(exit, oomKilled), detail: detail.slice(0, detailMax) };
 }

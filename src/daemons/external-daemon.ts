@@ -21,7 +21,7 @@ export interface ExternalDeps {
   /** Without an answer for so long it is unresponsive. */
   readonly silentMsMax: Ms;
   readonly clock: Clock;
-  readonly tell: EmitEvent;
+  readonly emit: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -57,7 +57,7 @@ export function externalEndpoint(options: DaemonOptions): Endpoint {
 export function createExternalDaemon(deps: ExternalDeps): Daemon {
   const { adapter, options, clock } = deps;
   const { type, title } = adapter;
-  const looks = createProber(
+  const prober = createProber(
     adapter,
     () => null,
     () => clock.wallMs(),
@@ -81,32 +81,32 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
     }
   }
 
-  function turn(next: DaemonState, detail: string): void {
+  function setState(next: DaemonState, detail: string): void {
     if (next === state) return;
     if (next !== 'running') lastFailure = { cause: 'unresponsive', detail, atMs: nowMs() };
     state = next;
-    deps.tell('daemon-external-state', { daemon: type, state: next, detail });
+    deps.emit('daemon-external-state', { daemon: type, state: next, detail });
   }
 
-  function judge(answered: boolean): void {
+  function recordProbe(answered: boolean): void {
     if (answered) {
       answeredMs = nowMs();
-      turn('running', 'it answers');
+      setState('running', 'it answers');
       return;
     }
-    const error = broken ?? looks.state().error ?? 'no answer';
+    const error = broken ?? prober.state().error ?? 'no answer';
     if (nowMs() - answeredMs < deps.silentMsMax) return;
-    turn(error.includes('ECONNREFUSED') ? 'stopped' : 'unresponsive', error);
+    setState(error.includes('ECONNREFUSED') ? 'stopped' : 'unresponsive', error);
   }
 
-  function look(): void {
+  function probe(): void {
     const at = endpoint();
-    if (at === null) judge(false);
-    else looks.lookAside(at, (finding) => judge(finding !== null));
+    if (at === null) recordProbe(false);
+    else prober.probeInBackground(at, (finding) => recordProbe(finding !== null));
   }
 
   const view = (): DaemonView => {
-    const seen = looks.state();
+    const seen = prober.state();
     return viewOf({
       adapter,
       mode: 'external',
@@ -125,7 +125,7 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
         steady: state === 'running',
         alertSinceMs: null,
       },
-      looks: { ...seen, error: broken ?? seen.error },
+      probeState: { ...seen, error: broken ?? seen.error },
       ports: {},
       url: options.url ?? null,
       folder: null,
@@ -149,16 +149,16 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
     view,
     endpoint,
     start: async () => {
-      look();
-      timer = setInterval(look, deps.checkMs);
+      probe();
+      timer = setInterval(probe, deps.checkMs);
     },
     stop: async () => {
       if (timer !== null) clearInterval(timer);
-      looks.forget();
+      prober.forget();
     },
     check: async (timeoutMs) => {
       const at = endpoint();
-      judge(at !== null && (await looks.look(at, timeoutMs)) !== null);
+      recordProbe(at !== null && (await prober.probe(at, timeoutMs)) !== null);
       return view();
     },
     look: async () => ({

@@ -7,7 +7,7 @@
  * disk, or a deleted log, loses output but never blocks the daemon. The log is opened with `true`
  * instead of `:`, because a failed redirection of `:` exits the shell.
  */
-import { fileBytesSoft, filesKept, turnBlockBytes, turnBlocks } from './output-log.ts';
+import { batchBlockBytes, batchBlocks, fileBytesSoft, filesKept } from './output-log.ts';
 
 export const statFile = 'process.stat';
 /** The FIFO that the daemon and its children write to, unless they redirect their output. */
@@ -34,9 +34,9 @@ mkfifo "$fifo" || exit 125
   size() { wc -c < "$log" || echo 0; }
   true >> "$log"
   while :; do
-    said=$(dd bs=${turnBlockBytes} count=${turnBlocks} 2>&1 >> "$log") || {
+    said=$(dd bs=${batchBlockBytes} count=${batchBlocks} 2>&1 >> "$log") || {
       true > "$log"
-      said=$(dd bs=${turnBlockBytes} count=${turnBlocks} 2>&1 > /dev/null) || exit 1
+      said=$(dd bs=${batchBlockBytes} count=${batchBlocks} 2>&1 > /dev/null) || exit 1
     }
     case $said in 0+0*) exit 0 ;; esac
     if [ "$(size)" -ge ${fileBytesSoft} ]; then

@@ -65,8 +65,8 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
 
   function make(type: DaemonType): Daemon {
     const options = config.daemons[type] ?? {};
-    const standing = { role: deps.adapters.role, workersMayLead: config.workersMayLead };
-    const mode = modeOfRole(type, options.mode ?? 'off', standing);
+    const node = { role: deps.adapters.role, workersMayLead: config.workersMayLead };
+    const mode = modeOfRole(type, options.mode ?? 'off', node);
     const adapter = adapterFor(type, mode, deps.adapters);
     if (adapter === null || mode === 'off') return createOffDaemon(type, adapter);
     const common = {
@@ -74,7 +74,7 @@ export function createDaemons(deps: DaemonsDeps): Daemons {
       options,
       clock,
       checkMs: config.daemons.checkMs,
-      tell: deps.event,
+      emit: deps.event,
       onFailure: deps.onFailure,
     };
     if (mode === 'external')

@@ -45,8 +45,7 @@ const shutdownAskMs = 1500;
 /** A stopping agent waits this long. A slower daemon finishes exiting on its own. */
 const stopMsMax = 10_500;
 const tailLines = 40;
-const lookAgainMs = 1000;
-
+const adoptRetryMs = 1000;
 
 export interface ManagedDeps {
   readonly adapter: DaemonAdapter;
@@ -63,7 +62,7 @@ export interface ManagedDeps {
   readonly missing: () => string | null;
   /** Belongs to another daemon of this agent. */
   readonly claimed: (port: number) => boolean;
-  readonly tell: EmitEvent;
+  readonly emit: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -76,17 +75,17 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   const { type, title } = adapter;
   const { stopMs } = timeoutsOf(adapter);
   const file = createSupervisionFile(runFolder, options.autoHeal ?? true, clock, (detail) =>
-    deps.tell('daemon-not-stored', { daemon: type, detail }),
+    deps.emit('daemon-not-stored', { daemon: type, detail }),
   );
   const supervisor = createSupervisor(policy, file.restored(), deps.prng);
   const output = createOutputLog(runFolder);
   const aborter = new AbortController();
   const watchers = createWatchers(() => view());
   let process: DaemonProcess | null = null;
-  let place: DaemonContext | null = null;
-  const looks = createProber(
+  let context: DaemonContext | null = null;
+  const prober = createProber(
     adapter,
-    () => place,
+    () => context,
     () => clock.wallMs(),
     deps.onFailure,
   );
@@ -102,11 +101,11 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   let checkedMs = Number.NEGATIVE_INFINITY;
 
   const nowMs = (): Ms => clock.now().monoMs;
-  const endpoint = (): Endpoint | null => (place === null ? null : adapter.endpoint(place));
+  const endpoint = (): Endpoint | null => (context === null ? null : adapter.endpoint(context));
 
-  function tellFact(fact: SupervisorReport): void {
-    const { type: kind, ...data } = fact;
-    deps.tell(kind, { daemon: type, ...data });
+  function emitReport(report: SupervisorReport): void {
+    const { type: kind, ...data } = report;
+    deps.emit(kind, { daemon: type, ...data });
   }
 
   function post(event: SuperviseEvent): void {
@@ -117,7 +116,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   }
 
   function execute(action: SuperviseAction): void {
-    if (action.type === 'tell') tellFact(action.fact);
+    if (action.type === 'tell') emitReport(action.fact);
     else if (action.type === 'start')
       start().catch((thrown: unknown) => post({ type: 'start-failed', ...failureOf(thrown) }));
     else
@@ -130,10 +129,10 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     outputFrom = (await output.tail(1)).cursor;
     oomBefore = oomKills();
     const started = await startProcess(deps, aborter.signal);
-    place = started.place;
+    context = started.context;
     unenforced = started.unenforced;
     for (const note of started.notes)
-      if (!notes.includes(note)) deps.tell('daemon-port', { daemon: type, note });
+      if (!notes.includes(note)) deps.emit('daemon-port', { daemon: type, note });
     notes = started.notes;
     take(started.process);
     post({ type: 'spawned', pid: started.process.pid });
@@ -144,7 +143,9 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     checkedMs = Number.NEGATIVE_INFINITY;
     taken.ended
       .then((end) => onEnd(taken, end))
-      .catch((thrown: unknown) => deps.onFailure(`${title}: its exit could not be handled`, thrown));
+      .catch((thrown: unknown) =>
+        deps.onFailure(`${title}: its exit could not be handled`, thrown),
+      );
   }
 
   async function onEnd(taken: DaemonProcess, end: ProcessEnd): Promise<void> {
@@ -161,7 +162,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     );
     if (process === taken) process = null;
     limit = null;
-    looks.forget();
+    prober.forget();
     post({ type: 'exited', pid: taken.pid, ...why });
   }
 
@@ -171,27 +172,27 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     if (ending === null) return;
     const silent = reason === 'unresponsive';
     // Another program may own the port, so use the API only if the last probe verified it.
-    const { finding, error } = looks.state();
+    const { finding, error } = prober.state();
     const at = finding !== null && error === null ? endpoint() : null;
     if (adapter.shutdown !== null && !silent && at !== null) {
-      const asked = adapter.shutdown(looks.client(at), AbortSignal.timeout(shutdownAskMs));
+      const asked = adapter.shutdown(prober.client(at), AbortSignal.timeout(shutdownAskMs));
       await asked.catch((thrown: unknown) => {
         // A signal follows, so a failed shutdown request only produces an event.
-        deps.tell('daemon-deaf', { daemon: type, detail: failureOf(thrown).detail });
+        deps.emit('daemon-deaf', { daemon: type, detail: failureOf(thrown).detail });
       });
     }
     // An unresponsive daemon rarely exits gracefully, so it gets less time.
     await ending.end(silent ? stopMs / 4 : stopMs);
   }
 
-  function lookAtNeeds(): void {
+  function checkDependencies(): void {
     const what = deps.missing();
     if (what !== missing) post({ type: 'missing', what });
     missing = what;
   }
 
   function onTick(): void {
-    lookAtNeeds();
+    checkDependencies();
     post({ type: 'tick' });
     const at = endpoint();
     const starting = supervisor.view(nowMs()).state === 'starting';
@@ -199,7 +200,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     if (process === null || at === null || nowMs() - checkedMs < everyMs) return;
     checkedMs = nowMs();
     const { pid } = process;
-    looks.lookAside(at, (finding) => {
+    prober.probeInBackground(at, (finding) => {
       const answer = finding === null ? 'silent' : finding.ready ? 'ready' : 'busy';
       limit = limitHitBy(pid, options.limits?.files ?? null);
       const progress = finding === null ? diskWork(pid) : finding.progress;
@@ -212,14 +213,14 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     const from = (await output.tail(tailLines)).cursor;
     const kills = oomKills();
     if (ending) return;
-    if (refused !== null) deps.tell('daemon-refused', { daemon: type, detail: refused });
+    if (refused !== null) deps.emit('daemon-refused', { daemon: type, detail: refused });
     if (found !== null) {
       const binary = found.note.argv[0] ?? '';
-      place = createDaemonContext({ ...deps, binary, ports: found.note.ports });
+      context = createDaemonContext({ ...deps, binary, ports: found.note.ports });
       [outputFrom, oomBefore] = [from, kills];
       take(found);
     }
-    lookAtNeeds();
+    checkDependencies();
     post({ type: 'found', pid: found?.pid ?? null });
     timer = setInterval(onTick, tickMs);
   }
@@ -228,7 +229,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   async function begin(): Promise<void> {
     await takeOver().catch((thrown: unknown) => {
       deps.onFailure(`${title}: can't check for a process left by an earlier agent`, thrown);
-      if (!ending) timer = setTimeout(begin, lookAgainMs);
+      if (!ending) timer = setTimeout(begin, adoptRetryMs);
     });
   }
 
@@ -237,11 +238,11 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       adapter,
       mode: 'managed',
       supervision: supervisor.view(nowMs()),
-      looks: withLimit(looks.state(), limit),
-      ports: place?.ports ?? { ...adapter.ports, ...options.ports },
+      probeState: withLimit(prober.state(), limit),
+      ports: context?.ports ?? { ...adapter.ports, ...options.ports },
       url: endpoint()?.url ?? null,
       folder: homeOf(options, runFolder),
-      binary: place?.binary ?? null,
+      binary: context?.binary ?? null,
       unenforced,
       notes: [...notes, ...file.unsaved()],
       wallOffsetMs: clock.wallMs() - nowMs(),
@@ -252,7 +253,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     output,
     view,
     endpoint,
-    ports: () => place?.ports ?? {},
+    ports: () => context?.ports ?? {},
     start: begin,
     stop: async ({ leave }) => {
       ending = true;
@@ -261,12 +262,12 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       aborter.abort();
       if (!leave) await watchers.until(({ state }) => state === 'stopped', stopMsMax);
       if (timer !== null) clearInterval(timer);
-      looks.forget();
+      prober.forget();
       await file.written();
     },
     check: async (timeoutMs) => {
       const at = endpoint();
-      if (process !== null && at !== null) await looks.look(at, timeoutMs);
+      if (process !== null && at !== null) await prober.probe(at, timeoutMs);
       return view();
     },
     look: async () => {
@@ -298,7 +299,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
     },
     setAutoHeal: async (on) => {
       post({ type: 'auto-heal', on });
-      deps.tell('daemon-auto-heal', { daemon: type, on });
+      deps.emit('daemon-auto-heal', { daemon: type, on });
       await file.written();
       return view();
     },

@@ -12,11 +12,11 @@ import { hideCredentials } from './credentials.ts';
 /** A file is rotated once it reaches this size. */
 export const fileBytesSoft = 1024 * 1024;
 /** One iteration of the shell loop appends at most this many blocks. */
-export const turnBlocks = 256;
-export const turnBlockBytes = 4096;
+export const batchBlocks = 256;
+export const batchBlockBytes = 4096;
 export const filesKept = 4;
 /** All files of one daemon together, whatever it prints. */
-export const outputBytesMax = filesKept * (fileBytesSoft + turnBlocks * turnBlockBytes);
+export const outputBytesMax = filesKept * (fileBytesSoft + batchBlocks * batchBlockBytes);
 
 const readBytesMax = 512 * 1024;
 const name = 'output.log';

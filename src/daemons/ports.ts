@@ -78,46 +78,46 @@ async function takenIn(port: number, udp: boolean): Promise<Protocol | null> {
   return udp && !(await isFreeUdp(port)) ? 'udp' : null;
 }
 
-async function noteFor(name: string, port: number, wishes: PortRequests): Promise<string> {
-  const taken = await takenIn(port, wishes.udp?.includes(name) === true);
-  const at = `${wishes.title}: ${name} port ${port}${taken === 'udp' ? ' (UDP)' : ''}`;
-  if (wishes.claimed(port) || taken === null)
+async function noteFor(name: string, port: number, requests: PortRequests): Promise<string> {
+  const taken = await takenIn(port, requests.udp?.includes(name) === true);
+  const at = `${requests.title}: ${name} port ${port}${taken === 'udp' ? ' (UDP)' : ''}`;
+  if (requests.claimed(port) || taken === null)
     return `${at} belongs to another daemon of this agent`;
   const holder = await holderOf(port, taken);
   if (holder === null) return `${at} is held by a process that this user cannot inspect`;
   const [command = 'unknown', ...rest] = holder.argv;
   const line = [basename(command), ...rest].join(' ').slice(0, 200);
-  const orphan = wishes.isOrphan(holder)
+  const orphan = requests.isOrphan(holder)
     ? ', left behind by an earlier run of this agent that kept no record of it'
     : '';
   return `${at} is held by pid ${holder.pid} (${line})${orphan}`;
 }
 
-export async function choosePorts(wishes: PortRequests): Promise<ChosenPorts> {
+export async function choosePorts(requests: PortRequests): Promise<ChosenPorts> {
   const ports: Record<string, number> = {};
   const notes: string[] = [];
   const usable = async (name: string, port: number): Promise<boolean> =>
-    !wishes.claimed(port) &&
+    !requests.claimed(port) &&
     !Object.values(ports).includes(port) &&
-    (await takenIn(port, wishes.udp?.includes(name) === true)) === null;
-  for (const [name, wanted] of Object.entries(wishes.wanted)) {
-    const last = wishes.last?.[name];
+    (await takenIn(port, requests.udp?.includes(name) === true)) === null;
+  for (const [name, wanted] of Object.entries(requests.wanted)) {
+    const last = requests.last?.[name];
     if (last !== undefined && (await usable(name, last))) {
       ports[name] = last;
-      if (last !== wanted) notes.push(`${wishes.title}: ${name} stays on port ${last}`);
+      if (last !== wanted) notes.push(`${requests.title}: ${name} stays on port ${last}`);
       continue;
     }
     let port = wanted;
     // A reserved port is allowed if it was requested explicitly.
     const kept = (): boolean => port !== wanted && reserved.has(port);
     for (let tries = 0; kept() || !(await usable(name, port)); tries++) {
-      if (tries === 0) notes.push(await noteFor(name, port, wishes));
+      if (tries === 0) notes.push(await noteFor(name, port, requests));
       if (tries === triesMax || port === 65_535)
         throw new CauseError('port-in-use', `no free port from ${wanted} to ${port} for ${name}`);
       port += 1;
     }
     ports[name] = port;
-    if (port !== wanted) notes.push(`${wishes.title}: ${name} takes port ${port} instead`);
+    if (port !== wanted) notes.push(`${requests.title}: ${name} takes port ${port} instead`);
   }
   return { ports, notes };
 }

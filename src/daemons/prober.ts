@@ -18,9 +18,9 @@ export interface ProbeState {
 
 export interface Prober {
   /** Answers with the finding, or null when there was no answer in time. */
-  look(endpoint: Endpoint, timeoutMs: Ms): Promise<Finding | null>;
+  probe(endpoint: Endpoint, timeoutMs: Ms): Promise<Finding | null>;
   /** Starts a background probe unless one is running, and passes the result to `done`. */
-  lookAside(endpoint: Endpoint, done: (finding: Finding | null) => void): void;
+  probeInBackground(endpoint: Endpoint, done: (finding: Finding | null) => void): void;
   /** Discards the last finding and closes the connections after the process has exited. */
   forget(): void;
   client(endpoint: Endpoint): DaemonClient;
@@ -42,7 +42,7 @@ export function withLimit(state: ProbeState, limit: ReturnType<typeof limitHitBy
 
 export function createProber(
   adapter: Pick<DaemonAdapter, 'title' | 'check' | 'checkMsMax'>,
-  place: () => DaemonContext | null,
+  context: () => DaemonContext | null,
   wallMs: () => Ms,
   onFailure: (text: string, error: unknown) => void,
 ): Prober {
@@ -62,10 +62,10 @@ export function createProber(
     return opened.client;
   }
 
-  async function look(endpoint: Endpoint, timeoutMs: Ms): Promise<Finding | null> {
+  async function probe(endpoint: Endpoint, timeoutMs: Ms): Promise<Finding | null> {
     try {
       const finding = await withDeadline(timeoutMs, adapter.title, (signal) =>
-        adapter.check(client(endpoint), signal, place()),
+        adapter.check(client(endpoint), signal, context()),
       );
       const atMs = wallMs();
       state = { finding, findingAtMs: atMs, atMs, error: null };
@@ -78,11 +78,11 @@ export function createProber(
   }
 
   return {
-    look,
-    lookAside: (endpoint, done) => {
+    probe,
+    probeInBackground: (endpoint, done) => {
       if (underWay) return;
       underWay = true;
-      void look(endpoint, adapter.checkMsMax).then((finding) => {
+      void probe(endpoint, adapter.checkMsMax).then((finding) => {
         underWay = false;
         done(finding);
       });

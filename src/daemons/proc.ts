@@ -98,10 +98,10 @@ const workBytes = 16 * 1024 * 1024;
  */
 export function diskWork(pid: number): string | null {
   try {
-    const told = (readProcFile(`/proc/${pid}/io`) ?? '').matchAll(
+    const counters = (readProcFile(`/proc/${pid}/io`) ?? '').matchAll(
       /^(?:read|write)_bytes: (\d+)$/gm,
     );
-    const bytes = [...told].map(([, count]) => Number(count));
+    const bytes = [...counters].map(([, count]) => Number(count));
     if (bytes.length === 0) return null;
     return `disk ${Math.floor(bytes.reduce((sum, one) => sum + one, 0) / workBytes)}`;
   } catch (thrown) {

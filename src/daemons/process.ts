@@ -77,7 +77,7 @@ const noteFile = 'process.json';
 const watchMs = 300;
 const execWaitMsMax = 5000;
 const leavesMsMax = 5000;
-const unheardMsMax = 3000;
+const unsignalledMsMax = 3000;
 
 export function readJson<T>(path: string, schema: z.ZodType<T>): T | null {
   if (!existsSync(path)) return null;
@@ -133,9 +133,10 @@ function handle(pid: number, made: Omit<DaemonProcess, 'pid' | 'end'>): DaemonPr
     const passesOn = atSigterm(pid) === 'handles';
     signalTo(passesOn ? pid : -pid, 'SIGTERM');
     if (await goneWithin(isThere, graceMs)) return;
-    const unheard = passesOn ? await listenersOf(pid) : [];
-    for (const listener of unheard) signalTo(listener, 'SIGTERM');
-    if (unheard.length > 0 && (await goneWithin(isThere, Math.min(graceMs, unheardMsMax)))) return;
+    const unsignalled = passesOn ? await listenersOf(pid) : [];
+    for (const listener of unsignalled) signalTo(listener, 'SIGTERM');
+    if (unsignalled.length > 0 && (await goneWithin(isThere, Math.min(graceMs, unsignalledMsMax))))
+      return;
     signalTo(-pid, 'SIGKILL');
     if (!(await goneWithin(isThere, leavesMsMax)))
       throw new Error(`pid ${pid} is still there ${leavesMsMax} ms after SIGKILL`);

@@ -33,7 +33,7 @@ export interface StartParts {
 
 export interface Started {
   readonly process: DaemonProcess;
-  readonly place: DaemonContext;
+  readonly context: DaemonContext;
   readonly notes: readonly string[];
   readonly unenforced: readonly string[];
 }
@@ -55,9 +55,9 @@ export async function startProcess(parts: StartParts, signal: AbortSignal): Prom
     claimed: parts.claimed,
     isOrphan: ({ argv }) => last !== null && argv.join('\0') === last.argv.join('\0'),
   });
-  const place = createDaemonContext({ ...parts, binary, ports });
+  const context = createDaemonContext({ ...parts, binary, ports });
   const prepared = await withDeadline(prepareMsMax, `preparing ${adapter.title}`, (late) =>
-    adapter.prepare(place, AbortSignal.any([signal, late])),
+    adapter.prepare(context, AbortSignal.any([signal, late])),
   );
   if (signal.aborted) throw new CauseError('failed', 'the agent is stopping');
   const spread = daemonTypes.indexOf(adapter.type);
@@ -68,5 +68,5 @@ export async function startProcess(parts: StartParts, signal: AbortSignal): Prom
     ...limits,
     env: { ...limits.env, ...prepared.env },
   });
-  return { process: process_, place, notes, unenforced: limits.unenforced };
+  return { process: process_, context, notes, unenforced: limits.unenforced };
 }

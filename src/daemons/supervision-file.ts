@@ -44,7 +44,7 @@ export function createSupervisionFile(
   /** What is added to this run's monotonic time to get wall time. */
   const offsetMs = clock.wallMs() - clock.now().monoMs;
   let stored: string | null = null;
-  let latest = { text: '', wish: '' };
+  let latest = { text: '', desired: '' };
   let writing: Promise<void> | null = null;
   let unsaved: readonly string[] = [];
 
@@ -59,7 +59,7 @@ export function createSupervisionFile(
     } catch (thrown) {
       const isNew = unsaved.length === 0;
       const { message } = asAgentError(thrown);
-      const why = `could not save the desired state ${latest.wish}: ${message}`;
+      const why = `could not save the desired state ${latest.desired}: ${message}`;
       unsaved = [why];
       if (isNew) onUnsaved(why);
     }
@@ -90,7 +90,7 @@ export function createSupervisionFile(
       const { lastHealMs, ...kept } = record;
       const lastHealAt = lastHealMs === null ? null : Math.round(lastHealMs + offsetMs);
       const text = JSON.stringify({ ...kept, configured, lastHealAt });
-      latest = { text, wish: record.desired };
+      latest = { text, desired: record.desired };
       if (writing !== null) return;
       if (text !== stored) writing = write();
       else unsaved = []; // the unsaved change was reverted

@@ -16,7 +16,7 @@ export interface DaemonTimeouts {
 
 const usual: DaemonTimeouts = { silentMs: 0, readyMs: 90_000, stopMs: 6000 };
 
-export const timeoutsOf = ({ patience }: Pick<DaemonAdapter, 'patience'>): DaemonTimeouts => ({
+export const timeoutsOf = ({ timeouts }: Pick<DaemonAdapter, 'timeouts'>): DaemonTimeouts => ({
   ...usual,
-  ...patience,
+  ...timeouts,
 });

@@ -10,7 +10,7 @@ export interface ViewParts {
   readonly adapter: Pick<DaemonAdapter, 'type' | 'title'>;
   readonly mode: DaemonView['mode'];
   readonly supervision: Supervision;
-  readonly looks: ProbeState;
+  readonly probeState: ProbeState;
   readonly ports: Readonly<Record<string, number>>;
   readonly url: string | null;
   readonly folder: string | null;
@@ -25,7 +25,7 @@ const textOf = (wallMs: Ms | null): string | null =>
   wallMs === null ? null : new Date(wallMs).toISOString();
 
 export function viewOf(parts: ViewParts): DaemonView {
-  const { adapter, supervision: s, looks, wallOffsetMs } = parts;
+  const { adapter, supervision: s, probeState, wallOffsetMs } = parts;
   const at = (monoMs: Ms | null): string | null =>
     textOf(monoMs === null ? null : monoMs + wallOffsetMs);
   const { lastFailure } = s;
@@ -53,10 +53,10 @@ export function viewOf(parts: ViewParts): DaemonView {
         : { cause: lastFailure.cause, detail: lastFailure.detail, at: at(lastFailure.atMs) ?? '' },
     lastHealAt: at(s.lastHealMs),
     alertSince: at(s.alertSinceMs),
-    finding: looks.finding,
-    findingAt: textOf(looks.findingAtMs),
-    lastCheckAt: textOf(looks.atMs),
-    checkError: looks.error,
+    finding: probeState.finding,
+    findingAt: textOf(probeState.findingAtMs),
+    lastCheckAt: textOf(probeState.atMs),
+    checkError: probeState.error,
     unenforced: parts.unenforced,
     notes: parts.notes,
   };

@@ -115,7 +115,7 @@ async function watch(options: DaemonOptions, done: (view: DaemonView) => boolean
     checkMs: 300,
     silentMsMax: 1500,
     clock: createSystemClock(),
-    tell: () => undefined,
+    emit: () => undefined,
     onFailure: (text, error) => {
       throw new Error(text, { cause: error });
     },

@@ -86,7 +86,9 @@ test('a start that fails again and again is a crash loop that is probed, and rec
   expect(body.state).not.toBe('running');
   const loop = await cluster.viewUntil('a crash loop', name, (v) => v.state === 'crash-loop');
   expect(loop.lastFailure).toMatchObject({ cause: 'exited' });
-  expect(loop.lastFailure?.detail).toContain('exit code 3; last output: Error: it does not want to');
+  expect(loop.lastFailure?.detail).toContain(
+    'exit code 3; last output: Error: it does not want to',
+  );
   const before = starts();
   fault('');
   await running();

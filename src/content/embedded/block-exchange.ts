@@ -77,7 +77,7 @@ interface PeerState {
   readonly wants: Map<BlockKey, BlockWant>;
   bytes: number;
   windowBytes: number;
-  heardMs: Ms;
+  receivedMs: Ms;
   draining: boolean;
 }
 
@@ -110,7 +110,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
     let state = peers.get(peer);
     if (state === undefined) {
       const [heardMs, windowBytes] = [monoMs(), windowBytesMin];
-      state = { wants: new Map(), bytes: 0, windowBytes, heardMs, draining: false };
+      state = { wants: new Map(), bytes: 0, windowBytes, receivedMs: heardMs, draining: false };
       peers.set(peer, state);
     }
     return state;
@@ -146,7 +146,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   function assign(want: BlockWant, peer: string): void {
     const state = stateOf(peer);
     want.askedMs = monoMs();
-    if (state.wants.size === 0) state.heardMs = want.askedMs;
+    if (state.wants.size === 0) state.receivedMs = want.askedMs;
     state.wants.set(want.key, want);
     state.bytes += want.bytes;
     if (state.bytes >= state.windowBytes || state.wants.size >= peerWantsMax) state.draining = true;
@@ -172,12 +172,12 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   function pump(): void {
     if (waiting.isEmpty()) return;
     const connected = links.connected();
-    for (const want of waiting.exclusive()) {
+    for (const want of waiting.interleaved()) {
       const peer = choose(want, connected);
       if (peer === null) continue;
       if (peer !== 'none') assign(want, peer);
       else if (!links.isDialing()) {
-        const text = `block ${cidText(want.cid)} is not available from any provider: ${links.describe()}`;
+        const text = `no provider has block ${cidText(want.cid)}: ${links.describe()}`;
         fail(want, new AgentError('unavailable', text));
       }
     }
@@ -193,7 +193,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   function tick(): void {
     const nowMs = monoMs();
     for (const [peer, state] of peers) {
-      if (state.wants.size > 0 && nowMs - state.heardMs > silentMsMax) dropPeer(peer);
+      if (state.wants.size > 0 && nowMs - state.receivedMs > silentMsMax) dropPeer(peer);
     }
     lookups.tick();
     outbox.flush();
@@ -208,11 +208,11 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
 
   const handlers: HostHandlers = {
     onBytes: (from) => {
-      stateOf(from).heardMs = monoMs();
+      stateOf(from).receivedMs = monoMs();
       lookups.heard(from);
     },
     onBlock: (from, cid, bytes) => {
-      stateOf(from).heardMs = monoMs();
+      stateOf(from).receivedMs = monoMs();
       lookups.answer(from, cid, true);
       const want = wants.get(blockKey(cid));
       if (want === undefined) return;
@@ -222,7 +222,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       pump();
     },
     onPresence: (from, cid, has) => {
-      stateOf(from).heardMs = monoMs();
+      stateOf(from).receivedMs = monoMs();
       lookups.answer(from, cid, has);
       const want = wants.get(blockKey(cid));
       if (has || want?.peer !== from) return;

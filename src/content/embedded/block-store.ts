@@ -39,7 +39,7 @@ export interface BlockStore {
   bytesFree(): number;
   totals(): { bytes: number; blocks: number };
   /** Throws `disk-full` if `bytes` more would exceed the quota. */
-  ensureRoom(bytes: number): void;
+  ensureSpace(bytes: number): void;
 }
 
 interface Fresh {
@@ -82,13 +82,13 @@ export function createBlockStore(
   const writes = new Set<Promise<void>>();
   let writingBytes = 0;
   let freshBytes = 0;
-  let roomWaiters: (() => void)[] = [];
+  let writeWaiters: (() => void)[] = [];
   let flushing: Promise<void> = Promise.resolve();
   const first = totalsRow.get() as { n: number; s: number };
   const totals = { blocks: first.n, bytes: first.s };
 
   const taken = () => ({ bytes: totals.bytes + freshBytes, writingBytes });
-  const room = createDiskQuota({ ...deps, taken }, options);
+  const quota = createDiskQuota({ ...deps, taken }, options);
 
   function bytesOf(key: BlockKey): number | null {
     const waiting = fresh.get(key);
@@ -133,14 +133,14 @@ export function createBlockStore(
     } catch (thrown) {
       fresh.delete(key);
       freshBytes -= data.length;
-      room.askAgain();
-      failures.set(holder, isFull(thrown) ? room.diskFull(data.length, thrown) : thrown);
+      quota.askAgain();
+      failures.set(holder, isFull(thrown) ? quota.diskFull(data.length, thrown) : thrown);
     } finally {
       entry.data = null;
       writingBytes -= data.length;
-      room.wrote(data.length);
-      const waiters = roomWaiters;
-      roomWaiters = [];
+      quota.wrote(data.length);
+      const waiters = writeWaiters;
+      writeWaiters = [];
       for (const wake of waiters) wake();
     }
   }
@@ -157,7 +157,7 @@ export function createBlockStore(
     if (deletion !== undefined) await deletion;
     hold(holder, key);
     if (bytesOf(key) !== null) return;
-    room.ensure(bytes.length);
+    quota.ensure(bytes.length);
     const entry: Fresh = { bytes: bytes.length, written: false, data: bytes };
     fresh.set(key, entry);
     freshBytes += bytes.length;
@@ -166,7 +166,7 @@ export function createBlockStore(
     writes.add(write);
     if (fresh.size >= freshBlocksMax) await flush(holder);
     while (writingBytes > writingBytesMax)
-      await new Promise<void>((resolve) => roomWaiters.push(resolve));
+      await new Promise<void>((resolve) => writeWaiters.push(resolve));
     throwFailure(holder);
   }
 
@@ -256,7 +256,7 @@ export function createBlockStore(
       totals.bytes -= bytes;
     });
     await Promise.all(keys.map(removeFile));
-    room.askAgain();
+    quota.askAgain();
   }
 
   return {
@@ -272,8 +272,8 @@ export function createBlockStore(
     forget,
     busy: (key) => fresh.has(key) || heldCount.has(key) || deleting.has(key),
     remove,
-    bytesFree: room.bytesFree,
+    bytesFree: quota.bytesFree,
     totals: () => ({ ...totals }),
-    ensureRoom: room.ensure,
+    ensureSpace: quota.ensure,
   };
 }

@@ -113,7 +113,8 @@ async function* verifyBlocks(
 ): AsyncGenerator<{ cid: CID; key: BlockKey; data: Uint8Array }> {
   for await (const { cid, bytes: data } of blocks) {
     const key = blockKey(cid);
-    if (!(await matchesKey(key, data))) throw damaged(`block ${cidText(cid)} does not match its hash`);
+    if (!(await matchesKey(key, data)))
+      throw damaged(`block ${cidText(cid)} does not match its hash`);
     yield { cid, key, data };
   }
 }
@@ -157,13 +158,13 @@ export async function importCar(
   nowMs: number,
 ): Promise<CarStats> {
   const holder = -1;
-  const facts = await readCar(source, (key, bytes) => store.put(holder, key, bytes));
+  const stats = await readCar(source, (key, bytes) => store.put(holder, key, bytes));
   await store.flush(holder);
-  for (const text of facts.roots) {
+  for (const text of stats.roots) {
     const list = await listDag(parseCid(text, 'cid'), store);
     const [row] = table.ensure([text], nowMs);
     if (row !== undefined) await table.complete(row.id, list.keys, list.bytes, nowMs);
   }
   store.release(holder);
-  return facts;
+  return stats;
 }

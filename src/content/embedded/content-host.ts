@@ -226,12 +226,12 @@ function messageOf(wants: readonly Want[], missing: readonly CID[] = []): Messag
 }
 
 /** Reports each arrival of block data on the stream, even of a partial block. */
-export function noticeBytes(stream: Pick<AbstractStream, 'onData'>, tell: () => void): void {
+export function noticeBytes(stream: Pick<AbstractStream, 'onData'>, onBytes: () => void): void {
   const take = stream.onData.bind(stream);
   let bytes = 0;
   stream.onData = (data) => {
     bytes += data.byteLength;
-    if (bytes > questionBytesMax) tell();
+    if (bytes > questionBytesMax) onBytes();
     take(data);
   };
 }

@@ -39,7 +39,7 @@ const addsMax = 16;
 /** Gossip carries at most this many addresses per host. */
 const addressesMax = 16;
 /** The machine may get its address after the agent starts, and it may change at any time. */
-const lookAgainMs: Ms = 5000;
+const addressCheckMs: Ms = 5000;
 
 export interface ContentService {
   provider(): Provider;
@@ -125,13 +125,13 @@ export async function openContentService(
     peerId: host.peerId,
     addresses: host.addresses().slice(0, addressesMax),
   });
-  let place = provider();
-  const looking = setInterval(() => {
+  let current = provider();
+  const addressTimer = setInterval(() => {
     checkFolder(); // an error ends the thread, and the next thread opens the right table
-    const last = place;
-    place = provider();
-    if (place.addresses.join() !== last.addresses.join()) deps.onMoved(place);
-  }, lookAgainMs);
+    const last = current;
+    current = provider();
+    if (current.addresses.join() !== last.addresses.join()) deps.onMoved(current);
+  }, addressCheckMs);
 
   const possession = createPossession({ table, store, sound, onLost });
   const reading = { store, sound, exchange, waiting: new Set<() => void>() };
@@ -262,7 +262,7 @@ export async function openContentService(
       return { bytesStored: bytes, bytesFree: store.bytesFree(), blocks };
     },
     stop: async () => {
-      clearInterval(looking);
+      clearInterval(addressTimer);
       exchange.stop();
       await runner.stop();
       await host.stop();

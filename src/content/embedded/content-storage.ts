@@ -73,7 +73,8 @@ export function createSameFolder(dir: string): () => void {
   };
   const opened = identity();
   return () => {
-    if (identity() !== opened) throw new AgentError('damaged', `${dir} was replaced by another folder`);
+    if (identity() !== opened)
+      throw new AgentError('damaged', `${dir} was replaced by another folder`);
   };
 }
 

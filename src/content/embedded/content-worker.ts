@@ -22,7 +22,7 @@ import {
 
 const port = present(parentPort, 'the port to the main thread');
 const pinEventMs = 20;
-const strangerEventMs = 500;
+const refusalEventMs = 500;
 const progressMsMin = 100;
 /** Lower priority than the main thread, so hashing yields to heartbeats on a busy machine. */
 const niceness = 5;
@@ -42,27 +42,27 @@ const post = (message: FromWorker): void => port.postMessage(message);
 
 const changed = new Map<string, PinStatus>();
 
-function tellChanges(): void {
+function postChanges(): void {
   if (changed.size === 0) return;
   post({ type: 'pins', statuses: [...changed.values()] });
   changed.clear();
 }
 
 function onPinChange(status: PinStatus): void {
-  if (changed.size === 0) setTimeout(tellChanges, pinEventMs);
+  if (changed.size === 0) setTimeout(postChanges, pinEventMs);
   changed.set(status.cid, status);
 }
 
-let strangers: { count: number; last: RefusedPeer } | null = null;
+let refusals: { count: number; last: RefusedPeer } | null = null;
 
 function onRefused(last: RefusedPeer): void {
-  const scheduled = strangers !== null;
-  strangers = { count: (strangers?.count ?? 0) + 1, last };
+  const scheduled = refusals !== null;
+  refusals = { count: (refusals?.count ?? 0) + 1, last };
   if (scheduled) return;
   setTimeout(() => {
-    if (strangers !== null) post({ type: 'strangers', ...strangers });
-    strangers = null;
-  }, strangerEventMs).unref();
+    if (refusals !== null) post({ type: 'strangers', ...refusals });
+    refusals = null;
+  }, refusalEventMs).unref();
 }
 
 /** The entries of an add. A file's content must be read to its end before the next entry. */
@@ -135,10 +135,10 @@ function handlersOf(service: ContentService): OperationHandlers {
   return {
     add: async (stream) => {
       const reader = createPartReader(stream);
-      let toldMs = 0;
+      let reportedMs = 0;
       const onProgress = (bytes: number): void => {
-        if (performance.now() - toldMs < progressMsMin) return;
-        toldMs = performance.now();
+        if (performance.now() - reportedMs < progressMsMin) return;
+        reportedMs = performance.now();
         reader.progress(bytes);
       };
       try {
@@ -162,7 +162,7 @@ function handlersOf(service: ContentService): OperationHandlers {
     pin: (cids) => done(() => service.pin(cids)),
     unpin: async (cid) => {
       await service.unpin(cid);
-      tellChanges(); // if sent after the answer, they would show the pin as present
+      postChanges(); // if sent after the answer, they would show the pin as present
       return null;
     },
     pins: (after, limit) => service.pins(after, limit),

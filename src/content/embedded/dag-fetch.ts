@@ -67,7 +67,8 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
     if (blocks === 0) {
       bytesTotal = claimedTotal(bytes, links);
       const hereBytes = store.has(blockKey(cid)) ? bytes.length : 0;
-      if (bytesTotal !== null) store.ensureRoom(missingBytes(store, bytesTotal, links) - hereBytes);
+      if (bytesTotal !== null)
+        store.ensureSpace(missingBytes(store, bytesTotal, links) - hereBytes);
     }
     for (let i = links.length - 1; i >= 0; i--) {
       const link = links[i];

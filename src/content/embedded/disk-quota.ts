@@ -28,7 +28,7 @@ export function createDiskQuota(
 ) {
   let disk = { bytes: 0, reservedBytes: 0, atMs: Number.NEGATIVE_INFINITY };
 
-  function look() {
+  function measure() {
     const nowMs = deps.monoMs();
     if (nowMs - disk.atMs > recheckMs)
       disk = { bytes: deps.diskFree(), reservedBytes: reserveBytes(), atMs: nowMs };
@@ -40,17 +40,17 @@ export function createDiskQuota(
   const allowed = (): number => (storeBytesMax ?? Infinity) - deps.taken().bytes;
 
   function diskFull(bytes: number, cause?: unknown): AgentError {
-    const { freeBytes, reservedBytes } = look();
+    const { freeBytes, reservedBytes } = measure();
     const why = `${freeBytes} bytes free, ${reservedBytes} bytes reserved`;
     return new AgentError('disk-full', `${bytes} bytes do not fit: ${why}`, { cause });
   }
 
   return {
-    bytesFree: (): number => Math.max(0, Math.min(look().leftBytes, allowed())),
+    bytesFree: (): number => Math.max(0, Math.min(measure().leftBytes, allowed())),
     /** Refuses with `disk-full` what does not fit. */
     ensure: (bytes: number): void => {
       if (bytes <= 0) return; // stored blocks stay, even above the operator's limit
-      if (bytes > look().leftBytes) throw diskFull(bytes);
+      if (bytes > measure().leftBytes) throw diskFull(bytes);
       if (bytes <= allowed()) return;
       const why = `${deps.taken().bytes} bytes are stored, content.storeBytesMax: ${storeBytesMax}`;
       throw new AgentError('disk-full', `${bytes} bytes do not fit: ${why}`);

@@ -231,11 +231,11 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       const cids = [...toPin];
       toPin.clear();
       // Level-triggered: the caller requests the pin again after the restart.
-      call('pin', [cids]).catch((thrown: unknown) => tellUnpinned(cids, thrown));
+      call('pin', [cids]).catch((thrown: unknown) => reportUnpinned(cids, thrown));
     });
   }
 
-  function tellUnpinned(cids: readonly CidText[], thrown: unknown): void {
+  function reportUnpinned(cids: readonly CidText[], thrown: unknown): void {
     const lastError = errorText(thrown);
     const none = { attempts: 0, bytesDone: 0, bytesTotal: null, blocks: 0 };
     for (const cid of cids) {

@@ -66,7 +66,10 @@ export async function* fileBytes(
   for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
     const entry = await part.load();
     if (sizeOf(entry) !== part.bytes)
-      throw unsound(entry.cid, `it has ${sizeOf(entry)} bytes, but its parent records ${part.bytes}`);
+      throw unsound(
+        entry.cid,
+        `it has ${sizeOf(entry)} bytes, but its parent records ${part.bytes}`,
+      );
     const { own, below } = open(entry, part.at, load);
     for (const child of below.reverse())
       if (child.at < end && child.at + child.bytes > start && child.bytes > 0) parts.push(child);

@@ -39,7 +39,7 @@ export interface Collector {
 export function createCollector(deps: GarbageDeps): Collector {
   const { table, store } = deps;
   /** Pins that changed during the current collection; null: none is running. */
-  let importQueue: CidText[] | null = null;
+  let changedPins: CidText[] | null = null;
 
   async function holdAll(cids: readonly CidText[], holder: number): Promise<void> {
     for (const cid of cids) {
@@ -49,10 +49,10 @@ export function createCollector(deps: GarbageDeps): Collector {
   }
 
   return {
-    arrived: (cids) => void importQueue?.push(...cids),
+    arrived: (cids) => void changedPins?.push(...cids),
     collect: async (holder, spared) => {
       const come: CidText[] = [...spared];
-      importQueue = come;
+      changedPins = come;
       try {
         for (let after: CidText | null = null; ; ) {
           const page: CidText[] = table.unfinished(after, pageLimit);
@@ -64,7 +64,7 @@ export function createCollector(deps: GarbageDeps): Collector {
           while (come.length > 0) await holdAll(come.splice(0), holder);
         });
       } finally {
-        importQueue = null;
+        changedPins = null;
         store.release(holder);
       }
     },

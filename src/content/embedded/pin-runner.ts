@@ -67,7 +67,7 @@ interface Job {
   progress: FetchProgress;
   state: PinState;
   sinceMs: Ms;
-  toldMs: Ms;
+  reportedMs: Ms;
 }
 
 interface Saved {
@@ -98,8 +98,8 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   const backoffMs = (failures: number, msMax: Ms): Ms =>
     spread(Math.min(msMax, backoffMsMin * 2 ** Math.min(failures, 20)));
 
-  function tell(job: Job, attempts: number, lastError: string | null): void {
-    job.toldMs = wallMs();
+  function report(job: Job, attempts: number, lastError: string | null): void {
+    job.reportedMs = wallMs();
     const { cid } = job.row;
     const { state, sinceMs } = job;
     deps.onChange({ cid, state, sinceMs, attempts, ...job.progress, lastError });
@@ -118,7 +118,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       ...job.progress,
       lastError,
     });
-    tell(job, attempts, lastError);
+    report(job, attempts, lastError);
   }
 
   async function fetchAll(job: Job): Promise<void> {
@@ -137,7 +137,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
         signal: abort.signal,
         onProgress: (progress) => {
           job.progress = progress;
-          if (wallMs() - job.toldMs >= progressMsMin) tell(job, row.attempts, null);
+          if (wallMs() - job.reportedMs >= progressMsMin) report(job, row.attempts, null);
         },
       });
       if (!isWhole) return false;
@@ -182,7 +182,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     const progress = { bytesDone, bytesTotal, blocks };
     const abort = new AbortController();
     const done = Promise.resolve();
-    const job: Job = { row, abort, done, progress, state, sinceMs, toldMs: 0 };
+    const job: Job = { row, abort, done, progress, state, sinceMs, reportedMs: 0 };
     running[lane] += 1;
     jobs.set(row.cid, job);
     job.done = attempt(job).then(
@@ -192,7 +192,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       },
       (thrown: unknown) => {
         job.state = 'failed';
-        tell(job, row.attempts + 1, asAgentError(thrown).message);
+        report(job, row.attempts + 1, asAgentError(thrown).message);
         startRest();
         leave(job, lane);
       },
@@ -219,10 +219,10 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   }
 
   function fill(lane: Lane): void {
-    const room = lookupsMax[lane] - running[lane];
-    if (room <= 0) return;
+    const freeSlots = lookupsMax[lane] - running[lane];
+    if (freeSlots <= 0) return;
     // Rows under way are still due by the table, so ask for that many more.
-    for (const row of table.due(lane, wallMs(), room + running[lane])) {
+    for (const row of table.due(lane, wallMs(), freeSlots + running[lane])) {
       if (running[lane] >= lookupsMax[lane]) return;
       if (!jobs.has(row.cid) && !claims.has(row.cid)) launch(row, lane);
     }

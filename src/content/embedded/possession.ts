@@ -57,7 +57,7 @@ export function createPossession({ table, store, sound, onLost }: PossessionDeps
     for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
       const key = blockKey(next);
       if (seen.has(key)) continue;
-      const found = await sound.look(key);
+      const found = await sound.inspect(key);
       if (typeof found === 'string') {
         bad += 1;
         if (defects.length < defectsShownMax) defects.push(`block ${seen.size} (${key}) ${found}`);

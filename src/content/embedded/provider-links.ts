@@ -81,10 +81,10 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
       const same = known?.addresses.join() === addresses.join();
       if (known !== undefined && same) continue;
       news = true;
-      const place = { addresses: [...addresses], reach: reachOf(addresses) };
+      const location = { addresses: [...addresses], reach: reachOf(addresses) };
       const fresh = { failures: 0, notBeforeMs: 0 };
-      if (known !== undefined) Object.assign(known, place, fresh);
-      else links.set(peerId, { ...place, ...fresh, dialing: false, lastError: null });
+      if (known !== undefined) Object.assign(known, location, fresh);
+      else links.set(peerId, { ...location, ...fresh, dialing: false, lastError: null });
     }
     return news;
   }
@@ -124,7 +124,10 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
     const away = [...links].filter(([peerId]) => !deps.host.connected(peerId));
     const why = away.find(([, link]) => link.lastError !== null)?.[1].lastError ?? null;
     const head = `${links.size} providers known, ${links.size - away.length} connected`;
-    const hint = away.length === links.size ? '; check that content.port is set and reachable on the providers' : '';
+    const hint =
+      away.length === links.size
+        ? '; check that content.port is set and reachable on the providers'
+        : '';
     return why === null ? head : `${head}; last dial: ${why}${hint}`;
   }
 

@@ -153,7 +153,7 @@ export async function importUnixfs(
 /** Maps a folder's path ('' for the top level) to its entries by name. */
 type Folders = Map<string, Map<string, ImportResult>>;
 
-function placeOf(path: string): readonly [folder: string, name: string] {
+function splitPath(path: string): readonly [folder: string, name: string] {
   const at = path.lastIndexOf('/');
   return [path.slice(0, Math.max(0, at)), path.slice(at + 1)];
 }
@@ -162,7 +162,7 @@ function placeOf(path: string): readonly [folder: string, name: string] {
 function childrenOf(folders: Folders, path: string): Map<string, ImportResult> {
   const known = folders.get(path);
   if (known !== undefined) return known;
-  if (path !== '') childrenOf(folders, placeOf(path)[0]);
+  if (path !== '') childrenOf(folders, splitPath(path)[0]);
   const made = new Map<string, ImportResult>();
   folders.set(path, made);
   return made;
@@ -177,14 +177,14 @@ function childrenOf(folders: Folders, path: string): Map<string, ImportResult> {
 async function buildTree(stored: AsyncIterable<Stored>, target: Target): Promise<CID> {
   const folders: Folders = new Map();
   for await (const { path, file } of stored) {
-    const [folder, name] = placeOf(path);
+    const [folder, name] = splitPath(path);
     if (file === null) childrenOf(folders, path);
     else childrenOf(folders, folder).set(name, { cid: file.cid, size: file.size });
   }
   const top = childrenOf(folders, '');
   for (const [path, children] of [...folders].reverse()) {
     if (path === '') continue;
-    const [folder, name] = placeOf(path);
+    const [folder, name] = splitPath(path);
     childrenOf(folders, folder).set(name, await makeFolder(children, target));
   }
   const [only] = top.values();

@@ -68,7 +68,7 @@ function createLoader(
       session ??= exchange.lookup(first, signal);
       const how = { bytesHint: null, isRead: true, signal };
       const bytes = await exchange.fetch(await session, cid, how);
-      for (const tell of waiting) tell();
+      for (const notify of waiting) notify();
       return bytes;
     } catch (thrown) {
       session = null;

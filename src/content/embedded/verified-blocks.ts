@@ -16,7 +16,7 @@ import { type PinTable, statusOf } from './pin-table.ts';
 
 export interface VerifiedBlocks {
   /** Returns the block's bytes or a description of its defect. A proven defect forgets it. */
-  look(key: BlockKey): Promise<Uint8Array | string>;
+  inspect(key: BlockKey): Promise<Uint8Array | string>;
   /** For callers that can fetch elsewhere: returns null if the block is missing or unusable. */
   read(key: BlockKey): Promise<Uint8Array | null>;
   /** Stores a block; one that is here already is written anew if it can't be used. */
@@ -71,7 +71,7 @@ export function createVerifiedBlocks({ table, store, onLost }: VerifiedBlocksDep
     return seen.why;
   }
 
-  async function look(key: BlockKey): Promise<Uint8Array | string> {
+  async function inspect(key: BlockKey): Promise<Uint8Array | string> {
     const seen = await see(key);
     if (seen instanceof Uint8Array) return seen;
     // Serialize per block, so that one caller does not forget a block that another just repaired.
@@ -89,12 +89,12 @@ export function createVerifiedBlocks({ table, store, onLost }: VerifiedBlocksDep
   }
 
   async function read(key: BlockKey): Promise<Uint8Array | null> {
-    const seen = store.has(key) ? await look(key) : null;
+    const seen = store.has(key) ? await inspect(key) : null;
     return typeof seen === 'string' ? null : seen;
   }
 
   return {
-    look,
+    inspect,
     read,
     put: async (holder, key, bytes) => {
       store.hold(holder, key); // protects it from collection during the read

@@ -16,13 +16,13 @@ export interface WantQueue<W extends Queued> {
   take(want: W): void;
   isEmpty(): boolean;
   /** Returns all wants in the order in which to request them. */
-  exclusive(): W[];
+  interleaved(): W[];
 }
 
 export function createWantQueue<W extends Queued>(): WantQueue<W> {
   const reads = new Set<W>();
   const copies = new Set<W>();
-  let isTurnOfReads = true;
+  let readsGoNext = true;
   return {
     add: (want) => (want.isRead ? reads : copies).add(want),
     hurry: (want) => {
@@ -33,12 +33,12 @@ export function createWantQueue<W extends Queued>(): WantQueue<W> {
       copies.delete(want);
     },
     take: (want) => {
-      isTurnOfReads = !reads.delete(want);
+      readsGoNext = !reads.delete(want);
       copies.delete(want);
     },
     isEmpty: () => reads.size + copies.size === 0,
-    exclusive: () => {
-      const [first, second] = (isTurnOfReads ? [reads, copies] : [copies, reads]).map((side) => [
+    interleaved: () => {
+      const [first, second] = (readsGoNext ? [reads, copies] : [copies, reads]).map((side) => [
         ...side,
       ]) as [W[], W[]];
       const length = Math.max(first.length, second.length);

@@ -81,10 +81,10 @@ function isAddress(text: string): boolean {
   }
 }
 
-type Told = Pick<FederationPeer, 'peerId' | 'addresses'>;
+type Announcement = Pick<FederationPeer, 'peerId' | 'addresses'>;
 
 /** Returns why ipfs-cluster would reject a member's announced peer id or addresses, or null. */
-export function daemonIssue({ peerId, addresses }: Told): string | null {
+export function daemonIssue({ peerId, addresses }: Announcement): string | null {
   if (!isPeerId(peerId)) return `peerId: got '${peerId}'. It takes a peer id in base58`;
   const wrong = addresses.find((address) => !isAddress(address));
   if (wrong === undefined) return null;

@@ -40,15 +40,15 @@ export interface ClusterFollowDeps {
 }
 
 /** The folder of one followed cluster, below the folder of them all. */
-const homeOf = (place: Pick<DaemonContext, 'folder'>, name: string): string =>
-  join(place.folder, name);
+const homeOf = (context: Pick<DaemonContext, 'folder'>, name: string): string =>
+  join(context.folder, name);
 const socketIn = (home: string): string => join(home, 'api-socket');
 
 /** Makes the folder with the daemon's own `init`; a changed source keeps identity and pins. */
-async function initialise(place: DaemonContext, name: string, url: string): Promise<string> {
-  const home = homeOf(place, name);
+async function initialise(context: DaemonContext, name: string, url: string): Promise<string> {
+  const home = homeOf(context, name);
   const service = join(home, 'service.json');
-  await makeFollowHome(home, place.run);
+  await makeFollowHome(home, context.run);
   const source = readSource(home);
   if (source !== null && source !== url) {
     if (source !== sourceToCome) await copyDurably(service, `${service}.before`);
@@ -64,12 +64,12 @@ async function initialise(place: DaemonContext, name: string, url: string): Prom
 /** The cluster that this node's agent belongs to. */
 async function followOwn(
   { federation }: ClusterFollowDeps,
-  place: DaemonContext,
+  context: DaemonContext,
   signal: AbortSignal,
 ): Promise<{ name: string; peerId: string; env: Record<string, string> }> {
   const name = federationName;
-  const peerId = await initialise(place, name, federation.templateUrl());
-  const own = { kind: 'ipfs_cluster_follow', peerId, port: place.ports.cluster ?? 0 } as const;
+  const peerId = await initialise(context, name, federation.templateUrl());
+  const own = { kind: 'ipfs_cluster_follow', peerId, port: context.ports.cluster ?? 0 } as const;
   const view = await federation.announce(own, signal);
   return {
     name,
@@ -85,12 +85,12 @@ async function followOwn(
 
 async function followForeign(
   { federation, foreignPeers }: ClusterFollowDeps,
-  place: DaemonContext,
+  context: DaemonContext,
   foreign: Foreign,
   signal: AbortSignal,
 ) {
   const url = foreign.initUrl ?? federation.templateUrl();
-  const peerId = await initialise(place, foreign.clusterName, url);
+  const peerId = await initialise(context, foreign.clusterName, url);
   const addresses = (await foreignPeers.resolve(foreign, signal)).join(',');
   const env: Record<string, string> = addresses === '' ? {} : { CLUSTER_PEERADDRESSES: addresses };
   return { name: foreign.clusterName, peerId, env };
@@ -103,27 +103,27 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
   let foreign: Foreign | null = null;
   let lastSynced: string | null = null;
 
-  const nameFor = (place: Pick<DaemonContext, 'options'>): string =>
-    foreignCluster(place.options)?.clusterName ?? federationName;
+  const nameFor = (context: Pick<DaemonContext, 'options'>): string =>
+    foreignCluster(context.options)?.clusterName ?? federationName;
 
-  async function prepare(place: DaemonContext, signal: AbortSignal): Promise<Launch> {
-    foreign = foreignCluster(place.options);
+  async function prepare(context: DaemonContext, signal: AbortSignal): Promise<Launch> {
+    foreign = foreignCluster(context.options);
     const followed = foreign
-      ? await followForeign(deps, place, foreign, signal)
-      : await followOwn(deps, place, signal);
+      ? await followForeign(deps, context, foreign, signal)
+      : await followOwn(deps, context, signal);
     const { name, env } = followed;
-    await removeStaleSocket(socketIn(homeOf(place, name)));
+    await removeStaleSocket(socketIn(homeOf(context, name)));
     return {
-      args: ['--config', place.folder, name, 'run'],
+      args: ['--config', context.folder, name, 'run'],
       env: {
         CLUSTER_PEERNAME: federation.peerName,
-        CLUSTER_LISTENMULTIADDRESS: tcpAddress(swarmHost, place.ports.cluster ?? 0),
-        CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: loopback(place.ports.api ?? 0),
-        [kuboSetting]: kuboMultiaddr(place),
+        CLUSTER_LISTENMULTIADDRESS: tcpAddress(swarmHost, context.ports.cluster ?? 0),
+        CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: loopback(context.ports.api ?? 0),
+        [kuboSetting]: kuboMultiaddr(context),
         CLUSTER_IPFSHTTP_CONNECTSWARMSDELAY: '5s',
         CLUSTER_MDNSINTERVAL: '0s',
         ...env,
-        ...ownSettings(place),
+        ...ownSettings(context),
       },
     };
   }
@@ -141,9 +141,9 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
   async function check(
     client: DaemonClient,
     signal: AbortSignal,
-    place: DaemonContext | null,
+    context: DaemonContext | null,
   ): Promise<Finding> {
-    const expected = place === null ? null : identityIn(homeOf(place, nameFor(place)));
+    const expected = context === null ? null : identityIn(homeOf(context, nameFor(context)));
     const id = await askId(client, expected, signal);
     const pinging = await pingingPeers(client, signal);
     const seen = (peer: string): boolean => id.cluster_peers.includes(peer) && pinging.has(peer);
@@ -151,8 +151,8 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     const others = id.cluster_peers.filter((peer) => peer !== id.id);
     const connected = from.length === 0 ? others.some(seen) : from.some(seen);
     const [listed, expectedHere] = await Promise.all([
-      pins.look(client, id.id),
-      foreign === null ? wanted.look(client, id.id) : null,
+      pins.probe(client, id.id),
+      foreign === null ? wanted.probe(client, id.id) : null,
     ]);
     const states = listed.pins;
     const target = expectedHere?.problems.length === 0 ? expectedHere.pins : null;
@@ -173,7 +173,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
       facts: {
         peer_id: id.id,
         addresses: (id.addresses ?? []).join(' '),
-        cluster_name: foreign?.clusterName ?? (place === null ? null : federationName),
+        cluster_name: foreign?.clusterName ?? (context === null ? null : federationName),
         peer_count: id.cluster_peers.length,
         cluster_peers: id.cluster_peers.join(' '),
         trusted_peers: from.join(' '),
@@ -187,9 +187,11 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
         pinset_last_synced: lastSynced,
       },
       problems: [
-        ...(connected ? [] : [{ code: 'leader-disconnected', text: 'no trusted peer is connected' }]),
+        ...(connected
+          ? []
+          : [{ code: 'leader-disconnected', text: 'no trusted peer is connected' }]),
         ...listed.problems,
-        ...kuboProblems(id.ipfs, place),
+        ...kuboProblems(id.ipfs, context),
         ...(foreign === null ? [] : foreignPeers.silent()).map((text) => ({
           code: 'bootstrap-peer-silent',
           text,
@@ -207,18 +209,18 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
     api: 'api',
     checkMsMax: 5000,
     // Its answers depend on kubo, so a hung kubo must be detected first.
-    patience: { silentMs: 15_000 },
+    timeouts: { silentMs: 15_000 },
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-follow' && args.at(-1) === 'run',
     prepare,
-    endpoint: (place) => {
-      foreign = foreignCluster(place.options); // also when an earlier agent started it
-      return apiOf(place);
+    endpoint: (context) => {
+      foreign = foreignCluster(context.options); // also when an earlier agent started it
+      return apiOf(context);
     },
     check,
     shutdown: null,
     classify: classifyCluster,
-    sockets: (place) => [socketIn(homeOf(place, nameFor(place)))],
+    sockets: (context) => [socketIn(homeOf(context, nameFor(context)))],
   };
 }
 

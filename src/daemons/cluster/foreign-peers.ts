@@ -43,8 +43,8 @@ async function secretOf(foreign: Foreign, signal: AbortSignal): Promise<string |
   const endpoint: Endpoint = { url: origin, authorization, tls: null };
   const client = createDaemonClient(endpoint);
   try {
-    const told = await client.json(templateSchema, { path: `${pathname}${search}`, signal });
-    return told.cluster.secret ?? null;
+    const template = await client.json(templateSchema, { path: `${pathname}${search}`, signal });
+    return template.cluster.secret ?? null;
   } finally {
     await client.close();
   }

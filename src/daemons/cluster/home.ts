@@ -70,10 +70,10 @@ export function kuboMultiaddr({ endpointOf }: DaemonContext): string {
  */
 export function kuboProblems(
   ipfs: { readonly id: string; readonly error: string },
-  place: Pick<DaemonContext, 'options' | 'peerIdOf'> | null,
+  context: Pick<DaemonContext, 'options' | 'peerIdOf'> | null,
 ): { code: string; text: string }[] {
-  const isMeant = place?.options.settings?.[kuboSetting] !== undefined;
-  const own = isMeant ? null : (place?.peerIdOf('ipfs') ?? null);
+  const isMeant = context?.options.settings?.[kuboSetting] !== undefined;
+  const own = isMeant ? null : (context?.peerIdOf('ipfs') ?? null);
   const silent = ipfs.error === '' ? null : `its kubo does not answer: ${ipfs.error}`;
   if (own === null) return silent === null ? [] : [{ code: 'kubo-unreachable', text: silent }];
   if (silent !== null)

@@ -32,7 +32,7 @@ interface Listed<T> {
 }
 
 export interface PinProbe<T> {
-  look(client: DaemonClient, own: string): Promise<Listed<T>>;
+  probe(client: DaemonClient, own: string): Promise<Listed<T>>;
 }
 
 export function createPinProbe<T>(ask: AskPins<T>): PinProbe<T> {
@@ -60,7 +60,7 @@ export function createPinProbe<T>(ask: AskPins<T>): PinProbe<T> {
   }
 
   return {
-    look: async (client, own) => {
+    probe: async (client, own) => {
       const isKnown = (): boolean => known?.own === own && known.url === client.url;
       if (listing === null && (performance.now() >= dueMs || (known !== null && !isKnown())))
         listing = list(client, own);

@@ -116,8 +116,10 @@ export async function allocatablePeers(
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
   const pinging = await pingingPeers(client, signal);
-  const roomy = await peersWith('freespace', client, signal);
-  return roomy.size === 0 ? pinging : new Set([...pinging].filter((peer) => roomy.has(peer)));
+  const withSpace = await peersWith('freespace', client, signal);
+  return withSpace.size === 0
+    ? pinging
+    : new Set([...pinging].filter((peer) => withSpace.has(peer)));
 }
 
 /** Whether the pin is allocated to this peer. An empty allocation list means every peer. */

@@ -38,15 +38,16 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
   const { federation, swarmHost } = deps;
   const pins = createPinProbe(ownPins);
 
-  async function prepare(place: DaemonContext, signal: AbortSignal): Promise<Launch> {
-    const { folder, ports } = place;
+  async function prepare(context: DaemonContext, signal: AbortSignal): Promise<Launch> {
+    const { folder, ports } = context;
     await removeStaleSocket(socketIn(folder));
-    await makeServiceHome(folder, place.run);
+    await makeServiceHome(folder, context.run);
     const peerId = identityIn(folder);
-    if (peerId === null) throw new CauseError('bad-config', `init created no identity in ${folder}`);
+    if (peerId === null)
+      throw new CauseError('bad-config', `init created no identity in ${folder}`);
     const own = { kind: 'ipfs_cluster_service', peerId, port: ports.cluster ?? 0 } as const;
     const view = await federation.announce(own, signal);
-    const kubo = kuboMultiaddr(place);
+    const kubo = kuboMultiaddr(context);
     return {
       args: ['daemon'],
       env: {
@@ -67,7 +68,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
         [kuboSetting]: kubo,
         CLUSTER_IPFSPROXY_NODEMULTIADDRESS: kubo,
         CLUSTER_IPFSHTTP_CONNECTSWARMSDELAY: '5s',
-        ...ownSettings(place),
+        ...ownSettings(context),
       },
     };
   }
@@ -75,11 +76,11 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
   async function check(
     client: DaemonClient,
     signal: AbortSignal,
-    place: DaemonContext | null,
+    context: DaemonContext | null,
   ): Promise<Finding> {
-    const expected = place === null ? null : identityIn(place.folder);
+    const expected = context === null ? null : identityIn(context.folder);
     const id = await askId(client, expected, signal);
-    const listed = await pins.look(client, id.id);
+    const listed = await pins.probe(client, id.id);
     const states = listed.pins;
     const counts = countsOf(states?.values() ?? []);
     const failed = counts.filter(([state]) => state.includes('error'));
@@ -88,7 +89,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
       code: 'pins-failed',
       text: `${count} pins are in the state ${state}`,
     }));
-    problems.push(...listed.problems, ...kuboProblems(id.ipfs, place));
+    problems.push(...listed.problems, ...kuboProblems(id.ipfs, context));
     const peers = id.cluster_peers.length;
     return {
       ready: true,
@@ -119,7 +120,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     api: 'api',
     checkMsMax: 5000,
     // Its answers depend on kubo, so a hung kubo must be detected first.
-    patience: { silentMs: 15_000 },
+    timeouts: { silentMs: 15_000 },
     matches: ([program = '', ...args]) =>
       basename(program) === 'ipfs-cluster-service' && args.includes('daemon'),
     prepare,

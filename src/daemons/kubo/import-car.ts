@@ -9,7 +9,7 @@ const lineSchema = z.looseObject({
   Root: z.looseObject({ PinErrorMsg: z.string().optional() }).nullish(),
 });
 
-async function* heard(
+async function* withProgress(
   car: AsyncIterable<Uint8Array>,
   onPart: () => void,
 ): AsyncGenerator<Uint8Array> {
@@ -32,7 +32,7 @@ export async function importCar(
       method: 'POST',
       path: '/api/v0/dag/import',
       query: { 'pin-roots': false, stats: true, 'allow-big-block': true },
-      upload: heard(car, onPart),
+      upload: withProgress(car, onPart),
       signal,
     });
     const stats = lines.find((line) => line.Stats != null)?.Stats;

@@ -175,11 +175,11 @@ function nested(path: string, value: Json): JsonObject {
 /** Returns the desired configuration for this start. Later settings override earlier ones. */
 export function wantedConfig(
   current: KuboConfig,
-  place: Pick<DaemonContext, 'options' | 'ports'>,
+  context: Pick<DaemonContext, 'options' | 'ports'>,
   /** `diskBytes` is the size of the disk that holds the repo, or 0 if unknown. */
   how: { readonly role: Role; readonly ours: boolean; readonly diskBytes: number },
 ): JsonObject {
-  const { options, ports } = place;
+  const { options, ports } = context;
   const { rpc = 5001, gateway = 8080, swarm = 4001 } = ports;
   const addresses = current.Addresses.Swarm ?? [];
   const wanted: readonly JsonObject[] = [
@@ -221,9 +221,13 @@ async function keepCopy(folder: string): Promise<void> {
 }
 
 /** Runs a command that writes the configuration, then fsyncs it, which kubo does not do. */
-async function runSynced(place: DaemonContext, args: readonly string[], msMax?: Ms): Promise<void> {
-  const { folder } = place;
-  await place.run(args, { IPFS_PATH: folder }, msMax);
+async function runSynced(
+  context: DaemonContext,
+  args: readonly string[],
+  msMax?: Ms,
+): Promise<void> {
+  const { folder } = context;
+  await context.run(args, { IPFS_PATH: folder }, msMax);
   for (const path of [join(folder, 'config'), folder]) await syncPath(path);
 }
 
@@ -231,12 +235,12 @@ async function runSynced(place: DaemonContext, args: readonly string[], msMax?: 
  * Migrates an older repo, which an upgraded kubo refuses to open even to change its configuration.
  * The previous kubo cannot open a migrated repo, so an operator's repo is left to the operator.
  */
-async function migrate(place: DaemonContext, ours: boolean): Promise<void> {
-  const { folder, binary } = place;
+async function migrate(context: DaemonContext, ours: boolean): Promise<void> {
+  const { folder, binary } = context;
   const path = join(folder, 'version');
   const version = existsSync(path) ? Number(readFileSync(path, 'utf8')) : Number.NaN;
   if (Number.isNaN(version)) return;
-  const wanted = Number(await place.run(['version', '--repo'], { IPFS_PATH: folder }));
+  const wanted = Number(await context.run(['version', '--repo'], { IPFS_PATH: folder }));
   // kubo itself reports a repo that is too new.
   if (!(version < wanted)) return;
   if (!ours) {
@@ -245,7 +249,7 @@ async function migrate(place: DaemonContext, ours: boolean): Promise<void> {
     throw new CauseError('wrong-version', `${what}; to migrate it: ${how}`);
   }
   // No timeout. Most migrations are short, and a later start finds a long one finished.
-  await runSynced(place, ['repo', 'migrate'], 0);
+  await runSynced(context, ['repo', 'migrate'], 0);
   await syncPath(path);
 }
 
@@ -254,32 +258,33 @@ async function migrate(place: DaemonContext, ours: boolean): Promise<void> {
  * created the repo. Only then may unpinned blocks be collected, as an operator may need them.
  */
 export async function prepareRepo(
-  place: DaemonContext,
+  context: DaemonContext,
   role: Role,
   signal: AbortSignal,
 ): Promise<{ readonly ours: boolean }> {
-  const { folder } = place;
+  const { folder } = context;
   await makeHome(folder, {
     needs: ['config'],
     init: async (draft) => {
-      await place.run(['init', '--profile', 'server'], { IPFS_PATH: draft });
+      await context.run(['init', '--profile', 'server'], { IPFS_PATH: draft });
       // A repo with data but no configuration belongs to an operator.
       if (!existsSync(join(folder, 'datastore_spec')))
         await writeDurably(join(draft, mark), markText);
     },
   });
   const ours = existsSync(join(folder, mark));
-  await migrate(place, ours);
+  await migrate(context, ours);
   signal.throwIfAborted();
   const current = readKuboConfig(folder);
-  if (current === null) throw new CauseError('bad-config', `ipfs init created no config in ${folder}`);
+  if (current === null)
+    throw new CauseError('bad-config', `ipfs init created no config in ${folder}`);
   const { blocks, bsize } = await statfs(folder);
-  const next = wantedConfig(current, place, { role, ours, diskBytes: blocks * bsize });
+  const next = wantedConfig(current, context, { role, ours, diskBytes: blocks * bsize });
   if (JSON.stringify(next) === JSON.stringify(current)) return { ours };
   await keepCopy(folder);
   const file = join(folder, 'config.wanted');
   await writeDurably(file, JSON.stringify(next, withoutSecrets));
-  await runSynced(place, ['config', 'replace', file]);
+  await runSynced(context, ['config', 'replace', file]);
   rmSync(file);
   return { ours };
 }

@@ -25,7 +25,7 @@ export interface KuboProbe {
 }
 
 /** Returns null for an unusable answer. A timeout still fails the whole probe. */
-async function orUntold<T>(answer: Promise<T>, signal: AbortSignal): Promise<T | null> {
+async function optional<T>(answer: Promise<T>, signal: AbortSignal): Promise<T | null> {
   try {
     return await answer;
   } catch (thrown) {
@@ -38,8 +38,8 @@ async function orUntold<T>(answer: Promise<T>, signal: AbortSignal): Promise<T |
 export async function probeKubo(client: DaemonClient, signal: AbortSignal): Promise<KuboProbe> {
   const [id, peers, bandwidth] = await Promise.all([
     client.json(idSchema, rpc('id', signal)),
-    orUntold(client.json(peersSchema, rpc('swarm/peers', signal)), signal),
-    orUntold(client.json(bandwidthSchema, rpc('stats/bw', signal)), signal),
+    optional(client.json(peersSchema, rpc('swarm/peers', signal)), signal),
+    optional(client.json(bandwidthSchema, rpc('stats/bw', signal)), signal),
   ]);
   return {
     peerId: id.ID,
@@ -74,7 +74,7 @@ export async function takeStock(
     bytesMax: 256 * 1024 * 1024,
   });
   const late = AbortSignal.any([signal, AbortSignal.timeout(objectsMsMax)]);
-  const whole = await orUntold(client.json(repoSchema, rpc('repo/stat', late)), signal);
+  const whole = await optional(client.json(repoSchema, rpc('repo/stat', late)), signal);
   return {
     repoBytes: repo.RepoSize,
     storageMax: repo.StorageMax,

@@ -66,15 +66,15 @@ function createStock() {
   };
 }
 
-function datastoreOf(place: DaemonContext | null): string | null {
-  const spec = place === null ? null : readKuboConfig(place.folder)?.Datastore.Spec;
+function datastoreOf(context: DaemonContext | null): string | null {
+  const spec = context === null ? null : readKuboConfig(context.folder)?.Datastore.Spec;
   const text = JSON.stringify(spec ?? '');
   const found = ['pebbleds', 'badgerds', 'flatfs', 'levelds'].find((kind) => text.includes(kind));
   return found ?? null;
 }
 
 function findingOf(
-  look: KuboProbe,
+  probe: KuboProbe,
   counted: { stock: KuboStock | null; error: string | null },
   fixed: Finding['facts'],
 ): Finding {
@@ -89,16 +89,16 @@ function findingOf(
   const pins = stock === null ? 'pins not counted yet' : `${stock.pins} pins`;
   return {
     ready: true,
-    version: look.version,
-    detail: `kubo ${look.version}, ${look.peers ?? 'unknown'} peers, ${pins}`,
+    version: probe.version,
+    detail: `kubo ${probe.version}, ${probe.peers ?? 'unknown'} peers, ${pins}`,
     progress: null,
     facts: {
       ...fixed,
-      version: look.version,
-      peer_id: look.peerId,
-      peer_count: look.peers,
-      bandwidth_in: look.bytesIn,
-      bandwidth_out: look.bytesOut,
+      version: probe.version,
+      peer_id: probe.peerId,
+      peer_count: probe.peers,
+      bandwidth_in: probe.bytesIn,
+      bandwidth_out: probe.bytesOut,
       repo_size: stock?.repoBytes ?? null,
       repo_objects: stock?.objects ?? null,
       storage_max: stock?.storageMax ?? null,
@@ -117,16 +117,16 @@ export interface KuboDeps {
 export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
   const stock = createStock();
   /** Read from the configuration once per context. It does not change while the daemon runs. */
-  let known: { place: DaemonContext; peerId: string | null; datastore: string | null } | null =
+  let known: { context: DaemonContext; peerId: string | null; datastore: string | null } | null =
     null;
 
-  function knownOf(place: DaemonContext | null) {
-    if (place === null) return null;
-    if (known?.place !== place)
+  function knownOf(context: DaemonContext | null) {
+    if (context === null) return null;
+    if (known?.context !== context)
       known = {
-        place,
-        peerId: readKuboConfig(place.folder)?.Identity.PeerID ?? null,
-        datastore: datastoreOf(place),
+        context,
+        peerId: readKuboConfig(context.folder)?.Identity.PeerID ?? null,
+        datastore: datastoreOf(context),
       };
     return known;
   }
@@ -151,21 +151,21 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
   async function check(
     client: DaemonClient,
     signal: AbortSignal,
-    place: DaemonContext | null,
+    context: DaemonContext | null,
   ): Promise<Finding> {
-    const look = await probeKubo(client, signal);
-    const own = knownOf(place);
-    if (own !== null && own.peerId !== look.peerId)
-      throw new Error(`${client.url} answers as ${look.peerId}, but our kubo is ${own.peerId}`);
+    const probe = await probeKubo(client, signal);
+    const own = knownOf(context);
+    if (own !== null && own.peerId !== probe.peerId)
+      throw new Error(`${client.url} answers as ${probe.peerId}, but our kubo is ${own.peerId}`);
     stock.countAside(client);
-    const found = findingOf(look, stock.now(), {
+    const found = findingOf(probe, stock.now(), {
       api_address: client.url,
-      gateway_address: place === null ? null : `http://127.0.0.1:${place.ports.gateway}`,
+      gateway_address: context === null ? null : `http://127.0.0.1:${context.ports.gateway}`,
       datastore_type: own?.datastore ?? null,
-      config_profile: place === null ? null : 'server',
-      private_network: place === null ? null : place.options.privateNetwork === true,
+      config_profile: context === null ? null : 'server',
+      private_network: context === null ? null : context.options.privateNetwork === true,
     });
-    const problem = place?.options.privateNetwork === true ? await keyProblem(place) : null;
+    const problem = context?.options.privateNetwork === true ? await keyProblem(context) : null;
     return problem === null ? found : { ...found, problems: [...found.problems, problem] };
   }
 
@@ -182,11 +182,11 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
     matches: ([program = '', second = '', ...args]) =>
       (basename(program) === 'ipfs' && [second, ...args].includes('daemon')) ||
       (basename(second) === 'ipfs' && args.includes('daemon')),
-    prepare: async (place, signal) => {
-      const { folder } = place;
+    prepare: async (context, signal) => {
+      const { folder } = context;
       await removeStale(join(folder, 'repo.lock'), [join(folder, 'api'), join(folder, 'gateway')]);
-      const { ours } = await prepareRepo(place, role, signal);
-      const isPrivate = place.options.privateNetwork === true;
+      const { ours } = await prepareRepo(context, role, signal);
+      const isPrivate = context.options.privateNetwork === true;
       const key = await networkKey();
       if (key !== null) await setSwarmKey(folder, key, isPrivate);
       else if (isPrivate)

@@ -86,13 +86,13 @@ export async function takeLotusStock(rpc: LotusRpc): Promise<LotusStock> {
     rpc.ask('Filecoin.NetAddrsListen', [], listenSchema),
     walletsOf(rpc),
   ]);
-  const told = resultOf(version);
-  const commit = /git\.([0-9a-f]{6,40})\b/.exec(told?.Version ?? '')?.[1];
+  const reported = resultOf(version);
+  const commit = /git\.([0-9a-f]{6,40})\b/.exec(reported?.Version ?? '')?.[1];
   return {
-    version: told?.Version ?? unavailable,
+    version: reported?.Version ?? unavailable,
     commit: commit ?? unavailable,
-    nodeType: told?.Agent === 'forest' ? 'forest' : 'lotus',
-    blockDelayS: told?.BlockDelay ?? blockDelayDefaultS,
+    nodeType: reported?.Agent === 'forest' ? 'forest' : 'lotus',
+    blockDelayS: reported?.BlockDelay ?? blockDelayDefaultS,
     network: resultOf(network) ?? unavailable,
     peerId: resultOf(listen)?.ID ?? unavailable,
     ...wallets,
@@ -151,8 +151,8 @@ function balanceOf(wallets: readonly Wallet[] | null): string {
   return shown?.balance ?? 'no wallet';
 }
 
-export function lotusFinding(look: LotusProbe, stock: LotusStock, apiAddress: string): Finding {
-  const { sync, height, peers } = look;
+export function lotusFinding(probe: LotusProbe, stock: LotusStock, apiAddress: string): Finding {
+  const { sync, height, peers } = probe;
   const problems: { code: string; text: string }[] = [];
   if (peers === 0) problems.push({ code: 'no-peers', text: 'it has no peers' });
   if (sync.status === 'syncing')
@@ -183,8 +183,8 @@ export function lotusFinding(look: LotusProbe, stock: LotusStock, apiAddress: st
       wallet_balance: balanceOf(stock.wallets),
       // `facts` holds only scalars, so the list is JSON text, or null if unavailable.
       wallets: stock.wallets === null ? null : JSON.stringify(stock.wallets),
-      bandwidth_in_bytes: look.bytesIn,
-      bandwidth_out_bytes: look.bytesOut,
+      bandwidth_in_bytes: probe.bytesIn,
+      bandwidth_out_bytes: probe.bytesOut,
     },
     problems,
   };

@@ -101,10 +101,10 @@ export function createLotus(): DaemonAdapter {
     const isDue = performance.now() - stockMs >= stockEveryMs;
     const known = stock === null || isDue ? await takeLotusStock(rpc) : stock;
     const { blockDelayS } = known;
-    const look = await probeLotus(rpc, { blockDelayS, nowS: Math.floor(Date.now() / 1000) });
+    const probe = await probeLotus(rpc, { blockDelayS, nowS: Math.floor(Date.now() / 1000) });
     // Cache the values only after a successful probe.
     if (known !== stock) [stock, stockMs] = [known, performance.now()];
-    return lotusFinding(look, known, `${client.url}/rpc/v1`);
+    return lotusFinding(probe, known, `${client.url}/rpc/v1`);
   }
 
   return {
@@ -115,10 +115,10 @@ export function createLotus(): DaemonAdapter {
     ports: { rpc: 1234, p2p: 1347, health: 2346, metrics: 6116 },
     api: 'rpc',
     checkMsMax: 5000,
-    patience: { silentMs: 300_000, readyMs: 600_000, stopMs: 300_000 },
+    timeouts: { silentMs: 300_000, readyMs: 600_000, stopMs: 300_000 },
     matches: ([program = '', ...args]) =>
       basename(program) === 'forest' || (basename(program) === 'lotus' && args.includes('daemon')),
-    prepare: (place) => (isForest(place.binary) ? launchForest(place) : launchLotus(place)),
+    prepare: (context) => (isForest(context.binary) ? launchForest(context) : launchLotus(context)),
     endpoint: ({ ports, folder }) => {
       const token = tokenIn(folder);
       return {

@@ -42,8 +42,8 @@ export interface SyncView {
   readonly epochsBehind: number | null;
 }
 
-export function syncViewOf(look: SyncProbe): SyncView {
-  const { head, forestStatus } = look;
+export function syncViewOf(probe: SyncProbe): SyncView {
+  const { head, forestStatus } = probe;
   if (head === null)
     return {
       status: 'checking',
@@ -52,16 +52,16 @@ export function syncViewOf(look: SyncProbe): SyncView {
       headAgeS: null,
       epochsBehind: null,
     };
-  const headAgeS = Math.max(0, look.nowS - head.timestampS);
-  const epochsBehind = Math.max(look.behind ?? 0, Math.floor(headAgeS / look.blockDelayS));
-  const working = (look.activeSyncs ?? []).filter(({ stage }) => workingStages.has(stage));
+  const headAgeS = Math.max(0, probe.nowS - head.timestampS);
+  const epochsBehind = Math.max(probe.behind ?? 0, Math.floor(headAgeS / probe.blockDelayS));
+  const working = (probe.activeSyncs ?? []).filter(({ stage }) => workingStages.has(stage));
   const far = working.filter(
     ({ targetHeight }) => targetHeight === null || targetHeight - head.height > epochsMax,
   );
   const there = epochsBehind <= epochsMax;
   const failed =
     forestStatus === 'Error' ||
-    (working.length === 0 && (look.activeSyncs?.at(-1)?.stage ?? 0) === stageErrored);
+    (working.length === 0 && (probe.activeSyncs?.at(-1)?.stage ?? 0) === stageErrored);
   const loads =
     !there && (far.length > 0 || forestStatus === 'Initializing' || forestStatus === 'Syncing');
   const status = there && far.length === 0 ? 'synced' : failed ? 'error' : 'syncing';

@@ -48,7 +48,7 @@ export function createSupervisor(
   let alertSinceMs: Ms | null = null;
   let actions: SuperviseAction[] = [];
 
-  const tell = (fact: SupervisorReport): void => {
+  const report = (fact: SupervisorReport): void => {
     actions.push({ type: 'tell', fact });
   };
   /** Whether healing is enabled, regardless of dependencies. */
@@ -60,13 +60,13 @@ export function createSupervisor(
   function start(reason: StartReason, nowMs: Ms): void {
     if (missing !== null) {
       phase = { type: 'needing', reason };
-      tell({ type: 'daemon-waits', what: missing });
+      report({ type: 'daemon-waits', what: missing });
       return;
     }
     if (reason === 'heal' || reason === 'probe') budget.spend(nowMs);
     phase = { type: 'preparing' };
     actions.push({ type: 'start', reason });
-    tell({ type: 'daemon-starting', reason });
+    report({ type: 'daemon-starting', reason });
   }
 
   function stop(reason: StopReason, next: 'rest' | 'start' | 'failed', detail = ''): void {
@@ -76,13 +76,13 @@ export function createSupervisor(
     const cause: Cause = healing ? (lastFailure?.cause ?? 'unresponsive') : 'not-ready';
     phase = { type: 'stopping', next, cause, detail, healing };
     actions.push({ type: 'stop', pid, reason });
-    tell({ type: 'daemon-stopped', pid, reason });
+    report({ type: 'daemon-stopped', pid, reason });
   }
 
   function alert(cause: Cause, detail: string, nowMs: Ms): void {
     if (alertSinceMs !== null) return;
     alertSinceMs = nowMs;
-    tell({ type: 'daemon-alert', cause, detail });
+    report({ type: 'daemon-alert', cause, detail });
   }
 
   /** `healing`: the process was ended in order to be started again, and the waiting is over. */
@@ -100,7 +100,7 @@ export function createSupervisor(
     const { failures } = budget.kept();
     phase = { type: 'waiting', untilMs, loop };
     const retryInMs = mayHeal() ? untilMs - nowMs : null;
-    tell({ type: 'daemon-failed', cause, detail, failures, retryInMs, held: held() });
+    report({ type: 'daemon-failed', cause, detail, failures, retryInMs, held: held() });
     // A wait beyond the first short backoff means that healing did not help.
     const long = untilMs - nowMs > policy.backoffMsMin;
     if (loop || long || isCold(cause) || !mayHeal()) alert(cause, detail, nowMs);
@@ -115,8 +115,8 @@ export function createSupervisor(
     const { pid } = life;
     assert(pid !== null, 'who answers has a process');
     if (phase.type === 'starting')
-      tell({ type: 'daemon-ready', pid, afterMs: nowMs - phase.sinceMs });
-    else tell({ type: 'daemon-recovered', pid });
+      report({ type: 'daemon-ready', pid, afterMs: nowMs - phase.sinceMs });
+    else report({ type: 'daemon-recovered', pid });
     phase = { type: 'running', answeredMs: nowMs };
     life.healthySinceMs = nowMs;
     alertSinceMs = null;
@@ -128,7 +128,7 @@ export function createSupervisor(
     if (foundPid === null && desired === 'started') start('wanted', nowMs);
     if (foundPid === null) return;
     life = { ...life, pid: foundPid, adopted: true };
-    tell({ type: 'daemon-adopted', pid: foundPid });
+    report({ type: 'daemon-adopted', pid: foundPid });
     if (desired === 'stopped') stop('asked', 'rest');
     else phase = phases.startingAt(nowMs, policy.readyMsMax);
   }
@@ -209,7 +209,7 @@ export function createSupervisor(
     const { pid } = life;
     assert(pid !== null, 'who hangs has a process');
     lastFailure = { cause, detail, atMs: nowMs };
-    tell({ type: 'daemon-unresponsive', pid, silentMs, cause });
+    report({ type: 'daemon-unresponsive', pid, silentMs, cause });
   }
 
   function tickRunning(answeredMs: Ms, nowMs: Ms): void {

@@ -275,7 +275,7 @@ async function leaveDaemon(data: string): Promise<ManagedDaemon> {
     endpointOf: () => null,
     peerIdOf: () => null,
     claimed: () => false,
-    tell: () => undefined,
+    emit: () => undefined,
     onFailure: () => undefined,
   });
   await daemon.start();

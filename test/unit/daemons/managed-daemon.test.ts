@@ -39,7 +39,7 @@ afterEach(async () => {
 });
 
 type Waits = Pick<Parameters<typeof createManagedDaemon>[0], 'missing'> &
-  Pick<DaemonAdapter, 'prepare' | 'patience'> &
+  Pick<DaemonAdapter, 'prepare' | 'timeouts'> &
   Partial<Pick<DaemonAdapter, 'check' | 'shutdown'>>;
 const atOnce: Waits = {
   missing: () => null,
@@ -76,7 +76,7 @@ async function startDaemon({ missing, prepare, ...more }: Waits = atOnce): Promi
     peerIdOf: () => null,
     missing,
     claimed: () => false,
-    tell: (type) => told.push(type),
+    emit: (type) => told.push(type),
     onFailure: (text) => failures.push(text),
   });
   running.push(daemon);
@@ -178,7 +178,7 @@ test('one whose kind needs long to close its store has that time', async () => {
       args: ['-c', `trap '${close}' TERM; while :; do sleep 0.1; done`],
       env: {},
     }),
-    patience: { stopMs: 120_000 },
+    timeouts: { stopMs: 120_000 },
   });
   await until('it runs', () => daemon.view().state === 'running');
   await daemon.ask('stop', { ...stop, timeoutMs: 120_000 });

@@ -204,11 +204,11 @@ test('a block that the disk fails to read stays until its bytes come from elsewh
   const key = blockKey(cids[1] ?? root);
   unreadable.add(key);
   isAlone = true;
-  expect(await opened.sound.look(key)).toContain('EIO');
+  expect(await opened.sound.inspect(key)).toContain('EIO');
   expect(opened.table.find('cid')?.state).toBe('queued'); // no copy to count on
   await expect(fetchAll()).rejects.toMatchObject({ code: 'unavailable' });
   unreadable.clear(); // the disk was only away for a while
-  expect(await opened.sound.look(key)).toEqual(new Uint8Array(blocks.get(key) ?? []));
+  expect(await opened.sound.inspect(key)).toEqual(new Uint8Array(blocks.get(key) ?? []));
 
   unreadable.add(key);
   isAlone = false;

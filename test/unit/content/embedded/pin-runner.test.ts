@@ -106,7 +106,7 @@ test.each([
   const small = nobodysCid(1000);
   const begun = new Set<string>();
   const states = new Map<string, string>();
-  const store = { has: () => false, ensureRoom: () => undefined, flush: async () => undefined };
+  const store = { has: () => false, ensureSpace: () => undefined, flush: async () => undefined };
   const runner = openRunner(
     {
       lookup: async () => ({ peers: new Set() }),

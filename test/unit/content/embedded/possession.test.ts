@@ -12,7 +12,7 @@ test('whoever asks while a copy is read waits for that reading and starts no oth
     table: { find: (cid) => ({ id: 1, cid, state: 'pinned' }) } as Partial<PinTable> as PinTable,
     store: {} as BlockStore,
     sound: {
-      look: () => new Promise((resolve) => reads.push(resolve)),
+      inspect: () => new Promise((resolve) => reads.push(resolve)),
     } as Partial<VerifiedBlocks> as VerifiedBlocks,
     onLost: () => undefined,
   });

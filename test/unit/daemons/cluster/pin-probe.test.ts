@@ -17,10 +17,10 @@ test('a long list is taken whole as long as it goes on', async () => {
     }
     return 'all of them';
   });
-  const first = pins.look(client, 'own');
+  const first = pins.probe(client, 'own');
   await vi.advanceTimersByTimeAsync(300_000);
   await first;
-  expect(await pins.look(client, 'own')).toEqual({ pins: 'all of them', problems: [] });
+  expect(await pins.probe(client, 'own')).toEqual({ pins: 'all of them', problems: [] });
 });
 
 test('one that says nothing is given up within a minute, and asked for again', async () => {
@@ -29,12 +29,12 @@ test('one that says nothing is given up within a minute, and asked for again', a
     signals.push(signal);
     return new Promise<string>(() => undefined);
   });
-  const first = pins.look(client, 'own');
+  const first = pins.probe(client, 'own');
   await vi.advanceTimersByTimeAsync(60_000);
   await first;
   expect(signals.map(({ aborted }) => aborted)).toEqual([true]);
   await vi.advanceTimersByTimeAsync(60_000);
-  const second = pins.look(client, 'own');
+  const second = pins.probe(client, 'own');
   await vi.advanceTimersByTimeAsync(2000);
   expect((await second).problems).toMatchObject([{ code: 'pins-not-listed' }]);
   expect(signals).toHaveLength(2);
