@@ -79,8 +79,8 @@ const pipelinedMax = 10_000;
 const writers = new WeakMap<object, { waiting: number }>();
 
 /**
- * Calls `next` when a request may run. Node runs pipelined requests concurrently, so a request could
- * overtake a write that was sent before it on the same connection (RFC 9112, section 9.3.2).
+ * Calls `next` when a request may run. Node runs pipelined requests concurrently, so a request
+ * could overtake a write that was sent before it on the same connection (RFC 9112, section 9.3.2).
  */
 export function inRequestOrder(
   request: FastifyRequest,

@@ -15,7 +15,7 @@ export const clock: Clock = {
   wallMs: () => Date.now(),
 };
 
-export interface Heard {
+export interface Received {
   readonly frames: { from: PeerId; frame: Uint8Array }[];
   readonly links: { peer: PeerId; change: string; atMs: number }[];
   readonly gossip: { from: PeerId; topic: string; body: Uint8Array }[];
@@ -24,7 +24,7 @@ export interface Heard {
   readonly failed: string[];
 }
 
-export interface Node extends Heard {
+export interface Node extends Received {
   readonly mesh: Mesh;
   readonly dir: string;
   readonly handlers: MeshHandlers;
@@ -49,7 +49,7 @@ export function createCluster(): Cluster {
   return {
     folder,
     async node(overrides = {}, options = {}) {
-      const heard: Heard = { frames: [], links: [], gossip: [], clashes: [], failed: [] };
+      const heard: Received = { frames: [], links: [], gossip: [], clashes: [], failed: [] };
       const handlers: MeshHandlers = {
         knows: () => true,
         onFrame: (from, frame) => heard.frames.push({ from, frame }),
