@@ -1,5 +1,5 @@
-// Records every format as this version writes it into test/fixtures/formats/VERSION, where a test
-// reads it for ever. Run once at a release; `--again` replaces those of a version that nobody has.
+// Records every format, as this version writes it, into test/fixtures/formats/VERSION. Run it once
+// per release. Tests read every recording, and a recording is never replaced.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,8 +8,8 @@ import { recordFormats } from '../test/formats/record.ts';
 const root = join(fileURLToPath(new URL('.', import.meta.url)), '..');
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const dir = join(root, 'test/fixtures/formats', version);
-if (existsSync(dir) && !process.argv.includes('--again')) {
-  process.stderr.write(`${dir} is there: formats of a released version are never recorded again\n`);
+if (existsSync(dir)) {
+  process.stderr.write(`${dir} exists. A recording is never replaced; raise the version first.\n`);
   process.exit(2);
 }
 await recordFormats(dir);
