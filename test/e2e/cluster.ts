@@ -98,6 +98,8 @@ export interface ClusterOptions {
   readonly nodeFlags?: readonly string[];
   /** What else stands in a node's configuration. */
   readonly configOf?: (name: string) => Readonly<Record<string, unknown>>;
+  /** Another program for a node; asked at each start. */
+  readonly programOf?: (name: string) => string | undefined;
 }
 
 export function checkedRole(role: string): Role {
@@ -172,17 +174,15 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
   );
 
   // Certified beforehand by the library that `init` uses, so that all start at the same time.
-  await bootstrapMembers(
-    processes
-      .map(({ name, role, data }, i) => ({
-        name,
-        role: checkedRole(role),
-        data,
-        mesh: `/ip4/127.0.0.1/tcp/${ports[i * 2 + 1] ?? 0}`,
-      }))
-      .filter(({ name }) => options.bare?.includes(name) !== true),
-    Date.now(),
-  );
+  const certified = processes
+    .map(({ name, role, data }, i) => ({
+      name,
+      role: checkedRole(role),
+      data,
+      mesh: `/ip4/127.0.0.1/tcp/${ports[i * 2 + 1] ?? 0}`,
+    }))
+    .filter(({ name }) => options.bare?.includes(name) !== true);
+  if (certified.length > 0) await bootstrapMembers(certified, Date.now());
 
   const find = (name: string): Process => {
     const found = processes.find((node) => node.name === name);
@@ -193,7 +193,8 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
   function start(name: string): void {
     const node = find(name);
     if (node.child !== null) throw new Error(`${name} runs already`);
-    const plain = [nodeBinary(), ...(options.nodeFlags ?? []), program, ...node.args];
+    const entry = options.programOf?.(name) ?? program;
+    const plain = [nodeBinary(), ...(options.nodeFlags ?? []), entry, ...node.args];
     const { diskMegabytes: size } = options;
     const [file = '', ...args] = size === undefined ? plain : onSmallDisk(node.data, size, plain);
     const child = spawn(file, args, { stdio: ['ignore', 'pipe', 'pipe'] });
