@@ -5,8 +5,10 @@
  */
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
+import { createPrng } from '../../src/base/prng.ts';
 
 const chunksWaitingMax = 512;
+const jitter = createPrng(1);
 
 export interface LinkProxies {
   /** Opens a proxy to `host:port` for what `from` sends to `to`; the port it listens on. */
@@ -61,7 +63,7 @@ function createPipe(
   }
 
   function take(chunk: Buffer | null): void {
-    const ownMs = late.ms + (Math.random() * 2 - 1) * late.jitterMs;
+    const ownMs = late.ms + (jitter.float() * 2 - 1) * late.jitterMs;
     lastDueMs = Math.max(lastDueMs, performance.now() + Math.max(0, ownMs));
     waiting.push({ dueMs: lastDueMs, chunk });
     if (waiting.length >= chunksWaitingMax) source.pause();

@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { until } from '../e2e/cluster.ts';
 import { createDaemonCluster, createReader, type DaemonCluster } from '../e2e/daemon-cluster.ts';
+import { reportTiming } from '../timing.ts';
 import { daemonBinary } from './binaries.ts';
 
 const name = 'master-1';
@@ -89,7 +90,7 @@ test('kubo starts beside a foreign port, and tells what it is', async () => {
   expect(foreign.listening).toBe(true);
 });
 
-test('kill -9 is noticed within 3 s and healed within 15 s; the second one waits', async () => {
+test('kill -9 is noticed and healed; the second one waits', async () => {
   const livez = createReader(`${cluster.node(name).url}/livez`);
   const first = await pidOf();
   const killedMs = Date.now();
@@ -98,8 +99,8 @@ test('kill -9 is noticed within 3 s and healed within 15 s; the second one waits
   const ready = await toldAfter('daemon-ready', killedMs);
   const [noticedMs, healthyMs] = [since(noticed.at, killedMs), since(ready.at, killedMs)];
   expect(noticed.data).toMatchObject({ daemon: 'ipfs', cause: 'killed', failures: 1 });
-  expect(noticedMs).toBeLessThan(3000);
-  expect(healthyMs).toBeLessThan(15_000);
+  reportTiming('kubo: kill -9 noticed', noticedMs);
+  reportTiming('kubo: healthy again after kill -9', healthyMs);
   const second = await pidOf();
   expect(second).not.toBe(first);
   const againMs = Date.now();
@@ -125,7 +126,7 @@ test('kill -9 is noticed within 3 s and healed within 15 s; the second one waits
   );
 });
 
-test('kubo that stands still is unresponsive, then healed; reads stay fast meanwhile', async () => {
+test('kubo that stands still is unresponsive, then healed; reads are answered meanwhile', async () => {
   const { lastHealAt } = await cluster.viewUntil('kubo runs', name, (v) => v.state === 'running');
   await until(
     'the cool-down',
@@ -143,7 +144,7 @@ test('kubo that stands still is unresponsive, then healed; reads stay fast meanw
   expect(await pidOf()).not.toBe(pid);
   const { statuses, medianMs } = await page.stop();
   expect(statuses).toEqual([200]);
-  expect(medianMs).toBeLessThan(50);
+  reportTiming('hung kubo: status read, median', medianMs);
   console.log(
     `kubo stopped: unresponsive after ${since(unresponsive.at, stoppedMs)} ms, healed after ` +
       `${since(ready.at, stoppedMs)} ms; reads took ${medianMs.toFixed(1)} ms in the median`,

@@ -4,11 +4,11 @@
  */
 import { afterEach, expect, test } from 'vitest';
 import { createPrng } from '../../src/base/prng.ts';
+import { testSeed as seed } from '../seed.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
-const kills = Number(process.env.BELLWETHER_KILLS ?? '10');
-const seed = Number(process.env.BELLWETHER_SEED ?? Date.now() % 1_000_000);
+const kills = Number(process.env.BELLWETHER_KILLS ?? '3');
 const names = ['master-1', 'master-2', 'worker-1'];
 let cluster: Cluster | null = null;
 

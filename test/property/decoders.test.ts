@@ -9,6 +9,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { AgentError } from '../../src/base/error.ts';
 import { createPrng } from '../../src/base/prng.ts';
 import { CauseError } from '../../src/daemons/cause.ts';
+import { fuzzInputs, testSeed } from '../seed.ts';
 import { corpusFolder, type Kept, lineOf, readCorpus } from './decoders/corpus.ts';
 import { excessOf, heldBytes } from './decoders/cost.ts';
 import type { Decode, Decoders } from './decoders/decoder.ts';
@@ -19,12 +20,9 @@ import { fromPeople, openRequestDecoder } from './decoders/from-people.ts';
 import { createMutator } from './decoders/mutate.ts';
 import { recordedFor } from './decoders/recorded.ts';
 
-const { BELLWETHER_FUZZ: asked } = process.env;
-const inputs = Number(asked ?? 300);
-/** The same inputs each time, unless somebody looks for new ones. */
-const seed = asked === undefined ? 0 : Date.now();
+const inputs = fuzzInputs(300);
 const messageCharactersMax = 1000;
-const timeout = 24 * 3_600_000;
+const timeout = 60_000 + inputs * 100;
 /** What one turn of the event loop used is held until it ends. */
 const turnEvery = 50;
 /** Of so many more inputs it is looked whether anything of them is left. */
@@ -96,7 +94,7 @@ const openFiles = (): number => readdirSync('/dev/fd').length;
 async function fuzz(subject: Subject, from: number, to: number): Promise<void> {
   const mutate = createMutator(keptFor(subject.name).map(({ bytes }) => bytes));
   for (let i = from; i < to; i++) {
-    await feed(subject, mutate(createPrng(seed + i)));
+    await feed(subject, mutate(createPrng(testSeed + i)));
     if (i % turnEvery === 0) await turn();
   }
 }

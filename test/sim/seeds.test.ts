@@ -1,10 +1,11 @@
-/** Some fixed seeds and a few fresh ones through the whole simulator. */
+/** Fixed seeds through the whole simulator, and three that follow BELLWETHER_SEED. */
 import { describe, expect, test } from 'vitest';
 import { faultKinds } from '../../src/sim/faults.ts';
 import { runSeed } from '../../src/sim/run-seed.ts';
+import { testSeed } from '../seed.ts';
 
 const fixed = Array.from({ length: 20 }, (_, i) => 1 + i);
-const freshFrom = 1_000_000 + (Date.now() % 1_000_000_000);
+const largeFrom = 1_000_000 + testSeed;
 
 describe('seeds', () => {
   test.each(fixed)('fixed seed %i finds nothing', { timeout: 60_000 }, (seed) => {
@@ -15,8 +16,8 @@ describe('seeds', () => {
     expect(report.simulatedMs).toBeGreaterThanOrEqual(30_000);
   });
 
-  test.each([0, 1, 2])('fresh seed %i finds nothing', (i) => {
-    const seed = freshFrom + i;
+  test.each([0, 1, 2])('large seed %i finds nothing', (i) => {
+    const seed = largeFrom + i;
     const { failure } = runSeed(seed);
     expect(failure, complaintOf(failure, seed)).toBeNull();
   });

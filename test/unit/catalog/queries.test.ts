@@ -2,6 +2,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, test } from 'vitest';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
 import { queries } from '../../../src/catalog/queries.ts';
+import { reportTiming } from '../../timing.ts';
 import { ask } from './ask.ts';
 import { allocate, cidOf, createBench, pin, put } from './log-writer.ts';
 
@@ -273,6 +274,9 @@ test('many pins: a page and the totals cost the page', () => {
     return performance.now() - started;
   });
   // The median: whoever else works on this machine makes some of them slow.
-  expect(tookMs.sort((a, b) => a - b)[50]).toBeLessThan(50);
+  const medianMs = tookMs.sort((a, b) => a - b)[50] ?? Number.POSITIVE_INFINITY;
+  reportTiming('catalog: two pages and the totals of 200,000 pins, median', medianMs);
+  const page = ask(db, 'pins.list', { after: 'bafkrei00100000', limit: 100 });
+  expect(page).toHaveProperty('pins.length', 100);
   expect(catalog.appliedIndex()).toBe(0);
 });

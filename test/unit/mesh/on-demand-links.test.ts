@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createOnDemandLinks } from '../../../src/mesh/on-demand-links.ts';
 import { type Cluster, createCluster, peerOf, until } from './cluster.ts';
 
@@ -34,7 +34,14 @@ describe('dialling on demand', () => {
       connected: () => false,
       dial: () => new Promise(() => undefined),
     });
-    await onDemand.to('a', 5);
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const resolved = vi.fn();
+    void onDemand.to('a', 5).then(resolved);
+    await vi.advanceTimersByTimeAsync(4);
+    expect(resolved).not.toHaveBeenCalled();
+    await vi.advanceTimersByTimeAsync(1);
+    expect(resolved).toHaveBeenCalledOnce();
   });
 });
 

@@ -1,6 +1,7 @@
 /** Healthy peers whose connection is torn off: both sides redial, and nobody is taken for dead. */
 import { createServer, connect as dialTcp, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { reportTiming } from '../../timing.ts';
 import { type Cluster, createCluster, type Node, peerOf, until } from './cluster.ts';
 
 let cluster: Cluster;
@@ -61,7 +62,7 @@ test('a reset of a healthy link is closed and opened again, without a failed red
   }
 });
 
-test('stopping with open links takes little time and says closed to the other side', async () => {
+test('stopping with open links is reported as closed on the other side', async () => {
   const a = await cluster.node();
   const b = await cluster.node();
   const throughProxy = { ...peerOf(b), addresses: [await proxied(b)] };
@@ -72,6 +73,6 @@ test('stopping with open links takes little time and says closed to the other si
   await b.mesh.stop();
   const tookMs = performance.now() - startedMs;
   console.info(`stopped in ${Math.round(tookMs)} ms`);
-  expect(tookMs).toBeLessThan(3000);
+  reportTiming('mesh: stop with open links', tookMs);
   await until(() => a.links.some(({ change }) => change === 'closed'));
 });

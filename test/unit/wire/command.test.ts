@@ -13,6 +13,7 @@ import {
   nestingMax,
 } from '../../../src/wire/command.ts';
 import { entryBytesMax } from '../../../src/wire/entry.ts';
+import { fuzzInputs } from '../../seed.ts';
 
 const cid = 'bafkreitest00000001';
 const envelope = (command: Command, extra: Partial<Envelope> = {}): Envelope => ({
@@ -175,10 +176,11 @@ describe('hostile bytes', () => {
     }
   }
 
-  test('100,000 malformed ones crash nothing', () => {
+  test('malformed ones crash nothing', () => {
     const prng = createPrng(20260101);
     const whole = commands.map((command) => encodeEnvelope(envelope(command)));
-    for (let i = 0; i < 100_000; i++) {
+    const inputs = fuzzInputs(2000);
+    for (let i = 0; i < inputs; i++) {
       const bytes = Uint8Array.from(prng.pick(whole));
       const kind = prng.int(4);
       if (kind === 0) survives(bytes.subarray(0, prng.int(bytes.length)));

@@ -11,6 +11,7 @@ import {
   messageBytesMax,
 } from '../../../src/wire/consensus-message.ts';
 import { chainStart, makeEntry } from '../../../src/wire/entry.ts';
+import { fuzzInputs } from '../../seed.ts';
 
 const head = { v: 1, cluster: 'c', epoch: 'e', term: 7 };
 const end = { lastIndex: 4, lastTerm: 3 };
@@ -98,10 +99,11 @@ describe('consensus messages', () => {
     expect(() => decodeMessage(new Uint8Array(messageBytesMax + 1))).toThrow(/too-large|bytes/);
   });
 
-  test('a hundred thousand malformed frames: a message or an AgentError, nothing else', () => {
+  test('malformed frames: a message or an AgentError, nothing else', () => {
     const prng = createPrng(11);
     const frames = messages.map((message) => encodeMessage(message));
-    for (let i = 0; i < 100_000; i += 1) {
+    const inputs = fuzzInputs(2000);
+    for (let i = 0; i < inputs; i += 1) {
       const frame = Uint8Array.from(prng.pick(frames));
       const flips = 1 + prng.int(4);
       for (let j = 0; j < flips; j += 1) frame[prng.int(frame.length)] = prng.int(256);

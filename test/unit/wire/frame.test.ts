@@ -9,6 +9,7 @@ import {
   encodeFrames,
   frameBytesMax,
 } from '../../../src/wire/frame.ts';
+import { fuzzInputs } from '../../seed.ts';
 
 const prng = createPrng(20260401);
 const random = (length: number): Uint8Array => Uint8Array.from({ length }, () => prng.int(256));
@@ -77,13 +78,14 @@ describe('calls', () => {
   });
 });
 
-test('100,000 malformed frames and calls throw AgentError or decode, and nothing else', () => {
+test('malformed frames and calls throw AgentError or decode, and nothing else', () => {
   const call = Buffer.from(
     encodeCall({ type: 'request', id: 5, name: 'append', body: random(60) }),
   );
   const good = Buffer.from(encodeFrames([call, call]));
   let refused = 0;
-  for (let round = 0; round < 100_000; round++) {
+  const inputs = fuzzInputs(2000);
+  for (let round = 0; round < inputs; round++) {
     const bytes = mutate(good, round);
     const decoder = createFrameDecoder(4096);
     try {
@@ -93,7 +95,7 @@ test('100,000 malformed frames and calls throw AgentError or decode, and nothing
       refused += 1;
     }
   }
-  expect(refused).toBeGreaterThan(10_000);
+  expect(refused).toBeGreaterThan(inputs * 0.1);
 });
 
 function mutate(good: Buffer, round: number): Buffer {

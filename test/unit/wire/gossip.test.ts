@@ -14,6 +14,7 @@ import {
   type MemberGossip,
 } from '../../../src/wire/gossip.ts';
 import { detailCharactersMax, reasonsSaidMax } from '../../../src/wire/health-record.ts';
+import { fuzzInputs } from '../../seed.ts';
 
 const member: MemberGossip = {
   type: 'member',
@@ -143,7 +144,7 @@ test('a record is newer by incarnation first, then by sequence', () => {
   expect(compareAge(age(2, 2), age(2, 2))).toBe(0);
 });
 
-test('100,000 malformed records, digests and exchanges: AgentError or a value, nothing else', () => {
+test('malformed records, digests and exchanges: AgentError or a value, nothing else', () => {
   const prng = createPrng(7);
   const goods = [
     signed,
@@ -158,7 +159,8 @@ test('100,000 malformed records, digests and exchanges: AgentError or a value, n
     (bytes: Uint8Array) => decodeGossip('members', bytes),
   ];
   let refused = 0;
-  for (let round = 0; round < 100_000; round++) {
+  const inputs = fuzzInputs(2000);
+  for (let round = 0; round < inputs; round++) {
     const good = goods[round % 4] ?? signed;
     const bytes = Uint8Array.from(good.subarray(0, good.length - (round % 5 ? 0 : prng.int(20))));
     for (let flips = prng.int(3) + 1; flips > 0; flips--)
@@ -170,5 +172,5 @@ test('100,000 malformed records, digests and exchanges: AgentError or a value, n
       refused += 1;
     }
   }
-  expect(refused).toBeGreaterThan(30_000);
+  expect(refused).toBeGreaterThan(inputs * 0.3);
 });

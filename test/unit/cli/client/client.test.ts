@@ -152,7 +152,7 @@ test('an answer that nobody reads keeps no command from ending', async () => {
     await client.open('/v1/content/x');
     await client.close();`;
   const run = promisify(execFile)(process.execPath, ['--input-type=module', '--eval', command], {
-    timeout: 200_000, // only ends a hang
+    timeout: 50_000, // only ends a hang
   });
   await expect(run).resolves.toMatchObject({ stdout: '' });
 });

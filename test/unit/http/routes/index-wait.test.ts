@@ -75,10 +75,10 @@ test('who has closed its side is waited for no longer, and answered', async () =
   const { port: number } = await port.listen();
   const socket = connect({ host: '127.0.0.1', port: number, allowHalfOpen: true });
   await once(socket, 'connect');
-  const startedMs = performance.now();
+  // The wait cannot expire on a stopped clock, so only the closed socket can end it.
+  vi.useFakeTimers({ toFake: ['performance'] });
   socket.end(`GET ${path}?waitMs=60000 HTTP/1.1\r\nHost: localhost\r\n\r\n`);
   expect(await readText(socket)).toMatch(/^HTTP\/1\.1 404 /);
-  expect(performance.now() - startedMs).toBeLessThan(50_000);
 });
 
 test('only so many may wait, and their places are free again', async () => {

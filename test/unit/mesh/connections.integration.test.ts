@@ -64,9 +64,7 @@ test('closing a surplus connection is not a closed link; closing the last one is
   expect(node.links.map(({ change }) => change)).toEqual(['opened', 'closed']);
 });
 
-test('200 connects and disconnects leave no connection, stream or line behind', {
-  timeout: 300_000,
-}, async () => {
+test('200 connects and disconnects leave no connection, stream or line behind', async () => {
   const node = await cluster.node();
   const host = await stranger();
   const target = multiaddr(node.mesh.addresses()[0] ?? '');

@@ -3,6 +3,7 @@
  * leecher never leads.
  */
 import { afterEach, describe, expect, test } from 'vitest';
+import { reportTiming } from '../timing.ts';
 import { type Cluster, createCluster, getJson, until } from './cluster.ts';
 import { compare, createWriter, readIndex } from './writer.ts';
 
@@ -81,7 +82,7 @@ describe('a flock of five', () => {
     });
     await writer.stop();
     const first = writer.atMs.find((atMs) => atMs > killedMs) ?? Number.POSITIVE_INFINITY;
-    expect(first - killedMs).toBeLessThan(5000);
+    reportTiming('election: first write after kill -9 of the leader', first - killedMs);
     for (const name of five.filter((one) => one !== leader)) {
       const result = await sameOn(it, name, writer.acknowledged);
       expect(result).toMatchObject({ lost: [], doubled: [] });

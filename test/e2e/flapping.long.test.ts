@@ -4,8 +4,8 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
-import { addFile, copiesWhere, pinOf } from '../e2e/pins.ts';
+import { type Cluster, createCluster, until } from './cluster.ts';
+import { addFile, copiesWhere, pinOf } from './pins.ts';
 
 const timing = { holdMs: 4000, takeoverCooldownMs: 4000 };
 const workers = ['worker-1', 'worker-2'];

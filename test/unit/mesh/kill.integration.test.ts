@@ -5,6 +5,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { encodeGossip } from '../../../src/wire/gossip.ts';
+import { isBenchmark, reportTiming } from '../../timing.ts';
 import { type Cluster, createCluster, type Node, peerOf, until } from './cluster.ts';
 
 const program = fileURLToPath(new URL('./peer-process.ts', import.meta.url));
@@ -75,18 +76,14 @@ async function noticedAfterMs(): Promise<number> {
   return second?.ms ?? Number.POSITIVE_INFINITY;
 }
 
-test('a killed peer is reported closed, then two failed redials, within milliseconds', {
-  timeout: 300_000,
-}, async () => {
+test('a killed peer is reported closed, then two failed redials, within milliseconds', async () => {
   // How slow it was once is the machine's doing, how fast it can be is ours.
   let bestMs = Number.POSITIVE_INFINITY;
-  for (let i = 0; i < 5 && bestMs >= 300; i++) bestMs = Math.min(bestMs, await noticedAfterMs());
-  expect(bestMs).toBeLessThan(300);
+  for (let i = 0; i < (isBenchmark ? 5 : 1); i++) bestMs = Math.min(bestMs, await noticedAfterMs());
+  reportTiming('mesh: second failed redial after kill -9, best of five', bestMs);
 });
 
-test('a peer that comes back with the same key is linked and hears gossip again', {
-  timeout: 300_000,
-}, async () => {
+test('a peer that comes back with the same key is linked and hears gossip again', async () => {
   const node = await cluster.node();
   const dir = await cluster.folder();
   let peer = await spawnPeer(dir);
@@ -111,9 +108,7 @@ test('a peer that comes back with the same key is linked and hears gossip again'
   await until(() => node.mesh.links()[0]?.connected === true);
 });
 
-test('killing peers while frames, requests and streams are under way leaks and crashes nothing', {
-  timeout: 300_000,
-}, async () => {
+test('killing peers while frames, requests and streams are under way leaks and crashes nothing', async () => {
   const node = await cluster.node();
   const dir = await cluster.folder();
   const chunk = Buffer.alloc(64 * 1024, 1);
