@@ -1,75 +1,88 @@
-import { join } from 'node:path';
-import { defineConfig } from 'vitest/config';
+import { globSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 
-// V8 now and then ends a process of many threads otherwise; src/cli/main.ts says more.
-const isGuarded = process.arch === 'x64' && process.versions.node.startsWith('24.');
-const execArgv = isGuarded ? ['--no-memory-protection-keys'] : [];
-// Each thread of a store that a test opens would start a compiler of types, which takes longer than
-// all else in it. With a cache only the first one does.
-const env = { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled') };
+type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
-// `fast` is what one runs all day; `e2e` starts real agent processes, one file at a time, because
-// elections under test must not compete for the machine with each other. `daemons` needs the real
-// kubo and ipfs-cluster (scripts/install-daemons), so `npm test` leaves it out. Time limits end what
-// hangs; they leave room for a machine that is many times slower.
+const root = import.meta.dirname;
+
+// Without this flag V8 occasionally crashes a process with many threads; see src/cli/main.ts.
+const needsFlag = process.arch === 'x64' && process.versions.node.startsWith('24.');
+const execArgv = needsFlag ? ['--no-memory-protection-keys'] : [];
+
+/** Tests of modules. The timeouts only end a test that hangs. */
+const modules: Options = {
+  // Every worker thread of a store strips the types of its sources. The cache does that only once.
+  env: { NODE_COMPILE_CACHE: join(root, 'node_modules/.cache/compiled') },
+  setupFiles: ['test/seed-fast-check.ts'],
+  testTimeout: 60_000,
+  hookTimeout: 30_000,
+  expect: { poll: { timeout: 30_000 } },
+  maxWorkers: 2,
+};
+const slowModules: Options = { ...modules, testTimeout: 120_000, hookTimeout: 60_000 };
+
+/** Tests that start agents. Their waits have deadlines that report the state of each node. */
+const agents: Options = { testTimeout: 300_000, hookTimeout: 120_000, maxWorkers: 1 };
+const slowAgents: Options = { ...agents, testTimeout: 600_000, hookTimeout: 300_000 };
+
+/**
+ * Files that share a worker load each module once. A file gets its own worker if it, or a helper
+ * that it imports, mocks something or changes the process.
+ */
+function needsIsolation(file: string): boolean {
+  const changesProcess = /\bvi\.|\bglobalThis\b|'node:v8'|\bprocess\.(on|chdir|env\.\w+ \S*= )/;
+  const files = new Set([file]);
+  for (const next of files) {
+    const text = readFileSync(join(root, next), 'utf8');
+    if (changesProcess.test(text)) return true;
+    for (const [, path = ''] of text.matchAll(/^(?:import|\}) .*from '(\..+\.ts)';$/gm)) {
+      const imported = join(dirname(next), path);
+      if (imported.startsWith('test/')) files.add(imported);
+    }
+  }
+  return false;
+}
+
+/**
+ * A test file belongs to the first project whose pattern it matches. The last one takes the rest, so
+ * a file that is in none of these folders and has none of these suffixes runs in `npm test`.
+ */
+const projects: [name: string, files: RegExp | ((file: string) => boolean), options: Options][] = [
+  // .ci/long
+  ['filecoin', /^test\/filecoin\//, agents],
+  ['upgrade', /^test\/upgrade\//, slowAgents],
+  ['daemons-long', /^test\/daemons\/.*\.long\.test\.ts$/, agents],
+  ['e2e-long', /\.long\.test\.ts$/, slowAgents],
+  // .ci/run
+  ['daemons', /^test\/daemons\//, agents],
+  ['e2e-solo', /\.solo\.test\.ts$/, agents],
+  ['e2e', /^test\/e2e\//, { ...agents, maxWorkers: 2 }],
+  ['sim', /^test\/sim\//, slowModules],
+  ['integration', /\.integration\.test\.ts$/, slowModules],
+  // npm test
+  ['smoke', /^test\/smoke\//, agents],
+  ['unit-isolated', needsIsolation, modules],
+  ['unit', /./, { ...modules, isolate: false }],
+];
+
+const filesByProject = Map.groupBy(
+  globSync('test/**/*.test.ts', { cwd: root }),
+  (file) =>
+    projects.find(([, files]) => (files instanceof RegExp ? files.test(file) : files(file)))?.[0],
+);
+
 export default defineConfig({
   test: {
-    projects: [
-      {
-        test: {
-          name: 'fast',
-          execArgv,
-          env,
-          include: ['test/**/*.test.ts'],
-          exclude: ['test/e2e/**', 'test/daemons/**', 'test/filecoin/**', 'test/long/**'],
-          testTimeout: 300_000,
-          hookTimeout: 120_000,
-          expect: { poll: { timeout: 60_000 } },
-          maxWorkers: 2,
-        },
+    projects: projects.map(([name, , options], i) => ({
+      test: {
+        name,
+        execArgv,
+        include: filesByProject.get(name) ?? [],
+        // Projects run one after another, from the last to the first: nothing runs beside agents.
+        sequence: { groupOrder: projects.length - i },
+        ...options,
       },
-      {
-        test: {
-          name: 'e2e',
-          execArgv,
-          include: ['test/e2e/**/*.test.ts'],
-          // After the fast ones, not beside them.
-          sequence: { groupOrder: 1 },
-          testTimeout: 600_000,
-          hookTimeout: 300_000,
-          fileParallelism: false,
-        },
-      },
-      {
-        test: {
-          name: 'long',
-          execArgv,
-          include: ['test/long/**/*.test.ts'],
-          testTimeout: 600_000,
-          hookTimeout: 300_000,
-          fileParallelism: false,
-        },
-      },
-      {
-        test: {
-          name: 'filecoin',
-          execArgv,
-          include: ['test/filecoin/**/*.test.ts'],
-          testTimeout: 300_000,
-          hookTimeout: 120_000,
-          fileParallelism: false,
-        },
-      },
-      {
-        test: {
-          name: 'daemons',
-          execArgv,
-          include: ['test/daemons/**/*.test.ts'],
-          testTimeout: 240_000,
-          hookTimeout: 120_000,
-          fileParallelism: false,
-        },
-      },
-    ],
+    })),
   },
 });

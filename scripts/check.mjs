@@ -1,5 +1,5 @@
-// The checks that need no test run: types, lint and format, dead code. Prints a line each and ends
-// with 1 if any failed. The import table and the size budgets are a test (test/tidy.test.ts).
+// The static checks: types of src/, lint and format of all code, dead code. Prints one line per check
+// and exits with code 1 if any failed. `.ci/long types` checks the types of everything else.
 import { spawnSync } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';

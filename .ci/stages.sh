@@ -1,0 +1,99 @@
+# The stage runner of .ci/run and .ci/long. A script sources this file, declares its stages in
+# order with `stage`, and ends with `run_stages "$@"`.
+set -u
+cd "$(dirname "$0")/.." || exit 1
+export NO_COLOR=1
+
+names=()
+declare -A descriptions commands
+
+# stage NAME DESCRIPTION COMMAND: declares a stage. COMMAND is shell code; it runs with `set -e`.
+stage() {
+  names+=("$1")
+  descriptions[$1]=$2
+  commands[$1]=$3
+}
+
+# Installs the Debian packages that the tests need for namespaces, packet filters, disks and clocks.
+install_system_packages() {
+  local pair missing=()
+  for pair in ip:iproute2 iptables:iptables unshare:util-linux mkfs.ext4:e2fsprogs \
+    openssl:openssl; do
+    command -v "${pair%%:*}" >/dev/null || missing+=("${pair##*:}")
+  done
+  compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime)
+  [ ${#missing[@]} -gt 0 ] || return 0
+  if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
+    echo "note: not root on Debian, so these packages stay missing: ${missing[*]}"
+    return 0
+  fi
+  apt-get update -qq
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}"
+}
+
+stage setup 'system packages, npm packages and the bundle; always runs first' '
+  install_system_packages
+  node scripts/setup.mjs --build'
+
+# Log lines that are shown for a stage that passed.
+summary_lines='^(seeds|cuts|bugs?|planted|failover|chaos|testbed|kills|note:|\|) |^ +Tests '
+# Log lines that name a failure. They are repeated at the end of the output.
+failure_lines='^ *(FAIL|×|[A-Za-z]*Error:) ?|violation|NOT CAUGHT|^(seed|scenario) .* failed'
+failure_lines+='|^ *(repeat|again|not so|not as claimed): |Check failed|two acted|unexpectedly'
+
+list_stages() {
+  local name
+  for name in "${names[@]}"; do printf '%-18s %s\n' "$name" "${descriptions[$name]}"; done
+}
+
+# run_stage NAME: runs one stage with its output in a log, and prints its result and time.
+run_stage() {
+  local name=$1 log=$logs/$1.log start=$SECONDS code
+  # Not part of a condition: there, bash would ignore `set -e`.
+  (
+    set -e
+    eval "${commands[$name]}"
+  ) >"$log" 2>&1 </dev/null
+  code=$?
+  if [ "$code" -eq 0 ]; then
+    passed=$((passed + 1))
+    echo "ok      $name ($((SECONDS - start)) s)"
+    grep -aE "$summary_lines" "$log" | sed 's/^ */          /'
+  else
+    failed=$((failed + 1))
+    echo "FAILED  $name ($((SECONDS - start)) s)"
+    tail -n 150 "$log"
+    {
+      echo "FAILED  $name; its whole output is in $log"
+      grep -aE "$failure_lines" "$log" | cut -c 1-160 | tail -n 8
+    } >>"$logs/failures"
+  fi
+}
+
+# run_stages [--list | STAGE...]: runs the named stages, or all, one at a time. The last line of
+# the output counts the stages. Exits with 1 if one failed and with 2 for an unknown name.
+run_stages() {
+  local name logs passed=0 failed=0
+  if [ "${1:-}" = --list ]; then
+    list_stages
+    exit 0
+  fi
+  for name in "$@"; do
+    [ -n "$name" ] && [ -n "${commands[$name]:-}" ] && continue
+    { echo "usage: $0 [--list | STAGE...]"; list_stages; } >&2
+    exit 2
+  done
+  [ $# -gt 0 ] || set -- "${names[@]}"
+
+  logs=$(mktemp -d -t bellwether-ci-XXXXXX)
+  run_stage setup
+  if [ "$failed" -eq 0 ]; then
+    export PATH="$PWD/node_modules/.bin:$PATH"
+    for name in "$@"; do [ "$name" = setup ] || run_stage "$name"; done
+  fi
+
+  if [ "$failed" -eq 0 ]; then rm -rf "$logs"; else cat "$logs/failures"; fi
+  echo "total $((SECONDS / 60)) min $((SECONDS % 60)) s"
+  echo "$passed passed, $failed failed"
+  exit $((failed > 0))
+}
