@@ -1,7 +1,7 @@
 /** Commands as processes: what others on the machine see, and what they refuse to begin. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -104,9 +104,8 @@ test('a service that can not be is told first', () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** systemd that only notes what it is told; its folder of units is `dir`. */
+/** Makes `dir` the folder of systemd's units. */
 const systemdIn = (dir: string) => `
-  import childProcess from 'node:child_process';
   import fs from 'node:fs';
   import { syncBuiltinESMExports } from 'node:module';
   const moved = (path) => {
@@ -119,19 +118,19 @@ const systemdIn = (dir: string) => `
   }
   const { renameSync } = fs;
   fs.renameSync = (from, to) => renameSync(moved(from), moved(to));
-  childProcess.spawnSync = (...command) => {
-    console.log(command.slice(0, 2).flat().join(' '));
-    return { status: 0 };
-  };
   syncBuiltinESMExports();
 `;
 
 test('the first master becomes a service, too, where that can be', () => {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-main-'));
   const data = join(dir, 'm1');
+  // The only program on PATH is a systemctl that records its arguments.
+  const calls = join(dir, 'calls');
+  writeFileSync(join(dir, 'systemctl'), `#!/bin/sh\necho "$*" >>'${calls}'\n`, { mode: 0o755 });
+  const options = { encoding: 'utf8', env: { ...process.env, PATH: dir } } as const;
   const run = (systemd: string, ...args: string[]) => {
     const flags = ['--import', `data:text/javascript,${encodeURIComponent(systemd)}`];
-    return spawnSync(process.execPath, [...flags, program, ...args], { encoding: 'utf8' });
+    return spawnSync(process.execPath, [...flags, program, ...args], options);
   };
   const agent = ['agent', '--data', data, '--http-port', '9311'];
   const founder = ['--role', 'master', '--start-cluster', '--service'];
@@ -144,7 +143,8 @@ test('the first master becomes a service, too, where that can be', () => {
   expect([refused.status, refused.stderr]).toEqual([1, expect.stringContaining('without --serv')]);
   const { stdout } = run(systemdIn(dir), ...agent, '--service');
   const unit = 'bellwether-m1.service';
-  expect(stdout).toMatch(`systemctl daemon-reload\nsystemctl enable --now ${unit}\n${unit} runs `);
+  expect(readFileSync(calls, 'utf8')).toContain(`daemon-reload\nenable --now ${unit}\n`);
+  expect(stdout).toMatch(`${unit} runs `);
   const command = `ExecStart=${process.execPath} ${program} ${agent.join(' ')} --node-id m1\n`;
   expect(readFileSync(join(dir, unit), 'utf8')).toContain(command);
   rmSync(dir, { recursive: true, force: true });
