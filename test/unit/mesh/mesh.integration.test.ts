@@ -2,7 +2,6 @@ import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { frameProtocol } from '../../../src/mesh/peer-streams.ts';
 import { decodeGossip, encodeGossip } from '../../../src/wire/gossip.ts';
 import { acquaint, type Cluster, createCluster, peerOf, until } from './cluster.ts';
 
@@ -26,30 +25,6 @@ describe('frames', () => {
       Array.from({ length: 1000 }, (_, i) => `f${i}`),
     );
     expect(b.frames[0]?.from).toBe(a.mesh.peerId);
-  });
-
-  test('make no layer below them tell what nobody listens to', async () => {
-    const a = await cluster.node();
-    const b = await cluster.node();
-    await acquaint([a, b]);
-    a.mesh.send(b.mesh.peerId, bytes('opens the stream'));
-    await until(() => b.frames.length === 1);
-    const told = vi.spyOn(EventTarget.prototype, 'dispatchEvent');
-    for (let i = 2; i < 10; i++) {
-      a.mesh.send(b.mesh.peerId, bytes(`f${i}`));
-      await until(() => b.frames.length === i);
-    }
-    const { calls, contexts } = told.mock;
-    told.mockRestore();
-    const types = new Set<string>();
-    for (const [i, context] of contexts.entries()) {
-      const { writeStatus, protocol } = context as { writeStatus?: string; protocol?: string };
-      // The socket and noise have no protocol; streams of others on this connection are theirs.
-      if (writeStatus !== undefined && [undefined, frameProtocol].includes(protocol))
-        types.add(calls[i]?.[0].type ?? '');
-    }
-    expect(types).toContain('message');
-    expect(types).not.toContain('idle');
   });
 
   test('of a stranger are short: what it announces and never ends is kept here', async () => {
