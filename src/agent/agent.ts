@@ -1,8 +1,9 @@
 /**
- * The agent: composition root and the facade for status port and commands. Creating it takes the
- * data folder and nothing else; `start` brings up mesh, stores, consensus and content in order;
- * `stop` hands the lead over if this node has it and takes all of it down in reverse. A broken
- * invariant ends the agent: nothing leaves this node any more, and another one leads.
+ * The agent: the composition root, and the facade that the HTTP API and the commands use. Creating
+ * it only opens and locks the data folder. `start` brings up the mesh, the stores, consensus and
+ * content, in that order. `stop` transfers leadership if this node leads, then shuts down in
+ * reverse order. A broken invariant stops the agent: it sends nothing more, and another node
+ * becomes leader.
  */
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -43,15 +44,15 @@ const notJoined: Readiness = {
 };
 
 export interface AgentOptions {
-  /** How the agent is started anew once a disk that failed takes writes again. */
+  /** Restarts the agent once a failed disk accepts writes again. */
   readonly storeReturn?: DiskRecovery | null;
-  /** Told once when the agent can't go on; the process should end. */
+  /** Called once when the agent can't continue. The process should exit. */
   readonly onFatal?: (error: Error) => void;
-  /** A new epoch was forced: stop the agent, carry it out, and start the agent again. */
+  /** A new epoch was forced. The caller stops the agent, applies the order and restarts it. */
   readonly onNewEpoch?: (order: EpochOrder) => void;
-  /** Told once this node has left its cluster; the process should end. */
+  /** Called once this node has left its cluster. The process should exit. */
   readonly onLeft?: () => void;
-  /** Whether an agent whose start fails so is started again; its daemons are then left running. */
+  /** Whether a start that fails with this error is retried. If so, the daemons keep running. */
   readonly startsAgain?: (error: unknown) => boolean;
 }
 
@@ -124,7 +125,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     if (view === null) throw new AgentError('unavailable', 'the agent has not joined');
     return view;
   };
-  /** Nobody waits for it; before this node has joined there is nothing to propose. */
+  /** Proposes without waiting for the result. Does nothing before this node has joined. */
   const proposeAside = (command: Command): void => {
     node?.replica.proposer
       .propose(command, { idempotency: null, timeoutMs: ownProposalTimeoutMs })
@@ -165,7 +166,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   }
 
   async function startAll(): Promise<void> {
-    // The daemons look after this machine whether or not this node ever joins.
+    // The daemons are supervised whether or not this node ever joins.
     const begun = [starter.start(aborter.signal), openEvents(), daemons.start()] as const;
     const [started] = await Promise.all(begun);
     node = started;
@@ -221,7 +222,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   async function stopAll(reason: string): Promise<void> {
     events.append('stopping', { reason });
     aborter.abort();
-    // Whoever called start hears how it ended; here it only must not go on behind our back.
+    // The caller of `start` handles its result. Here it only has to be finished.
     await Promise.allSettled([starting]);
     if (sayTimer !== null) clearTimeout(sayTimer);
     if (node !== null && !fatal && node.leadership.view().state === 'leader')
@@ -243,7 +244,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     folder.release();
   }
 
-  /** Content starts beside everything else, so that neither joining nor electing waits for it. */
+  /** Content starts in the background, so that it delays neither joining nor elections. */
   function startContent(
     started: Node,
     standing: MaintenanceState,

@@ -1,6 +1,6 @@
 /**
- * The agent as the status port and the commands see it. Handlers ask this facade and never reach
- * into the step machine.
+ * The agent's interface for the HTTP API and the commands. Handlers use this facade and never
+ * access the consensus core directly.
  */
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { AddEntry, AddedItem, Span } from '../content/api.ts';
@@ -29,22 +29,24 @@ export type Readiness = Mode & {
 export interface Fresh<T> {
   readonly value: T;
   readonly appliedIndex: LogIndex;
-  /** How long ago this copy had all that was committed, ms; null: never, as far as is known. */
+  /**
+   * Time since this copy last had every committed entry; null if it is not known that it ever did.
+   */
   readonly staleMs: Ms | null;
 }
 
 export interface Agent {
   start(): Promise<void>;
-  /** Hands the lead over if it has it, then stops everything in reverse order. */
+  /** Transfers leadership if this node leads, then stops everything in reverse order. */
   stop(reason: string): Promise<void>;
-  /** Where the status port answers, told to the other members. */
+  /** Sets the URL of the HTTP API and announces it to the other members. */
   setStatusUrl(url: string): void;
   status(): Promise<StatusPage>;
-  /** How fresh this node's own copy is; from memory. */
+  /** How fresh this node's catalog is. Answered from memory. */
   freshness(): { readonly appliedIndex: LogIndex; readonly staleMs: Ms | null };
   /**
-   * The time from which a pin's end is counted: this node's clock, or the voters' clocks if they
-   * are later. Throws `unavailable` while too few of them were heard.
+   * The time from which a pin's expiry is counted: this node's clock, or the voters' clocks if they
+   * are later. Throws `unavailable` while too few of those are known.
    */
   clusterWallMs(): Ms;
   readiness(): Readiness;
@@ -79,34 +81,34 @@ export interface Agent {
   ): Promise<{ path: string; type: 'file' | 'directory'; bytes: number }[]>;
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
-  /** `{name, peerId, ...}` of one member with resources and ages, or null. */
+  /** One member with its resources and the age of its health record, or null. */
   member(name: string): Promise<MemberDetail | null>;
-  /** Maintenance: hand-over, drains, pauses, leaving, and why somebody leads. */
+  /** Maintenance: leadership transfer, drain, pause, leave and election reports. */
   readonly operations: Operations;
   /** Throws `unavailable` before the agent has joined. */
   identity(): IdentityApi;
-  /** None while the history of earlier runs is not open yet. */
+  /** Empty until the event store is open. */
   events(after: number, limit: number): AgentEvent[];
-  /** Also those that only the disk has; at once where none of them is wanted. */
+  /** Includes events that are only on disk. Synchronous if none of those is needed. */
   eventsSince(after: number, limit: number): AgentEvent[] | Promise<AgentEvent[]>;
-  /** The number of the next event; null while the history of earlier runs is not open yet. */
+  /** The sequence number of the next event; null until the event store is open. */
   nextEvent(): number | null;
-  /** Hears each event in order, with its number: what happens before there is one comes then. */
+  /** Delivers events in order. Those from before the event store opened come once it has. */
   onEvent(listener: (event: AgentEvent) => void): () => void;
   tasks(): Task[];
   /** The daemons on this machine; its views come from memory. */
   readonly daemons: Pick<DaemonServices, 'views' | 'one' | 'follows' | 'followTemplate'>;
-  /** How this machine is used, as last read; null before the first look. */
+  /** This machine's resource usage as last read; null before the first reading. */
   resources(): Resources | null;
   /** null before the node has joined. */
   mesh(): MeshReport | null;
-  /** Redials, asks around and rejoins gossip now. */
+  /** Redials peers, asks them for addresses and rejoins gossip now. */
   healMesh(why: string): Promise<MeshHealing>;
   /** Prometheus text. */
   metrics(): Promise<string>;
   readonly recovery: Recovery;
   /** Checked in constant time against `Authorization: Bearer`. */
   readonly token: string;
-  /** A leecher's port refuses writes. */
+  /** A leecher's HTTP API refuses writes. */
   readonly role: Role;
 }

@@ -1,6 +1,6 @@
 /**
- * What an operator alerts on, as gauges of `/metrics`: leader, quorum, log, members, pins and disk.
- * All of it is in memory already, so that a scrape asks nobody; what is not known has no sample.
+ * The gauges of `/metrics` that an operator alerts on: leader, quorum, log, members, pins and disk.
+ * All values come from memory, so a scrape sends no request. An unknown value has no sample.
  */
 
 import type { HealthWatch } from '../health/api.ts';

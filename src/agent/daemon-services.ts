@@ -1,7 +1,7 @@
 /**
- * This node's daemons together with what binds them to those of the others: the ipfs-cluster that
- * the agents run, the leader's mirror of the catalog's pins into it, and the configuration that
- * followers start from.
+ * Wires this node's daemons to those of the other nodes: the ipfs-cluster that the agents run (the
+ * federation), the leader's mirror of the catalog's pins into it, and the configuration that
+ * ipfs-cluster followers start from.
  */
 import { readFileSync } from 'node:fs';
 import type { CidText } from '../base/brand.ts';
@@ -50,16 +50,16 @@ export interface FederationPage {
 }
 
 export interface DaemonServices extends Daemons {
-  /** The node has joined: the daemons of the cluster learn of each other. */
+  /** Starts the federation and the mirror. Call it once the node has joined. */
   joined(): void;
   page(): FederationPage | null;
-  /** Whom a follower of this node follows, and where it reads its configuration from. */
+  /** The cluster that this node's follower follows, and the URL of its configuration. */
   follows(): { readonly clusterName: string; readonly url: string };
-  /** For followers, who bring the token; throws `unavailable` before there is a federation. */
+  /** The configuration for followers. Throws `unavailable` before there is a federation. */
   followTemplate(): FollowTemplate;
 }
 
-/** Where a follower on this machine gets its configuration; the token goes along. */
+/** The URL, with the token, from which a follower on this machine gets its configuration. */
 function templateUrlOf(statusUrl: string | null, token: string): string {
   if (statusUrl === null) throw new AgentError('unavailable', 'the status port is not there yet');
   const url = new URL('/v1/federation/service.json', statusUrl);

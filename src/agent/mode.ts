@@ -1,7 +1,7 @@
 /**
- * Whether this node can decide anything with the others now, and if not, why: one word that probes
- * and scripts switch on. Degraded means: reads, supervision and content go on, nothing new is
- * decided. What isn't known for certain counts as degraded, never as normal.
+ * Decides whether this node can currently commit with the others and, if not, gives one reason code
+ * for probes and scripts. In degraded mode reads, daemon supervision and content transfers
+ * continue, but nothing new is committed. An uncertain state counts as degraded, never as normal.
  */
 import type { PeerId } from '../base/brand.ts';
 import type { Configuration } from '../consensus/api.ts';
@@ -9,14 +9,15 @@ import { spareVoters } from '../health/failure-tolerance.ts';
 import type { MemberState } from '../health/rules/watched-member.ts';
 
 /**
- * `store-failed`: its disk refuses writes, or its folder is gone. `corrupt`: its log contradicts a
- * leader's.
- * `identity-clash`: another machine runs with its key, so it votes no more.
- * `version`: its program is too old for what the log holds, and applies no further.
- * `not-joined`: it belongs to no configuration yet. `no-quorum`: fewer voters take part than
- * decide. `no-leader`: enough do, an election is under way or waits. `leader-unheard`: the leader
- * that is known has said nothing for longer than an election takes. `unknown`: it could not be
- * found out.
+ * - `store-failed`: the disk refuses writes, or the data folder is gone.
+ * - `corrupt`: the log contradicts a leader's.
+ * - `identity-clash`: another machine runs with this node's key, so it has stopped voting.
+ * - `version`: the program is too old for the log and has stopped applying it.
+ * - `not-joined`: the node is not in any configuration yet.
+ * - `no-quorum`: fewer than a majority of the voters take part.
+ * - `no-leader`: a majority takes part, and an election is running or pending.
+ * - `leader-unheard`: the known leader has been silent for longer than an election takes.
+ * - `unknown`: the mode could not be determined.
  */
 export type DegradedReason =
   | 'store-failed'
@@ -33,7 +34,7 @@ export type Mode =
   | { readonly mode: 'normal'; readonly degradedReason: null }
   | { readonly mode: 'degraded'; readonly degradedReason: DegradedReason };
 
-/** For these reasons a node takes nothing in any more before a new start. */
+/** For these reasons a node accepts no more entries until it restarts. */
 const still: readonly (DegradedReason | null)[] = [
   'store-failed',
   'corrupt',
@@ -46,20 +47,20 @@ export interface ModeInput {
   readonly self: PeerId;
   readonly configuration: Configuration;
   readonly leader: PeerId | null;
-  /** Why consensus says that this node can't lead. */
+  /** The consensus core's reason why this node can't lead. */
   readonly cannotLeadReason: string | null;
-  /** Age of the leader's last word, ms; null: never heard. */
+  /** Age of the leader's last message; null if there was none. */
   readonly staleMs: number | null;
   /** A leader that is silent for longer than this is lost. */
   readonly silentMsMax: number;
   readonly livenessOf: (peer: PeerId) => MemberState;
-  /** By its own word it takes part in no decision, although it answers heartbeats. */
+  /** Whether the peer reports that it can't vote, although it answers heartbeats. */
   readonly isMute: (peer: PeerId) => boolean;
 }
 
 const degraded = (degradedReason: DegradedReason): Mode => ({ mode: 'degraded', degradedReason });
 
-/** Enough voters are alive and take part, as far as this node knows. */
+/** Whether a majority of the voters is alive and can vote, as far as this node knows. */
 const canDecide = ({ configuration, livenessOf, isMute }: ModeInput): boolean =>
   spareVoters(configuration, (peer) => livenessOf(peer) === 'alive' && !isMute(peer)) >= 0;
 
@@ -72,7 +73,7 @@ function reasonOf(input: ModeInput): DegradedReason | null {
   if (!configuration.members.some(({ peerId }) => peerId === input.self)) return 'not-joined';
   if (leader !== null) {
     if (staleMs === null || staleMs > input.silentMsMax) return 'leader-unheard';
-    // Who leads is answered by a majority. Mute voters keep it leading where nothing is committed.
+    // Mute voters answer heartbeats, so they can keep a leader in office that commits nothing.
     const voters = [...configuration.voters, ...(configuration.outgoing ?? [])];
     return voters.some(input.isMute) && !canDecide(input) ? 'no-quorum' : null;
   }
@@ -84,7 +85,7 @@ export function modeOf(input: ModeInput): Mode {
     const reason = reasonOf(input);
     return reason === null ? { mode: 'normal', degradedReason: null } : degraded(reason);
   } catch {
-    // Whatever it is, this node can't vouch for itself: the safe answer.
+    // Whatever went wrong, degraded is the safe answer.
     return degraded('unknown');
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Questions about a started node that the facade answers: who leads, is it ready, the status page,
- * one member. Everything comes from memory or from the reader threads of the catalog; nobody else
- * is asked.
+ * Answers the facade's questions about a started node: who leads, readiness, the status document
+ * and one member's details. Everything comes from memory or from the catalog's reader threads. No
+ * peer is asked.
  */
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
@@ -32,10 +32,10 @@ import {
 /** The counts of the index on the status page may be this old. */
 const countsMsMax: Ms = 250;
 
-/** A leader that said nothing for this long is lost, however slow its elections are. */
+/** A leader that is silent for this long counts as lost, whatever the election timeouts are. */
 const leaderSilentMsMax: Ms = 5000;
 
-/** A copy that has lacked something for longer is of the past; no election takes as long. */
+/** A catalog that has lagged for longer makes the node unready. No election takes this long. */
 const copyMsMax: Ms = 10_000;
 
 export interface NodeViewDeps {
@@ -59,7 +59,7 @@ export interface NodeView {
   member(name: string): Promise<MemberDetail | null>;
   readonly healMesh: HealthWatch['healMesh'];
   clusterWallMs(): Ms;
-  /** The word by which a voter says that it can't vote now, or null. */
+  /** The reason code that a voter reports for being unable to vote now, or null. */
   whyMute(peer: PeerId): string | null;
 }
 
@@ -90,7 +90,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       configuration,
       leader,
       cannotLeadReason,
-      // A node that only pulls may be linked to others than the leader; they say who leads.
+      // A learner may have no link to the leader. It learns who leads from other peers.
       staleMs: state === 'learner' ? 0 : leadership.staleMs(),
       silentMsMax: leaderSilentMsMax,
       livenessOf: (peer) => deps.health.of(peer).state,
@@ -116,7 +116,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
     return {
       acting,
       leader: row,
-      // The same leader may lead a later term, which is no change of who leads.
+      // Read from the core: the same leader in a later term is no change of leadership.
       term: replica.status().term,
       since,
       reason: acting ? null : leader === null ? (reason ?? 'no leader is known') : why,

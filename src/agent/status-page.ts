@@ -1,7 +1,7 @@
 /**
- * `GET /status` as data: what this node knows of cluster, election, members, log and copies, in
- * the shape that docs/status-api.md fixes. What nothing measures yet is null or `unknown`, never a
- * made-up value.
+ * Builds the document of `GET /status` (docs/http-api.md): what this node knows of the cluster, the
+ * election, the members, the log and the copies. A value that has not been measured is null or
+ * `unknown`, never a guess.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Pause } from '../catalog/query-operations.ts';
@@ -62,13 +62,15 @@ export interface StatusInput {
   readonly federation: FederationPage | null;
 }
 
-/** What tells whether a voter takes part in decisions. */
+/** The inputs that determine whether a voter takes part in decisions. */
 export type VotingInput = Pick<
   StatusInput,
   'consensus' | 'directory' | 'healthOf' | 'clashes' | 'strays' | 'trust'
 >;
 
-/** By code, why it is not well; a word that was not repeated in time tells nothing of now. */
+/**
+ * The reason codes in the peer's health record. A record that was not refreshed in time has none.
+ */
 function saidBy(input: VotingInput, peer: PeerId): string[] {
   const { record, recordAgeMs } = input.healthOf(peer);
   const fresh = (recordAgeMs ?? 0) < recordLastsMs(input.directory.configuration().members.length);
@@ -76,8 +78,8 @@ function saidBy(input: VotingInput, peer: PeerId): string[] {
 }
 
 /**
- * What somebody has to do something about, by code; seen here or by the member's own word. A copy
- * that is gone may have said the last word that counts: it ends with its time.
+ * The codes of conditions that need an operator, seen here or reported by the member. A reported
+ * clash expires, because its sender may be the duplicate machine and be gone by now.
  */
 function alarmsOf(input: VotingInput, peer: PeerId): string[] {
   const { clashes, directory } = input;
@@ -123,7 +125,7 @@ export function leaderRow(directory: Directory, leader: PeerId | null, ownUrl: s
   return { name: certificate.name, peerId: leader, role: certificate.role, statusUrl };
 }
 
-/** What a voter says of itself: why it can't lead, told to a leader, and why it is not well. */
+/** A voter's own reason codes: why it can't lead (only a leader knows), and why it is unhealthy. */
 function wordsOf(input: VotingInput, peer: PeerId): (string | null)[] {
   const { consensus, directory } = input;
   const heard = consensus.state === 'leader' ? consensus.progress : [];
@@ -134,11 +136,11 @@ function wordsOf(input: VotingInput, peer: PeerId): (string | null)[] {
   return [word, ...saidBy(input, peer)];
 }
 
-/** By which word of its own a voter takes part in no decision, although it answers; or null. */
+/** The reason code that a voter reports for not voting although it answers, or null. */
 export const whyMute = (input: VotingInput, peer: PeerId): string | null =>
   wordsOf(input, peer).find(isVoteless) ?? null;
 
-/** Whether a voter takes part in decisions, as far as this node knows; a leader hears most. */
+/** Whether a voter takes part in decisions, as far as this node knows. The leader knows most. */
 export function votes(input: VotingInput, peer: PeerId): boolean {
   return canVote({
     state: input.healthOf(peer).state,
@@ -195,7 +197,7 @@ const daemonRow = (view: DaemonView, score: number | null): DaemonRow => ({
   cooldownMsRemaining: view.cooldownMsRemaining,
 });
 
-/** This node's certificate, and whom it refused for theirs. */
+/** This node's certificate, and the peers that it refused because of theirs. */
 function trustPart(input: StatusInput): TrustSection {
   const { trust, clashes, refusalLog, consensus } = input;
   const { jti, gen, exp } = trust.own().claims;
@@ -206,7 +208,7 @@ function trustPart(input: StatusInput): TrustSection {
     certificate: { serial: jti, generation: gen, expiresAt: new Date(exp * 1000).toISOString() },
     refused: { total, last: shown },
     connectionsRefused: refusalLog.report(),
-    // It has stopped once the election knows of it, a turn of the loop after the proof.
+    // Voting stops when the consensus core learns of the clash, one tick after the proof.
     identityClash: clash && {
       ...clash,
       stoppedVoting: clash.stoppedVoting && consensus.cannotLeadReason === 'identity-clash',
@@ -214,7 +216,7 @@ function trustPart(input: StatusInput): TrustSection {
   };
 }
 
-/** Who is no member any more: left by itself, or forgotten by a person. Failed ones are members. */
+/** Former members: they left, or an operator forgot them. A failed node is still a member. */
 function departedRows(directory: Directory): DepartedRow[] {
   const { departed = [] } = directory.configuration();
   return departed.map(({ name, peerId, role, how, atMs, by }) => ({
@@ -262,7 +264,7 @@ export function statusPage(input: StatusInput): StatusPage {
       epoch: member.epochNumber,
       epochId: member.epoch,
       parentEpochId: member.parentEpoch,
-      /** Members that are in another epoch: neither side listens to the other. */
+      /** Members in another epoch. The two sides ignore each other. */
       strays: input.strays,
     },
     ...input.mode,

@@ -1,4 +1,4 @@
-/** What the rest of the agent knows of health: this node's own, and every other member's. */
+/** The health module's interface: the health of this node and of every other member. */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { HealthGossip, Resources } from '../wire/health-record.ts';
@@ -8,26 +8,25 @@ import type { MemberState } from './rules/watched-member.ts';
 
 export interface MemberHealth {
   readonly state: MemberState;
-  /** Age of the last word of it, direct or by gossip; null: never. */
+  /** Age of its last message, direct or by gossip; null if there was none. */
   readonly lastSeenMs: Ms | null;
   readonly health: Grade | 'unknown';
   readonly score: number | null;
-  /** What it said of itself last; null: nothing yet. */
+  /** Its last health record; null if none has arrived. */
   readonly record: HealthGossip | null;
   readonly recordAgeMs: Ms | null;
-  /** It keeps coming and going: so long it has to stay to count as steady; 0: it does. */
+  /** How long a flapping member must still stay up to count as steady; 0 if it is steady. */
   readonly flapsForMs: Ms;
 }
 
-/** The mesh of this node as people ask for it. */
+/** The mesh report that the HTTP API returns. */
 export interface MeshReport extends MeshStats {
   readonly peerId: PeerId;
   readonly port: number | null;
   readonly addresses: readonly string[];
   readonly protocols: readonly string[];
-  /** Addresses of the configuration that it looks for others at. */
+  /** The number of configured peer addresses. */
   readonly bootstrapPeers: number;
-  /** Consensus and gossip frames are counted, not bytes: null. */
   readonly bytesSent: number;
   readonly bytesReceived: number;
   readonly lastHealAt: string | null;
@@ -35,16 +34,16 @@ export interface MeshReport extends MeshStats {
 
 export interface HealthWatch {
   start(): void;
-  /** Says a last word: it leaves on purpose. */
+  /** Publishes a last record, which marks the stop as deliberate. */
   stop(): Promise<void>;
-  /** Of any member, this node too. */
+  /** The health of any member, this node included. */
   of(peer: PeerId): MemberHealth;
-  /** What a leader says of this node: who restarts, or is cut off, can't count its own returns. */
+  /** Takes the leader's flapping verdict. A node can't count its own restarts and disconnects. */
   flaps(forMs: Ms): void;
-  /** This node's own score as the election takes it; null before the first look. */
+  /** This node's score as used in elections; null before the first measurement. */
   score(): number | null;
   resources(): Resources | null;
   meshReport(): MeshReport;
-  /** Redials, asks around and rejoins gossip, and tells it as an event. */
+  /** Redials peers, asks them for addresses, rejoins gossip and emits an event. */
   healMesh(why: string): Promise<MeshHealing>;
 }

@@ -1,7 +1,7 @@
 /**
- * A daemon's view as its health is judged by: which of them this role needs, what the adapter found
- * and in which phase it is. Names of problems are the adapters'; one that has no price of its own
- * counts as a failed check.
+ * Turns a daemon's view into the input of its health score: whether this role needs the daemon,
+ * what the adapter found, and which phase the daemon is in. The adapters name the problems. A
+ * problem without a deduction of its own counts as a failed check.
  */
 import type { Ms } from '../base/brand.ts';
 import { type DaemonType, type DaemonView, waitingOf } from '../daemons/api.ts';

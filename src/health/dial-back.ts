@@ -1,7 +1,8 @@
 /**
- * Finds out whether others can dial this node, by asking a few linked voters to do so, and dials
- * back for others. The finding goes into the health record, so that every node can tell who can't
- * be dialled by whom, and to the step machine, which makes no voter of a node that nobody reaches.
+ * Finds out whether others can dial this node by asking a few linked voters to try, and does the
+ * same for others. The result goes into the health record, so every node can report who can't be
+ * dialled by whom. It also goes to the consensus core, which never promotes an unreachable node to
+ * voter.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
@@ -25,7 +26,7 @@ import {
 
 const dialMs: Ms = 4000;
 const askMs: Ms = dialMs + 2000;
-/** Before it is known at all it is looked at this often: a promotion may wait for it. */
+/** The check interval until there is a first result, because a promotion may be waiting for it. */
 const unknownForMs: Ms = 500;
 
 export interface DialBackWatch {
@@ -37,7 +38,7 @@ export interface DialBackWatch {
 export function createDialBack(deps: {
   readonly node: Pick<Node, 'mesh' | 'peers' | 'directory'>;
   readonly clock: Clock;
-  /** It listens nowhere, by its configuration. */
+  /** The node is configured not to listen. */
   readonly dialOutOnly: boolean;
   readonly onFound: (found: Dialable) => void;
 }): DialBackWatch {
@@ -53,13 +54,13 @@ export function createDialBack(deps: {
       const { reached } = decodeNodeMessage('dial-back', dialBackAnswerSchema, answer);
       return { by, reached };
     } catch (thrown) {
-      // One that does not dial back (an older version) takes nothing away from anybody.
+      // An older version can't dial back. That must not count against this node.
       const { code } = asAgentError(thrown);
       return { by, reached: code === 'not-built' ? true : null };
     }
   }
 
-  /** Those that will have to reach it first. */
+  /** The linked peers to ask. Voters come first, because they will have to reach this node. */
   function helpers(): PeerId[] {
     const { voters } = directory.configuration();
     const links = mesh.links().filter(({ connected }) => connected);
@@ -85,7 +86,7 @@ export function createDialBack(deps: {
 
   function schedule(inMs: Ms): void {
     timer = setTimeout(() => {
-      // Every failure in it is an answer of its own.
+      // `round` never rejects: it turns every failure into an answer.
       void round().finally(() => {
         const { dialable } = found;
         if (running) schedule(dialable === null ? unknownForMs : dialable ? goodForMs : badForMs);

@@ -1,7 +1,7 @@
 /**
- * How many voters may still be lost before nothing can be decided any more. Being alive is not
- * enough: who has stopped voting, is in another epoch, or is refused for its certificate takes part
- * in no decision, and to lose it costs nothing.
+ * Computes how many more voters may fail before the cluster loses its quorum. Being alive is not
+ * enough to count: a voter that has stopped voting, is in another epoch, or has a refused
+ * certificate already takes part in no decision.
  */
 import type { PeerId } from '../base/brand.ts';
 import type { ErrorCode } from '../base/error.ts';
@@ -11,12 +11,12 @@ import type { MemberState } from './rules/watched-member.ts';
 
 export interface Voter {
   readonly state: MemberState;
-  /** What it says of itself now: reasons of its health, and why it can't lead. */
+  /** The codes that it currently reports: its health reasons, and why it can't lead. */
   readonly says: readonly (string | null)[];
   readonly alarms: readonly string[];
   /** It is in another epoch. */
   readonly strayed: boolean;
-  /** Why its certificate gives no right now, or null. */
+  /** Why its certificate is refused now, or null. */
   readonly refusal: ErrorCode | null;
 }
 
@@ -24,13 +24,13 @@ export const canVote = ({ state, says, alarms, strayed, refusal }: Voter): boole
   state === 'alive' &&
   alarms.length === 0 &&
   !strayed &&
-  // One that this node has not met yet is known to the others.
+  // A voter that this node has not met yet is still known to the others.
   (refusal === null || refusal === 'certificate-missing') &&
   !says.some(isVoteless);
 
 /**
- * Voters beyond those that a decision needs; below 0 nothing can be decided. While the voters
- * change, both halves have to agree.
+ * The number of voters beyond a majority; negative without a quorum. In a joint configuration both
+ * halves need a majority.
  */
 export function spareVoters(
   { voters, outgoing }: Pick<Configuration, 'voters' | 'outgoing'>,

@@ -1,6 +1,6 @@
 /**
- * The machine's GPUs as `nvidia-smi` tells them. Asked seldom, with a deadline, and never again by
- * this process where there is no such program.
+ * Reads the machine's GPUs from `nvidia-smi`, at most once a minute and with a timeout. If the
+ * program is missing, this process never tries again.
  */
 import type { Ms } from '../base/brand.ts';
 import { tryRun } from '../system/run.ts';
@@ -42,7 +42,7 @@ export function gpusOf(text: string): Gpu | null {
 }
 
 export interface GpuProbe {
-  /** From the last look, which is made anew beside when it is old. */
+  /** Returns the last reading, and refreshes it in the background if it is old. */
   read(): Gpu | null;
 }
 

@@ -1,4 +1,4 @@
-/** The figures of the mesh that its score is made of, from links and directory. */
+/** Computes the statistics behind the mesh score from the links and the peer directory. */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Mesh, MeshLink } from '../mesh/api.ts';
 import type { Directory } from '../node/replica/peer-directory.ts';

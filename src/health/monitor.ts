@@ -1,7 +1,8 @@
 /**
- * Looks after health: scores this node every second, says so in signed gossip when it changes and
- * every ten seconds anyway, holds what the others say, watches who is alive, and mends the mesh
- * when it hangs badly. Everything is answered from memory.
+ * The health monitor. It scores this node every second and publishes the record in signed gossip,
+ * on a change and periodically (every ten seconds in a small cluster). It also stores the other
+ * members' records, runs the failure detector, and heals the mesh when the mesh score is low. All
+ * queries are answered from memory.
  */
 import { randomInt } from 'node:crypto';
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -41,7 +42,7 @@ export interface DaemonHealth {
   readonly facts: DaemonStats;
   readonly mode: string;
   readonly version: string | null;
-  /** Switched off, or stopped by a person: shown, but not judged. */
+  /** False if it is switched off or an operator stopped it: it is shown but not scored. */
   readonly judged: boolean;
 }
 
@@ -75,7 +76,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   let lastHealAt: string | null = null;
   let leaving = false;
   let flapsUntilMs = startedMs;
-  /** Those whose health is watched; the directory changes with every word of any of them. */
+  /** The watched members. Kept to skip the many directory changes that leave them the same. */
   let watched: readonly unknown[] = [];
 
   const detector = createFailureDetector({

@@ -1,7 +1,7 @@
 /**
- * The failure detector on a real mesh: carries out its probes and requests for help, feeds it what
- * comes, and wakes it when it wants. A request that merely takes long is no result: the detector's
- * own deadline decides, which its standstills postpone.
+ * Runs the failure detector on the real mesh: sends its direct and indirect probes, feeds it the
+ * results, and wakes it when it asks. A request timeout is not a result. The detector's own
+ * deadline decides, and local stalls extend that deadline.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
@@ -20,24 +20,24 @@ import type { DetectorAction, FailureDetector } from './rules/failure-detector.t
 import { lagMsMin } from './rules/local-health.ts';
 import type { ProbeResult } from './rules/probes.ts';
 
-/** A request is given up after this; long past every deadline of the detector that matters. */
+/** The request timeout, far beyond every deadline of the detector that matters. */
 const requestMsMax: Ms = 5000;
-/** How long a helper waits for the one it asks about. */
+/** How long a helper waits for the target of an indirect probe. */
 const reachMs: Ms = 400;
-/** What others say is weighed together: each look goes over all members. */
+/** Gossip is batched for this long, because each step goes over all members. */
 const gatherMs: Ms = 50;
 /**
- * The detector steps from timers alone: so it sees that the loop was late. In the midst of reading
- * sockets it would blame others for answers that are not read yet.
+ * The detector steps only from timers, so that it sees when the event loop was late. Stepping while
+ * sockets are being read would blame peers for answers that are still unread.
  */
 const atOnceMs: Ms = 1;
 
 export interface Prober {
   start(): void;
   stop(): void;
-  /** After an input of this node's own: does what is due. */
+  /** Schedules a step at once, after a local input. */
   turn(): void;
-  /** After the word of another node; there may be hundreds a second. */
+  /** Schedules a batched step, after gossip. There may be hundreds of calls a second. */
   soon(): void;
 }
 
@@ -48,7 +48,7 @@ export interface ProberDeps {
   };
   readonly clock: Clock;
   readonly detector: Pick<FailureDetector, 'step' | 'nextWakeMs' | 'result' | 'knowsLink'>;
-  /** The next record's beat has to be above this. */
+  /** Asks for a new health record whose beat is above this. */
   readonly onSay: (above: number) => void;
   readonly onChanged: (change: Extract<DetectorAction, { type: 'changed' }>) => void;
 }
@@ -74,7 +74,7 @@ export function createProber(deps: ProberDeps): Prober {
       () => tell({ type: 'answered', id, peer }),
       (thrown: unknown) => {
         const { code } = asAgentError(thrown);
-        // An older node that knows no such request lives all the same.
+        // An older node does not know this request, but its answer shows that it is alive.
         if (code === 'not-built') tell({ type: 'answered', id, peer });
         else if (code !== 'timeout') tell({ type: 'no-link', id, peer });
       },
@@ -89,7 +89,7 @@ export function createProber(deps: ProberDeps): Prober {
       .then(
         (answer) => tell({ type: 'helped', id, helper, answer }),
         (thrown: unknown) => {
-          // It answered, if only that it can't help.
+          // The helper answered, if only with an error.
           if (asAgentError(thrown).code !== 'timeout')
             tell({ type: 'helped', id, helper, answer: 'unknown' });
         },
@@ -107,7 +107,7 @@ export function createProber(deps: ProberDeps): Prober {
       return say('reached');
     } catch (thrown) {
       if (asAgentError(thrown).code === 'not-built') return say('reached');
-      // Who stood still meanwhile is no witness: the answer may lie there unread.
+      // After a local stall the answer may still be unread, so the result is unknown.
       return say(nowMs() - begunMs > reachMs + lagMsMin ? 'unknown' : 'not-reached');
     }
   }

@@ -1,24 +1,24 @@
 /**
- * When the own health record leaves: soon after it is asked for, and never two within a moment. One
- * that was asked for as news is news, whatever else it was asked for.
- * Many that accuse each other and clear themselves again could keep all of them busy for good, as
- * each word costs everybody. So a node has a few words at once, and then one at a time.
+ * Debounces and rate-limits the publishing of this node's health record. A record counts as news if
+ * any of the requests merged into it was news. Every record costs all members work, so many nodes
+ * that accuse each other and refute could overload the cluster for good. A token bucket therefore
+ * allows a small burst, then one record at a time.
  */
 
 import type { Ms } from '../base/brand.ts';
 import { refill } from '../base/token-bucket.ts';
 
-/** Two records are at least so far apart. */
+/** The minimum interval between two records. */
 const apartMs: Ms = 200;
 const atOnceMax = 4;
 /**
- * What a member beyond the first few adds to the pause that wins a word back; so much again for
- * each step by which this node doubts itself, as most of what it says then is wrong.
+ * What each member beyond the first few adds to the refill time of one token. Each step of local
+ * doubt adds as much again, because most of such a node's accusations are wrong.
  */
 const pausePerMemberMs: Ms = 80;
 const membersFree = 16;
 const pauseMsMax: Ms = 60_000;
-/** Doubt fades: a long wait is looked at anew. */
+/** Doubt decays, so a long wait is recomputed this often. */
 const lookMsMax: Ms = 1000;
 
 const pauseMs = (members: number, doubt: number): Ms => {
@@ -27,18 +27,18 @@ const pauseMs = (members: number, doubt: number): Ms => {
 };
 
 export interface Publisher {
-  /** `news`: it says more than that this node still is what it was. */
+  /** Requests a record. `news`: it is more than a periodic repeat. */
   soon(news?: boolean): void;
-  /** The last word, at once. */
+  /** Publishes the last record at once. */
   end(): Promise<void>;
 }
 
 export function createPublisher(deps: {
   readonly nowMs: () => Ms;
   readonly members: () => number;
-  /** How much this node doubts itself, in steps. */
+  /** This node's local health multiplier, in steps. */
   readonly doubt: () => number;
-  /** `again`: it is no news. */
+  /** `again`: the record is a periodic repeat. */
   readonly say: (again: boolean) => Promise<void>;
   readonly onFailure: (error: unknown) => void;
 }): Publisher {
@@ -48,7 +48,7 @@ export function createPublisher(deps: {
   let hasNews = false;
   let ended = false;
 
-  /** Until the next word may leave. */
+  /** The time until the next record may be published. */
   function waitMs(): Ms {
     const nowMs = deps.nowMs();
     const pause = pauseMs(deps.members(), deps.doubt());

@@ -1,6 +1,6 @@
 /**
- * How this machine is used, read when somebody asks. CPU use is the share between two looks, at
- * least a second apart; the first look has nothing to compare with and answers null.
+ * Reads this machine's resource usage on demand. CPU usage is measured between two readings at
+ * least a second apart, so it is null at first.
  */
 import { statfs } from 'node:fs/promises';
 import { cpus, freemem, loadavg, totalmem } from 'node:os';

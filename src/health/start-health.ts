@@ -1,4 +1,4 @@
-/** Puts the watch over health together for a node that has started, and tells its figures. */
+/** Assembles and starts the health monitor of a started node, and registers its metrics. */
 import type { Clock } from '../base/clock.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { Node } from '../node/node.ts';

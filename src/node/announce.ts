@@ -1,4 +1,7 @@
-/** Tells the others by gossip where this node is: hints, said again now and then. */
+/**
+ * Gossips this node's member record with its addresses. The record is only a hint, and it is
+ * repeated periodically.
+ */
 import type { Ms } from '../base/brand.ts';
 import type { Provider } from '../content/api.ts';
 import { version } from '../system/version.ts';

@@ -1,6 +1,6 @@
 /**
- * What keeps a running node's standing: it hears of revocations and of certificates in another role
- * from its catalog, keeps its own certificate alive, and, on a master, lets others in.
+ * Keeps a running node's identity current. It applies revocations, role changes and network keys
+ * from the catalog, renews the node's own certificate and, on a master, enrols new nodes.
  */
 
 import type { PeerId } from '../base/brand.ts';
@@ -40,7 +40,7 @@ import type { Verifier } from './trust/verifier.ts';
 
 const readTimeoutMs = 10_000;
 const handOverTimeoutMs = 2000;
-/** Between two members that ask for a certificate of a new authority. */
+/** The stagger between members that ask a new CA for a certificate. */
 const renewalSpreadMs = 20;
 
 export interface IdentityServiceDeps {
@@ -53,7 +53,7 @@ export interface IdentityServiceDeps {
   readonly trust: Verifier;
   readonly credentials: Credentials;
   readonly networkKeys: KeyRing;
-  /** Of the log that is applied here. */
+  /** The epoch of the log that is applied here. */
   readonly epoch: () => string;
   readonly mesh: Mesh;
   readonly directory: Directory;
@@ -61,18 +61,18 @@ export interface IdentityServiceDeps {
   readonly membership: Membership;
   readonly stores: Stores;
   readonly event: EmitEvent;
-  /** This node counts as something else from here on. */
+  /** This node has a new certificate with another role or zone. */
   readonly onCertified: (certificate: Certificate) => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
 export interface IdentityService {
-  /** What the catalog says of certificates, into the judge; this node's own is adopted. */
+  /** Loads the catalog's certificates into the verifier, and adopts a newer one for this node. */
   look(): Promise<void>;
-  /** Entries were applied: there may be something among them. */
+  /** Schedules a sync, because entries were applied. */
   onApplied(): void;
   readonly custody: CaKeyHolders;
-  /** Serves newcomers and renews; the log can be written to by now. */
+  /** Starts enrolment and renewal. The log must be writable by now. */
   start(replica: Replica): IdentityApi;
   stop(): Promise<void>;
 }
@@ -88,7 +88,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
   });
 
   const linked = () => mesh.links().flatMap((link) => (link.connected ? link.peerId : []));
-  /** Those that are linked first; the others are dialled when they are asked. */
+  /** The other masters, linked ones first. The rest are dialled on demand. */
   function masters(): PeerId[] {
     const near = new Set(linked());
     const all = directory
@@ -98,8 +98,9 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
     return [...all.filter((peer) => near.has(peer)), ...all.filter((peer) => !near.has(peer))];
   }
   /**
-   * Masters that may certify this node. Its log may name only such as were replaced while it was
-   * away, and it gets no further log without a certificate: so also whoever shows to be a master.
+   * The masters that may renew this node's certificate. Its log may list only masters that were
+   * replaced while it was away, and it gets no further entries without a certificate. So any linked
+   * peer that presents a master's certificate counts too.
    */
   function certifiers(): PeerId[] {
     const shown = linked().filter((peer) => trust.judge(peer).certificate?.role === 'master');
@@ -136,14 +137,14 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
     const { value: signed } = await stores.catalog.query('statements.list', {});
     const { statements } = signed as { statements: LoggedStatement[] };
     await trust.follow(statements, (value as { revocations: Revocation[] }).revocations);
-    // A restart begins with what counts now, also without its catalog.
+    // Persist the CA keys, so that a restart begins with them even without its catalog.
     await kept.authority();
     await trust.setIssued((await issued()).certificates);
     await adopt();
     await followKeys();
   }
 
-  /** Keys of another cluster came with a backup; none at all: the key was never rotated. */
+  /** Ignores keys that a backup brought from another cluster. No keys means no rotation yet. */
   async function followKeys(): Promise<void> {
     const { value } = await stores.catalog.query('network-keys.list', {});
     const { keys } = value as { keys: NetworkKeyRecord[] };
@@ -151,19 +152,19 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
     await deps.networkKeys.adopt(own, deps.epoch());
   }
 
-  /** Not everybody at once: each asks at its place in the list of members. */
+  /** Staggers renewals by the node's position in the member list. */
   function renewSoon(): void {
     const { members } = directory.configuration();
     const place = members.findIndex(({ peerId }) => peerId === mesh.peerId);
     renewal?.trigger(Math.max(0, place) * renewalSpreadMs);
   }
 
-  /** The authority made something else of this node. */
+  /** Adopts a newer certificate that the CA issued for this node. */
   async function adopt(): Promise<void> {
     const next = trust.issued(mesh.peerId);
     const own = trust.own();
     if (next === null || !trust.isNewer(next, own)) return;
-    // A restart in the middle finds the new one in the folder or again in the catalog.
+    // After a crash here, the new certificate is in the folder or is found in the catalog again.
     await kept.certificate(next.text);
     await trust.setOwn(next.text);
     event('role-changed', { from: own.member.role, to: next.member.role });
@@ -172,7 +173,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
     tell();
   }
 
-  /** Whoever is linked hears of a new certificate at once. */
+  /** Sends the new certificate to all linked peers at once. */
   function tell(): void {
     const { name, role } = trust.own().member;
     event('own-certificate-renewed', { name, role });

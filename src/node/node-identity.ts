@@ -1,6 +1,6 @@
 /**
- * Who this node is and whom it knows: what exists of a node before its log is open. The folder must
- * hold a certificate, and its role must be the configured one.
+ * Opens the parts of a node that exist before its log: credentials, verifier, mesh, peer directory
+ * and membership. The folder must hold a certificate with the configured role.
  */
 import { randomInt } from 'node:crypto';
 import type { PeerId } from '../base/brand.ts';
@@ -52,9 +52,9 @@ export type IdentityDeps = Pick<
   };
 
 /**
- * Whether a former authority key may speak for this peer. A node that gave up its epoch has no log
- * yet, and gets it perhaps from one that was away when the key changed: it takes everybody's word
- * as it did before.
+ * Whether a former CA key may vouch for this peer. A node that has rejoined has no log yet, and may
+ * have to get it from a peer that missed the CA rotation. Until then it treats every peer as a
+ * member.
  */
 export function countsAsMember(
   peer: PeerId,
@@ -66,7 +66,7 @@ export function countsAsMember(
   return members.some(({ peerId }) => peerId === peer);
 }
 
-/** The mesh is made and not started. */
+/** Creates the mesh but does not start it. */
 export async function openIdentity(deps: IdentityDeps): Promise<Identity> {
   const { config, folder, clock, handlers, cluster } = deps;
   const credentials = await readCredentials(folder.path);

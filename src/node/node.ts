@@ -1,8 +1,8 @@
 /**
- * One node from its folder to a running member, in a fixed order: key and mesh, cluster (made,
- * found or known), stores, consensus, admission. `start` resolves once this node is a member whose
- * loop runs; a leader need not be there yet. What was started is stopped in reverse, also when the
- * start fails half-way.
+ * Starts one node from its data folder, in a fixed order: key and mesh, cluster (created, found or
+ * known), stores, consensus, admission. `start` resolves once the node is a member and its
+ * consensus loop runs; there need not be a leader yet. `stop` closes what was started in reverse
+ * order, also after a start that failed half-way.
  */
 
 import type { PeerId } from '../base/brand.ts';
@@ -48,7 +48,7 @@ export interface NodeDeps {
   readonly statusUrl: () => string | null;
   readonly event: EmitEvent;
   readonly onRefused: (refusal: LastRefusal) => void;
-  /** This node counts as something else from here on. */
+  /** This node has a new certificate with another role or zone. */
   readonly onCertified: () => void;
   readonly onFact: (fact: ConsensusEvent, directory: Directory) => void;
   readonly onChanged: () => void;
@@ -69,14 +69,14 @@ export interface Node {
   readonly clashes: IdentityClashMonitor;
   readonly refusalLog: RefusalLog;
   readonly identity: IdentityApi;
-  /** Takes over what the applied log says of certificates and network keys, now. */
+  /** Loads certificates and network keys from the applied catalog now. */
   lookAround(): Promise<void>;
   readonly custody: IdentityService['custody'];
   readonly networkKeys: KeyRing;
   readonly member: MemberFile;
   /** Members of this cluster that are in another epoch. */
   strays(): Stray[];
-  /** Asks a member who it is; throws when it is of another epoch, or doesn't answer. */
+  /** Exchanges hellos with a member. Throws if it is in another epoch or doesn't answer. */
   greet(peer: PeerId): Promise<Hello>;
   certificate(): Certificate;
 }
@@ -217,7 +217,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     return made;
   }
 
-  /** After a `rejoin` the number of the epoch is heard from the others. */
+  /** After a `rejoin` the epoch number is learned from the other members. */
   function learnEpoch({ epochNumber, parentEpoch }: Hello): void {
     if (cluster.epochNumber !== 0 || folder.node()?.state !== 'member') return;
     cluster = { ...cluster, epochNumber, parentEpoch };
@@ -232,7 +232,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     const record = inside ?? (await who.membership.join(signal));
     const { epochNumber, parentEpoch } = cluster;
     const next: MemberFile = { ...member, epochNumber, parentEpoch, certificate: record };
-    // The number of the epoch may be written at the same time.
+    // `changeMember`, because `learnEpoch` may write the file at the same time.
     if (JSON.stringify(member.certificate) !== JSON.stringify(record))
       await folder.changeMember((file) => ({ ...file, certificate: record }));
     return next;

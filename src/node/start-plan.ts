@@ -1,7 +1,7 @@
 /**
- * What kind of start this is: a known member goes on, a certified node joins its cluster, and one
- * master makes a new cluster. Contradictions between folder and configuration are refused with the
- * reason, and a folder without a certificate with the way to get one.
+ * Decides what kind of start this is: a member restarts, a certified node joins its cluster, or a
+ * master bootstraps a new one. If the folder contradicts the configuration, the start is refused
+ * with the reason. If the folder has no certificate, the error explains how to get one.
  */
 import type { ClusterId, EpochId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -21,7 +21,7 @@ export type StartPlan =
 
 type Folder = Pick<DataFolder, 'path' | 'node'>;
 
-/** Whether this start makes a new cluster first, or again where that was interrupted. */
+/** Whether this start creates a new cluster, or repeats an interrupted creation. */
 export function foundsCluster(config: Config, folder: Folder): boolean {
   const node = folder.node();
   const isOpen = node === null || (node.state === 'founding' && mayBegin(folder.path, node));
@@ -54,7 +54,7 @@ export function planStart(config: Config, folder: Folder): StartPlan {
   }
 }
 
-/** A role is what the certificate says. */
+/** Throws unless the configured role is the certified one. */
 export function checkRole(name: string, certified: Role, configured: Role): void {
   if (certified === configured) return;
   throw new AgentError(
@@ -64,7 +64,7 @@ export function checkRole(name: string, certified: Role, configured: Role): void
   );
 }
 
-/** What the folder says once the log exists. */
+/** Builds the `node.json` that is written once the log exists. */
 export async function identify(
   plan: StartPlan,
   name: string,

@@ -1,4 +1,4 @@
-/** What people do to a running cluster, and what they may ask before they do it. */
+/** The maintenance operations on a running cluster, and the checks that come before them. */
 
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { ElectionReport, LeaderReport, WhyNot } from '../consensus/explain-election.ts';
@@ -13,13 +13,13 @@ export interface TermReport {
   readonly term: number;
   /** The winner's ballot, from the log; null: nobody won, or it is not here (yet). */
   readonly election: ElectionReport | null;
-  /** What else the candidates remember, by candidate: votes and pre-votes that led to nothing. */
+  /** The candidates' other ballots of that term: failed votes and pre-votes. */
   readonly attempts: readonly ElectionReport[];
-  /** Members that did not answer; what they remember is not in here. */
+  /** Members that did not answer. Their ballots are missing from this report. */
   readonly unheard: readonly PeerId[];
 }
 
-/** A voter that might lead, by its own word of this moment. */
+/** A member that may lead, with its own current answer on whether it can. */
 export interface Candidate {
   readonly name: string;
   readonly peerId: PeerId;
@@ -34,7 +34,7 @@ export interface Candidate {
 export interface SwitchoverAnswer extends LeaderAnswer {
   readonly moved: boolean;
   readonly from: string;
-  /** Who leads now, or with `dryRun` would be asked to; null: nobody else can. */
+  /** The new leader or, with `dryRun`, the intended one; null if there is none. */
   readonly to: string | null;
   /** Why it did not happen, or null. */
   readonly refused: string | null;
@@ -48,7 +48,7 @@ export interface Reason {
 
 export interface SafeToStop {
   readonly safe: boolean;
-  /** After asking for the turn to stop: whether this node has it; without a vote it needs none. */
+  /** After a request for the stop reservation: whether this node has it. A non-voter needs none. */
   readonly reserved?: boolean;
   readonly reasons: readonly Reason[];
 }
@@ -60,10 +60,10 @@ export interface DrainState {
   readonly owner: string | null;
   readonly reason: string | null;
   readonly since: string | null;
-  /** It neither leads nor holds what would be missed: it may go. */
+  /** The node may go: it does not lead, and no pin depends on its copies. */
   readonly drained: boolean;
   readonly leads: boolean;
-  /** null: no leader acts, or it has not heard yet what the node holds. */
+  /** null if no leader acts, or the leader has no full report from the node yet. */
   readonly pinsAtRisk: number | null;
   /** null: no leader acts. */
   readonly allocated: number | null;
@@ -85,18 +85,18 @@ export interface NetworkKeyFollower {
   readonly name: string;
   readonly peerId: PeerId;
   readonly state: MemberState;
-  /** Accepts the key that was added; with none: accepts and sends the one that is sent. */
+  /** Whether it accepts the added key or, if none was added, accepts and sends the current one. */
   readonly follows: boolean;
   /** Why it does not; null when it does. */
   readonly detail: string | null;
-  /** What it last said of itself, by fingerprint; null: nothing yet. */
+  /** The fingerprints that it last reported; null if it has not reported. */
   readonly accepts: readonly string[] | null;
   readonly sends: string | null;
   /** The configured file that its first key came from. */
   readonly file: string | null;
 }
 
-/** The private network's keys by fingerprint, and who has followed; never the keys themselves. */
+/** The fingerprints of the network keys, and each member's progress. Never the keys themselves. */
 export interface NetworkKeysState {
   readonly keys: readonly {
     readonly fingerprint: string;
@@ -112,7 +112,7 @@ export interface NetworkKeysState {
 }
 
 export interface NetworkKeyOperations {
-  /** From this node's own copy and what it heard. */
+  /** Answers from the local catalog and from gossip. */
   show(): Promise<NetworkKeysState>;
   /** Adds a new random key. */
   rotate(owner: string): Promise<NetworkKeysState>;
@@ -129,16 +129,16 @@ export interface Operations {
   drain(name: string | null, by: By): Promise<DrainState>;
   undrain(name: string | null): Promise<DrainState>;
   drainState(name: string | null): Promise<DrainState>;
-  /** Answers whose key it was: its name may belong to another one soon. */
+  /** Returns the member's peer id, because its name may soon belong to another key. */
   forget(name: string, how: { owner: string; force: boolean }): Promise<{ peerId: PeerId }>;
   /** This node stops being a member; the process ends soon after. */
   leave(how: { owner: string; force: boolean }): Promise<void>;
   pause(by: By, forMs: Ms | null): Promise<PauseState>;
   resume(): Promise<void>;
   paused(): Promise<PauseState | null>;
-  /** With `reserveMs` also takes the turn to stop for so long, if it may. */
+  /** With `reserveMs`, also takes the stop reservation for that long if stopping is safe. */
   safeToStop(reserveMs: Ms | null): Promise<SafeToStop>;
-  /** Gives the turn to stop back. */
+  /** Releases the stop reservation. */
   stay(): Promise<void>;
   whyLeader(): Promise<LeaderReport>;
   whyNot(name: string): Promise<WhyNot>;

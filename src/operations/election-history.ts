@@ -1,7 +1,7 @@
 /**
- * `why`: finds the stored ballots and has them counted again. The winner's of each term is in the
- * catalog, so every node answers alike; what came to nothing is remembered by whoever stood, as
- * long as its newest events reach back so far, and asked from there.
+ * `why`: finds the stored ballots and recounts them. Each term's winning ballot is in the catalog,
+ * so every node gives the same answer. Failed ballots exist only in the candidate's recent events,
+ * and are requested from it.
  */
 
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -64,17 +64,17 @@ export function createElectionAccounts(
     return encodeNodeMessage({ ballots: ballotsIn(deps.events(), term) });
   });
 
-  /** What `peer` remembers of its own candidacy; null: it did not answer. */
+  /** The ballots that `peer` has of its own candidacy; null if it did not answer. */
   async function rememberedBy(peer: PeerId, term: number): Promise<StoredBallot[] | null> {
     if (peer === self) return ballotsIn(deps.events(), term);
     try {
       const body = encodeNodeMessage({ term });
       const bytes = await mesh.request(peer, ballotsRequest, body, { timeoutMs: askTimeoutMs });
       const { ballots } = decodeNodeMessage(ballotsRequest, ballotsAnswerSchema, bytes);
-      // Everybody speaks for itself alone.
+      // A peer may report only its own ballots.
       return ballots.filter(({ candidate }) => candidate === peer);
     } catch {
-      // Down, away or of a version that knows no such question: the caller is told who is missing.
+      // The peer is down, unreachable or too old for this request. The report lists it as unheard.
       return null;
     }
   }

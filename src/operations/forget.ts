@@ -1,6 +1,6 @@
 /**
- * `forget`: a member that is gone for good stops being one. It is refused where the member is
- * alive, or may be the last that has the authority key: who was forgotten never brings it back.
+ * `forget`: removes a member that is gone for good. Unless forced, it is refused if the member is
+ * alive or may be the last holder of the CA key, because a forgotten node can't bring the key back.
  */
 import type { PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -9,16 +9,16 @@ import type { Operations } from './api.ts';
 
 export interface ForgetDeps {
   readonly self: PeerId;
-  /** Throws where nobody is called so. */
+  /** Throws if no member has this name. */
   readonly peerOf: (name: string) => PeerId;
   readonly isAlive: (peer: PeerId) => boolean;
   readonly custody: Pick<CaKeyHolders, 'whyLost'>;
-  /** The configuration without this member, in the log. */
+  /** Commits a configuration without this member. */
   readonly remove: (peer: PeerId, owner: string) => Promise<void>;
 }
 
 export function createForget(deps: ForgetDeps): Operations['forget'] {
-  /** All of it at once: whoever then repeats it with force has to know what is lost. */
+  /** Reports all objections at once, so that a user who then forces it knows what is lost. */
   async function mustBeSpared(name: string, peer: PeerId): Promise<void> {
     const whys = deps.isAlive(peer) ? ['it is alive: let it leave by itself'] : [];
     const whyLost = await deps.custody.whyLost(peer);

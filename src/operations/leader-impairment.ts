@@ -1,8 +1,8 @@
 /**
- * Why this node can't do a leader's duty now although its store can still be written: the disk is
- * nearly full, its content engine is gone, or the node itself keeps coming and going. A word, or
- * null; the step machine decides what follows. One look that shows trouble is enough, since a lead
- * is only given up when it lasts.
+ * Finds out why this node is unfit to lead although its store is still writable: the disk is nearly
+ * full, the content engine is down, or the node is flapping. It returns a reason code or null, and
+ * the consensus core decides what follows. One bad check is enough, because a leader resigns only
+ * if the condition lasts.
  */
 import { diskFreeBytesMin, freeBytesOf } from '../store/disk.ts';
 
@@ -11,7 +11,7 @@ export interface ImpairmentDeps {
   /** Bytes that may still be written to the folder; for tests. */
   readonly freeBytes?: (folder: string) => Promise<number>;
   readonly contentGone: () => boolean;
-  /** The leader says that this node keeps coming and going. */
+  /** Whether the leader reports this node as flapping. */
   readonly flaps: () => boolean;
 }
 

@@ -1,7 +1,7 @@
 /**
- * `leave`: this node stops being a member, and its folder does not start again. It is refused where
- * the node would be missed, or would take the authority key along; who is no member any more just
- * goes.
+ * `leave`: removes this node from the cluster, after which its folder can't be started again.
+ * Unless forced, it is refused if the cluster depends on the node or would lose the CA key with it.
+ * A node that is no longer a member just stops.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
@@ -13,10 +13,10 @@ import { leaveRequest, leaveSchema } from '../wire/operation-message.ts';
 import type { Operations, Reason } from './api.ts';
 
 const askTimeoutMs: Ms = 15_000;
-/** Longer than a change of members whose answer was lost can still be under way. */
+/** Longer than a membership change whose answer was lost can still be in progress. */
 const undecidedMs: Ms = 30_000;
 
-/** What the member asks for before, and what takes no copy along: others may go meanwhile. */
+/** Reasons that the member checks itself and that cost no copy. The leader doesn't recheck them. */
 const settledBefore: ReadonlySet<string> = new Set(['quorum', 'voters-changing', 'reserved']);
 
 const missed = (reasons: readonly Reason[]): string =>
@@ -26,19 +26,19 @@ const staying = (whys: readonly string[]): AgentError =>
   new AgentError('conflict', `this node stays: ${whys.join('; and ')}; or repeat this with force`);
 
 export interface OwnRemovalDeps {
-  /** Why this member should not stop, by this node's own judgement as the leader. */
+  /** Why the member should not stop, as this node sees it while it leads. */
   readonly reasons: (peer: PeerId) => Promise<readonly Reason[]>;
-  /** It is no member any more, by what is committed. */
+  /** Whether the committed configuration no longer has this member. */
   readonly isOut: (peer: PeerId) => boolean;
   readonly giveUpLead: () => Promise<void>;
-  /** The configuration without this member, in the log. */
+  /** Commits a configuration without this member. */
   readonly remove: (peer: PeerId, by: string) => Promise<void>;
 }
 
 /**
- * Takes this node out of the configuration. It asks the leader, which takes out whoever asks and
- * nobody else, and one after the other: of members that leave at once each would count on the
- * copies of the others.
+ * Removes this node from the configuration by asking the leader. The leader removes only the sender
+ * of a request, and one at a time: members that leave at once would each rely on the others'
+ * copies.
  */
 export function createOwnRemoval(
   node: Pick<Node, 'self' | 'certificate' | 'leadership' | 'mesh' | 'peers'>,
@@ -48,13 +48,13 @@ export function createOwnRemoval(
   const exclusive = createMutex();
   const leads = (): boolean => leadership.view().leader === self;
 
-  /** `go` in its turn, unless the member would be missed by then. */
+  /** Runs `go` under the mutex, unless the cluster depends on the member by then. */
   function decide(peer: PeerId, force: boolean, go: () => Promise<void>): Promise<void> {
     const askedMs = performance.now();
     return exclusive(async () => {
-      // By an earlier request, whose answer was lost.
+      // An earlier request removed it, and the answer was lost.
       if (deps.isOut(peer)) return;
-      // Who asked has given up by now, and may count as one that stays.
+      // The sender has timed out by now and may assume that it stays.
       if (performance.now() - askedMs >= askTimeoutMs)
         throw new AgentError('overloaded', 'others leave, and it takes long; nothing was done');
       if (!leads()) throw new AgentError('not-leader', 'the lead was handed over: ask again');
@@ -72,7 +72,7 @@ export function createOwnRemoval(
   });
 
   return async ({ owner: by, force }) => {
-    // The next leader has no proof of any copy yet: this one judges itself before it hands over.
+    // The next leader has verified no copy yet, so a leader checks itself before the transfer.
     const judged = leads();
     if (judged) await decide(self, force, deps.giveUpLead);
     const { leader } = leadership.view();
@@ -82,7 +82,7 @@ export function createOwnRemoval(
       await node.mesh.request(leader, leaveRequest, body, { timeoutMs: askTimeoutMs });
     } catch (cause) {
       const { code, message } = asAgentError(cause);
-      // An older program, which takes it as a proposal.
+      // An older leader accepts the removal only as a configuration change.
       if (code === 'not-built' && node.certificate().votes) return deps.remove(self, by);
       if (code !== 'timeout' && code !== 'unavailable') throw cause;
       const text = `the leader did not answer (${message}), and may have taken this node out`;
@@ -92,20 +92,20 @@ export function createOwnRemoval(
 }
 
 export interface LeaveDeps {
-  /** Others say that this node is no member, or the log that it has. */
+  /** Whether other nodes, or the local log, show that this node is not a member. */
   readonly isGone: () => boolean;
   /** Why this node should not stop. */
   readonly reasons: () => Promise<readonly Reason[]>;
   readonly custody: Pick<CaKeyHolders, 'whyKept' | 'part'>;
-  /** The configuration without this node, in the log; a leader hands over before. */
+  /** Commits a configuration without this node. A leader transfers leadership first. */
   readonly remove: (how: { owner: string; force: boolean }) => Promise<void>;
   readonly onLeft: () => Promise<void>;
 }
 
 export function createLeave(deps: LeaveDeps): Operations['leave'] {
-  /** All of it at once: whoever then repeats it with force has to know what is lost. */
+  /** Reports all objections at once, so that a user who then forces it knows what is lost. */
   async function mustBeSpared(reasons: readonly Reason[]): Promise<void> {
-    // The voters shrink with it.
+    // The quorum is no obstacle, because the set of voters shrinks too.
     const blocking = reasons.filter(({ code }) => code !== 'quorum');
     const whys: string[] = [];
     if (blocking.length > 0) whys.push(missed(blocking));
@@ -119,7 +119,7 @@ export function createLeave(deps: LeaveDeps): Operations['leave'] {
 
   return async ({ owner, force }) => {
     const reasons = await deps.reasons();
-    // Somebody forgot it: there is nothing to be removed, and nobody who would do it.
+    // The node was already forgotten, so there is nothing to remove.
     if (deps.isGone() || reasons.some(({ code }) => code === 'not-a-member')) {
       await deps.onLeft();
       return;
@@ -129,8 +129,8 @@ export function createLeave(deps: LeaveDeps): Operations['leave'] {
       if (!force) await mustBeSpared(reasons);
       await deps.remove({ owner, force });
     } catch (thrown) {
-      // It may be out all the same: nobody is to count on its key until that is decided. Who is out
-      // then is asked no more.
+      // The removal may still commit, so nobody may rely on this node's CA key until that is
+      // decided. If it commits, nobody asks this node any more.
       if (asAgentError(thrown).code !== 'outcome-unknown') stays();
       else setTimeout(stays, undecidedMs).unref();
       throw thrown;

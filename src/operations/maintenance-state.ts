@@ -1,7 +1,7 @@
 /**
- * This node's idea of drains and pause, read from its own applied catalog, and what follows from it
- * for this node: told to the step machine whenever it changes. The guard that counts stands where
- * commands are applied; this view keeps the loops from asking for what would be refused.
+ * This node's view of drains and the pause, read from its applied catalog. Changes to the resulting
+ * flags go to the consensus core. The authoritative check is made when a command is applied; this
+ * view only keeps the loops from proposing what would be refused.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { isOver } from '../catalog/apply-operations.ts';
@@ -13,12 +13,12 @@ export interface MaintenanceStateDeps {
   readonly self: PeerId;
   readonly query: (name: string, args: unknown) => Promise<unknown>;
   readonly wallMs: () => Ms;
-  /** Why this node can't do a leader's duty now, or null. */
+  /** Why this node is unfit to lead now, or null. */
   readonly trouble: () => Promise<string | null>;
   readonly tell: (standing: MaintenanceFlags) => void;
-  /** This node has the turn to stop, and runs. */
+  /** The catalog shows a stop reservation for this node, which is still running. */
   readonly onOwnTurn: () => void;
-  /** The catalog was looked at. */
+  /** Called after each read of the catalog by the loop. */
   readonly onRound: () => void;
   readonly onFailure: (error: unknown) => void;
 }

@@ -1,6 +1,6 @@
 /**
- * The maintenance side of one node, put together: its view of drains and pause with what follows
- * from it for this node, and the operations that people call.
+ * Assembles one node's maintenance: its view of drains and the pause, their local effects, and the
+ * operations that operators call.
  */
 
 import type { Ms } from '../base/brand.ts';
@@ -36,7 +36,7 @@ export interface MaintenanceDeps {
   readonly event: EmitEvent;
   /** The newest events of this node, oldest first. */
   readonly events: () => readonly AgentEvent[];
-  /** Why daemons are not healed now, or null: they are again. */
+  /** Suspends the healing of daemons for this reason; null resumes it. */
   readonly suspend: (reason: string | null) => void;
   /** This node has left its cluster: the process should end. */
   readonly onLeft: () => void;

@@ -1,8 +1,8 @@
 /**
- * Rotation of the private network's key while everything runs: a new key is accepted by everybody
- * before anybody sends it, and the old one is dropped only after everybody sends the new one. Who
- * has come how far is what each member says of itself in signed gossip. A member that was seen to
- * follow has the key on disk, so what was seen once stays true, whoever asks and however old it is.
+ * Rotates the private network's key while the cluster runs. Every member accepts the new key before
+ * any sends it, and the old key is dropped only after every member sends the new one. Members
+ * report their progress in signed gossip, and only once the key is on their disk. So a report stays
+ * true however old it is, on whichever node it is read.
  */
 import { randomBytes } from 'node:crypto';
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -22,7 +22,7 @@ export interface NetworkKeysDeps {
   readonly members: () => readonly { readonly name: string; readonly peerId: PeerId }[];
   readonly healthOf: (peer: PeerId) => Pick<MemberHealth, 'state' | 'record'>;
   readonly query: (name: string, args: unknown) => Promise<unknown>;
-  /** This node's copy is as new as what was acknowledged by now, and its keys are those. */
+  /** Resolves once the catalog and the key ring reflect every acknowledged write. */
   readonly catchUp: () => Promise<void>;
   /** Throws when it was refused. */
   readonly commit: (command: Command) => Promise<void>;

@@ -1,7 +1,7 @@
 /**
- * Maintenance of a running cluster, as the status port and the commands ask for it. What changes
- * state is a log entry; what asks for the present asks the leader now. This file only puts together
- * what the others in this folder know.
+ * The maintenance operations behind the HTTP API and the commands. A change of state is a log
+ * entry, and a question about the current state goes to the leader. This file wires together the
+ * others in this folder.
  */
 import { hash } from 'node:crypto';
 import type { Ms, PeerId } from '../base/brand.ts';
@@ -41,7 +41,7 @@ export interface OperationsDeps {
   readonly events: () => readonly AgentEvent[];
   /** Adds that have not been committed yet. */
   readonly adding: () => number;
-  /** This node is no member any more: note it in the folder and end the process. */
+  /** Records in the folder that this node has left, and ends the process. */
   readonly onLeft: () => Promise<void>;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -77,7 +77,7 @@ export function createOperations(
     const result = await replica.proposer.propose(command, options);
     if (!result.ok) throw new AgentError(result.code, result.detail);
     deps.event(command.type, { ...command });
-    // This node's own copy is what is read next: it has to be as new as the answer.
+    // The local catalog is read next, so it must include this entry.
     await replica.read(proposeTimeoutMs);
     standing.trigger();
   }
@@ -113,7 +113,7 @@ export function createOperations(
     };
   }
 
-  /** The configuration without `peer`, in the log. */
+  /** Commits a configuration without `peer`. */
   async function remove(peer: PeerId, how: 'left' | 'forgotten', by: string): Promise<void> {
     const change = { type: 'forget' as const, peerId: peer, how, by, atMs: clock.wallMs() };
     await replica.reconfigure(change, reconfigureTimeoutMs);
@@ -121,8 +121,8 @@ export function createOperations(
   }
 
   /**
-   * By what is committed, and is over: a change that only began may need this node's vote to be
-   * completed, or come to nothing.
+   * Whether the removal is committed and complete. A change that has only begun may still need this
+   * node's vote, or may fail.
    */
   function isOut(peer: PeerId): boolean {
     const committed = replica.snapshotMeta(replica.status().commitIndex)?.configuration;
@@ -174,8 +174,8 @@ export function createOperations(
     const adding = deps.adding();
     const own = adding > 0 ? [{ code: 'adding', detail: `${adding} adds are under way here` }] : [];
     const { votes } = node.certificate();
-    // No quorum counts on a leecher, and no pin unless it stored before it became one: it may stop
-    // beside others, and without a leader.
+    // No quorum depends on a leecher, and no pin unless it held copies in an earlier role. So it
+    // may stop alongside others, and without a leader.
     if (!votes && (await allocatedHere()) === 0 && !(await deps.replication().holdsCopies()))
       return { safe: own.length === 0, reserved: false, reasons: own };
     const turnMs = votes && own.length === 0 ? reserveMs : null;

@@ -1,8 +1,9 @@
 /**
- * Whether a member may stop, answered by the acting leader from what it hears now, and asked by the
- * member itself or by whoever drains it. Older answers are worth nothing: another member may have
- * stopped since. So a member that is about to stop asks for the turn as well: one has it at a time,
- * in the log, and nobody else is told that it may stop until it is back or its time is over.
+ * Decides whether a member may stop. The member, or whoever drains it, asks the acting leader,
+ * which answers from its current observations. An old answer is worthless, because another member
+ * may have stopped since. So a member that is about to stop also takes the stop reservation. The
+ * log grants it to one member at a time, and no other member may stop until that one is back or its
+ * reservation has expired.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
@@ -17,7 +18,7 @@ import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { type SafetyAnswer, safetyAnswerSchema, safetySchema } from '../wire/operation-message.ts';
 
 const askTimeoutMs: Ms = 2000;
-/** Beyond its time a turn holds for as long as a death may go unnoticed. */
+/** A reservation outlasts its duration by the time that a death may go unnoticed. */
 const turnGraceMs: Ms = 10_000;
 const proposeTimeoutMs: Ms = 5000;
 
@@ -26,14 +27,14 @@ export interface SafetyDeps {
   readonly leaseMs: Ms;
   readonly nowMs: () => Ms;
   readonly holding: (peer: PeerId) => Promise<StopImpact>;
-  /** Whose turn it is to stop, by this node's catalog. */
+  /** The stop reservation in the local catalog. */
   readonly turn: () => Promise<StopReservationRow | null>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
 }
 
 /**
- * How long a turn holds, by this node's monotonic clock from when it first saw it: a new leader
- * counts anew, so that no wall clock of another machine can shorten it.
+ * Times a reservation by this node's monotonic clock, from when it first saw it. A new leader
+ * starts again, so no other machine's wall clock can shorten it.
  */
 export function createReservationClock(nowMs: () => Ms, graceMs: Ms) {
   let seen = { version: 0, sinceMs: 0 };
@@ -57,8 +58,8 @@ const nobody = (term: number): SafetyAnswer => ({
 
 export interface Safety {
   /**
-   * The leader's answer; throws when no leader can be asked. With `reserveMs` the member gets the
-   * turn to stop if it may.
+   * Returns the leader's answer, and throws if the leader can't be reached. With `reserveMs`, the
+   * member gets the stop reservation if stopping is safe.
    */
   ask(peer: PeerId, reserveMs?: Ms): Promise<SafetyAnswer>;
 }
@@ -69,7 +70,7 @@ export function createSafety(deps: SafetyDeps): Safety {
   const turns = createReservationClock(nowMs, turnGraceMs);
   const exclusive = createMutex();
 
-  /** Somebody else's turn as a reason, or null. */
+  /** Another member's reservation as a reason not to stop, or null. */
   function taken(
     turn: StopReservationRow | null,
     peer: PeerId,
@@ -104,7 +105,7 @@ export function createSafety(deps: SafetyDeps): Safety {
     const before = await deps.turn();
     const found = await answer(peer);
     if (!found.acting || found.reasons.length > 0) return found;
-    // It may stop beside others, and could not give the turn back: it may not write.
+    // A non-voter may stop alongside others. It can't write, so it couldn't release a reservation.
     if (directory.certificateOf(peer)?.votes === false) return { ...found, reserved: true };
     const expectedVersion = before?.version ?? 0;
     const command = { type: 'stop.reserve', peer, forMs, expectedVersion } as const;
@@ -116,7 +117,7 @@ export function createSafety(deps: SafetyDeps): Safety {
     return { ...found, reasons: [{ code: 'reserved', detail: result.detail }] };
   }
 
-  /** One at a time: the second one sees the turn of the first. */
+  /** Reservations are serialized, so the second request sees the first one's result. */
   function decide(peer: PeerId, reserveMs: Ms | undefined): Promise<SafetyAnswer> {
     if (reserveMs === undefined) return answer(peer);
     return exclusive(() => reserve(peer, reserveMs));
@@ -142,7 +143,7 @@ export function createSafety(deps: SafetyDeps): Safety {
   };
 }
 
-/** Why this node should not stop, for `/safe-to-stop`; whatever can't be found out counts as no. */
+/** Why a member should not stop, for `/safe-to-stop`. Any failure to find out is a reason too. */
 export async function reasonsAgainst(
   safety: Safety,
   peer: PeerId,

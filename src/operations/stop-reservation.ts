@@ -1,8 +1,8 @@
 /**
- * The turn to stop as the member sees it that has it. Whoever was told that this node may stop may
- * be about to stop it, so no later question takes the turn back: only `giveBack`, its own time, or
- * a new run of this node. What is given back is one certain turn, named by its entry: a release
- * that nobody knows the end of must not take along the turn that comes after it.
+ * The stop reservation as its holder sees it. A caller that got a "safe" answer may be about to
+ * stop this node, so no later question cancels the reservation. Only `giveBack`, its expiry or a
+ * restart of this node does. A release names one reservation by its log entry, so a release with an
+ * unknown outcome can't cancel the next reservation.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
@@ -13,21 +13,21 @@ import type { Reason } from './api.ts';
 export interface StopReservationDeps {
   readonly self: PeerId;
   readonly nowMs: () => Ms;
-  /** Whose turn it is, up to date with everything that was acknowledged. */
+  /** The current reservation, from a linearizable read. */
   readonly turn: () => Promise<StopReservationRow | null>;
   /**
-   * Ends the turn that this entry gave; however often it is sent, it takes effect once at most.
-   * Resolves when the log has answered, and throws when nobody knows whether it will.
+   * Releases the reservation that this entry granted. It takes effect at most once, however often
+   * it is sent. Resolves when the log has answered, and throws if the outcome is unknown.
    */
   readonly release: (version: number) => Promise<void>;
   readonly onFailure: (error: unknown) => void;
 }
 
 export interface StopReservation {
-  /** Has `ask` ask for the turn; its answer is why this node may not stop. */
+  /** Requests the reservation through `ask`. Returns the reasons why this node may not stop. */
   take(forMs: Ms, ask: () => Promise<readonly Reason[]>): Promise<readonly Reason[]>;
   giveBack(): Promise<void>;
-  /** The catalog shows a turn of this node: one that nobody relies on is over. */
+  /** The catalog shows a reservation for this node. Releases it if no caller relies on it. */
   seen(): void;
 }
 
@@ -36,7 +36,7 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
   let asking = 0;
   let keptUntilMs: Ms = Number.NEGATIVE_INFINITY;
   let handingBack = false;
-  /** A release of this turn was sent and may take effect yet. */
+  /** The version of a release that was sent and may still take effect. */
   let unsure: number | null = null;
 
   async function release(version: number): Promise<void> {
@@ -52,10 +52,10 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
     await release(turn.version);
   }
 
-  /** One after the other: the next one begins with what this one left. */
+  /** Releases are serialized, because each depends on the `unsure` that the last one left. */
   const exclusive = createMutex();
 
-  /** What was sent to end an earlier turn has its answer; otherwise why not. */
+  /** Finishes a release whose outcome is unknown. Returns a reason not to stop if that fails. */
   async function settle(): Promise<readonly Reason[]> {
     try {
       await exclusive(async () => {

@@ -1,7 +1,6 @@
 /**
- * Handing the lead over because somebody asks for it. Every candidate is asked at this moment
- * whether it could lead, and says why not; the outcome is believed only when the new leader says
- * itself that it leads.
+ * Transfers leadership on request. Every candidate is asked at that moment whether it can lead, and
+ * if not, why. The transfer counts as done only when the new leader itself confirms it.
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
@@ -15,7 +14,7 @@ const askTimeoutMs: Ms = 1000;
 const transferTimeoutMs: Ms = 2000;
 const verifyMs: Ms = 2000;
 const verifyEveryMs: Ms = 5;
-/** A target that lags further would keep writes waiting for longer than a hand-over may take. */
+/** A target that lags further would block writes for longer than a transfer may take. */
 const behindMax = 1024;
 
 export interface Outcome {
@@ -77,21 +76,21 @@ export function createSwitchover(node: Node): Switchover {
     return all.sort((a, b) => b.rank - a.rank || (a.peerId < b.peerId ? -1 : 1));
   }
 
-  /** Another leader has taken over, by its own word. */
+  /** Waits until a new leader confirms that it leads. Returns null on timeout. */
   async function verified(before: PeerId, wanted: PeerId | null): Promise<PeerId | null> {
     const { signal } = new AbortController();
     const endMs = performance.now() + verifyMs;
     for (;;) {
       const { leader } = leadership.view();
       const done = leader !== null && leader !== before && (wanted === null || leader === wanted);
-      // The new leader's own word, not what is believed here.
+      // Ask the new leader itself instead of trusting the local view.
       if (done && (await wordOf(leader).catch(() => null))?.leader === leader) return leader;
       if (performance.now() >= endMs) return null;
       await pause(verifyEveryMs, signal);
     }
   }
 
-  /** Why the wanted target can't have the lead, as one sentence; null: it can. */
+  /** Why the target can't become leader, as one sentence; null if it can. */
   function refusalOf(to: string | null, leader: PeerId, all: readonly Candidate[]): string | null {
     const told = all.map(({ name, reason }) => `${name}: ${reason ?? 'electable'}`).join(', ');
     if (to === null)
@@ -106,7 +105,7 @@ export function createSwitchover(node: Node): Switchover {
       : `${to} can't take the lead: ${found?.reason} (${found?.detail})`;
   }
 
-  /** The step machine knows members by their ids, people by their names. */
+  /** Replaces the peer ids in a message of the consensus core with member names. */
   function named(text: string): string {
     const { members } = directory.configuration();
     return members.reduce((told, { peerId, name }) => told.replaceAll(peerId, name), text);

@@ -1,9 +1,9 @@
 /**
- * Adding content: the blocks are stored and fsynced here first, then one entry makes the pin and
- * its metadata. An answer means that both are true; if the entry can't be committed, the caller is
- * told so and the blocks stay, because nothing has licensed their deletion. A refusal that was
- * committed does license it, where this add was the only reason for them, and so does an entry that
- * certainly never got into a log.
+ * Adds content. The blocks are first stored and fsynced here, then one log entry creates the pin
+ * and its metadata. Success means that both happened. If the outcome of the entry is unknown, the
+ * caller gets an error and the blocks stay, because nothing permits their deletion. They may be
+ * deleted if only this add needed them, and either its refusal was committed or its entry certainly
+ * never reached a log.
  */
 import { hash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -18,21 +18,21 @@ import type { Tasks } from './tasks.ts';
 import { type AddedCopies, createAddedCopies } from './uncommitted-adds.ts';
 
 const proposeTimeoutMs = 30_000;
-/** Adds that store blocks at the same time. */
+/** The limit on concurrent adds. */
 const addsMax = 16;
 /** Bytes of a file's beginning that its metadata is made from. */
 const headBytesMax = 32 * 1024;
 
-/** A proposal that ends so was taken by no leader; after any other error it may be committed. */
+/** With these errors no leader accepted the proposal. After any other it may be committed. */
 const neverTaken = new Set<ErrorCode>(['not-leader', 'no-quorum', 'overloaded']);
 
 export interface AddOptions {
   readonly name: string;
   readonly bytesTotal: number | null;
-  /** Left out: as the pin has them that is there, or as usual. */
+  /** If omitted, the existing pin's value or the default applies. */
   readonly min?: number | undefined;
   readonly max?: number | undefined;
-  /** Under it the pin is made once, and a repeat gets the first result. */
+  /** With a key, the pin is created once and a retry gets the first result. */
   readonly idempotencyKey: string | null;
 }
 
@@ -43,12 +43,12 @@ export interface AddingDeps {
   readonly node: string;
   readonly wallMs: () => number;
   readonly isPinned: (cid: CidText) => Promise<boolean>;
-  /** What `content_metadata` says of it; null: nothing. */
+  /** The CID's row in `content_metadata`, or null. */
   readonly metadataOf: (cid: CidText) => Promise<Readonly<Record<string, unknown>> | null>;
   readonly propose: (command: Command, options: ProposeOptions) => Promise<CommandResult>;
 }
 
-/** By this node's own copy of the index. */
+/** Reads from the local copy of the index. */
 export const metadataFrom =
   (query: (name: string, args: unknown) => Promise<unknown>): AddingDeps['metadataOf'] =>
   async (cid) => {
@@ -73,7 +73,7 @@ export function createAdding(deps: AddingDeps): Adding {
   async function command(item: AddedItem, options: AddOptions, seen: Seen): Promise<Command> {
     const { name, min, max } = options;
     const { bytes, blocks } = item;
-    // What somebody stores now must not go by an end that was set for what was there before.
+    // Clear any expiry of an earlier pin, which must not apply to content that is added now.
     const pin = pinPut(item.cid, { name, min, max, expiresAtMs: null }, { bytes, blocks });
     const metadata = metadataCommand({
       cid: item.cid,
@@ -89,7 +89,7 @@ export function createAdding(deps: AddingDeps): Adding {
       paths: pathsInRoot(seen),
     });
     const there = await deps.metadataOf(item.cid);
-    // An entry of somebody else's has no such field, and stays.
+    // A row that a user wrote lacks this field, and is kept.
     const isTheirs = there !== null && !Object.hasOwn(there, 'addedAtMs');
     return { type: 'batch', commands: isTheirs ? [pin] : [pin, metadata] };
   }
@@ -127,7 +127,7 @@ export function createAdding(deps: AddingDeps): Adding {
             if (neverTaken.has(asAgentError(thrown).code)) refused(copy.above);
             throw thrown;
           });
-          // An old key gets its old answer, which says nothing of what became of the pin.
+          // A reused key gets its old result, although the pin may have been removed since.
           if (result.ok && result.index <= copy.above && !(await deps.isPinned(item.cid)))
             throw new AgentError(
               'conflict',
@@ -147,7 +147,7 @@ export function createAdding(deps: AddingDeps): Adding {
 const againMs = 1000;
 const waitMsMax = 3_600_000;
 
-/** Hours of storing are not lost to a minute without a leader: it is proposed for as long again. */
+/** Retries for as long as the storing took, so that a minute without a leader can't waste hours. */
 async function proposeLong(propose: () => Promise<CommandResult>, tookMs: number) {
   const endMs = performance.now() + Math.min(waitMsMax, tookMs);
   for (;;)
@@ -159,7 +159,7 @@ async function proposeLong(propose: () => Promise<CommandResult>, tookMs: number
     }
 }
 
-/** By what was asked for: the metadata in the command tells when it was added, too. */
+/** Hashes the request and not the command, whose metadata contains the time of the add. */
 function idempotencyOf({ cid }: AddedItem, options: AddOptions): ProposeOptions['idempotency'] {
   const { idempotencyKey: key, name, min, max } = options;
   if (key === null) return null;
@@ -167,17 +167,17 @@ function idempotencyOf({ cid }: AddedItem, options: AddOptions): ProposeOptions[
   return { key, requestHash: hash('sha256', asked, 'hex') };
 }
 
-/** What passed by on its way into the engine, for the metadata. */
+/** What the entries showed on their way into the engine, for the metadata. */
 interface Seen {
   directory: boolean;
   readonly head: Uint8Array[];
   headBytes: number;
   readonly paths: string[];
-  /** First names of the paths: none, one, or two of more. */
+  /** The distinct first segments of the paths; at most two are kept. */
   readonly tops: Set<string>;
 }
 
-/** As they are found below the CID: the engine takes the only top entry for the root. */
+/** The paths relative to the CID. The engine makes a single top-level entry the root. */
 function pathsInRoot({ paths, tops }: Seen): readonly string[] {
   if (tops.size > 1) return paths;
   return paths.flatMap((path) => path.split('/').slice(1).join('/') || []);
@@ -198,7 +198,7 @@ async function* headOf(content: AsyncIterable<Uint8Array>, seen: Seen): AsyncIte
   for await (const chunk of content) {
     const room = headBytesMax - seen.headBytes;
     if (room > 0) {
-      // A copy: the chunk's buffer goes on to the engine's thread.
+      // Copy it, because the chunk's buffer is transferred to the engine's thread.
       seen.head.push(chunk.slice(0, room));
       seen.headBytes += Math.min(room, chunk.length);
     }

@@ -1,4 +1,4 @@
-/** What the agent gives to its content side, and what it gets from it. */
+/** The replication module's interface and its dependencies. */
 
 import type { CidText, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
@@ -29,7 +29,7 @@ export interface ReplicationDeps {
   readonly isDraining: (peer: PeerId) => boolean;
   readonly event: EmitEvent;
   readonly onEngine: (event: EngineEvent) => void;
-  /** What only somebody who looks for it wants to read: a line of the log at `debug`. */
+  /** Writes a log line at `debug`. */
   readonly trace: (type: string, data: Record<string, unknown>) => void;
   readonly onProvider: (provider: Provider) => void;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -49,20 +49,20 @@ export interface Replication {
   /** The blocks of these pins as a CAR, as far as they can be had; for a backup. */
   blocks(cids: readonly CidText[]): Promise<AsyncIterable<Uint8Array>>;
   tasks(): Task[];
-  /** For the status page; null until the leader has told. */
+  /** For the status document; null until the leader has sent a summary. */
   summary(): ReplicationSummary | null;
   /** Where this node's content host listens; null while it doesn't run. */
   provider(): Provider | null;
   /** This node should hold content, and its engine does not run. */
   contentGone(): boolean;
-  /** Whether copies are here, or may be. */
+  /** Whether this node holds copies, or may. */
   holdsCopies(): Promise<boolean>;
-  /** As the leader sees it: what would be missed without this member. */
+  /** On the leader: the pins that would lack copies without this member. */
   holding(peer: PeerId): Promise<StopImpact>;
 }
 
 export interface StopImpact {
-  /** null: the leader has not heard all of it yet. */
+  /** null if the leader has no full report from the member yet. */
   readonly held: readonly HeldPin[] | null;
   /** Pins whose allocation names it. */
   readonly allocated: number;
@@ -71,7 +71,7 @@ export interface StopImpact {
 export interface ReplicationSummary {
   readonly pins: number;
   readonly underReplicated: number;
-  /** Pins whose copies a new leader has still to ask for proofs; null: only it knows. */
+  /** Pins whose copies a new leader has yet to verify; null except on the leader. */
   readonly checking: number | null;
   readonly overReplicated: number;
   readonly fetching: number;

@@ -1,4 +1,4 @@
-/** The content engine of this node, as its configuration and its network's keys want it. */
+/** Creates this node's content engine from its configuration and its network keys. */
 import type { ContentEngine } from '../content/api.ts';
 import { createEmbeddedEngine, type EngineDeps } from '../content/embedded/embedded-engine.ts';
 import type { Config } from '../node/config/config.ts';
@@ -7,7 +7,9 @@ import { listenOf } from '../node/membership/membership.ts';
 import { databaseRoom } from '../node/replica/snapshot-transfer.ts';
 import type { ReplicationDeps } from './api.ts';
 
-/** What is announced of the mesh, with the port of content: a random one can't be let through. */
+/**
+ * The announced mesh addresses with the content port. A random port can't be forwarded, so none.
+ */
 function announceOf({ announce, content: { port } }: Config): string[] {
   return port === 0 ? [] : announce.map((address) => address.replace(/\/tcp\/\d+/, `/tcp/${port}`));
 }
@@ -26,7 +28,7 @@ export function createNodeEngine(
       announce: announceOf(config),
       networkKey: node.networkKeys.keys(),
       reserveBytes: config.content.reserveBytes,
-      // Content goes by the log: where no snapshot fits, nothing would ever be deleted again.
+      // Deletions come through the log. Without space for a snapshot, none would ever apply again.
       roomFor: { dir: folder.catalogDir, ...databaseRoom },
       storeBytesMax: config.content.storeBytesMax,
     },

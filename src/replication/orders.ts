@@ -1,7 +1,7 @@
 /**
- * Orders between the acting leader and the nodes. An order carries (epoch, term); the node passes
- * it through its fence before it does anything, so an order of a leader that was replaced is
- * refused however late it arrives. Orders are hints and questions: none of them deletes anything.
+ * Orders from the acting leader to the nodes. An order carries (epoch, term), and the node checks
+ * it against its fence first. So an order from a deposed leader is refused however late it arrives.
+ * Orders are only hints and questions: none deletes anything.
  */
 
 import { assert } from '../base/assert.ts';
@@ -21,8 +21,8 @@ import {
 } from '../wire/node-message.ts';
 
 /**
- * Whoever gives such an order waits for so long, and whoever executes it, too: with enough answers
- * owed to a peer, all its calls are refused.
+ * The timeout for both sender and executor. The executor needs one too, because a node that owes a
+ * peer too many answers refuses all its calls.
  */
 export const proofMsMax: Ms = 10_000;
 /** Hashing a whole copy again takes as long as its disk needs. */
@@ -75,7 +75,7 @@ export function createOrders(deps: OrdersDeps): Orders {
       deps.onRefused(from, order, fence);
       return { executed: false, fence, proof: null, blocks: null };
     }
-    // The fence has said yes; this is the one place that executes, so it looks once more.
+    // The fence has allowed it. Check once more, since this is the only place that executes.
     assert(order.term >= fence, `order of term ${order.term} below the fence ${fence}`);
     metrics.count('orders_executed');
     deps.onExecuted(from, order, fence);

@@ -1,6 +1,6 @@
 /**
- * What has changed in the catalog's pins since the last look, in parts: a pin that rests costs
- * nothing here. Changes before the first look are none; whoever asks looks at everything once.
+ * Pages through the pins that changed in the catalog since the last call, so unchanged pins cost
+ * nothing. Changes before the first call are not reported: the caller must do one full scan.
  */
 import type { CidText, LogIndex } from '../base/brand.ts';
 import type { PinChange } from '../catalog/query-pins.ts';
@@ -8,9 +8,9 @@ import type { PinChange } from '../catalog/query-pins.ts';
 export interface PinChanges {
   /** Pins that were put, allocated anew or removed; each at least once after its last change. */
   next(limit: number): Promise<readonly CidText[]>;
-  /** The last part was not all. */
+  /** Whether more changes are waiting. */
   more(): boolean;
-  /** Everything is about to be looked at: what has changed until now needs no look of its own. */
+  /** Skips the changes so far, because a full scan is about to start. */
   skip(): void;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Where the copies of a pin are, as every node can tell it: policy and allocation from its own
- * catalog, the copies from the leader, which hears every node's reports. Without a leader only this
- * node's own copy is known, and nobody else's is made up.
+ * Reports where a pin's copies are, on any node. Policy and allocation come from the local catalog,
+ * and the copies from the leader, which receives every node's reports. Without a leader only the
+ * local copy is known, and no other is guessed.
  */
 
 import { present } from '../base/assert.ts';
@@ -28,7 +28,7 @@ export interface PinReportsDeps {
   readonly self: PeerId;
   readonly engine: ContentEngine;
   readonly observed: Observed;
-  /** What a node holds whose reports don't come nobody can count on now. */
+  /** The nodes' states. Copies on a node that has stopped reporting can't be relied on. */
   readonly nodes: () => readonly Pick<NodeView, 'peer' | 'state'>[];
   readonly query: (name: string, args: unknown) => Promise<unknown>;
   readonly leads: () => boolean;
@@ -90,7 +90,7 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
     if (deps.leads()) answer = known(cids);
     else if (leader !== null && cids.length > 0) {
       const asked: Copies = { cids };
-      // Without the leader's word the page still answers, with what this node knows itself.
+      // If the leader does not answer, fall back to what this node knows.
       answer = await deps
         .request(leader, encodeNodeMessage(asked), askTimeoutMs)
         .then((body) => decodeNodeMessage('copies answer', copiesAnswerSchema, body))
@@ -103,8 +103,8 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
   }
 
   /**
-   * Which copies are proved only the leader knows: without its word that is null, and so it is
-   * while the leader is new and has still to hear of a copy or to ask for its proof.
+   * Only the leader knows which copies are verified. Without its answer `verified` is null, as it
+   * is while a new leader has yet to receive a copy's report or to challenge it.
    */
   function report(
     pin: PinRecord,
@@ -116,7 +116,7 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
       peerId,
       node: deps.nameOf(peerId),
       status,
-      // Only copies that are allocated are sure to be asked.
+      // Only allocated copies are sure to be challenged.
       verified: leads && !(unasked && allocation.peers.includes(peerId)) ? verified : null,
       ageMs,
     }));
@@ -182,9 +182,11 @@ export interface PinReport {
   readonly createdAt: string;
   readonly version: number;
   readonly allocations: readonly PeerId[];
-  /** null: no leader told, or fewer than `min` while it has still to check others. */
+  /**
+   * null without a leader's answer, or if it is below `min` while copies are still being checked.
+   */
   readonly verified: number | null;
-  /** Copies that a new leader has still to hear of or to ask for their proof; null: none told. */
+  /** Copies that a new leader has yet to see or challenge; null without a leader's answer. */
   readonly checking: number | null;
   readonly copies: readonly {
     peerId: PeerId;

@@ -1,8 +1,8 @@
 /**
- * Content on one node and, where this node leads, over the cluster: engine, reports, holdings,
- * orders, planner and proofs wired together. The engine starts after the node has joined; whatever
- * the others ask before that is refused as `unavailable`. Observed state belongs to one lead: it is
- * forgotten when the lead is lost.
+ * Wires together a node's content engine, reporter, pin tracker and orders and, for when it leads,
+ * the planner and the challenges. The engine starts after the node has joined, and requests from
+ * peers are refused until then. Observed state belongs to one leadership and is dropped when that
+ * ends.
  */
 import { randomInt } from 'node:crypto';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
@@ -47,7 +47,7 @@ const reportTimeoutMs: Ms = 3000;
 const readIndexTimeoutMs: Ms = 5000;
 const readTimeoutMs: Ms = 60_000;
 const startTimeoutMs: Ms = 30_000;
-/** Repairs may copy this much in all; new pins don't count. */
+/** The rate limit for all repairs together. New pins don't count. */
 const repairBudget = { bytesPerSecond: 100 * 1024 * 1024, burstSeconds: 10 };
 
 export function createReplication(deps: ReplicationDeps): Replication {
@@ -151,7 +151,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     apartMs: 100,
     run: async () => {
       if (!leads()) return 0;
-      // Elected, but an older promise still runs: look again as soon as it may be over.
+      // Elected, but an earlier promise has not expired. Check again soon.
       if (replica.mayAct() === null) setTimeout(planning.trigger, 50);
       return driver.round();
     },
@@ -189,7 +189,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
     incarnation: deps.incarnation,
     holdsContent,
     epoch: () => node.member.epoch,
-    // Who takes no entries any more never hears of new pins: its place is to go to others.
+    // A node that takes no more entries misses new pins. It stops reporting, so that it is
+    // replaced.
     leader: () => (isVoteless(replica.status().cannotLeadReason) ? null : leadership.view().leader),
     members: () => directory.configuration().members.length,
     deliver: async (leader, report) => {
@@ -234,7 +235,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       driver.reset();
     }
     told.note(null);
-    // What another leader said of copies elsewhere is no word of this one.
+    // The previous leader's releases are not valid under the new one.
     pinTracker.release([]);
     reporter.leaderChanged();
     planning.trigger();
@@ -247,7 +248,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     if ('provider' in event) deps.onProvider(event.provider);
   }
 
-  /** Rejects if the engine fails at first; it tries again by itself, and the rest waits for it. */
+  /** Rejects if the engine's first start fails. The engine retries, and the rest waits for it. */
   async function startAll(): Promise<void> {
     const [first] = await Promise.allSettled([engine.start()]);
     // From here on an engine that does not run is one that failed.
@@ -271,7 +272,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     if (first.status === 'rejected') throw first.reason;
   }
 
-  /** Content starts beside the rest; whoever needs it while it starts waits for it. */
+  /** Waits for the engine, which starts in the background. */
   async function started(): Promise<void> {
     if (engineRuns(engine)) return;
     if (starting === null) throw new AgentError('unavailable', 'content is not running');

@@ -1,7 +1,7 @@
 /**
- * What would be missed if a node stopped: the pins it holds, each with the copies that others have
- * proved to this leader. Only what the leader has observed counts; an incomplete report is no
- * answer.
+ * Computes what the cluster would lack if a node stopped: the pins that it holds, each with the
+ * number of copies that others have proved to this leader. Only the leader's observations count,
+ * and an incomplete report gives no answer.
  */
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import { mayDrop, type PinRecord } from '../catalog/query-pins.ts';
@@ -49,8 +49,8 @@ function livingOf(deps: StopImpactDeps): ReadonlySet<PeerId> {
 }
 
 /**
- * The other members that can hold copies, dead ones included: they may come back. A node that is
- * emptied relies on none that is emptied, too.
+ * The other members that can hold copies, including dead ones, which may return. A draining node
+ * does not rely on other draining nodes.
  */
 function othersOf(peer: PeerId, { members, isDraining }: StopImpactDeps): ReadonlySet<PeerId> {
   const others = members().filter(({ peerId, role }) => peerId !== peer && storingRoles.has(role));
@@ -64,8 +64,7 @@ export async function stopImpactOf(peer: PeerId, deps: StopImpactDeps): Promise<
   const { count: allocated } = counted as { count: number };
   const role = deps.members().find((member) => member.peerId === peer)?.role;
   if (role === undefined) return { held: [], allocated };
-  // What a leecher or a witness holds it has from before it became one: that is relied on until
-  // others have it.
+  // A leecher or witness may hold copies from an earlier role. They count until others have them.
   const stores = storingRoles.has(role);
   const node = observed.node(peer);
   if (!stores && allocated === 0 && !node?.pins.size) return { held: [], allocated };
@@ -81,7 +80,7 @@ export async function stopImpactOf(peer: PeerId, deps: StopImpactDeps): Promise<
       if (pin !== null && (stores || !mayDrop(pin, peer)))
         held.push({ cid: pin.cid, min: pin.min, provedElsewhere: 0 });
   }
-  // Counted at the end, in one go: whoever stopped meanwhile is no longer among the living.
+  // Count last and synchronously, so that a node that stopped meanwhile is not included.
   const term = deps.term();
   const living = livingOf(deps);
   const others = othersOf(peer, deps);
@@ -95,7 +94,7 @@ export async function stopImpactOf(peer: PeerId, deps: StopImpactDeps): Promise<
     allocated,
     held: held.map((pin) => ({
       ...pin,
-      // More copies than there are others can't be had; the last one is missed all the same.
+      // Cap `min` at the number of other nodes, but always require one copy.
       min: Math.min(pin.min, Math.max(1, others.size)),
       provedElsewhere: observed.copiesOf(pin.cid).filter(proves).length,
     })),
@@ -106,6 +105,6 @@ export function engineRuns(engine: Pick<ContentEngine, 'provider'>): boolean {
   try {
     return engine.provider() !== null;
   } catch {
-    return false; // that is how it says so
+    return false; // a stopped engine throws
   }
 }

@@ -1,4 +1,4 @@
-/** Long work that a caller may watch: a bounded list, the oldest ended ones leave first. */
+/** A bounded list of long-running tasks that callers can watch. The oldest finished go first. */
 import { randomUUID } from 'node:crypto';
 
 import type { Ms } from '../base/brand.ts';

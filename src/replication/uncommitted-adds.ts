@@ -1,12 +1,12 @@
 /**
- * Copies that adds made here and whose pins this node's catalog doesn't show yet. The same content
- * may have been removed before: that removal's tombstone is about an older copy and must not take
- * this one, which may be the only one. So a removal counts only if it is known to be later than the
- * add; where nobody knows whether the pin was committed, none is, until the pin has been seen.
+ * Tracks copies from local adds whose pins are not in this node's catalog yet. The same content may
+ * have been removed earlier, and that tombstone must not delete the new copy, which may be the only
+ * one. So a removal counts only if it is known to be later than the add. If the add's outcome is
+ * unknown, no removal counts until the pin has been seen.
  */
 import type { CidText, LogIndex } from '../base/brand.ts';
 
-/** Beyond it no removal counts until the next start: that costs space and nothing else. */
+/** Beyond this limit no removal counts until the next start, which only costs disk space. */
 const copiesMax = 10_000;
 
 export interface AddedCopies {
@@ -16,7 +16,7 @@ export interface AddedCopies {
   committed(cid: CidText, index: LogIndex): void;
   /** The entry was refused at this index, and nothing but this add wanted the copy. */
   refused(cid: CidText, copy: AddedCopy, index: LogIndex): void;
-  /** Whether the copy is here for a pin only that was refused up to this index. */
+  /** Whether the copy exists only for a pin that was refused at or before this index. */
   isRefused(cid: CidText, appliedIndex: LogIndex): boolean;
   /** This node's catalog has the pin in this version. */
   seen(cid: CidText, version: LogIndex): void;
@@ -26,14 +26,16 @@ export interface AddedCopies {
 }
 
 export interface AddedCopy {
-  /** The pin's entry is above it. */
+  /** The pin's entry has a higher index than this. */
   readonly above: LogIndex;
-  /** null: nobody knows whether it was committed. */
+  /** The index of the pin's entry; null if it is not known to be committed. */
   readonly at: LogIndex | null;
-  /** The newest pin that was committed: a repeated request answers with the index of its first. */
+  /**
+   * The index of the newest committed pin. A repeated request returns the index of its first try.
+   */
   readonly newest: LogIndex;
   readonly refusedAt?: LogIndex;
-  /** It was here for a refused pin only when this add began. */
+  /** When this add began, the copy existed only for a refused pin. */
   readonly wasRefused: boolean;
 }
 

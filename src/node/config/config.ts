@@ -1,7 +1,7 @@
 /**
- * Reads the configuration: defaults, then the YAML file, then BELLWETHER_* variables, then flags.
- * All mistakes are collected and told at once, each with the field and where it came from; nothing
- * is adjusted in silence. The result is frozen.
+ * Loads the configuration: defaults, then the YAML file, then BELLWETHER_* variables, then flags.
+ * All validation issues are reported together, each with its field and its source. No value is
+ * adjusted silently. The result is frozen.
  */
 import { readFileSync } from 'node:fs';
 import { homedir, hostname } from 'node:os';
@@ -21,7 +21,7 @@ export interface ConfigSources {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** camelCase names of the command line's options, only those that were given. */
   readonly flags: Readonly<Record<string, unknown>>;
-  /** What counts where none of these says it; null: what the data folder's certificate says. */
+  /** Defaults for what no other source sets; null: use the data folder's certificate. */
   readonly certified?: (data: string) => Readonly<Record<string, unknown>> | null;
 }
 
@@ -54,12 +54,12 @@ const variableOf = (field: string): string =>
   `BELLWETHER_${field.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
 
 /**
- * Kubernetes puts `NAME_PORT=tcp://IP:PORT` of every service into its pods: one that is called
- * bellwether-http does not mean the port of this agent.
+ * Kubernetes sets `NAME_PORT=tcp://IP:PORT` in a pod for every service. The variable of a service
+ * called bellwether-http is not this agent's port.
  */
 const isServiceLink = (text: string): boolean => /^(tcp|udp|sctp):\/\//.test(text);
 
-/** A text as the kind asks; what doesn't fit stays text, so that the schema names it. */
+/** Converts a string to `kind`. One that doesn't fit stays a string, for the schema to report. */
 function typedValue(kind: Kind, given: unknown): unknown {
   if (typeof given !== 'string') return given;
   const text = given.trim();
@@ -73,7 +73,7 @@ function typedValue(kind: Kind, given: unknown): unknown {
   return given;
 }
 
-/** A host name as the name of a node. */
+/** Converts a host name to a valid node name. */
 function nodeNameOf(host: string): string {
   return host
     .toLowerCase()
@@ -81,10 +81,10 @@ function nodeNameOf(host: string): string {
     .slice(0, 63);
 }
 
-/** What a data folder's certificate says, unverified: the agent checks it when it starts. */
+/** The claims of a data folder's certificate, unverified. The agent verifies them at start. */
 const peeked = z.object({ name: z.string(), role: z.string(), zone: z.string() });
 
-/** Role, name and zone are the certificate's where nobody says otherwise. */
+/** Role, name and zone default to those in the certificate. */
 function certifiedDefaults(data: string): Record<string, unknown> {
   const file = join(data, certificateFile);
   const text = readStored(file);
@@ -146,10 +146,10 @@ function readFile(file: string, issues: string[]): Record<string, unknown> {
 
 const gotCharactersMax = 80;
 
-/** Of what a person writes: without what the schema makes of it. */
+/** Describes the schema's input, as a user writes it, and not its output. */
 const asWritten = { io: 'input', unrepresentable: 'any' } as const;
 
-/** The names that the section of the file at this path may have. */
+/** The keys that the section at this path may have. */
 function namesAt(path: readonly PropertyKey[]): string {
   let section: z.core.JSONSchema.BaseSchema = z.toJSONSchema(configSchema, asWritten);
   for (const key of path) {
@@ -180,7 +180,7 @@ function freeze<T>(value: T): T {
   return value;
 }
 
-/** `--start-daemon`: the named ones are managed, whatever else the file says about them. */
+/** `--start-daemon` makes the named daemons managed, whatever the file sets. */
 function withManaged(daemons: unknown, named: unknown, issues: string[]): unknown {
   const types = typedValue('list', named === true ? 'ipfs' : named) as readonly string[];
   for (const type of types)
@@ -193,13 +193,13 @@ function withManaged(daemons: unknown, named: unknown, issues: string[]): unknow
   return section;
 }
 
-/** `~/` where no shell has replaced it: in a file, in a variable, behind `--data=`. */
+/** Expands `~/` where no shell has: in a file, in a variable, or after `--data=`. */
 const fromHome = (path: unknown): unknown =>
   typeof path === 'string' ? path.replace(/^~(?=\/|$)/, homedir()) : path;
 
 interface Merged {
   readonly values: Record<string, unknown>;
-  /** Where each field comes from that somebody has given. */
+  /** The source of each field that was set explicitly. */
   readonly origin: ReadonlyMap<string, string>;
   readonly issues: string[];
 }
@@ -233,7 +233,7 @@ function merge(sources: ConfigSources): Merged {
     origin.set(field, 'on the command line');
   }
   values.data = fromHome(values.data);
-  // Any other value is a mistake that is told with the rest.
+  // Any other value is reported with the remaining validation issues.
   if (typeof values.data !== 'string') return { values, origin, issues };
   const granted = sources.certified?.(values.data) ?? null;
   for (const [field, value] of Object.entries(granted ?? certifiedDefaults(values.data)))
@@ -242,7 +242,7 @@ function merge(sources: ConfigSources): Merged {
   return { values, origin, issues };
 }
 
-/** What a folder without a certificate needs. */
+/** The error for a data folder without a certificate. */
 export function uncertified(path: string): AgentError {
   return new AgentError(
     'role-not-certified',
@@ -252,12 +252,12 @@ export function uncertified(path: string): AgentError {
   );
 }
 
-/** The configuration of an agent; throws `bad-request` whose text lists every mistake. */
+/** Loads an agent's configuration. Throws `bad-request` with a list of all validation issues. */
 export function loadConfig(sources: ConfigSources): Config {
   const { values, origin, issues } = merge(sources);
   const parsed = configSchema.safeParse(values, { reportInput: true });
   if (!parsed.success) issues.push(...parsed.error.issues.map((issue) => issueText(issue, origin)));
-  // Neither a person nor a certificate has said what this node is, and nothing else is wrong.
+  // The only issue is that neither the user nor a certificate gives a role.
   const isBare = values.role === undefined && values.startCluster === false;
   if (isBare && issues.length === 1) throw uncertified(resolve(String(values.data)));
   const config = parsed.success ? completeConfig(parsed.data) : null;

@@ -1,7 +1,7 @@
 /**
  * The agent's configuration: one schema for the file, the environment and the flags. Every field
- * carries its unit and its default; rules across fields are listed in `crossFieldIssues`. Unknown
- * keys are mistakes, so a typo never becomes a silent default.
+ * documents its unit and its default. `crossFieldIssues` has the rules that span fields. Unknown
+ * keys are errors, so a typo never silently becomes a default.
  */
 import { z } from 'zod';
 import type { Timing } from '../../consensus/api.ts';
@@ -51,14 +51,14 @@ const timingSchema = z.strictObject({
   /** At least leaseMs x 1.11. */
   electionMsMin: ms.optional(),
   electionMsMax: ms.optional(),
-  /** How long a lower candidate waits for a higher rank in all. */
+  /** How long, in total, a lower-ranked candidate waits for a higher rank. */
   patienceMs: ms.optional(),
-  /** How long a higher rank must be steady before it gets the lead by hand-over. */
+  /** How long a higher rank must be steady before leadership is transferred to it. */
   holdMs: ms.optional(),
   takeoverCooldownMs: ms.optional(),
   /** After this a dead voter is swapped for a standby. */
   voterGraceMs: ms.optional(),
-  /** After this the copies of a dead node are made anew elsewhere. */
+  /** After this the copies of a dead node are recreated elsewhere. */
   repairGraceMs: ms.optional(),
 });
 
@@ -74,7 +74,7 @@ const contentSchema = z.strictObject({
 const logSchema = z.strictObject({
   /** Entries that stay in the log for members that lag; older ones come as a snapshot. */
   keepEntries: z.int().min(10).max(10_000_000).optional(),
-  /** Applied entries after which the log is cut again. */
+  /** The number of applied entries between two compactions. */
   cutEntries: z.int().min(10).max(10_000_000).optional(),
 });
 
@@ -92,26 +92,26 @@ export const configSchema = z.strictObject({
   httpPort: port,
   /** Further names that a `Host` header may carry. @default none */
   httpHosts: z.array(z.string().min(1).max(253)).max(32),
-  /** `/livez`, `/readyz`, `/leader` and `/metrics` ask nobody for the token. @default false */
+  /** `/livez`, `/readyz`, `/leader` and `/metrics` need no token. @default false */
   openProbes: z.boolean(),
   /** Address the mesh listens on. @default 0.0.0.0 */
   meshHost: z.string().min(1),
   /** @default 4101; 0 takes a free one */
   meshPort: port,
   /**
-   * Multiaddrs told to others instead of the listening ones (NAT, containers). Where `content.port`
-   * is set, content is told there as well, at that port. @default none
+   * Multiaddrs announced instead of the listening ones (NAT, containers). If `content.port` is set,
+   * the content host is announced at them too, with that port. @default none
    */
   announce: z.array(z.string().startsWith('/')).max(16),
-  /** It listens nowhere and only dials others; leechers only. @default false */
+  /** The node does not listen and only dials others. For leechers only. @default false */
   dialOutOnly: z.boolean(),
   /** Where other nodes listen: multiaddrs or host:port. @default none */
   peers: z
     .array(z.string().max(512).refine(isAddress, { error: 'must be a multiaddr or host:port' }))
     .max(256),
   /**
-   * Members on the same LAN find each other by multicast DNS (UDP 5353) when all of them have new
-   * addresses. On each of them. @default false
+   * Lets members on one LAN find each other by multicast DNS (UDP 5353), even when all of them have
+   * new addresses. Set it on each of them. @default false
    */
   mdns: z.boolean(),
   logLevel: z.enum(['trace', 'debug', 'info', 'warn', 'error', 'silent']),
@@ -152,7 +152,7 @@ export interface Config
 
 const defaultDaemons = { coolDownMs: 300_000, unresponsiveMs: 10_000, checkMs: 1000 } as const;
 
-/** What is not given comes from the preset; the longest election timeout follows the shortest. */
+/** Fills unset values from the preset. The longest election timeout scales with the shortest. */
 function completeTiming({ preset = 'lan', ...given }: RawConfig['timing']): AgentTiming {
   const usual = timingPresets[preset];
   const { electionMsMin = usual.electionMsMin } = given;
@@ -161,7 +161,7 @@ function completeTiming({ preset = 'lan', ...given }: RawConfig['timing']): Agen
   return { ...usual, electionMsMax, ...given };
 }
 
-/** The whole configuration out of a checked one: presets and defaults filled in. */
+/** Completes a validated configuration with presets and defaults. */
 export function completeConfig(raw: RawConfig): Config {
   const { content, log } = raw;
   return {
@@ -178,8 +178,9 @@ export function completeConfig(raw: RawConfig): Config {
 }
 
 /**
- * Rules that no single field shows; each mistake is one sentence that names the fields. A role that
- * was not given is the certificate's, which `role set` may have changed since the rest was written.
+ * Checks the rules that span fields. Each issue is one sentence that names the fields. A role that
+ * was not given comes from the certificate, and `role set` may have changed it since the
+ * configuration was written, so it causes no issue about `rank` or `dialOutOnly`.
  */
 export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[] {
   const issues: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * What works today and will not when something happens that is only a matter of time: told by
- * `status` and `doctor`, each with what to do about it.
+ * Warnings about a setup that works today but will not survive a likely event. `status` and
+ * `doctor` show them, each with a remedy.
  */
 import type { Certificate } from '../../wire/member.ts';
 import type { Config } from './config.ts';
@@ -19,7 +19,7 @@ export interface Warning {
 
 type Member = Pick<Certificate, 'name' | 'role' | 'leads' | 'zone'>;
 
-/** A single machine without which nobody could lead, or nobody be let in. */
+/** Warns if the loss of one machine would leave no possible leader, or no master to admit nodes. */
 function masterWarnings(members: readonly Member[]): Warning[] {
   if (members.length === 0) return [];
   const [master, ...others] = members.filter(({ role }) => role === 'master');
@@ -45,7 +45,7 @@ function masterWarnings(members: readonly Member[]): Warning[] {
   return [{ code: 'only-master', detail: `if ${name} is lost for good, ${expiry}`, remedy }];
 }
 
-/** The mesh is told where others reach it, and content, at a random port, is not. */
+/** Warns if the mesh has an announced address while content listens on a random port. */
 export function contentWarnings({ announce, content, role }: Config): Warning[] {
   if (announce.length === 0 || content.port !== 0 || role === 'witness') return [];
   return [
@@ -57,14 +57,14 @@ export function contentWarnings({ announce, content, role }: Config): Warning[] 
   ];
 }
 
-/** Copies are spread by the zones of the certificates. */
+/** Warns if the configured zone is not the certified one, by which copies are spread. */
 function zoneWarnings(
   { nodeId, zone }: Config,
   members: readonly Member[],
   certified: string,
 ): Warning[] {
   const own = members.find(({ name }) => name === nodeId);
-  // Where both were the same at the start, it is the certificate that was changed since.
+  // If the two matched at the start, the certificate was changed since, on purpose.
   if (own === undefined || [certified, own.zone].includes(zone)) return [];
   const setting = `role set ${nodeId} ${own.role} --zone ${zone}`;
   return [
@@ -76,7 +76,7 @@ function zoneWarnings(
   ];
 }
 
-/** Members that have no vote since nobody can dial them. */
+/** Warns about members that have no vote because nobody can dial them. */
 const voteWarnings = (undialable: readonly string[]): Warning[] =>
   undialable.slice(0, 1).map(() => ({
     code: 'not-dialable',
@@ -85,8 +85,8 @@ const voteWarnings = (undialable: readonly string[]): Warning[] =>
   }));
 
 /**
- * `zone`: of the certificate with which the agent was started; `undialable`: names of members that
- * could vote otherwise.
+ * `zone` is that of the certificate with which the agent started. `undialable` names the members
+ * that could vote if they were reachable.
  */
 export const warningsOf = (
   config: Config,

@@ -1,7 +1,7 @@
-/** The text of a configuration file as a value. */
+/** Parses the YAML of a configuration file. */
 import { Lexer, LineCounter, parseDocument } from 'yaml';
 
-/** Far more than any setting has. The parser descends until its stack ends, an error a level. */
+/** Far more than any setting needs. The parser would recurse until its stack overflows. */
 const bracketsMax = 32;
 
 function refuseDeepBrackets(text: string): void {
@@ -13,13 +13,13 @@ function refuseDeepBrackets(text: string): void {
   }
 }
 
-/** Null for a text of comments alone. Throws with one line that tells the first mistake. */
+/** Returns null for a file of comments only. Throws a one-line error for the first problem. */
 export function parseConfigYaml(text: string): unknown {
   refuseDeepBrackets(text);
   const lineCounter = new LineCounter();
-  // Left to itself the parser draws the place of each mistake, and there may be one for each byte.
+  // By default the parser renders the context of each error, and there may be one per byte.
   const document = parseDocument(text, { logLevel: 'error', prettyErrors: false, lineCounter });
-  // What only warns is a mistake, too: of `!secret name` the name itself would be the value.
+  // Warnings count as errors: for `!secret name`, the name itself would become the value.
   const problem = document.errors[0] ?? document.warnings[0];
   if (problem === undefined) return document.toJS();
   const { line, col } = lineCounter.linePos(problem.pos[0]);

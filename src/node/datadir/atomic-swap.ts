@@ -1,7 +1,7 @@
 /**
- * Exchanges what a data folder keeps, whole or not at all: what is new lies prepared beside as
- * `NAME.new`, what was there goes to a dated folder below `archive/`, and `change.json` says so
- * until all of it is done. Whoever opens the folder finishes a change that was interrupted.
+ * Replaces parts of a data folder atomically. New files are prepared as `NAME.new`, the old ones
+ * move to a dated folder below `archive/`, and `change.json` records the change until it is
+ * complete. Opening the folder finishes an interrupted change.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,29 +16,29 @@ const preparedNames = ['log', 'catalog', 'repair'] as const;
 
 const changeSchema = z.strictObject({
   version: z.literal(1),
-  /** What it is, in a word, for people. */
+  /** A short label for operators. */
   what: z.string().min(1).max(64),
   archive: z.string().regex(/^[0-9TZ-]+-[a-z-]+$/),
-  /** Files and folders that are archived; `NAME.new` takes the place where there is one. */
+  /** Files and folders to archive. `NAME.new` replaces each one, if it exists. */
   moves: z.array(z.string().regex(/^[a-z0-9.-]+$/)).max(16),
   /** The next `node.json`; null: the folder belongs to no node afterwards. */
   node: z.record(z.string(), z.unknown()).nullable(),
 });
 export type FolderChange = z.infer<typeof changeSchema>;
 
-/** A name for the archive of this change: when it was, and what. */
+/** The name of a change's archive folder: its time and its label. */
 export function archiveName(what: string, wallMs: number): string {
   return `${new Date(wallMs).toISOString().replaceAll(':', '-').replace(/\..*$/, 'Z')}-${what}`;
 }
 
-/** Where something new is prepared; what an earlier attempt left there is removed. */
+/** Returns the path at which to prepare `name`, and removes what an earlier attempt left there. */
 export function prepared(dir: string, name: (typeof preparedNames)[number]): string {
   const path = join(dir, `${name}${newSuffix}`);
   rmSync(path, { recursive: true, force: true });
   return path;
 }
 
-/** From here on the change happens, now or when the folder is opened next. */
+/** Commits to the change: it completes now, or when the folder is next opened. */
 export function beginChange(dir: string, change: FolderChange): string {
   const archive = join(dir, 'archive', change.archive);
   if (existsSync(archive)) throw new AgentError('conflict', `${archive} exists already`);
@@ -48,12 +48,12 @@ export function beginChange(dir: string, change: FolderChange): string {
   return archive;
 }
 
-/** Finishes a change that was begun, if there is one; each step may have been done before. */
+/** Finishes a begun change, if there is one. Every step is idempotent. */
 export function finishChange(dir: string): void {
   const file = join(dir, changeName);
   const change = readStoredJson(file, changeSchema);
   if (change === null) {
-    // Made for a change that never began: another one would take it for its own.
+    // Remove leftovers of a change that never began, or a later change would install them.
     for (const name of preparedNames) prepared(dir, name);
     return;
   }

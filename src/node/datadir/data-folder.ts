@@ -1,9 +1,11 @@
 /**
- * The node's folder: who it is (`node.json`), the token of its HTTP port, the network key and the
- * lock that keeps a second agent out. Identity key and log live and die together: `node.json` is
- * written as `founding` or `joining` before the key is made, and as `member` after the log exists,
- * so that a key without its log, or a log without its key, is noticed and refuses to start. Between
- * the two the certificate comes last: with it the folder has all that a start needs.
+ * The node's data folder: its identity (`node.json`), the token of its HTTP API, the network key,
+ * and the lock that keeps a second agent out.
+ *
+ * The identity key and the log must exist together. `node.json` is written as `founding` or
+ * `joining` before the key is created, and as `member` once the log exists. So a key without its
+ * log, or a log without its key, is detected and the agent refuses to start. Between those two
+ * writes the certificate comes last: a folder that has it has everything that a start needs.
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
@@ -24,14 +26,14 @@ import { certificateFile } from './file-names.ts';
 
 const hex32 = z.string().regex(/^[0-9a-f]{32}$/);
 
-/** More recoveries than that call for a new key. */
+/** A node needs a new key after this many recoveries. */
 export const pastEpochsMax = 64;
 
-/** Where the cluster was met: as many addresses as a configuration may name. */
+/** The addresses through which the node joined; as many as a configuration may list. */
 const metAt = z.array(z.string().max(512)).max(256);
 
 const nodeFileSchema = z.discriminatedUnion('state', [
-  /** A key and no certificate yet; name and zone are what was asked for last. */
+  /** It has a key but no certificate yet. Name and zone are those last requested. */
   z.object({
     version: z.literal(1),
     state: z.literal('joining'),
@@ -46,7 +48,7 @@ const nodeFileSchema = z.discriminatedUnion('state', [
     clusterId: hex32,
     epoch: hex32,
   }),
-  /** Let in by a master. */
+  /** A master has issued its certificate. */
   z.object({
     version: z.literal(1),
     state: z.literal('enrolled'),
@@ -60,19 +62,19 @@ const nodeFileSchema = z.discriminatedUnion('state', [
     name: z.string(),
     clusterId: hex32,
     epoch: hex32,
-    /** 0 until another member has told it. */
+    /** 0 until it is learned from another member. */
     epochNumber: z.int().min(0),
-    /** The epoch that this one was made from by force. */
+    /** The epoch from which this one was forced. */
     parentEpoch: hex32.nullable().default(null),
-    /** Epochs that this key has been in: it may have voted there, so it never goes back. */
+    /** Earlier epochs of this key. It may have voted in them, so it never returns to one. */
     pastEpochs: z.array(hex32).max(pastEpochsMax).default([]),
     /** Null until the leader has admitted this node. */
     certificate: certificateSchema.nullable(),
     /** This node made the cluster, and its first entry may not be in the log yet. */
     bootstrap: z.boolean(),
-    /** The way back until the members' addresses are kept; absent: it made the cluster. */
+    /** Addresses to dial until the address book has some; absent if this node made the cluster. */
     peers: metAt.optional(),
-    /** It left its cluster by itself; the folder does not start again. */
+    /** The node has left its cluster, and the folder can't be started again. */
     left: z.boolean().optional(),
   }),
 ]);
@@ -89,16 +91,16 @@ export interface DataFolder {
   /** Made at the first start, mode 0600. */
   readonly token: string;
   node(): NodeFile | null;
-  /** Writes are made one after the other. */
+  /** Writes are serialized. */
   writeNode(file: NodeFile): Promise<void>;
-  /** `next` is told what the file says when its turn comes; null: nothing is to be changed. */
+  /** Calls `next` with the file as earlier writes left it. A null result changes nothing. */
   changeMember(next: (file: MemberFile) => MemberFile | null): Promise<void>;
   release(): void;
 }
 
 const sqliteBusy = 5;
 
-/** SQLite says only that it can't open the file; the operating system says why. */
+/** SQLite only reports that it can't open the file, so the operating system is asked why. */
 function openLock(path: string): DatabaseSync {
   const file = join(path, 'lock.sqlite');
   try {
@@ -114,8 +116,8 @@ function openLock(path: string): DatabaseSync {
 }
 
 /**
- * A lock that the kernel drops with the process, however it ends: an open exclusive transaction of
- * a database that nobody else uses.
+ * Takes a lock that the kernel releases however the process ends: an open exclusive transaction on
+ * an otherwise unused database.
  */
 function takeLock(path: string): DatabaseSync {
   const db = openLock(path);
@@ -144,13 +146,13 @@ function readToken(path: string): string {
 const readNode = (path: string): NodeFile | null =>
   readStoredJson(join(path, 'node.json'), nodeFileSchema);
 
-/** Whether nobody began a node here, or it was interrupted before it had its certificate. */
+/** Whether the folder holds no node, or one whose setup stopped before it had a certificate. */
 export function mayBegin(path: string, node: NodeFile | null): boolean {
   if (node === null || node.state === 'joining') return true;
   return node.state !== 'member' && !existsSync(join(path, certificateFile));
 }
 
-/** What the last `join` from this folder asked for, if it came to nothing. */
+/** The name and zone that the last `join` from this folder requested, if it did not finish. */
 export function lastJoinRequest(path: string): {
   readonly nodeId?: string;
   readonly zone?: string;
@@ -170,12 +172,12 @@ export function certifiedAs(path: string, clusterId: ClusterId): string | null {
   return node.clusterId === clusterId && !isOut ? node.name : null;
 }
 
-/** An older copy of a voter's folder lacks votes and writes that it has acknowledged. */
+/** An older copy of a voter's folder lacks votes and writes that the voter has acknowledged. */
 const wayBack =
   'forget it in the cluster, and join anew with a token and an empty folder; no older copy of ' +
   'this one may be started';
 
-/** Key, log and `node.json` must tell the same story. */
+/** Checks that the key, the log and `node.json` are consistent. */
 function checkTogether(folder: { path: string; logDir: string }, node: NodeFile | null): void {
   const key = existsSync(join(folder.path, identityFile));
   const log = existsSync(folder.logDir);

@@ -1,6 +1,6 @@
 /**
- * Opens what this node keeps. The catalog is given the opened log: it refuses to be ahead of what
- * is durable there, and takes back the installation of a snapshot that the log never saw.
+ * Opens this node's log and catalog. The catalog gets the opened log, so that it can refuse to be
+ * ahead of the durable entries and can roll back a snapshot that the log never recorded.
  */
 import { dirname } from 'node:path';
 import { AgentError } from '../../base/error.ts';
@@ -40,7 +40,7 @@ async function openBoth(options: StoresOptions): Promise<Stores> {
   }
 }
 
-/** Damage is refused by name, and the ways out are told: nothing is mended by guessing. */
+/** Reports damage together with the ways to recover. It never repairs by guessing. */
 export async function openStores(options: StoresOptions): Promise<Stores> {
   try {
     return await openBoth(options);

@@ -1,7 +1,7 @@
 /**
- * Where the members were last reached, kept for the next start, so that a cluster whose nodes all
- * went down finds itself again also where the configured peers have moved. Where this node was is
- * kept as well: somebody else may have that address next time. Hints only: a missing or broken file
+ * Persists the members' last known addresses, so that a cluster whose nodes all went down
+ * reconnects even if the configured peers have moved. This node's own addresses are kept too,
+ * because another member may have them next time. These are only hints: a missing or broken file
  * costs nothing but time.
  */
 import { readFile } from 'node:fs/promises';
@@ -26,8 +26,8 @@ export interface AddressBookDeps {
 
 export interface AddressBook {
   /**
-   * Puts what was kept into the directory and keeps what it learns from now on. Answers all places
-   * where members were, this node among them, without their ids.
+   * Loads the saved addresses into the directory and saves its later changes. Returns all saved
+   * addresses, this node's included, without peer ids.
    */
   start(directory: Directory): Promise<readonly string[]>;
   stop(): Promise<void>;

@@ -1,6 +1,6 @@
 /**
- * How a node gets its record where no configuration names it yet: it shows its certificate again
- * and again, and stops with a clear error when the answer can't change by waiting.
+ * Gets a member record for a node that is not in the configuration yet. The node presents its
+ * certificate repeatedly, and stops with a clear error when waiting can't change the answer.
  */
 import type { EpochId, Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -15,8 +15,8 @@ import { hopeless, type JoinBlocker } from './join-blocker.ts';
 export const admitTimeoutMs: Ms = 5000;
 const retryMs: Ms = 100;
 /**
- * A node that was away while the authority changed hears of it from whoever it meets, and gets a
- * certificate of the new one beside this; with masters that are hard to reach, after some tries.
+ * How long `authority-retired` is retried. A node that missed a CA rotation learns of it from any
+ * peer and renews its certificate in the background, which may take several tries.
  */
 const renewalMsMax: Ms = 60_000;
 
@@ -30,8 +30,8 @@ export interface AdmissionDeps {
 }
 
 /**
- * Whom to ask: the leader if it is known and linked, else everybody who is linked: they pass it on.
- * In a large cluster a newcomer is linked to a handful, perhaps without the leader.
+ * The peers to ask: the leader if it is known and linked, otherwise all linked peers, which forward
+ * the request. In a large cluster a new node has few links, perhaps none to the leader.
  */
 function doorsOf({ mesh, leader: known }: AdmissionDeps): PeerId[] {
   const leader = known();
@@ -43,13 +43,13 @@ function doorsOf({ mesh, leader: known }: AdmissionDeps): PeerId[] {
 }
 
 function isFinal(code: ErrorCode, askedForMs: Ms): boolean {
-  // A door into an epoch that this node has left is the wrong one; others may be right.
+  // This peer is in an epoch that this node has left. Another peer may be in the right one.
   if (code === 'epoch-mismatch') return false;
   if (code === 'authority-retired') return askedForMs >= renewalMsMax;
   return hopeless.has(code);
 }
 
-/** Who was forgotten stays out under its key, but not its blocks; so does who has a taken name. */
+/** Adds the remedy for a forgotten key or a taken name: join with a new key and keep the blocks. */
 function finalError(error: AgentError, data: string): AgentError {
   if (error.code !== 'forbidden' && error.code !== 'conflict') return error;
   const way = `bellwether repair --as-new-node --force --data ${data}`;
@@ -58,7 +58,7 @@ function finalError(error: AgentError, data: string): AgentError {
   return new AgentError(error.code, text, { cause: error });
 }
 
-/** Asks until the leader has made the record; returns it. */
+/** Retries until the leader has created the member record, and returns it. */
 export async function askAdmission(
   deps: AdmissionDeps,
   joinBlocker: JoinBlocker,
@@ -72,7 +72,7 @@ export async function askAdmission(
   while (!signal.aborted) {
     for (const door of doorsOf(deps))
       try {
-        const certificate = trust.own().text; // another one than before, once it is renewed
+        const certificate = trust.own().text; // changes when it is renewed
         const asked = { peerId: mesh.peerId, certificate, epoch, forwarded: false };
         const body = encodeNodeMessage(asked);
         const answer = await mesh.request(door, 'admit', body, { timeoutMs: admitTimeoutMs });

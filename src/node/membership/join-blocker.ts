@@ -1,6 +1,7 @@
 /**
- * What keeps a node from joining. It asks again several times a second, and when a whole cluster
- * starts everybody is early: trouble is told when it lasts, and whoever asks hears the newest.
+ * Holds the latest reason why this node has not joined. A node retries several times a second, and
+ * early failures are normal when a whole cluster starts. So a failure is reported only once it has
+ * lasted.
  */
 import type { Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -8,7 +9,7 @@ import { AgentError, type ErrorCode } from '../../base/error.ts';
 
 const quietMs: Ms = 3000;
 
-/** Answers that waiting doesn't change. */
+/** Errors that waiting doesn't fix. */
 export const hopeless = new Set<ErrorCode>([
   'conflict',
   'cluster-mismatch',
@@ -28,10 +29,10 @@ export interface JoinBlockerDeps {
 }
 
 export interface JoinBlocker {
-  /** `why` a try came to nothing. */
+  /** Records why an attempt failed. */
   met(what: string, why: string): void;
   over(): void;
-  /** Why the newest try came to nothing; null: there was none, or it is over. */
+  /** Why the latest attempt failed; null if there was none, or after `over`. */
   why(): string | null;
 }
 

@@ -1,31 +1,32 @@
 /**
- * Whom this node keeps links to, told to the mesh: voters link to all voters, everybody else to a
- * handful. What a node believes of the voters may be old: a former voter that comes back would wait
- * for word from voters it no longer reaches, while the leader keeps no link to a standby. So every
- * member that could vote counts as a voter here while they are few. Where they are many, a node
- * that knows no leader for longer than an election takes looks at a few more of them, and then at
- * ever more: all at once, at the death of a leader everybody would dial everybody.
+ * Chooses the peers to which the mesh keeps links. Voters link to all voters, other nodes to a few.
+ *
+ * A node's view of the voters may be stale. A former voter that returns would wait for voters that
+ * it no longer reaches, while the leader keeps no link to a standby. So while few members are
+ * eligible to vote, all of them count as voters here. When there are many, a node that knows no
+ * leader for longer than an election takes widens its search step by step. If it dialled all at
+ * once, the death of a leader would make every node dial every other.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Mesh, MeshPeer } from '../../mesh/api.ts';
 import type { Leadership } from '../replica/leadership.ts';
 import type { Directory } from '../replica/peer-directory.ts';
 
-/** Members that could vote, up to which all of them are linked to each other. */
+/** Up to this many eligible members form a full mesh. */
 const fullMeshMax = 16;
-/** Without a leader for each such pause, a node looks further. */
+/** Each such interval without a leader widens the search. */
 const lookFurtherMs: Ms = 5000;
-/** So many members more after the first pause, twice as many after each that follows. */
+/** The extra members after the first interval. The number doubles with each further one. */
 const furtherFirst = 4;
 
-/** Those that follow this node by id, so that not everybody asks the same few. */
+/** The peers that follow this node by id, so that not all nodes pick the same few. */
 function nextAfter(self: PeerId, peers: readonly PeerId[], count: number): PeerId[] {
   const sorted = [...peers].sort();
   const after = sorted.filter((peer) => peer > self);
   return [...after, ...sorted.filter((peer) => peer < self)].slice(0, count);
 }
 
-/** `pauses`: how often this node has looked further since it knows no leader. */
+/** `pauses`: how often this node has widened its search since it last knew a leader. */
 export function linkTargets(
   directory: Directory,
   leader: PeerId | null,
@@ -37,7 +38,7 @@ export function linkTargets(
   const asVoters = new Set(eligible.length <= fullMeshMax ? eligible : []);
   if (leader !== null && mayVote(leader)) asVoters.add(leader);
   else if (pauses > 0 && mayVote(directory.self)) {
-    // Only who counts as a voter itself keeps links to all of them.
+    // The mesh links to all voters only if this node counts as a voter itself.
     asVoters.add(directory.self);
     const count = furtherFirst * 2 ** (pauses - 1);
     for (const peer of nextAfter(directory.self, eligible, count)) asVoters.add(peer);
@@ -46,8 +47,8 @@ export function linkTargets(
 }
 
 /**
- * Changes of one turn are told together, and only what differs from the last time. Answers what
- * ends it.
+ * Updates the mesh at most once per event-loop tick, and only on a change. Returns the function
+ * that stops the search timer.
  */
 export function keepLinks(parts: {
   readonly mesh: Pick<Mesh, 'setPeers'>;

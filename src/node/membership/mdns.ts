@@ -1,9 +1,9 @@
 /**
- * Members on one LAN find each other by multicast DNS, also where all of them have new addresses
- * and nothing that was kept or configured leads to anybody. Who knows no leader says where it is
- * and asks; who hears that says the same of itself with its next round. So a cluster that works is
- * silent. What is heard counts only of members, and only while there is no link to them, over which
- * they would say it themselves. The mesh dials whom it wants a link to, as often as it may.
+ * Lets members on one LAN find each other by multicast DNS, even when every saved and configured
+ * address is stale. A node that knows no leader announces its addresses and asks for the others'.
+ * They answer in their next round, so a working cluster is silent. Announcements count only from
+ * members, and only while there is no link over which the member would report its addresses itself.
+ * The mesh still decides whom to dial, and how often.
  */
 import { randomBytes } from 'node:crypto';
 import { networkInterfaces } from 'node:os';
@@ -30,7 +30,7 @@ export interface MdnsDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-/** Listens and speaks until the signal ends it. Never rejects. */
+/** Listens and announces until the signal aborts. Never rejects. */
 export async function findByMdns(deps: MdnsDeps, open = createMulticast): Promise<void> {
   const { mesh, directory, leadership, networkKeys, signal, onFailure } = deps;
   let asked = false;
@@ -52,7 +52,7 @@ export async function findByMdns(deps: MdnsDeps, open = createMulticast): Promis
   function speak(asks: boolean): void {
     const told = addressesForOthers(mesh.addresses().map(withoutPeer), networkInterfaces());
     const word = { from: mesh.peerId, asks, addresses: told.slice(0, addressesMax) };
-    // Who was away while the key was rotated has only the old one.
+    // A member that missed a key rotation has only the old key.
     for (const key of networkKeys.keys().accepted)
       lan.send(encodeMdns(word, key, randomBytes(mdnsSaltBytes)));
   }

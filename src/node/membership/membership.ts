@@ -1,8 +1,8 @@
 /**
- * How a node gets into a cluster and knows the others. Whoever has the network key can ask who
- * somebody is (`hello`); who shows a certificate of the cluster is let in (`admit`): the leader
- * makes the member record out of it, other nodes pass the request on by one hop. The same name by
- * another key is refused.
+ * Finds a cluster, joins it and identifies peers. Any holder of the network key can ask a node who
+ * it is (`hello`). A node that presents a certificate of the cluster is admitted (`admit`): the
+ * leader turns the certificate into a member record, and other nodes forward the request by one
+ * hop. A name that belongs to another key is refused.
  */
 import type { ClusterId, EpochId, Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -32,9 +32,9 @@ import type { ProposalLimiter } from './proposal-limiter.ts';
 
 const helloTimeoutMs = 3000;
 const retryMs = 100;
-/** Refusals by the configured peers after which looking for a cluster is given up. */
+/** The search for a cluster ends after this many refusals by the configured peers. */
 const refusalsMax = 5;
-/** Peers whose failure is told in one text. */
+/** The most peer failures that one message lists. */
 const whysMax = 8;
 
 export interface Identified {
@@ -60,9 +60,9 @@ export interface MembershipDeps {
   readonly statusUrl: () => string | null;
   readonly leader: () => PeerId | null;
   readonly leads: () => boolean;
-  /** Somebody of this cluster is in another epoch. */
+  /** A peer of this cluster is in another epoch. */
   readonly strayed: (hello: Hello, certificate: Certificate) => void;
-  /** This one is in the epoch of this node, wherever it was before. */
+  /** This peer is in this node's epoch, wherever it was before. */
   readonly returned: (peer: PeerId) => void;
   /** Number and parent of this node's own epoch, from a member that knows them. */
   readonly learnEpoch: (hello: Hello) => void;
@@ -79,9 +79,9 @@ export interface Membership {
   onAdmit(from: PeerId, body: Uint8Array): Promise<Uint8Array>;
   /** Dials the configured addresses until a member of a cluster answers. */
   findCluster(peers: readonly string[], signal: AbortSignal): Promise<FoundCluster>;
-  /** Asks until the leader has made the record; returns it. */
+  /** Retries until the leader has created the member record, and returns it. */
   join(signal: AbortSignal): Promise<Certificate>;
-  /** What `findCluster` or `join` met last while it is under way. */
+  /** The latest failure of a running `findCluster` or `join`. */
   joinBlocker(): string | null;
 }
 
@@ -95,7 +95,7 @@ export function multiaddrOf(peer: string): string {
   return tcpAddress(peer.slice(0, at), port);
 }
 
-/** Where this node listens; nowhere if it only dials out. */
+/** This node's listen addresses; none if it only dials out. */
 export const listenOf = ({ dialOutOnly, meshHost }: Config, port: number): string[] =>
   dialOutOnly ? [] : [tcpAddress(meshHost, port)];
 
@@ -128,8 +128,8 @@ export function createMembership(deps: MembershipDeps): Membership {
   });
 
   /**
-   * Refuses whoever can't work with us; notes everybody else. A machine that is being enrolled has
-   * no certificate: it gets an answer and is nobody yet.
+   * Refuses an incompatible peer and records any other. A machine that is being enrolled has no
+   * certificate: it gets an answer but is not recorded.
    */
   async function meet(peer: PeerId, hello: Hello): Promise<void> {
     const { min, max } = hello.protocol;
@@ -172,13 +172,13 @@ export function createMembership(deps: MembershipDeps): Membership {
     } catch (thrown) {
       const { code, message } = asAgentError(thrown);
       if (code !== 'authority-retired' || !directory.isMember(from)) throw thrown;
-      // It was away while the authority changed: from the answer it learns which one to ask.
+      // The member missed a CA rotation. It learns the new CA from the answer.
       trust.refused(from, 'hello', { code, detail: message });
     }
     return encodeNodeMessage(ownHello());
   }
 
-  /** The leader's decision about a certified member; one at a time. */
+  /** The leader's decision to admit a certified node. Calls are serialized. */
   async function decide(member: Certificate): Promise<Certificate> {
     const { members } = directory.configuration();
     const known = members.find(({ peerId }) => peerId === member.peerId);
@@ -212,7 +212,7 @@ export function createMembership(deps: MembershipDeps): Membership {
     return mesh.request(leader, 'admit', forwarded, { timeoutMs: admitTimeoutMs });
   }
 
-  /** Who listens at a configured address; null when that is this node itself. */
+  /** Greets the peer at a configured address. Returns null if that is this node itself. */
   async function greetAt(address: string): Promise<Hello | null> {
     try {
       return await greet(await mesh.dial(address, { timeoutMs: helloTimeoutMs }));

@@ -1,9 +1,9 @@
 /**
- * What the mesh brings in: consensus frames, links, requests, streams and gossip, each judged by
- * the certificate of the key that sent it. Frames become events only if their sender is known, they
- * decode and it may say them; requests are a table, deny by default; an exception in here never
- * reaches the mesh, where it would end the process. Before the runtime exists, only `hello` is
- * answered.
+ * Handles everything that arrives from the mesh (consensus frames, links, requests, streams and
+ * gossip) and authorizes it by the sender's certificate. A frame becomes a consensus event only if
+ * its sender is known, it decodes, and the sender's role allows it. Requests are denied unless a
+ * handler is registered. No exception from the frame or gossip handlers reaches the mesh, where it
+ * would end the process. Until the replica exists, only `hello` is answered.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -41,24 +41,24 @@ export interface PeerServiceDeps {
   readonly event: EmitEvent;
 }
 
-/** Who wants to know what comes from whom; told after the rest of the agent. */
+/** Observes incoming traffic. It is called after the rest of the agent has handled it. */
 export interface PeerWatcher {
-  /** Anything of this peer over its own link. */
+  /** Any message from this peer over its own link. */
   onWord(peer: PeerId): void;
   onLink(peer: PeerId, open: boolean): void;
-  /** `saidMs`: when it was said, by this node's monotonic clock; others may have relayed it. */
+  /** `saidMs`: when it was published, by this node's monotonic clock. It may have been relayed. */
   onGossip(peer: PeerId, record: Gossip, saidMs: Ms): void;
 }
 
 export interface PeerService extends RequestServer {
   readonly handlers: MeshHandlers;
-  /** What the others may cause in the log by what they say of themselves. */
+  /** Limits the log entries that peers can cause by reporting on themselves. */
   readonly pace: ProposalLimiter;
   /** One watcher, for as long as the agent runs. */
   watch(watcher: PeerWatcher): void;
 }
 
-/** Refusals of who somebody is, as against what it sent. */
+/** Refusals of a peer's identity, as opposed to its message. */
 const refusing = new Set<ErrorCode>([
   'certificate-missing',
   'certificate-invalid',
@@ -71,7 +71,7 @@ const refusing = new Set<ErrorCode>([
 
 /** A peer that was greeted this recently is not asked again when a second link opens. */
 const greetAgainMs = 2000;
-/** A peer that has shown no certificate by then is told as one that shows none. */
+/** A peer that has presented no certificate by then is reported as refused. */
 const introductionMs = 5000;
 
 export function createPeerService(deps: PeerServiceDeps): PeerService {
@@ -97,7 +97,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
       });
   }
 
-  /** Links open before the hellos have crossed; what comes in between is dropped, no offence. */
+  /** A link opens before the hellos are exchanged. Messages in between are dropped unreported. */
   function isFresh(peer: PeerId): boolean {
     const nowMs = clock.now().monoMs;
     if (strangers.size > 1024) strangers.clear();
@@ -106,7 +106,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
     return nowMs - sinceMs < introductionMs;
   }
 
-  /** The sender's certificate; throws, counts and tells when it allows nothing. */
+  /** Returns the sender's certificate. If there is no valid one, records the refusal and throws. */
   function certified(from: PeerId, what: string): Certificate {
     const { certificate, refusal } = deps.trust().judge(from);
     if (certificate !== null) return certificate;
@@ -125,7 +125,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
     throw new AgentError(code, detail);
   }
 
-  /** Counts a refusal that somebody else decided. */
+  /** Counts a refusal that another module decided. */
   function note(from: PeerId, what: string, thrown: unknown): void {
     const { code, message } = asAgentError(thrown);
     if (!refusing.has(code)) return;
@@ -146,10 +146,10 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
   function onFrame(from: PeerId, frame: Uint8Array): void {
     metrics.count('frames_received');
     try {
-      // First: a stranger's bytes are not worth the time that decoding takes.
+      // Authenticate first, so that an unauthenticated peer costs no decoding time.
       const certificate = certified(from, 'frame');
       const message = decodeMessage(frame);
-      // Which of two machines says so can't be known: neither counts.
+      // Two machines run with this voter's key and can't be told apart, so neither counts.
       if (certificate.votes && deps.clashes().clashes(from)) return;
       const lacking = lacksRight(certificate, message);
       if (lacking !== null) refuse(from, message.type, 'role-not-certified', lacking);
@@ -170,10 +170,11 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
       const record = decodeGossip(topic, body);
       const directory = deps.directory();
       const { monoMs } = clock.now();
-      // How far its clock is off shows in what it said before; until then it counts as right.
+      // Earlier gossip gives the peer's clock offset. Until then its clock counts as right.
       const ageMs = Math.max(0, (directory.wallTimeOf(from, monoMs) ?? clock.wallMs()) - atMs);
       if (record.type === 'member') directory.gossip(from, record, monoMs);
-      // Health is said every few seconds; a member record may be minutes old when it comes.
+      // Only health records, sent every few seconds, give the time. A member record may be minutes
+      // old.
       else directory.wallTime(from, atMs, monoMs);
       if (record.type === 'health' && record.reasons.some(({ code }) => code === 'identity-clash'))
         deps.clashes().noteWord(from, monoMs - ageMs);
@@ -185,7 +186,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
     }
   }
 
-  /** A speaker counts when its certificate does; its own record brings it along. */
+  /** Accepts gossip from a peer with a valid certificate. A member record carries its own. */
   async function mayGossip(from: PeerId, topic: string, body: Uint8Array): Promise<boolean> {
     try {
       const record = decodeGossip(topic, body);
@@ -193,7 +194,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
       if (record.type === 'member' && record.certificate !== undefined) {
         const { name, role } = await trust.learn(from, record.certificate);
         if (name === record.name && role === record.role) return true;
-        // Said before it heard of its new role; a role in gossip is a hint and no claim.
+        // Published before the peer learned its new role. A role in gossip is only a hint.
         if (trust.issued(from) !== null && name === record.name) return true;
         throw new AgentError(
           'role-not-certified',
@@ -206,7 +207,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
     } catch (thrown) {
       metrics.count('gossip_refused');
       const { code } = asAgentError(thrown);
-      // Whom nobody here has met yet is no offender: its record is asked for again.
+      // A peer that this node has not met yet is not at fault. Its record is requested again.
       if (code !== 'certificate-missing') note(from, `gossip ${topic}`, thrown);
       return false;
     }

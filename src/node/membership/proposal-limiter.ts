@@ -1,7 +1,8 @@
 /**
- * How fast others may fill the log. Whoever may not write to it can still say something new of
- * itself that the cluster keeps as an entry, on everybody's disk. So each peer has an account for
- * each kind: some entries at once, then one at a time. Who says its last word again gets it in.
+ * Limits how fast peers can fill the log. Even a peer without write access can report something new
+ * about itself, which the cluster stores as an entry on every disk. So each peer has a token bucket
+ * for each kind of entry: a burst, then one at a time. A peer that repeats its latest report gets
+ * it in eventually.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -11,7 +12,7 @@ const atOnceMax = 10;
 const periodMs: Ms = 10_000;
 const accountsMax = 4096;
 
-/** After these nobody knows whether there is an entry; any other refusal left none. */
+/** After these errors an entry may or may not exist. Any other refusal left none. */
 const unsure = new Set<ErrorCode>(['outcome-unknown', 'session-expired', 'timeout', 'internal']);
 
 export interface ProposalLimiterDeps {
@@ -21,14 +22,14 @@ export interface ProposalLimiterDeps {
 }
 
 export interface ProposalLimiter {
-  /** Whether this peer may cause an entry now; if so, it counts. */
+  /** Takes a token if this peer may cause an entry now. */
   take(peer: PeerId, what: string): boolean;
-  /** Has an entry written for this peer, or throws `overloaded`. */
+  /** Runs `propose` on this peer's behalf, or throws `overloaded`. */
   write<T>(peer: PeerId, what: string, propose: () => Promise<T>): Promise<T>;
 }
 
 interface Account {
-  /** When the entries so far are made up for. */
+  /** When the bucket is full again. */
   evenMs: Ms;
   told: boolean;
 }
@@ -47,7 +48,7 @@ export function createProposalLimiter({ clock, onHeldBack }: ProposalLimiterDeps
     return account;
   }
 
-  /** The account that it was taken from; null: nothing is left there. */
+  /** Takes a token and returns its account; null if the bucket is empty. */
   function charge(peer: PeerId, what: string): Account | null {
     const nowMs = clock.now().monoMs;
     const account = accountOf(`${what} ${peer}`, nowMs);

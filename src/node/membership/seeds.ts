@@ -1,10 +1,9 @@
 /**
- * Where a node that knows no leader looks for the others, besides the places that it remembers of
- * each of them: at the configured peers, and for whoever is now where any member was. A node that
- * has been a member before does so from its start on; all do when they have lost everybody for a
- * while, as after a move to other addresses. Once it knows a leader it is inside, and the
- * reconnector goes on. The addresses may be gone for good, or be this node itself, and never
- * answer.
+ * Searches for the cluster while this node knows no leader. Besides each member's own saved
+ * addresses, it dials the configured peers and whoever now listens where any member used to. A
+ * restarted member searches from the start. Any node searches after some time without a leader, as
+ * after a change of addresses. Once a leader is known, the mesh's reconnector takes over. An
+ * address may be gone for good, or be this node's own, and never answer.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Mesh } from '../../mesh/api.ts';
@@ -14,13 +13,13 @@ import type { Leadership } from '../replica/leadership.ts';
 import type { Directory } from '../replica/peer-directory.ts';
 import type { Membership } from './membership.ts';
 
-/** An election is over by then, where the members find each other. */
+/** Long enough for an election, if the members can reach each other. */
 const visitEveryMs: Ms = 5000;
 const visitTimeoutMs: Ms = 3000;
-/** A running node searches after so many looks without a leader, one every `visitEveryMs`. */
+/** A running node searches after this many checks without a leader, one every `visitEveryMs`. */
 const lostLooks = 6;
 const refusedPauseMs: Ms = 30_000;
-/** Dialled at once; the next visits go on behind them. */
+/** Addresses dialled per round. The next round continues after them. */
 const visitsMax = 32;
 
 export interface SeedsDeps {
@@ -29,15 +28,15 @@ export interface SeedsDeps {
   readonly mesh: Pick<Mesh, 'addresses' | 'dial' | 'links'>;
   readonly directory: Pick<Directory, 'factsOf'>;
   readonly peers: readonly string[];
-  /** Where members were, this node among them, without their ids. */
+  /** The members' former addresses, this node's included, without peer ids. */
   readonly places: readonly string[];
-  /** It has been a member before, and may have missed much. */
+  /** Search from the start: the node was a member before and may have missed much. */
   readonly atOnce: boolean;
   readonly signal: AbortSignal;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-/** Looks whenever no leader is known, until the signal ends it. Never rejects. */
+/** Searches whenever no leader is known, until the signal aborts. Never rejects. */
 export async function dialSeeds(deps: SeedsDeps): Promise<void> {
   const { leadership, signal } = deps;
   let inside = new AbortController();
@@ -62,7 +61,7 @@ async function leaderless({ leadership, signal }: SeedsDeps): Promise<void> {
   }
 }
 
-/** Until one of them answers. */
+/** Dials the configured peers until one answers. */
 async function dialPeers(deps: SeedsDeps, signal: AbortSignal): Promise<void> {
   while (deps.peers.length > 0 && !signal.aborted)
     try {
@@ -70,16 +69,16 @@ async function dialPeers(deps: SeedsDeps, signal: AbortSignal): Promise<void> {
       return;
     } catch (error) {
       if (signal.aborted) return;
-      // All of them refused this node, which may be over when they have started, too.
+      // They all refused this node. That may change once they have finished starting.
       deps.onFailure('the configured peers were not reached', error);
       await pause(refusedPauseMs, signal);
     }
 }
 
 /**
- * After a restart of everything, as of a machine with all its containers, the members may have each
- * other's addresses. A dial to one of them there is refused: another key answers. Whoever it is, a
- * dial without an id makes a link, and over that both say where they are now.
+ * After a full restart, as of a host with all its containers, members may have swapped addresses. A
+ * dial with a peer id then fails, because another key answers. A dial without an id connects to
+ * whoever is there, and both sides exchange their current addresses.
  */
 async function visitPlaces(deps: SeedsDeps, signal: AbortSignal): Promise<void> {
   const { mesh, directory } = deps;

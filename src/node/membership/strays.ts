@@ -1,7 +1,7 @@
 /**
- * Members of this cluster that are in another epoch, as their hellos said: neither side listens to
- * the other, so a person has to see them. The newest few are kept. A node that has rejoined and met
- * nobody of its epoch yet may have been given a wrong id: then they say where the others are.
+ * Tracks strays: members whose hello shows another epoch. The two sides ignore each other, so an
+ * operator has to see them. Only the newest few are kept. A node that rejoined and has met nobody
+ * in its epoch may have been given a wrong epoch id, and the strays then show the right one.
  */
 import type { EpochId, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -10,7 +10,7 @@ import type { Hello } from '../../wire/node-message.ts';
 import type { DataFolder } from '../datadir/data-folder.ts';
 
 const straysMax = 64;
-/** A stray that said nothing for this long has left. */
+/** A stray that is silent for this long is dropped from the list. */
 const forgetMs: Ms = 120_000;
 
 export interface Stray {
@@ -22,7 +22,7 @@ export interface Stray {
 
 export interface Strays {
   note(hello: Hello, certificate: Certificate, nowMs: Ms): void;
-  /** It is in the epoch of this node now. */
+  /** The peer is in this node's epoch now. */
   returned(peer: PeerId): void;
   list(nowMs: Ms): Stray[];
 }

@@ -1,7 +1,7 @@
 /**
- * Catalog queries of the periodic rounds. A catalog that hasn't moved gives the same answer again,
- * so in a quiet cluster nothing is asked twice and the reader threads, some 20 MB each, may end.
- * Only short answers are kept: memory stays bounded however large the catalog is.
+ * Caches the catalog queries of periodic loops until the applied index changes. A quiet cluster
+ * then repeats no query, and the reader threads (about 20 MB each) can exit. Only short results are
+ * cached, so memory is bounded however large the catalog is.
  */
 import type { LogIndex } from '../../base/brand.ts';
 import type { CatalogStore } from '../../store/api.ts';
@@ -19,7 +19,7 @@ function isShort(value: unknown): boolean {
   return parts.every((part) => !Array.isArray(part) || part.length <= rowsMax);
 }
 
-/** Answers must be left as they are: the next one to ask may be given the same. */
+/** Callers must not modify a result, because it may be shared. */
 export function createCachedQuery(
   catalog: Pick<CatalogStore, 'appliedIndex' | 'query'>,
 ): (name: string, args: unknown) => Promise<unknown> {

@@ -1,8 +1,9 @@
 /**
- * The time by which pins expire. What has expired is deleted everywhere, for good, so the leader's
- * own clock is not enough: those of a majority of the voters must have got there, too. They are
- * known from signed gossip, aged by this node's monotonic clock. While too few were heard nothing
- * expires; a single voter has only its own clock. What sets an end goes by the same clocks.
+ * The wall time by which pins expire. An expired pin is deleted everywhere for good, so the
+ * leader's clock is not enough: a majority of the voters' clocks must have reached that time too.
+ * Their clocks are known from signed gossip, advanced by this node's monotonic clock. Nothing
+ * expires while too few are known. A single voter has only its own clock. New expiry times are
+ * based on the same clocks.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -10,14 +11,14 @@ import { AgentError } from '../../base/error.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import type { Directory } from './peer-directory.ts';
 
-/** Clocks that differ by more are told of. */
+/** A larger clock difference is reported. */
 const apartMsMax: Ms = 60_000;
-/** It must have lasted: after a machine slept, what it heard before seems older than it is. */
+/** The difference must last this long, because after a suspend earlier gossip looks too old. */
 const apartForMs: Ms = 60_000;
 
 type Times = Pick<Directory, 'self' | 'configuration' | 'wallTimeOf'>;
 
-/** What the voters' clocks show, the latest first; `unheardMs` for each that was not heard yet. */
+/** The voters' clocks, latest first. `unheardMs` stands in for each unknown one. */
 function votersMs(clock: Clock, directory: Times, unheardMs: Ms): Ms[] {
   const [ownMs, { monoMs }] = [clock.wallMs(), clock.now()];
   const shown = (peer: PeerId): Ms | null =>
@@ -33,9 +34,9 @@ function majorityMs(clock: Clock, directory: Times): Ms {
 }
 
 /**
- * What an entry about pins carries: whether the pin that is there is over is judged by it, and a
- * clock of this node that is wrong must not take away what is wanted of one that goes on. While too
- * few were heard it is the only one.
+ * The timestamp of a pin entry. It decides whether the existing pin has expired, so a wrong local
+ * clock must not discard the settings of a live pin. The local clock is used only while too few
+ * others are known.
  */
 export function entryWallMs(clock: Clock, directory: Times): Ms {
   const othersMs = majorityMs(clock, directory);
@@ -43,9 +44,9 @@ export function entryWallMs(clock: Clock, directory: Times): Ms {
 }
 
 /**
- * From when on the time of a pin counts that is to end. This machine may have slept, or just been
- * started, and be days behind: by its clock alone the end would be over for everybody else. So it
- * is the latest time that half of the voters may have reached: a pin ends late rather than early.
+ * The time from which a pin's lifetime is counted. This machine may be days behind after a suspend
+ * or a boot, and an expiry by its clock would already have passed for the others. So this is the
+ * latest time that half of the voters may have reached: a pin expires late rather than early.
  */
 export function clusterWallMs(clock: Clock, directory: Times): Ms {
   const times = votersMs(clock, directory, Number.POSITIVE_INFINITY);

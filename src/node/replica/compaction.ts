@@ -1,14 +1,14 @@
 /**
- * Keeps the log short: now and then the catalog is made durable up to what it has applied, and the
- * step machine is told; it decides how many entries to keep for lagging peers. The log is never cut
- * beyond what is known to be fsynced.
+ * Keeps the log short. It periodically checkpoints the catalog and reports the index to the
+ * consensus core, which decides how many entries to keep for lagging peers. The log is never
+ * compacted beyond what the catalog has fsynced.
  */
 import type { LogIndex } from '../../base/brand.ts';
 import type { Event, Status } from '../../consensus/api.ts';
 import type { StorageQueues } from './storage-queues.ts';
 
 const lookMs = 5000;
-/** A log of this size is cut after few entries, too. */
+/** A log of this size is compacted after only `entriesMinLarge` entries. */
 const logBytesMax = 256 * 1024 * 1024;
 const entriesMinLarge = 100;
 
@@ -20,7 +20,7 @@ export interface Compaction {
 export interface CompactionDeps {
   readonly storage: Pick<StorageQueues, 'checkpoint'>;
   readonly status: () => Status;
-  /** Applied entries since the last cut that are worth another one. */
+  /** The number of applied entries between two compactions. */
   readonly cutEntries: number;
   readonly logBytes: () => number;
   readonly post: (event: Event) => void;

@@ -1,7 +1,7 @@
 /**
- * Where the facts of the step machine go: counters, the event log, and two entries that the
- * cluster keeps (the winner's ballot, at most one a term, and take-overs). The ballots of a node
- * that has no majority don't fill the history: what led there must still be in it.
+ * Turns the consensus core's events into metrics, event-log entries and one replicated entry: the
+ * winner's ballot, at most one per term. Repeated ballots of a node without a majority are
+ * throttled, so that they don't push their cause out of the event history.
  */
 import type { PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -12,7 +12,7 @@ import type { EventLog } from '../telemetry/event-log.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import type { Directory } from './peer-directory.ts';
 
-/** So many of one kind are told as they come, and then as many in each such time. */
+/** At most this many events of one kind are logged per `sameMs`. */
 const sameMax = 3;
 const sameMs = 600_000;
 const kindsMax = 256;
@@ -21,13 +21,13 @@ export interface ConsensusEventSinkDeps {
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly events: EventLog;
-  /** Proposes without anybody waiting; a failure is told by event. */
+  /** Proposes without waiting. A failure is reported as an event. */
   readonly propose: (command: Command) => void;
 }
 
 /**
- * Who has no majority, or no way to the leader, stands again and again, up to thirty times a
- * second, perhaps for days.
+ * Throttles repeats. A node without a majority, or cut off from the leader, may campaign up to
+ * thirty times a second for days.
  */
 function createRepeats(clock: Clock): (kind: readonly unknown[]) => boolean {
   const told = new Map<string, { readonly count: number; readonly atMs: number }>();

@@ -1,8 +1,8 @@
 /**
- * The way back of a store that failed. The run that saw it fail writes nothing more; a new start
- * finds out what is durable. So this run looks now and then whether its folder takes a write and a
- * sync again, and then asks for what a person would do: a new start. A folder that was removed or
- * replaced, and failures that no start mends, are left to people.
+ * Restarts the agent once a failed disk works again. After a store failure the process writes
+ * nothing more, and only a restart can establish what is durable. So it periodically probes whether
+ * the data folder accepts a write and a sync, and then requests a restart. A folder that was
+ * removed or replaced, and failures that a restart can't fix, are left to the operator.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -13,54 +13,54 @@ import { createDisk, diskFreeBytesMin, freeBytesOf } from '../../store/disk.ts';
 
 const lookMsMin: Ms = 5000;
 const lookMsMax: Ms = 60_000;
-/** From one new start to the next; a run that wrote for the longest of it counts as a success. */
+/** Backoff between restarts. A run that lasted for the maximum resets it. */
 const apartMsMin: Ms = 300_000;
 const apartMsMax: Ms = 3_600_000;
 
-/** About a segment of the log, above what makes a disk count as full. */
+/** About one log segment, on top of the free space below which a disk counts as full. */
 const probeBytes = 16 * 1024 * 1024;
 const blockBytes = 1024 * 1024;
 
 const passing: ReadonlySet<string> = new Set(['EIO', 'EROFS', 'ENOSPC', 'EDQUOT']);
 
-/** A full disk, or one that refused and may be mended below the running agent. */
+/** Whether the error may be transient: a full disk, or one that can be repaired while in use. */
 export const mayPass = ({ code, cause }: AgentError): boolean =>
   code === 'disk-full' || (code === 'internal' && passing.has(systemCode(cause)));
 
-/** Of the new starts before this run, those that still count when its store fails after `ranMs`. */
+/** How many earlier restarts still count when the store fails after `ranMs`. */
 export const startsInRow = (before: number, ranMs: Ms): number =>
   ranMs >= apartMsMax ? 0 : before;
 
 export interface FailedStore {
-  /** Looks since it failed, all in vain. */
+  /** Failed probes since the store failed. */
   readonly looks: number;
-  /** New starts for this reason before this run, one soon after the other. */
+  /** Consecutive restarts for this reason before this run. */
   readonly starts: number;
   /** Since the start of this run. */
   readonly ranMs: Ms;
 }
 
-/** How long to wait for the next look. One that finds the disk well is followed by a new start. */
+/** The delay until the next probe. A successful probe leads to a restart. */
 export function nextProbeMs({ looks, starts, ranMs }: FailedStore): Ms {
   const pauseMs = Math.min(lookMsMax, lookMsMin * 2 ** looks);
   const apartMs = starts === 0 ? 0 : Math.min(apartMsMax, apartMsMin * 2 ** (starts - 1));
   return Math.max(pauseMs, apartMs - ranMs);
 }
 
-/** What whoever runs the agent offers: a new start. */
+/** The restart that the agent's host process offers. */
 export interface DiskRecovery {
-  /** New starts for this reason that led to this run. */
+  /** Consecutive restarts for this reason that led to this run. */
   readonly starts: number;
-  /** Asks for the next one, once; `starts` counts it. */
+  /** Requests a restart, once. `starts` includes it. */
   readonly startAnew: (starts: number) => void;
-  /** Whether it follows on the stop that is under way: daemons are left to it. */
+  /** Whether a restart follows the current stop. If so, the daemons keep running. */
   readonly follows: () => boolean;
 }
 
 export interface DiskRecoveryDeps {
-  /** null: nobody could start the agent anew. */
+  /** null if nothing can restart the agent. */
   readonly offer: DiskRecovery | null;
-  /** On the disk of the log; the next start removes snapshots that are left in it. */
+  /** A folder on the log's disk. The next start removes snapshot files left in it. */
   readonly dir: string;
   readonly log: Pick<LogStore, 'lost'>;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -74,7 +74,7 @@ export interface RecoveryWatch {
   stop(): Promise<void>;
 }
 
-/** Whether there is room, and as much as the log will want is written and synced. */
+/** Whether the disk has free space and can write and sync as much as the log needs. */
 export async function takesWrites(dir: string): Promise<boolean> {
   const disk = createDisk();
   const path = join(dir, 'probe.snapshot');
@@ -82,7 +82,7 @@ export async function takesWrites(dir: string): Promise<boolean> {
     if ((await freeBytesOf(dir)) < diskFreeBytesMin + probeBytes) return false;
     const file = await disk.create(path);
     try {
-      // Nothing that a file system could make smaller.
+      // Random bytes, which a file system can't compress.
       const block = randomBytes(blockBytes);
       for (let at = 0; at < probeBytes; at += blockBytes) await file.write(block, at);
       await file.sync();
@@ -91,7 +91,7 @@ export async function takesWrites(dir: string): Promise<boolean> {
     }
     return true;
   } catch {
-    // Whatever it says, it isn't well yet.
+    // Any error means that the disk does not work yet.
     return false;
   }
 }
@@ -106,7 +106,7 @@ export function createRecoveryWatch(deps: DiskRecoveryDeps): RecoveryWatch {
 
   async function look(from: DiskRecovery, starts: number, looks: number): Promise<void> {
     const isWell = await probe(deps.dir);
-    // After the probe, since whoever removes a folder makes room. Undefined: it can't be told now.
+    // Checked after the probe, since removing a folder frees space. Undefined: the check failed.
     const lost = await log.lost().catch(() => undefined);
     if (typeof lost === 'string') {
       const text = `${lost} was removed or replaced; start the agent by hand`;

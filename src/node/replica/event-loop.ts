@@ -1,10 +1,9 @@
 /**
- * The one queue and the one consumer around the step machine: events in, persist, send and apply
- * work out, completions back in as events. Between `step` and `ready` nothing is awaited, and
- * heartbeats depend on neither disk nor database: they leave while a write or an apply is running.
- * Whatever arrived in one turn of the event loop is stepped together and persisted as one batch.
- * An exception of the step machine is a broken invariant: `onFatal` is told once, and nothing
- * leaves this node any more.
+ * The single queue and consumer around the consensus core. Events go in, persist, send and apply
+ * work comes out, and completions return as events. Nothing is awaited between `step` and `ready`,
+ * so heartbeats go out even while a write or an apply is running. All events of one event-loop tick
+ * are stepped together and persisted as one batch. An exception from the core is a broken
+ * invariant: `onFatal` is called once and the node sends nothing more.
  */
 import type { PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -22,7 +21,7 @@ import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createStageTimings } from './stage-timings.ts';
 import type { StorageQueues } from './storage-queues.ts';
 
-/** Events that may wait; beyond it the newest frames of peers are dropped (they are sent again). */
+/** The queue limit. Beyond it new frames from peers are dropped; the peers resend them. */
 const eventsMax = 65_536;
 const timerMsMax = 60_000;
 
@@ -37,7 +36,7 @@ export interface EventLoopDeps {
   readonly onRead: (ref: number, outcome: ReadOutcome) => void;
   readonly onOrder: (ref: number, answer: { execute: boolean; fence: number }) => void;
   readonly onSnapshotWanted: (want: Ready['sendSnapshots'][number]) => void;
-  /** A snapshot is on its way here: nobody is asked for another meanwhile. */
+  /** Whether a snapshot is being received. No other is requested meanwhile. */
   readonly snapshotArrives: () => boolean;
   /** Entries were applied, and not only writes to the shared index. */
   readonly onChanged: () => void;
@@ -48,7 +47,7 @@ export interface EventLoopDeps {
 export interface EventLoop {
   post(event: Event): void;
   start(): void;
-  /** Takes no further events; what is being written is finished by the storage queues. */
+  /** Accepts no more events. The storage queues finish the writes in progress. */
   stop(): void;
   waiting(): number;
 }
@@ -61,7 +60,7 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
   let turn: NodeJS.Immediate | null = null;
   let timer: NodeJS.Timeout | null = null;
   let timerAtMs = 0;
-  /** A tick was due when the timer rang. */
+  /** A tick was due when the timer fired. */
   let isDue = false;
   let running = false;
 
@@ -106,7 +105,7 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
     try {
       if (events.length > 0) metrics.stage('queue', performance.now() - oldestPostedMs);
       for (const event of events) consensus.step(clock.now(), event);
-      // Last: after a standstill the leader's word may lie in the sockets; they are read meanwhile.
+      // Tick last: after a stall, the leader's messages are read from the sockets first.
       if (isDue) consensus.step(clock.now(), { type: 'tick' });
       isDue = false;
       take(consensus.ready());
@@ -135,7 +134,7 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
       if (last !== undefined) timings.appended(last.index, nowMs);
       storage.persist(job);
     }
-    // Writing has begun by now: nobody waits for what listeners do with a fact.
+    // The writes have started by now, so slow listeners don't delay them.
     for (const fact of ready.facts) deps.onFact(fact);
     const lastApply = ready.apply.at(-1);
     if (lastApply !== undefined) timings.committed(lastApply.index, nowMs);
@@ -151,8 +150,8 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
   }
 
   /**
-   * Each event may move the next instant, mostly a little later. A timer that comes before it is
-   * kept: one that came in vain now and then costs less than a new one after each event.
+   * Each event may move the next wake-up, usually a little later. An earlier timer is kept, because
+   * an occasional needless wake-up costs less than a new timer per event.
    */
   function arm(): void {
     if (!running) return;

@@ -1,7 +1,7 @@
 /**
- * Looks every second whether the log is still where it was opened. A folder that is removed or
- * replaced below a running agent takes its open files along: they can be written and synced as
- * before, and everything in them is gone with the process.
+ * Checks every second that the log is still at the path where it was opened. If the folder is
+ * removed or replaced under a running agent, its open files still accept writes and syncs, but
+ * their contents are lost when the process exits.
  */
 import type { Ms } from '../../base/brand.ts';
 import type { StorageQueues } from './storage-queues.ts';

@@ -1,13 +1,13 @@
 /**
- * What the last facts of the step machine say about who leads, kept so that nobody has to ask the
- * machine for a whole status: state, term, leader, since when, and when a leader was last heard.
+ * Caches what the consensus events report about leadership, so that callers need no full status
+ * from the core: state, term, leader, since when it leads, and the age of its last message.
  */
 import type { Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { ConsensusEvent, NodeState } from '../../consensus/api.ts';
 import type { Role } from '../../wire/member.ts';
 
-/** So long what can wait leaves a starting machine to the election. */
+/** At start, deferrable work waits up to this long so that the election goes first. */
 const electionFirstMs: Ms = 2000;
 
 export interface LeaderView {
@@ -22,11 +22,11 @@ export interface LeaderView {
 export interface Leadership {
   view(): LeaderView;
   fact(fact: ConsensusEvent): void;
-  /** A replica said that this node is no member, and no leader was heard since. */
+  /** A replica answered that this node is not a member, and no leader has been seen since. */
   denied(): boolean;
   /** A frame came from this peer. */
   heard(from: PeerId): void;
-  /** Age of the newest word from a leader; 0 where this node leads; null: never heard. */
+  /** Age of the last message from a leader; 0 if this node leads; null if there was none. */
   staleMs(): Ms | null;
   onChange(listener: (view: LeaderView) => void): void;
 }

@@ -1,8 +1,8 @@
 /**
- * Who is who, from three sources of different weight: the configuration (authority over name, role
- * and rank), hellos (what a node says of itself over its own connection) and signed gossip
- * (addresses, status page, content host). Only the configuration decides who belongs; the rest are
- * hints, bounded by `strangersMax` for nodes that are no members.
+ * The directory of peers, built from three sources: the configuration (authoritative for name, role
+ * and rank), hellos (what a node reports over its own connection) and signed gossip (addresses,
+ * HTTP API, content host). Only the configuration decides membership. The rest are hints, kept for
+ * at most `nonMembersMax` nodes that are not members.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Configuration } from '../../consensus/api.ts';
@@ -13,9 +13,9 @@ import type { Certificate } from '../../wire/member.ts';
 import type { Hello } from '../../wire/node-message.ts';
 
 const strangersMax = 256;
-/** Of one node; what it says itself is no more, either. */
+/** Per node. A node's own report has the same limit. */
 const addressesMax = 16;
-/** Of one content host, whoever names it; a dial takes no more than 25. */
+/** Per content host, from all nodes that name it. A dial accepts at most 25. */
 const contentAddressesMax = 24;
 
 export interface NodeInfo {
@@ -25,7 +25,7 @@ export interface NodeInfo {
   readonly version: string | null;
   readonly content: Provider | null;
   readonly incarnation: number | null;
-  /** Monotonic instant of the last word from it; null: never heard. */
+  /** Monotonic time of its last message; null if there was none. */
   readonly heardMs: Ms | null;
 }
 
@@ -34,25 +34,25 @@ export interface Directory {
   configuration(): Configuration;
   setConfiguration(configuration: Configuration): void;
   hello(peer: PeerId, hello: Hello, certificate: Certificate, nowMs: Ms): void;
-  /** Addresses heard of second-hand; they never replace what the node itself said. */
+  /** Second-hand addresses. They are used only if the node has none yet. */
   hint(peer: PeerId, addresses: readonly string[]): void;
-  /** Where a node that has no link may be now: tried first, until it says itself where it is. */
+  /** Possible addresses of an unlinked node. They are tried first, until it reports its own. */
   foundAt(peer: PeerId, addresses: readonly string[]): void;
   gossip(peer: PeerId, record: MemberGossip, nowMs: Ms): void;
   heard(peer: PeerId, nowMs: Ms): void;
-  /** What the peer's wall clock showed when it spoke last. */
+  /** Records the wall time in the peer's latest message. */
   wallTime(peer: PeerId, wallMs: Ms, nowMs: Ms): void;
-  /** What it shows now, or less: what its word took to come is not in it. null: never heard. */
+  /** A lower bound of the peer's wall time now (transit time is missing); null if unknown. */
   wallTimeOf(peer: PeerId, nowMs: Ms): Ms | null;
   isMember(peer: PeerId): boolean;
-  /** The member record, or what a node that is no member said in its hello. */
+  /** The member record, or the certificate from a non-member's hello. */
   certificateOf(peer: PeerId): Certificate | null;
   factsOf(peer: PeerId): NodeInfo;
   nameOf(peer: PeerId): string;
   byName(name: string): Certificate | null;
-  /** Members of the configuration, this node too; before there is one, whoever said hello. */
+  /** The members, this node included. Before there is a configuration, all known peers. */
   meshPeers(): MeshPeer[];
-  /** Content hosts of the other members of whom this holds. */
+  /** The content hosts of the other members for which `counts` holds. */
   providers(counts: (peer: PeerId) => boolean): Provider[];
   onChange(listener: () => void): void;
 }
@@ -189,7 +189,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
       for (const peerId of members.keys()) {
         const content = nodes.get(peerId)?.content ?? null;
         if (peerId === self || content === null || !counts(peerId)) continue;
-        // Two may name the same host, and one of them lie: who is dialled has to prove its key.
+        // Two members may name the same host, and one may lie. The dial verifies the host's key.
         const known = out.get(content.peerId) ?? [];
         const all = [...new Set([...known, ...content.addresses])];
         out.set(content.peerId, all.slice(0, contentAddressesMax));

@@ -1,8 +1,8 @@
 /**
- * This process as a proposer. It opens a session by an entry, numbers its commands and never has
- * more of them unfinished than the catalog remembers results for, so that a command which is sent
- * again to a new leader is applied once. When a session was evicted, the command that met it fails
- * and is never run anew; only later commands go out under a new session.
+ * Proposes this process's commands exactly once. It opens a session with a log entry and numbers
+ * its commands. It never has more unfinished commands than the catalog keeps results for, so a
+ * command that is resent to a new leader is applied once. If the session was evicted, the affected
+ * command fails and is never retried. Only later commands use a new session.
  */
 import { randomBytes } from 'node:crypto';
 import type { LogIndex, Ms, PeerId, SessionId } from '../../base/brand.ts';
@@ -21,7 +21,7 @@ import { errorCodeOf } from '../../wire/frame.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { createWaiters } from './waiters.ts';
 
-/** Commands that wait for a free sequence or for their answer; beyond it: `overloaded`. */
+/** The limit on commands that wait for a sequence number or a result; then `overloaded`. */
 const proposalsMax = 16_384;
 const sessionOpenMsMax = 10_000;
 
@@ -33,7 +33,7 @@ export interface ProposeOptions {
 export interface Proposer {
   propose(command: Command, options: ProposeOptions): Promise<CommandResult>;
   outcome(ref: number, outcome: Outcome): void;
-  /** What was sent ends as unknown, what waits with `error`: nothing of it was done. */
+  /** Sent commands end as unknown. Unsent ones had no effect and fail with `error`. */
   stop(error: AgentError): void;
 }
 
@@ -42,11 +42,11 @@ export interface ProposerDeps {
   readonly firstSession: SessionId;
   /** How many results per session the catalog keeps. */
   readonly windowMax: number;
-  /** The catalog may drop a session after so many entries without a command of it. */
+  /** The catalog may evict a session that is idle for this many entries. */
   readonly idleEntriesMax: number;
   readonly appliedIndex: () => LogIndex;
   readonly clock: Clock;
-  /** Wall time by which a pin is over or not. */
+  /** The wall time that decides whether a pin has expired. */
   readonly pinWallMs: () => Ms;
   readonly metrics: AgentMetrics;
   readonly post: (event: Event) => void;
@@ -55,13 +55,13 @@ export interface ProposerDeps {
 const putsPin = (command: Command): boolean =>
   command.type === 'batch' ? command.commands.some(putsPin) : command.type === 'pin.put';
 
-/** The numbers of one session: a command is sent only while its number is within the window. */
+/** One session's sequence numbers. A command is sent only while its number is in the window. */
 interface Session {
   readonly id: SessionId;
   lastSeq: number;
   readonly unfinished: Set<number>;
   expired: boolean;
-  /** The newest entry of it. */
+  /** The index of the session's newest entry. */
   usedIndex: LogIndex;
 }
 
@@ -74,7 +74,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
   const { clock, metrics } = deps;
   const waiters = createWaiters<Outcome>('proposals', proposalsMax);
   let opening: Promise<Session> | null = null;
-  /** The last one that was opened: most commands find it so and wait for nothing. */
+  /** The last opened session. Most commands use it without waiting. */
   let opened: Session | null = null;
   let stopped: AgentError | null = null;
   let nextId: SessionId = deps.firstSession;
@@ -105,7 +105,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
     return opened;
   }
 
-  /** The open session, or one that is being opened; a failure is forgotten with its attempt. */
+  /** Returns the open session or waits for one. A failed attempt is not cached. */
   async function session(deadlineMs: Ms): Promise<Session> {
     for (;;) {
       opening ??= openSession();
@@ -116,7 +116,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
         if (!current.expired) return current;
         if (opening === attempt) opening = null;
       } catch (error) {
-        // The caller's time is over, the attempt's may not be: nothing of this command was sent.
+        // The caller timed out, though the attempt may go on. This command was never sent.
         if (error instanceof AgentError && error.code === 'timeout')
           throw new AgentError('no-quorum', 'no session could be opened before the deadline');
         if (opening === attempt) opening = null;
@@ -136,7 +136,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
     return { session: from, seq: from.lastSeq };
   }
 
-  /** Nothing is under way in it, and the catalog may have dropped it, or is about to. */
+  /** Whether the session is idle and the catalog may have evicted it, or soon will. */
   const isForgotten = ({ unfinished, usedIndex }: Session): boolean =>
     unfinished.size === 0 && deps.appliedIndex() - usedIndex > deps.idleEntriesMax / 2;
 
@@ -156,7 +156,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
     }
   }
 
-  /** Gives the free numbers to those who waited longest; an expired session has none to give. */
+  /** Hands free numbers to the longest waiters. An expired session has none. */
   function serveBlocked(from: Session): void {
     const nowMs = clock.now().monoMs;
     if (from.expired) {
@@ -210,18 +210,18 @@ export function createProposer(deps: ProposerDeps): Proposer {
     outcome: (ref, outcome) => waiters.settle(ref, outcome),
     stop: (error) => {
       stopped = error;
-      // As these end, those who wait for their numbers get them, and are refused in turn.
+      // As these settle, blocked commands get their numbers and are then refused.
       waiters.settleAll({ type: 'unknown' });
     },
   };
 }
 
-/** The result of an outcome; a refusal or an unknown end is thrown. */
+/** Returns the outcome's result. Throws if it was refused or is unknown. */
 function resultOf(outcome: Outcome): CommandResult {
   switch (outcome.type) {
     case 'applied': {
       const result = decodeResult(outcome.result);
-      // The leader may have a newer program, with codes that nobody here can tell.
+      // A newer leader may use error codes that this version does not know.
       return result.ok ? result : { ...result, code: errorCodeOf(result.code) };
     }
     case 'refused':

@@ -1,8 +1,8 @@
 /**
- * Consensus with everything it needs to run: stores behind their queues, the event loop, whoever
- * waits for an answer, snapshots and compaction. It knows nothing of libp2p beyond the mesh port
- * and nothing of content. Built when cluster and identity are known, started once, stopped in
- * reverse; after `stop` everything that was handed to the store has been written.
+ * Drives the consensus core: the stores behind their queues, the event loop, the callers that wait
+ * for results, snapshots and compaction. It uses libp2p only through the mesh interface and knows
+ * nothing of content. It is built once cluster and identity are known, started once, and stopped in
+ * reverse order. After `stop`, everything handed to the store has been written.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import type { LogIndex, Ms, PeerId } from '../../base/brand.ts';
@@ -43,11 +43,11 @@ const readsMax = 16_384;
 const ordersMax = 1024;
 const changesMax = 256;
 const localFactsMs = 1000;
-/** Looks in a row that saw the event loop stand still for a lease: no place for a leader. */
+/** After this many consecutive checks with an event-loop stall of a lease, the node is impaired. */
 const stallsMax = 3;
-/** The step machine takes nothing in any more before a new start. */
+/** For these reasons the consensus core accepts no more entries until a restart. */
 const broken: ReadonlySet<string> = new Set(['corrupt', 'store-failed', 'identity-clash']);
-/** Bytes of entries that stay for members that lag, however few entries that is. */
+/** The most bytes of entries that are kept for lagging members, however few entries that is. */
 const trailingBytesMax = 16 * 1024 * 1024;
 
 export interface ReplicaDeps {
@@ -79,7 +79,7 @@ export interface Replica {
   /** Age of this node's copy; null: unknown. */
   staleMs(): Ms | null;
   mayAct(): ActingRight | null;
-  /** What describes a catalog snapshot taken at `index`; null when the log doesn't reach it. */
+  /** The metadata of a catalog snapshot at `index`; null if the log doesn't reach it. */
   snapshotMeta(index: LogIndex): SnapshotMeta | null;
   /** Resolves with the index up to which a local read is linearizable. */
   read(timeoutMs: Ms): Promise<LogIndex>;
@@ -87,11 +87,11 @@ export interface Replica {
   order(right: ActingRight): Promise<{ execute: boolean; fence: number }>;
   reconfigure(change: ConfigurationChange, timeoutMs: Ms): Promise<void>;
   transfer(to: PeerId | null, timeoutMs: Ms): Promise<void>;
-  /** What the agent knows of this node that bears on leading; takes effect at once. */
+  /** Sets the local conditions that affect leadership. Takes effect at once. */
   setStanding(standing: MaintenanceFlags): void;
   /** Where the election reads this node's score. */
   setHealth(score: () => number | null): void;
-  /** Whether nobody can dial this node, or nobody knows yet. */
+  /** Sets whether this node is unreachable, or not yet known to be reachable. */
   setUndialable(is: boolean): void;
   /** 99th percentile of the event loop's lag within the last second. */
   loopLagMs(): Ms;
@@ -105,7 +105,7 @@ interface Waiting {
   readonly orders: Waiters<{ execute: boolean; fence: number }>;
 }
 
-/** Proposals and changes share the machine's refs; changes take the odd ones. */
+/** Proposals and changes share the core's refs. Changes take the odd ones. */
 const changeRef = (ref: number): number => ref * 2 + 1;
 const proposalRef = (ref: number): number => ref * 2;
 
@@ -226,7 +226,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
     stalls = loopLagMs >= deps.config.timing.leaseMs ? stalls + 1 : 0;
     const storeWritable = storage.failure() === null;
     const { paused } = operation;
-    // To come and go is the least of all troubles.
+    // Flapping is the mildest impairment, so stalls override it.
     const isWorse = stalls >= stallsMax && [null, 'flapping'].includes(operation.trouble);
     const trouble = isWorse ? 'loop-stalls' : operation.trouble;
     post({
@@ -250,7 +250,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
     post,
     start: () => {
       loop.start();
-      // Before its first word to anybody: one that nobody may be able to dial gets no vote.
+      // Before the first message goes out: a node that may be undialable must get no vote.
       tellFacts();
       compaction.start();
       folderWatch.start();

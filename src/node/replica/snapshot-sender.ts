@@ -1,8 +1,7 @@
 /**
- * Catalog snapshots to members that lag. Each of them gets one at a time however often it is asked
- * for, and two members beside each other at most, so that a slow one doesn't hold up the rest. The
- * catalog is written out for one of them after the other. The end of the agent waits for no
- * transfer.
+ * Sends catalog snapshots to lagging members. Each member gets one at a time, however often the
+ * core asks. Up to two members are served in parallel, so that a slow one doesn't block the rest,
+ * but the catalog is dumped for one at a time. Stopping the agent waits for no transfer.
  */
 import { createReadStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -19,7 +18,7 @@ import type { AgentMetrics } from '../telemetry/metrics.ts';
 export const snapshotStream = 'snapshot';
 const wantedMax = 64;
 const besideMax = 2;
-/** Where it, or this node, has no room now: each further try would write out the whole catalog. */
+/** The pause after either side ran out of space, because each retry dumps the whole catalog. */
 const restMs = 15_000;
 
 export type SnapshotWant = Ready['sendSnapshots'][number];
@@ -35,9 +34,9 @@ export interface OutgoingDeps {
 
 export interface Outgoing {
   send(want: SnapshotWant): void;
-  /** Resolves when nothing is wanted or sent any more. */
+  /** Resolves when no snapshot is queued or being sent. */
   idle(): Promise<void>;
-  /** Gives up what is under way. */
+  /** Aborts the running transfers. */
   stop(): Promise<void>;
 }
 
@@ -57,7 +56,7 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
   async function dumpOne(): ReturnType<CatalogStore['snapshot']> {
     signal.throwIfAborted();
     const facts = await catalog.snapshot();
-    // Nobody has waited for it.
+    // After an abort nobody waits for the file, so remove it here.
     if (signal.aborted) await rm(facts.path, { force: true });
     return facts;
   }
@@ -65,7 +64,7 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
   const isLinked = (peer: PeerId): boolean =>
     mesh.links().some(({ peerId, connected }) => peerId === peer && connected);
 
-  /** One after the other: each reads all of the catalog and writes it to the disk. */
+  /** Dumps are serialized, because each reads the whole catalog and writes it to disk. */
   function dump(): ReturnType<CatalogStore['snapshot']> {
     return Promise.race([exclusive(dumpOne), aborted]);
   }
@@ -79,14 +78,14 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
       const header = encodeCbor({ meta, requestId, bytes, sha256 });
       const source = createReadStream(path, { signal });
       const sent = Promise.race([mesh.sendStream(to, snapshotStream, header, source), aborted]);
-      // Nobody reads it where the peer is gone: open, it would keep the room of the removed file.
+      // If the peer is gone nobody reads the stream. Left open, it would keep the file's space.
       await sent.finally(() => source.destroy());
     } finally {
       await rm(path, { force: true });
     }
   }
 
-  /** Before the step machine is told, which asks again soon afterwards. */
+  /** Pauses before the core gets the result, because it then asks again soon. */
   async function rest(to: PeerId): Promise<void> {
     resting.add(to);
     await pause(restMs, signal);
@@ -124,9 +123,9 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
   return {
     send: (want) => {
       const { to, requestId } = want;
-      // It is on its way, or was refused just now: the word about that one answers this one, too.
+      // One is in transit or was just refused. Its result answers this request too.
       if (sending.has(to) || resting.has(to) || signal.aborted) return;
-      // For a member that is away the step machine asks twice a second, for weeks if need be.
+      // For an absent member the core asks twice a second, possibly for weeks.
       if (!isLinked(to) || (wanted.size >= wantedMax && !wanted.has(to))) {
         deps.post({ type: 'snapshot-sent', to, requestId, ok: false });
         return;

@@ -1,9 +1,9 @@
 /**
- * Catalog snapshots between nodes: the file goes out on a stream of its own behind a header with
- * the consensus meta, its length and its SHA-256; the receiver writes it to a folder of incoming
- * files, checks length and hash, and only then tells the step machine. One arrives at a time, and
- * at most `heldMax` received files are kept, so a lagging peer costs bounded disk; one that is
- * being installed is never among those that go.
+ * Transfers catalog snapshots between nodes. The file travels on its own stream, after a header
+ * with the consensus metadata, its length and its SHA-256. The receiver writes it to the incoming
+ * folder and checks length and hash before it notifies the consensus core. One snapshot arrives at
+ * a time and at most `heldMax` files are kept, so disk use is bounded. A file that is being
+ * installed is never removed.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdir, open, readdir, rm } from 'node:fs/promises';
@@ -18,11 +18,11 @@ import { createOutgoing, type OutgoingDeps, type SnapshotWant } from './snapshot
 
 const heldMax = 2;
 /**
- * What a snapshot needs of the disk until it is installed: so many times its size, for its file and
- * the new database beside the old one.
+ * The free space that a snapshot needs until it is installed, as a multiple of its size: the file,
+ * and the new database beside the old one.
  */
 const snapshotTimes = 4;
-/** Databases have more than twice the size of their snapshots: room for two of them is enough. */
+/** A database is more than twice the size of its snapshot, so space for two databases suffices. */
 export const databaseRoom = { leastBytes: diskFreeBytesMin, times: 2 } as const;
 const snapshotBytesMax = 64 * 1024 ** 3;
 
@@ -47,9 +47,9 @@ type Header = z.infer<typeof headerSchema>;
 export interface Snapshots {
   send(want: SnapshotWant): void;
   receive(from: PeerId, header: Uint8Array, source: AsyncIterable<Uint8Array>): Promise<void>;
-  /** Whether one is on its way here: then nobody needs to be asked for another. */
+  /** Whether a snapshot is being received. If so, no other needs to be requested. */
   arriving(): boolean;
-  /** The step machine has taken it: the file is needed until it is installed. */
+  /** The core has accepted the snapshot. Its file is needed until it is installed. */
   installing(ref: string): void;
   /** The file of an installed snapshot is no longer needed. */
   installed(ref: string): void;
@@ -57,7 +57,7 @@ export interface Snapshots {
   clear(): Promise<void>;
   /** Resolves when nothing is sent any more. */
   idle(): Promise<void>;
-  /** Ends what is sent, and takes nothing more. */
+  /** Aborts outgoing snapshots and accepts no more. */
   stop(): Promise<void>;
 }
 
@@ -65,7 +65,7 @@ export interface SnapshotDeps extends OutgoingDeps {
   readonly dir: string;
   /** For tests. */
   readonly freeBytes?: typeof freeBytesOf;
-  /** Why this node would do nothing with a snapshot, or null. */
+  /** Why this node can't use a snapshot, or null. */
   readonly useless: () => string | null;
 }
 
@@ -91,7 +91,7 @@ async function* withHash(
     );
 }
 
-/** What a sender says of its snapshot; throws `bad-request` that names the field. */
+/** Decodes a sender's header. Throws `bad-request` with the name of the invalid field. */
 export function decodeSnapshotHeader(bytes: Uint8Array): Header {
   return checked('snapshot header', headerSchema, fromPeer('snapshot header', bytes));
 }
@@ -99,7 +99,7 @@ export function decodeSnapshotHeader(bytes: Uint8Array): Header {
 export function createSnapshots(deps: SnapshotDeps): Snapshots {
   const { dir, metrics, freeBytes = freeBytesOf } = deps;
   const outgoing = createOutgoing(deps);
-  /** Whole, and told to the step machine, which may have no use for them. */
+  /** Complete files that were offered to the core, which may not need them. */
   const received: string[] = [];
   const installing = new Set<string>();
   let arriving: PeerId | null = null;

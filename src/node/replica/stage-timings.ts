@@ -1,7 +1,7 @@
 /**
- * Where the time of a write goes: from its append to fsynced, committed and applied. One sample per
- * batch, kept by the batch's last index, so that the cost is a few additions per batch and not per
- * write. At most `batchesMax` batches are followed at once; beyond that the oldest is dropped.
+ * Measures the stages of a write: from append to fsynced, committed and applied. There is one
+ * sample per batch, keyed by its last index, so the cost is per batch and not per write. At most
+ * `batchesMax` batches are tracked; beyond that the oldest is dropped.
  */
 import type { LogIndex } from '../../base/brand.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';

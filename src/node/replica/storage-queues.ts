@@ -1,9 +1,9 @@
 /**
- * The persist queue and the apply queue. Each takes whatever has gathered while it was busy as one
- * batch: one fsync, one transaction. They run side by side; only the installation of a snapshot
- * waits for the running apply, because it replaces what that writes to, and it reaches the catalog
- * before the log forgets what led there. After a failed write nothing more is written: the pages
- * that the kernel gave up on can't be trusted to have been kept.
+ * The persist queue and the apply queue. Each takes what accumulated while it was busy as one
+ * batch: one fsync, one transaction. They run concurrently, except that installing a snapshot waits
+ * for the running apply, because it replaces the database. The snapshot reaches the catalog before
+ * the log drops the entries that it covers. After a failed write nothing more is written, because
+ * the kernel may have discarded the dirty pages.
  */
 import type { LogIndex } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
@@ -14,15 +14,17 @@ import type { Entry } from '../../wire/entry.ts';
 
 /** Entries in one transaction of the catalog; keeps one apply below its 50 ms. */
 const applyEntriesMax = 1024;
-/** Where nobody waits for it, what is to be applied gathers: so long, or until it is so much. */
+/** If nobody waits for them, entries are batched for this long or up to this many. */
 const gatherMs = 50;
 const gatherEntriesMax = 256;
 /** Jobs in one fsync. */
 const persistJobsMax = 1024;
-/** Bytes in either, unless the first alone has more: so progress is told, and no store overrun. */
+/**
+ * Bytes per batch (one larger item goes alone), so that progress is steady and no store is overrun.
+ */
 const groupBytesMax = 4 * 1024 * 1024;
 
-/** `changed`: there was more among them than writes to the shared index. */
+/** `changed`: the entries did more than write to the shared index. */
 type AppliedListener = (
   index: LogIndex,
   results: readonly AppliedResult[],
@@ -34,8 +36,9 @@ export interface StorageQueues {
   /** `soon`: somebody waits for these entries or for earlier ones. */
   apply(entries: readonly Entry[], soon: boolean): void;
   /**
-   * Makes what is applied durable and answers up to where; null once the store has failed. Only a
-   * lack of room may be tried again: after a failed sync the next one succeeds with bytes lost.
+   * Makes the applied state durable and returns its index; null once the store has failed. Only a
+   * lack of space may be retried: after a failed sync, the next one succeeds although bytes were
+   * lost.
    */
   checkpoint(): Promise<LogIndex | null>;
   compact(meta: SnapshotMeta): void;
@@ -63,7 +66,7 @@ const bytesOfEntry = (entry: Entry): number => entry.data.length;
 const bytesOfJob = ({ append }: PersistJob): number =>
   append.reduce((sum, entry) => sum + bytesOfEntry(entry), 0);
 
-/** How many of the first `count` items go together. */
+/** How many of the first `count` items fit into one batch. */
 function groupOf<T>(items: readonly T[], count: number, bytesOf: (item: T) => number): number {
   let bytes = 0;
   const end = items.slice(0, count).findIndex((item, i) => {
@@ -93,7 +96,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
     failed = `${what}: ${error.message}`;
     jobs = [];
     entries = [];
-    // With nothing to apply it would begin a run that counts as under way for ever.
+    // If the timer fired with nothing to apply, `applying` would stay set for ever.
     if (gathering !== null) clearTimeout(gathering);
     gathering = null;
     onFailed(failed, error);
@@ -133,7 +136,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
         fail('the log could not be written', error);
       }
     }
-    // Cleared in the same turn as the last look at the queue: a job pushed later starts anew.
+    // Cleared in the same tick as the last check of the queue, so a later job starts a new run.
     persisting = null;
   }
 
@@ -147,7 +150,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
 
   const mayGather = (): boolean => !soon && entries.length < gatherEntriesMax;
 
-  /** Not before there is something to do: a run that never waits would end before it is noted. */
+  /** Starts only if there is work. A run that never awaits would end before `applying` is set. */
   function startApply(): void {
     const next = entries[0];
     if (applying !== null || next === undefined || next.index > log.lastIndex()) return;
@@ -224,7 +227,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
       fail('the data folder is lost', new AgentError('damaged', text));
     },
     onPersisted: (listener) => {
-      // What was being written when the store failed may be gone, as its folder is.
+      // A write that was in progress when the store failed may be lost with the folder.
       persisted = (id, lastIndex) => {
         if (failed === null) listener(id, lastIndex);
       };

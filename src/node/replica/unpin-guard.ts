@@ -1,24 +1,24 @@
 /**
- * The guard against a script that removes every pin by mistake. As the leader, this node counts
- * what people remove through any node, an end that is near included; beyond a share of all pins
- * each further one has to be confirmed. The count is this node's memory: another leader begins its
- * own. Pins whose time is over, and removals that are confirmed, are not counted.
+ * Guards against a script that removes every pin by accident. The leader counts the removals that
+ * users request through any node, including expiries set to the near future. Beyond a share of all
+ * pins, each further removal must be confirmed. The count is in memory, so a new leader starts from
+ * zero. Expired pins and confirmed removals are not counted.
  */
 import type { Ms } from '../../base/brand.ts';
 import type { Objection } from '../../consensus/api.ts';
 import { decodeEnvelope } from '../../wire/command.ts';
 
-/** So many may go within an hour, or this share of all pins if that is more. */
+/** The removals allowed per hour, or this share of all pins if that is more. */
 const removedFree = 100;
 const shareFree = 1 / 4;
 const hourMs: Ms = 3_600_000;
 
-/** No removal is longer, whatever its idempotency key and, where it is an end, its labels. */
+/** No removal is larger, whatever its idempotency key or, for an expiry, its labels. */
 const removalBytesMax = 65_536;
 /** The field that only removals have. */
 const removalMark = Buffer.from('ofPins');
 
-/** How many pins there were for whoever asks for this removal; null: nothing to count. */
+/** The number of pins that the requester of this removal saw; null if the entry doesn't count. */
 function ofPinsIn(data: Uint8Array): number | null {
   if (data.length > removalBytesMax) return null;
   if (!Buffer.from(data.buffer, data.byteOffset, data.length).includes(removalMark)) return null;
@@ -27,12 +27,12 @@ function ofPinsIn(data: Uint8Array): number | null {
     const mayRemove = command.type === 'pin.rm' || command.type === 'pin.put';
     return mayRemove ? (command.ofPins ?? null) : null;
   } catch {
-    return null; // applying answers what it is
+    return null; // applying the entry reports the error
   }
 }
 
 export function createUnpinGuard(): Objection {
-  /** It begins with a removal. */
+  /** The current hour, which begins with a removal. */
   let hour = { sinceMs: Number.NEGATIVE_INFINITY, removed: 0, pins: 0 };
   return (data, { monoMs }) => {
     const pins = ofPinsIn(data);

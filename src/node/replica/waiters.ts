@@ -1,6 +1,6 @@
 /**
- * Who waits for which answer of the step machine. Every ref is answered once; the map has a
- * maximum, and beyond it new work is refused with `overloaded` instead of piling up.
+ * Maps refs to the callers that wait for an answer from the consensus core. Every ref is answered
+ * once. The map is bounded: beyond its limit, new work is refused with `overloaded`.
  */
 import { AgentError } from '../../base/error.ts';
 
@@ -10,10 +10,10 @@ interface Waiter<T> {
 }
 
 export interface Waiters<T> {
-  /** A new ref and the promise of its answer; `start` is told the ref. */
+  /** Allocates a ref, passes it to `start`, and returns the promise of its answer. */
   open(start: (ref: number) => void): Promise<T>;
   settle(ref: number, value: T): void;
-  /** These end all of them; nobody is left waiting when the agent stops. */
+  /** These two end all waiters, so that none is left when the agent stops. */
   settleAll(value: T): void;
   rejectAll(error: AgentError): void;
 }

@@ -1,8 +1,8 @@
 /**
- * What happened on this node, newest last, for people and for `GET /v1/events`: a bounded ring in
- * memory that answers at once, and behind it the durable event store, which numbers the events.
- * What happens before the store is open is kept, and has its number when it is stored. Listeners
- * hear each event in order.
+ * This node's event history, newest last, for operators and `GET /v1/events`. A bounded ring in
+ * memory answers at once. Behind it is the durable event store, which numbers the events. Events
+ * from before the store opens are kept and numbered when they are stored. Listeners receive the
+ * events in order.
  */
 
 import type { StoredEvent } from '../../store/event-line.ts';
@@ -12,7 +12,7 @@ import type { EmitEvent, TypedEvent } from '../../wire/event.ts';
 import { createEventThrottle } from './event-throttle.ts';
 
 const ringMax = 2000;
-/** A busy disk takes seconds; one that takes longer hangs. */
+/** A busy disk takes seconds. One that takes longer than this counts as hung. */
 const diskMsMax = 30_000;
 
 export type AgentEvent = TypedEvent & {
@@ -27,19 +27,19 @@ const typed = (stored: StoredEvent): AgentEvent => stored as AgentEvent;
 type Listener = (event: AgentEvent) => void;
 
 export interface EventLog {
-  /** What strangers can cause is told less often than it happens (foreign-events.ts). */
+  /** Events that unauthenticated peers can cause are throttled (event-throttle.ts). */
   readonly append: EmitEvent;
-  /** None until the store is open: a number from before means another event afterwards. */
+  /** Empty until the store is open, because the sequence numbers change then. */
   after(seq: number, limit: number): AgentEvent[];
-  /** The same from further back: at once what is in memory, later what only the store has. */
+  /** Like `after`, but asynchronous for older events that only the store has. */
   since(seq: number, limit: number): AgentEvent[] | Promise<AgentEvent[]>;
   /** The number of the next event; null until the store is open, which gives the numbers. */
   nextSeq(): number | null;
   /** What is in memory, oldest first. */
   newest(): readonly AgentEvent[];
-  /** Hears what happens at once, also what has no number yet. */
+  /** Delivers each event at once, even before it has its final number. */
   onEvent(listener: Listener): () => void;
-  /** Hears what happens once it has its number. */
+  /** Delivers each event once it has its final number. */
   onNumbered(listener: Listener): () => void;
   /** Stores what happened so far and, from now on, everything. */
   attach(store: EventStore): Promise<void>;
@@ -80,7 +80,7 @@ export function createEventLog(
         const [first] = ring;
         return found.map(typed).filter((event) => first === undefined || event.seq < first.seq);
       });
-      // Where the disk has lost them, or hangs, it goes on with what is in memory.
+      // If the disk has lost them or hangs, continue with what is in memory.
       return within(diskMsMax, 'older events', fromDisk).then(
         (older) => (older.length > 0 ? older : after(seq, limit)),
         () => after(seq, limit),

@@ -1,8 +1,8 @@
 /**
- * The history of events is bounded, and some events anybody who reaches a port can cause as often
- * as they like. Those are told at once the first time, the same again after ever longer pauses, and
- * all of them together from a budget, so that no stranger pushes out what matters. Each one is
- * counted elsewhere (`/metrics`), and the last refusal stands on the status page.
+ * Throttles the events that anybody who reaches a port can cause, so that unauthenticated peers
+ * can't push important events out of the bounded history. The first of a kind is logged at once and
+ * repeats after growing pauses. All kinds share one budget. `/metrics` still counts every
+ * occurrence, and the status document shows the last refusal.
  */
 import type { Ms } from '../../base/brand.ts';
 import { createRepeatThrottle } from '../../base/repeat-throttle.ts';
@@ -18,18 +18,18 @@ const foreign: ReadonlySet<string> = new Set([
 ]);
 
 const repeats = { pauseMsMin: 10_000, pauseMsMax: 3_600_000, resetMs: 3_600_000, kindsMax: 1024 };
-/** So many at once, and then one for each `refillMs`. */
+/** The burst size. After it, one event per `refillMs`. */
 const budgetMax = 100;
 const refillMs: Ms = 300_000;
 
-/** Ports differ with each attempt, and so do keys that are made up. */
+/** Groups by address without the port, because ports and made-up keys change with each attempt. */
 function kindOf(type: string, data: Record<string, unknown>): string {
   const { address, peer, peerId, code, what } = data;
   const from = typeof address === 'string' ? address.replace(/\/tcp\/\d+.*$/, '') : undefined;
   return [type, code, what, from ?? peer ?? peerId].join(' ');
 }
 
-/** Answers whether an event is to be told. */
+/** Returns a function that decides whether an event is logged. */
 export function createEventThrottle(
   nowMs: () => Ms,
 ): (type: string, data: Record<string, unknown>) => boolean {

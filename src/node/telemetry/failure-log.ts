@@ -1,7 +1,7 @@
 /**
- * What fails and will be tried again. The same failure again and again (nobody leads, a peer is
- * away) is counted each time and told after ever longer pauses: what goes on for days must not push
- * everything else out of the history.
+ * Reports failures of work that will be retried. A repeated failure (no leader, a peer is down) is
+ * counted every time but reported after growing pauses, so that one that lasts for days does not
+ * push everything else out of the event history.
  */
 import type { Clock } from '../../base/clock.ts';
 import { asAgentError } from '../../base/error.ts';

@@ -1,6 +1,6 @@
 /**
- * The agent's log for people: events and failures as lines of JSON. It is written aside and never
- * waited for; a reader that stands still costs lines, not heartbeats, and so does a full disk.
+ * The agent's log: events and failures as JSON lines. Writes are asynchronous and never awaited, so
+ * a stalled reader or a full disk costs log lines, not heartbeats.
  */
 import { write, writeSync } from 'node:fs';
 import pino, { type Logger } from 'pino';
@@ -11,7 +11,7 @@ const bytesWaitingMax = 1024 * 1024;
 const stderr = 2;
 const againMs = 100;
 
-/** What of the events an operator wants to see in the log without asking for it. */
+/** The events that an operator wants to see by default. All others are logged at `debug`. */
 const levels: Readonly<Record<string, 'error' | 'warn' | 'info'>> = {
   corruption: 'error',
   'identity-clash': 'warn',
@@ -47,8 +47,8 @@ function onEnd(act: () => void): void {
 }
 
 /**
- * What can't be written is lost. (The package's own destination throws then, which ends the
- * process, and at the end of the process it tries for ever.)
+ * An output that drops what it can't write. Pino's own destination throws in that case, which ends
+ * the process, and at exit it retries for ever.
  */
 function createOutput(fd: number): { write(line: string): void } {
   let waiting = '';
@@ -57,7 +57,7 @@ function createOutput(fd: number): { write(line: string): void } {
     if (writing.length === 0) [writing, waiting] = [Buffer.from(waiting), ''];
     if (writing.length === 0) return;
     write(fd, writing, (error, written) => {
-      // A pipe that takes nothing just now.
+      // The pipe is full for now.
       if (error?.code === 'EAGAIN') {
         setTimeout(next, againMs).unref();
         return;
@@ -66,7 +66,7 @@ function createOutput(fd: number): { write(line: string): void } {
       next();
     });
   };
-  // The last words before a sudden end tell why it came; they are tried once.
+  // The last lines before a sudden exit explain it, so try once to write them.
   onEnd(() => {
     try {
       writeSync(fd, waiting);

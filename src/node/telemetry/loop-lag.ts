@@ -1,16 +1,16 @@
 /**
- * How late the main thread's event loop is. A timer that wakes every few milliseconds costs more
- * than an idle agent's whole work, so it is sampled often only while the loop has something to do;
- * while it sleeps most of the time, a few samples a second show what there is to see.
+ * Measures the lag of the main thread's event loop. A timer that fires every few milliseconds costs
+ * more than all the work of an idle agent. So the loop is sampled often only while it is busy, and
+ * a few times a second otherwise.
  */
 import { performance } from 'node:perf_hooks';
 import type { Ms } from '../../base/brand.ts';
 
 const busyPeriodMs: Ms = 10;
 const idlePeriodMs: Ms = 250;
-/** Share of its time that the loop is awake, from which on it is sampled often. */
+/** Above this event-loop utilization, the short period is used. */
 const busyShare = 0.25;
-/** Samples kept between two looks; more than a second's worth, the oldest are overwritten. */
+/** Samples kept between two reads, more than a second's worth. The oldest are overwritten. */
 const recentMax = 256;
 
 export interface LoopLag {

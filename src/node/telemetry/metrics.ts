@@ -1,7 +1,7 @@
 /**
- * The agent's own figures in one Prometheus registry. Names start with `bellwether_`; no label is
- * a peer id, so the number of series doesn't grow with the cluster. Gauges read their source when
- * the page is asked for; only the stage histograms are fed as work passes.
+ * The agent's metrics in one Prometheus registry. Names start with `bellwether_`. No label is a
+ * peer id, and the values of a label are capped, so the number of series is bounded. Gauges read
+ * their source at each scrape. Only counters and histograms are updated as work happens.
  */
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { createLoopLag } from './loop-lag.ts';
@@ -15,8 +15,8 @@ export interface AgentMetrics {
   /** A gauge whose value is asked for at each scrape; null: not known, so it has no sample. */
   gauge(name: string, help: string, read: () => number | null): void;
   /**
-   * Gauges of one name told apart by one label, asked for at each scrape: what is no longer there
-   * is gone from the page, and at most `labelsMax` are shown.
+   * A gauge with one label, read at each scrape. Label values that have gone are dropped, and at
+   * most `labelsMax` are shown.
    */
   gauges(name: string, help: string, label: string, read: () => Record<string, number>): void;
   /** How late the event loop was since the last call, 99th percentile, ms. */
@@ -53,14 +53,14 @@ const counters = {
 } as const;
 export type CounterName = keyof typeof counters;
 
-/** Values of one label: members come and go, the page stays bounded. */
+/** The limit on the values of one label, which keeps the page bounded as members change. */
 const labelsMax = 200;
 
 const inSeconds = (ms: number): number => ms / 1000;
 const stageBuckets = [0.25, 0.5, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 4096].map(inSeconds);
 const delayBuckets = [1, 2, 5, 10, 20, 30, 40, 50, 75, 100, 200, 500, 1000, 5000].map(inSeconds);
 
-/** What the process uses, read when the page is asked for: nothing is watched in between. */
+/** Registers the process's resource usage. It is read at each scrape and not in between. */
 function addProcessFigures(registry: Registry): void {
   const registers = [registry];
   new Counter({

@@ -23,9 +23,9 @@ export interface RoleSet {
   readonly role: Role;
   readonly was: Role;
   readonly zone: string;
-  /** false: record and certificate said so already. */
+  /** False if the member record and the certificate already matched. */
   readonly changed: boolean;
-  /** It led, and gave the lead away first. */
+  /** The member was the leader and transferred leadership first. */
   readonly handedOver: boolean;
 }
 
@@ -39,12 +39,12 @@ export interface AuthorityReport {
     readonly name: string;
     readonly peerId: PeerId;
     readonly role: Role;
-    /** Who signed the newest certificate that this node saw of it; null: it saw none. */
+    /** The CA key that signed its newest certificate seen here; null if none was seen. */
     readonly authority: string | null;
-    /** Certified by the one that signs. */
+    /** Whether that is the current signing key. */
     readonly followed: boolean;
   }[];
-  /** Statements and revocations in the log that count for nothing. */
+  /** The number of invalid statements and revocations in the log. */
   readonly statementsIgnored: number;
 }
 
@@ -53,16 +53,16 @@ export interface AuthorityRotated {
   readonly was: string;
   /** Masters that have the new secret. */
   readonly heldBy: readonly string[];
-  /** Masters that this node could not give it to; they ask for it when they are back. */
+  /** Masters that this node could not reach. They fetch the secret when they are back. */
   readonly waiting: readonly string[];
-  /** Join tokens that count no more. */
+  /** The number of open join tokens that became invalid. */
   readonly tokensEnded: number;
 }
 
 export interface AuthorityRetired {
   readonly fingerprint: string;
   readonly retired: readonly string[];
-  /** Members that come back with a certificate of a retired one and ask for another. */
+  /** Members whose certificate is from a retired key. They must renew it when they return. */
   readonly behind: readonly string[];
 }
 
@@ -71,7 +71,7 @@ export interface Revoked {
   readonly peerId: PeerId;
 }
 
-/** Who may be what in the cluster; only masters hold the key that decides it. */
+/** Manages the members' identities and roles. Only masters hold the CA key that signs them. */
 export interface IdentityApi {
   createToken(asked: {
     role: Role;
@@ -81,17 +81,17 @@ export interface IdentityApi {
   }): Promise<TokenMade>;
   tokens(): Promise<TokenReport[]>;
   /**
-   * Forgets the member and refuses its key from here on. `member` is its name or its peer id; a
-   * name that several keys have had is refused, and they are named.
+   * Forgets the member and refuses its key from now on. `member` is its name or its peer id. A name
+   * that several keys have had is refused with a list of those keys.
    */
   revoke(member: string, reason: string): Promise<Revoked>;
   /** Certifies a member in another role, in place. */
   setRole(name: string, role: Role, zone: string | null): Promise<RoleSet>;
-  /** Which authorities count, and by which one each member is certified. */
+  /** The CA keys, and which of them certified each member. */
   authorities(): AuthorityReport;
-  /** Makes a new authority key; it signs from here on, and the former ones go on counting. */
+  /** Creates a new CA key, which signs from now on. Former keys are still accepted. */
   rotateAuthority(): Promise<AuthorityRotated>;
-  /** Former keys count no more; refused while a member is certified by one, unless forced. */
+  /** Stops accepting former CA keys. Unless forced, refused while a member depends on one. */
   retireAuthority(force: boolean): Promise<AuthorityRetired>;
 }
 

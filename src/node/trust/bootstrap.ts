@@ -1,7 +1,7 @@
 /**
- * Data folders with a certificate, made on this machine: the first master of a new cluster, and,
- * where the same person owns all folders (a demo, a test bed), further members by the same
- * authority, without a token. Nothing here talks to anybody.
+ * Creates certified data folders locally: the first master of a new cluster and, where one user
+ * owns all folders (a demo, a test bed), further members under the same CA without join tokens.
+ * Nothing here uses the network.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -43,7 +43,7 @@ export interface Bootstrapped {
   readonly pair: AuthorityPair;
 }
 
-/** What to do with a folder that holds a node already, for whoever wants another one in it. */
+/** The remedy for a user who wants a new node in a folder that already holds one. */
 function wayOut({ path }: DataFolder, file: NodeFile): string {
   const isMember = file.state === 'member';
   const left = isMember && file.left === true;
@@ -60,7 +60,9 @@ function wayOut({ path }: DataFolder, file: NodeFile): string {
   return `start it with: bellwether agent. To join another cluster, ${elsewhere}`;
 }
 
-/** The key of a node that begins as `first` says; refuses a folder that holds one already. */
+/**
+ * Writes `first` as `node.json` and creates the identity key. Refuses a folder that holds a node.
+ */
 export async function makeIdentity(folder: DataFolder, first: NodeFile): Promise<PeerId> {
   const file = folder.node();
   if (file !== null && !mayBegin(folder.path, file))
@@ -72,13 +74,13 @@ export async function makeIdentity(folder: DataFolder, first: NodeFile): Promise
   return (await loadIdentity(folder.path, { create: true })).peerId;
 }
 
-/** A new authority in the folder, and its first certificate: that of the first master. */
+/** Creates a CA in the folder and issues the first master's certificate. */
 export async function makeAuthority(
   dir: string,
   clusterId: ClusterId,
   first: Omit<NewMember, 'role'> & { readonly peerId: PeerId },
   wallMs: number,
-  /** The entries up to here come from another cluster; its revocations go on counting. */
+  /** Entries up to this index come from another cluster. Its revocations stay in force. */
   unsignedUntil = 0,
 ): Promise<Pick<Bootstrapped, 'authority' | 'pair'>> {
   const pair = await generateAuthority();
@@ -146,8 +148,8 @@ export interface MemberFolder {
 }
 
 /**
- * Folders of a whole flock on this machine; the first is its founder, and all the others know where
- * it listens. Folders that hold a node are left as they are.
+ * Creates the folders of a whole cluster on this machine. The first is its first master, and the
+ * others get that node's address. Does nothing if the first folder already holds a node.
  */
 export async function bootstrapMembers(
   plans: readonly MemberFolder[],

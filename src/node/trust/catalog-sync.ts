@@ -1,24 +1,24 @@
 /**
- * When the catalog is looked through for what bears on standing: as long as it holds more than the
- * last look that came to its end. So what came with a snapshot counts without another entry, and a
- * look that failed is made up for; a catalog that doesn't move is left alone.
+ * Schedules the re-reading of certificates, revocations and network keys. A sync runs whenever the
+ * applied index differs from that of the last successful one. So the contents of a snapshot take
+ * effect without a further entry, a failed sync is retried, and an unchanged catalog is not read.
  */
 import type { LogIndex, Ms } from '../../base/brand.ts';
 import { createMutex } from '../../system/mutex.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 
-/** Applied entries are looked through at most this often. */
+/** The minimum interval between two syncs. */
 const apartMs: Ms = 200;
-/** Nobody tells of a snapshot, or that what failed would work now. */
+/** The poll interval. Nothing signals an installed snapshot, or that a retry would now work. */
 const periodMs: Ms = 1000;
 
 export interface CatalogSync {
   start(): void;
-  /** No further ones; one that is under way may wait for hosts that are gone, so nobody waits. */
+  /** Starts no more syncs. It does not wait for a running one, which may hang on dead hosts. */
   stop(): void;
-  /** Entries were applied: there may be something among them. */
+  /** Schedules a sync, because entries were applied. */
   trigger(): void;
-  /** Looks now, after those that were asked for before; throws when it fails. */
+  /** Syncs now, after those already queued. Throws if it fails. */
   now(): Promise<void>;
 }
 
@@ -29,19 +29,19 @@ export interface CatalogSyncDeps {
 }
 
 export function createCatalogSync(deps: CatalogSyncDeps): CatalogSync {
-  /** Everything up to here was taken over. */
+  /** The applied index of the last successful sync. */
   let lookedTo: LogIndex = 0;
   const exclusive = createMutex();
 
   async function look(): Promise<void> {
     const index = deps.appliedIndex();
-    // Nothing was applied yet, so there is nothing; asking would start a reader for it.
+    // The catalog is empty, and a query would only start a reader thread.
     if (index === 0) return;
     await deps.look();
     lookedTo = index;
   }
 
-  /** One after the other, in the order of what was applied. */
+  /** Syncs are serialized, so they take effect in log order. */
   function now(): Promise<void> {
     return exclusive(look);
   }

@@ -1,7 +1,7 @@
 /**
- * Keeps the data folder's papers as they change while the node runs. What proves the authority of a
- * certificate is on the disk before the certificate: a node that is stopped right after it, or long
- * before its log has brought the proof, starts again.
+ * Persists the credentials as they change while the node runs. The CA chain reaches the disk before
+ * a certificate that depends on it. So the node can restart even if it stops right afterwards, or
+ * long before its log contains that chain.
  */
 import { createMutex } from '../../system/mutex.ts';
 import { type PublicAuthority, writeAuthority, writeCertificate } from './credentials.ts';
@@ -12,12 +12,12 @@ export interface CredentialWriterDeps {
   readonly authorities: Pick<TrustAnchors, 'credentials'>;
   /** What the folder holds so far. */
   readonly authority: PublicAuthority;
-  /** Other keys count from here on, also after a restart without the log. */
+  /** The accepted CA keys have changed, and are now durable without the log. */
   readonly onAuthority: () => void;
 }
 
 export interface CredentialWriter {
-  /** What is known of the authority by now. */
+  /** Writes the current CA keys and chain. */
   authority(): Promise<void>;
   certificate(text: string): Promise<void>;
 }
@@ -34,7 +34,7 @@ export function createCredentialWriter(deps: CredentialWriterDeps): CredentialWr
     if (isOther) deps.onAuthority();
   }
 
-  /** One after the other: the log and a renewal change the same files. */
+  /** The catalog sync and a renewal write the same files. */
   const exclusive = createMutex();
 
   return {

@@ -1,7 +1,8 @@
 /**
- * The cluster's authority: the key that signs certificates and grants. Its public part is in every
- * data folder, its secret part on masters only (docs/decisions/0010). All files are whole or
- * absent; what doesn't parse is damage, never replaced.
+ * Reads and writes a node's credentials: its certificate and the keys of the cluster's CA, which
+ * signs certificates and grants. Every data folder has the public keys; only masters have the
+ * secret key (docs/decisions/0010). Files are written atomically. One that doesn't parse is
+ * reported as damaged and never replaced.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -19,28 +20,28 @@ import { signStatement } from './signatures.ts';
 
 /** On masters. */
 export const secretFile = 'authority.key';
-/** On masters, while the authority gets a successor. */
+/** On masters, during a CA rotation. */
 export const nextSecretFile = 'authority.next.key';
 const publicFile = 'authority.json';
 
-/** Keys of the authority by word of a peer; beyond this none is taken. */
+/** The most CA keys that are accepted from peers' chains ahead of the log. */
 export const offeredMax = 64;
 
 const publicSchema = z.object({
   version: z.literal(1),
   clusterId: z.string().regex(/^[0-9a-f]{32}$/),
-  /** Public keys whose signatures count; the newest, which signs, comes last. */
+  /** The accepted public keys. The newest, which signs, comes last. */
   trusted: z.array(publicKeySchema).min(1).max(trustedMax),
-  /** The cluster's first one, where the log's statements begin; absent: the first of `trusted`. */
+  /** The cluster's first key, where the log's statements begin. Default: the first of `trusted`. */
   root: publicKeySchema.optional(),
   /**
-   * Up to this entry a revocation counts without a signature; absent: up to the first statement
-   * that is signed, as in a cluster of a program that signed none.
+   * Up to this index a revocation is valid without a signature. If absent, as in a cluster from a
+   * version that signed none, that holds up to the first signed statement.
    */
   unsignedUntil: z.int().min(0).optional(),
   /**
-   * How other keys follow from these, in order: the node's own certificate may be signed by one
-   * that the log did not bring yet, or that is retired by now. Absent: none does.
+   * The statements, in order, that link other keys to these. The node's certificate may be signed
+   * by a key that is not in its log yet, or that is retired by now. Absent if there are none.
    */
   chain: z
     .array(chainSchema.element)
@@ -49,7 +50,7 @@ const publicSchema = z.object({
 });
 export type PublicAuthority = z.infer<typeof publicSchema>;
 
-/** What a newcomer is told, so that it reads the log's statements from the first one on. */
+/** The keys that a new node needs to verify the log's statements from the first one on. */
 export function keysOf(known: Pick<PublicAuthority, 'trusted' | 'root' | 'unsignedUntil'>) {
   const { trusted, root, unsignedUntil } = known;
   return {
@@ -61,7 +62,7 @@ export function keysOf(known: Pick<PublicAuthority, 'trusted' | 'root' | 'unsign
 
 const secretSchema = z.object({ version: z.literal(1), pair: authorityPairSchema });
 
-/** Rotations that were begun and came to no end; the oldest makes room. */
+/** The limit on unfinished rotations. The oldest is dropped. */
 export const nextSecretsMax = 8;
 const nextSchema = z.object({
   version: z.literal(1),
@@ -82,7 +83,7 @@ export interface Credentials {
   readonly certificate: string;
   /** On masters. */
   readonly secret: AuthorityPair | null;
-  /** On masters: of successors that the log did not bring yet. */
+  /** On masters: secrets of successor keys that are not in the log yet. */
   readonly next: readonly AuthorityPair[];
 }
 
@@ -102,7 +103,7 @@ export async function readCredentials(dir: string): Promise<Credentials | null> 
   };
 }
 
-/** The certificate last: a folder that has one has everything. */
+/** Writes the certificate last, so a folder that has one is complete. */
 export async function writeCredentials(
   dir: string,
   credentials: Omit<Credentials, 'next'>,
@@ -118,7 +119,7 @@ export const writeSecret = (dir: string, pair: AuthorityPair): Promise<void> =>
 export const writeNextSecrets = (dir: string, pairs: readonly AuthorityPair[]): Promise<void> =>
   writeDurably(join(dir, nextSecretFile), `${JSON.stringify({ version: 1, pairs })}\n`);
 
-/** Replaces what is known of the authority alone. */
+/** Replaces only the CA's public keys and chain. */
 export const writeAuthority = (dir: string, authority: PublicAuthority): Promise<void> =>
   writeDurably(join(dir, publicFile), `${JSON.stringify(authority)}\n`);
 
@@ -144,7 +145,7 @@ export function claimsFor(clusterId: ClusterId, subject: Subject, wallMs: Ms): C
   return renewed(claimsOf(clusterId, member, 1), wallMs);
 }
 
-/** The same claims from now on, under a number of its own. */
+/** The same claims, valid from now, with a new serial number. */
 export const renewed = (claims: Claims, wallMs: Ms): Claims => ({
   ...datedFrom(claims, wallMs),
   jti: randomBytes(16).toString('hex'),

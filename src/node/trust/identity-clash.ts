@@ -1,9 +1,9 @@
 /**
- * What follows when two machines run with one key. Both hear the proof (mesh/instances.ts) and
- * raise the alarm; so does whoever proved it. A voter whose key runs twice stops voting for good,
- * on both machines: its log and its vote may be another one's than what the others counted. A mark
- * in the folder keeps that over restarts; only a new key ends it (`repair --as-new-node`), or a new
- * epoch, where no copy has voted. Whoever has no vote goes on, and its alarm ends when the other
+ * Reacts when two machines run with one key. Both receive the proof (mesh/instances.ts) and raise
+ * an alarm, and so does the node that found it. A voter stops voting for good on both machines,
+ * because its log and its vote may not be the ones that the others counted. A marker file keeps
+ * that across restarts. Only a new key (`repair --as-new-node`) or a new epoch, in which no copy
+ * has voted, clears it. A node without a vote keeps running, and its alarm ends when the other
  * machine is gone.
  */
 import { join } from 'node:path';
@@ -17,9 +17,9 @@ import { readStored } from '../../system/stored-file.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 
 export const clashFile = 'identity-clash.json';
-/** Without a new proof the alarm of whoever doesn't vote is over; proofs come every 5 s. */
+/** A non-voter's alarm ends after this long without a new proof. Proofs come every 5 s. */
 const lastsMs: Ms = 30_000;
-/** Keys of others that are remembered as clashing. */
+/** The most clashing keys of other nodes that are remembered. */
 const othersMax = 64;
 
 const markSchema = z.object({
@@ -42,27 +42,27 @@ export function readClashMark(dir: string): ClashMark | null {
   }
 }
 
-/** This node's own key runs elsewhere, too. */
+/** Another machine runs with this node's key. */
 export interface OwnClash {
   readonly since: string;
   /** Where the other machine's connection comes from, as a peer saw it. */
   readonly address: string | null;
-  /** It votes no more, whatever the other machine does. */
+  /** This node has stopped voting, whatever the other machine does. */
   readonly stoppedVoting: boolean;
 }
 
 export interface IdentityClashMonitor {
   note(clash: Clash): void;
   own(): OwnClash | null;
-  /** As far as this node saw: the key of that peer, or its own, runs twice now. */
+  /** Whether this node has a recent proof that the peer's key runs twice. */
   clashes(peer: PeerId): boolean;
-  /** That peer's own word says so of its key. */
+  /** Records that the peer itself reports a clash of its key. */
   noteWord(peer: PeerId, saidMs: Ms): void;
-  /** It said so lately: the other machine may speak after it and not know of it yet. */
+  /** Whether it did so recently. The other machine may publish later and not know of it yet. */
   saidSo(peer: PeerId): boolean;
   /** Keys that are known to run twice now. */
   count(): number;
-  /** What is to be done, once, when this node may not vote any more; at once if that is known. */
+  /** Calls `stop` once when this node must stop voting; at once if that is already so. */
   onStopVoting(stop: () => void): void;
 }
 

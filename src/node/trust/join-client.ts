@@ -1,8 +1,8 @@
 /**
- * The newcomer's side of joining: a folder with a key of its own, a short visit at a master over
- * the private mesh, and a certificate in the folder. The master is believed only when its
- * certificate is signed by the authority that the token names; the secret is shown to nobody else.
- * Asking again with the same folder and token after an interruption is the same use.
+ * The client side of a join. It creates a key in the folder, connects briefly to a master over the
+ * private mesh, and stores the certificate. The token's secret goes only to a master whose
+ * certificate is signed by the CA that the token names. After an interruption, a retry with the
+ * same folder and token counts as the same use.
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -50,7 +50,7 @@ export interface JoinOptions {
   readonly rank: number;
 }
 
-/** Who visits answers nothing but who it is: nobody yet. */
+/** The mesh handlers during a join. They answer only `hello`, without a certificate. */
 function visitor(hello: () => Hello): MeshHandlers {
   return {
     knows: () => true,
@@ -88,7 +88,7 @@ const helloOf = (clusterId: ClusterId): Hello => ({
 interface JoinSession {
   readonly mesh: Mesh;
   readonly token: JoinToken;
-  /** Of the token's authority, and of what was proved to follow it. */
+  /** Accepts the token's CA key and its proven successors. */
   verifier: Verifier;
   readonly wallMs: () => Ms;
 }
@@ -101,7 +101,7 @@ async function claimsIn(door: JoinSession, peer: PeerId, text: string): Promise<
   return claims;
 }
 
-/** The token names the authority of its time; another one counts when it follows from that. */
+/** Extends trust from the token's CA key to the successors that the chain proves. */
 async function believe(door: JoinSession, chain: readonly string[]): Promise<void> {
   const { clusterId, authority } = door.token;
   const { links, retired } = await followOffer(clusterId, [authority], chain);
@@ -114,7 +114,7 @@ async function believe(door: JoinSession, chain: readonly string[]): Promise<voi
   door.verifier = await createVerifier([authority, ...links.map(({ to }) => to)]);
 }
 
-/** Connects to a master of the token's cluster; anybody else is left again. */
+/** Connects to a master of the token's cluster. Throws for any other peer. */
 async function dialMaster(door: JoinSession, address: string): Promise<PeerId> {
   const { mesh, token } = door;
   const peer = await mesh.dial(address, { timeoutMs: dialTimeoutMs });
@@ -144,7 +144,7 @@ async function enrol(door: JoinSession, wish: JoinOptions): Promise<Enrolled> {
       if (!passing.includes(error.code) && error.code !== 'network-key-mismatch') throw error;
       failures.push(error);
     }
-  // What a person can act on goes before a silent address.
+  // Prefer an error that the user can act on to an unreachable address.
   const told = failures.find(({ code }) => code !== 'unavailable') ?? failures[0];
   throw told ?? new AgentError('unavailable', 'the join token names no address');
 }

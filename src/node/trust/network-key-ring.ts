@@ -1,8 +1,8 @@
 /**
- * The keys of the private network that count on this node now. They are asked for at every
- * connection and changed while everything runs: first on disk, then in force on both hosts, and
- * only then told to the others. After a rotation the folder holds `network-keys.json`, which rules
- * from there on; `network.key` is kept at the key that is sent, for the daemons and for people.
+ * The private network's keys that are in force on this node. They are read for every connection and
+ * can change at run time: first on disk, then on both libp2p hosts, and only then are they reported
+ * to the other members. After a rotation, `network-keys.json` is authoritative. `network.key` then
+ * holds a copy of the sending key, for daemons and operators.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ const ringFile = 'network-keys.json';
 const ringSchema = z
   .object({
     version: z.literal(1),
-    /** The log that this was read from, and the index of its last change there. */
+    /** The epoch of the log that this came from, and the index of its last change there. */
     epoch: z.string(),
     index: z.int().min(0),
     sending: networkKeyHex,
@@ -37,7 +37,7 @@ const ringSchema = z
   .refine(({ sending, accepted }) => accepted.includes(sending));
 type Ring = z.infer<typeof ringSchema>;
 
-/** By fingerprint: what this node has in force. */
+/** The fingerprints of the keys in force on this node. */
 export interface KeysReport {
   readonly accepts: readonly string[];
   readonly sends: string;
@@ -48,11 +48,11 @@ export interface KeysReport {
 export interface KeyRing {
   keys(): NetworkKeys;
   told(): KeysReport;
-  /** Called before a change is told; what it returns is waited for. */
+  /** Called, and awaited, before a change is reported. */
   onChange(listener: (keys: NetworkKeys) => Promise<void> | void): void;
   /** Called once a change is in force. */
   onTold(listener: () => void): void;
-  /** What the log says; resolves once it is durable and in force. One change at a time. */
+  /** Adopts the log's keys. Resolves once they are durable and in force. Calls are serialized. */
   adopt(records: readonly NetworkKeyRecord[], epoch: string): Promise<void>;
 }
 
@@ -82,7 +82,7 @@ function readRing(path: string): Ring | null {
   return parsed.data;
 }
 
-/** A configured file that the rotation has left behind must not seem to count. */
+/** Refuses a configured key file that a rotation has made obsolete, instead of ignoring it. */
 function refuseStale(ring: Ring, file: string, text: string): void {
   const { sending } = onlyNetworkKey(text);
   if (ring.accepted.includes(sending)) return;
@@ -103,7 +103,7 @@ async function open({ dir, file }: KeySource): Promise<{ ring: Ring | null; keys
   return { ring, keys: { sending: ring.sending, accepted: ring.accepted } };
 }
 
-/** The key that a node with this folder sends, as the text of a swarm key file; null: none yet. */
+/** The folder's sending key as the text of a swarm key file; null if there is none yet. */
 export async function sendingKeyText({ dir, file }: KeySource): Promise<string | null> {
   const places = [join(dir, ringFile), file ?? join(dir, networkKeyFile)];
   if (!places.some((path) => existsSync(path))) return null;
@@ -123,13 +123,13 @@ export async function openKeyRing(place: KeySource): Promise<KeyRing> {
   });
   let told = toldOf(keys);
 
-  /** The copy for daemons and people; a crash between the two files leaves it one key behind. */
+  /** Writes the copy for daemons and operators. A crash before this leaves it one key behind. */
   async function copyOut(): Promise<void> {
     if (ring !== null && file === null)
       await writeDurably(join(dir, networkKeyFile), swarmKeyText(ring.sending));
   }
 
-  /** Where the copy could not be written it is tried again with the next look at the log. */
+  /** Reports a change. If the copy can't be written, the next catalog sync retries. */
   async function tell(): Promise<void> {
     const now = toldOf(keys);
     if (JSON.stringify(now) === JSON.stringify(told)) return;
@@ -142,11 +142,11 @@ export async function openKeyRing(place: KeySource): Promise<KeyRing> {
     const [newest] = records;
     const sending = records.find(({ state }) => state === 'sending');
     if (newest === undefined || sending === undefined) return;
-    // A new machine reads of all rotations since the cluster began. Those of before its token,
-    // which brought it the key that was sent then, are over: by their keys nobody would let it in.
+    // A new machine replays every rotation since the cluster began. It must skip those before the
+    // key from its token, because no peer accepts their keys any more.
     const counts = ({ key, state }: NetworkKeyRecord) => key === keys.sending && state !== 'added';
     if (ring === null && !records.some(counts)) return;
-    // After a crash the catalog may be behind what this folder has already promised.
+    // After a crash the catalog may be behind the keys that this folder already holds.
     const known = ring?.epoch === epoch ? ring.index : -1;
     if (newest.atIndex <= known) return tell();
     const accepted = records.map(({ key }) => key);

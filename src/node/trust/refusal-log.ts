@@ -1,9 +1,8 @@
 /**
- * Connections that were refused before they were anybody's: a handshake that never came to an end
- * (another network key), a content host that no certified member calls its own, a key that stayed
- * without a certificate, a join token that doesn't count. Each is counted; the last one stands on
- * the status page; an event tells the first of its kind and address at once and the same again only
- * after a while.
+ * Records connections that were refused before they were authenticated: an unfinished handshake
+ * (another network key), a content host that no certified member claims, a key that presented no
+ * certificate, or an invalid join token. Each is counted, and the status document shows the last.
+ * The first of each kind and address emits an event at once, and repeats emit at most one a minute.
  */
 import type { Clock } from '../../base/clock.ts';
 import { createRepeatThrottle } from '../../base/repeat-throttle.ts';
@@ -16,7 +15,7 @@ export interface ConnectionRefusal {
   readonly host: 'mesh' | 'content';
   readonly code: RefusalCode;
   readonly address: string;
-  /** Whose key it showed; null: it never got that far. */
+  /** The peer id that it presented; null if it never got that far. */
   readonly peer: string | null;
 }
 
@@ -26,7 +25,7 @@ export interface RefusalReport {
 }
 
 export interface RefusalLog {
-  /** `count` of them, of which this is the last. */
+  /** Records `count` refusals, of which this is the last. */
   refused(refusal: ConnectionRefusal, count?: number): void;
   report(): RefusalReport;
 }
@@ -38,7 +37,7 @@ const details: Readonly<Record<RefusalCode, string>> = {
   'turned-away': 'it showed no certificate in time, or held too many connections',
 };
 
-/** Ports differ with each attempt. */
+/** Strips the port, which differs with each attempt. */
 export const withoutPort = (address: string): string => address.replace(/\/tcp\/\d+.*$/, '');
 
 export function createRefusalLog(deps: {
@@ -64,7 +63,7 @@ export function createRefusalLog(deps: {
   };
 }
 
-/** What the content engine tells: whom it did not let in, and everything else as events. */
+/** Routes the content engine's refusals to the refusal log, and the rest to the event log. */
 export function engineEvents(
   refusalLog: RefusalLog,
   event: EmitEvent,

@@ -23,10 +23,10 @@ const algorithm = 'EdDSA';
 const kidLength = 16;
 const typeOf = (kind: StatementKind): string => `bellwether-${kind}`;
 
-/** Names a public key in headers and on pages. */
+/** The short id of a public key, for headers and reports. */
 export const kidOf = (x: string): string => x.slice(0, kidLength);
 
-/** What a statement calls itself, unverified; null: nothing that is known here. */
+/** The kind that a statement claims to be, unverified; null if it is unknown. */
 export function kindOf(text: string): StatementKind | null {
   try {
     const { typ } = decodeProtectedHeader(text);

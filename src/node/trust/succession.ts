@@ -1,7 +1,7 @@
 /**
- * How one authority follows another. The old key signs its successor, which proves that it has its
- * own secret; the newest retires former ones. The log holds these statements in one order; where
- * they lead is decided in `src/node/trust/rules/authority-log.ts`.
+ * Signs and verifies the statements by which one CA key succeeds another. The old key signs its
+ * successor, which proves possession of its own secret. The newest key retires former ones. The log
+ * orders these statements, and `rules/authority-log.ts` decides their effect.
  */
 import type { ClusterId, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -64,7 +64,7 @@ export const signRevocation = (
 
 const wrong = (why: string): AgentError => new AgentError('certificate-invalid', why);
 
-/** A link signed by one of `keys`, with its successor's proof; throws what is wrong with it. */
+/** Verifies a succession signed by one of `keys`, and the successor's proof. Throws if invalid. */
 export async function readSuccession(
   clusterId: ClusterId,
   keys: readonly string[],
@@ -81,13 +81,13 @@ export async function readSuccession(
   return link;
 }
 
-/** What the log says of the authority. */
+/** The CA's state according to the log. */
 export interface Followed extends LoggedAuthority {
-  /** Successions and retirements that count, in order. */
+  /** The valid successions and retirements, in order. */
   readonly chain: readonly string[];
-  /** The first place with a statement that counts: from here on nothing unsigned does. */
+  /** The index of the first valid statement. From there on nothing unsigned is valid. */
   readonly signedSince: LogIndex | null;
-  /** Statements of this cluster that count for nothing. */
+  /** The number of invalid statements that claim to be of this cluster. */
   readonly ignored: number;
 }
 
@@ -96,7 +96,7 @@ interface Signed {
   readonly said: Statement;
 }
 
-/** Of a text that nobody verified: a log that was restored holds those of the old cluster. */
+/** Reads the issuer without verifying. A restored log holds statements of the old cluster. */
 function claimsCluster(text: string, clusterId: ClusterId): boolean {
   try {
     const body: unknown = JSON.parse(
@@ -110,10 +110,7 @@ function claimsCluster(text: string, clusterId: ClusterId): boolean {
 }
 
 export interface Follower {
-  /**
-   * All statements of the log so far; those that were gone through before are not verified again.
-   * One call at a time.
-   */
+  /** Takes all statements of the log so far and verifies the new ones. Calls must not overlap. */
   follow(statements: readonly LoggedStatement[]): Promise<Followed>;
 }
 
@@ -130,7 +127,9 @@ export function createFollower(clusterId: ClusterId, root: string): Follower {
     [signedSince, ignored] = [null, 0];
   }
 
-  /** Signed by any key that ever was: whether that one may say so is decided by its place. */
+  /**
+   * Accepts a signature of any key in the chain. The rules decide whether that key had the right.
+   */
   async function read({ kind, statement }: LoggedStatement): Promise<Signed> {
     const known = state.keys.map(({ x }) => x);
     if (kind === 'succession') {
@@ -157,7 +156,7 @@ export function createFollower(clusterId: ClusterId, root: string): Follower {
         await take(one);
         signedSince ??= one.atIndex;
       } catch (thrown) {
-        // Whoever leads may write to the log; what the authority didn't sign is worth nothing.
+        // Any leader can write to the log, so a statement that the CA didn't sign is ignored.
         if (!(thrown instanceof AgentError)) throw thrown;
         if (claimsCluster(one.statement, clusterId)) ignored += 1;
       }
@@ -174,12 +173,12 @@ export interface OfferedLink extends OfferedKey {
 }
 
 export interface Offered {
-  /** Keys that follow from what was known, each with the one that it follows. */
+  /** The keys that descend from the known ones, each with its predecessor. */
   readonly links: readonly OfferedLink[];
   readonly retired: ReadonlySet<string>;
 }
 
-/** What a chain that was shown proves to whoever believes `known`; the rest is passed over. */
+/** What a peer's chain proves, starting from the `known` keys. Invalid links are skipped. */
 export async function followOffer(
   clusterId: ClusterId,
   known: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * Which keys of the authority count on this node, by the rules in `src/node/trust/rules/known-keys.ts`: what
- * the log and peers bring is verified here. The folder keeps the proofs, not the keys: after a
- * restart they count as much as before.
+ * The CA keys that this node accepts, by the rules in `rules/known-keys.ts`. Statements from the
+ * log and from peers are verified here. The folder stores the proofs and not just the keys, so a
+ * key has the same trust after a restart as before.
  */
 import { AgentError } from '../../base/error.ts';
 import type { LoggedStatement } from '../../catalog/query-identity.ts';
@@ -20,20 +20,20 @@ import { createVerifier, kidOf, type Verifier } from './signatures.ts';
 import { createFollower, type Followed, followOffer } from './succession.ts';
 
 export interface TrustAnchors extends KeyOrder {
-  /** As the folder is to hold it. */
+  /** The state to persist in the data folder. */
   credentials(): PublicAuthority;
-  /** Those that count, oldest first. */
+  /** The accepted keys, oldest first. */
   accepted(): string[];
-  /** What the log says; null: it was not looked at. */
+  /** The CA's state according to the log; null before the log was read. */
   followed(): Followed | null;
-  /** For every key that was ever known, retired ones too: proof of who it is, and no right. */
+  /** Verifies against every key ever known, retired ones too. That proves identity, not rights. */
   verifier(): Verifier;
-  /** How the newest came to be, for those who know an older one. */
+  /** The statements that lead to the newest key, for peers that know an older one. */
   chain(): readonly string[];
   follow(statements: readonly LoggedStatement[]): Promise<void>;
-  /** What a peer shows; what doesn't follow from a key that counts is passed over. */
+  /** Takes a peer's chain. Links that don't descend from an accepted key are skipped. */
   offer(chain: readonly string[]): Promise<void>;
-  /** Told when other keys count than before, or another one signs; one listener. */
+  /** Sets the one listener for a change of the accepted keys or of the signing key. */
   onChanged(listener: () => void): void;
 }
 
@@ -42,7 +42,7 @@ export async function openTrustAnchors(folder: PublicAuthority): Promise<TrustAn
   const { clusterId } = known;
   const root = folder.root ?? folder.trusted[0] ?? '';
   const follower = createFollower(clusterId, root);
-  /** Looked at since the log last changed; most peers show the same. */
+  /** Chains verified since the log last changed. Most peers present the same one. */
   const shown = new Set<string>();
   let keys: KnownKeys = { root, logged: [], trusted: known.trusted, offered: new Map() };
   let credentials: PublicAuthority = known;
@@ -56,7 +56,7 @@ export async function openTrustAnchors(folder: PublicAuthority): Promise<TrustAn
       if (offered.size < offeredMax && !allKeys(keys).includes(link.to)) offered.set(link.to, link);
     keys = { ...keys, offered };
   }
-  // From the first key on, though it may be retired: what follows from it is known, and no more.
+  // Start from all keys, retired ones too. Their successors become known, but gain no rights.
   await prove(allKeys(keys), kept);
 
   let verifier = await createVerifier(allKeys(keys));
@@ -97,7 +97,7 @@ export async function openTrustAnchors(folder: PublicAuthority): Promise<TrustAn
     return chain.length === 0 ? credentials : { ...credentials, chain };
   }
 
-  /** One after the other: both change what the next one builds on. */
+  /** `follow` and `offer` both build on the state that the other changes. */
   const exclusive = createMutex();
 
   return {
@@ -115,7 +115,7 @@ export async function openTrustAnchors(folder: PublicAuthority): Promise<TrustAn
   };
 }
 
-/** Throws what refuses it. */
+/** Throws unless the CA key `by` may admit new nodes. */
 export function mustLetIn(authorities: TrustAnchors, by: string, what: string): void {
   const refusal = authorities.entryRefusal(by);
   if (refusal !== null) throw new AgentError(refusal.code, `${what}: ${refusal.detail}`);

@@ -1,6 +1,6 @@
 /**
- * Whom this node believes, and what: certificates are verified here, once, and judged by the rules
- * in `src/trust/`. Whoever is refused is counted and remembered for the status page.
+ * Verifies each peer certificate once and applies the rules in `rules/certificate-policy.ts` to it.
+ * Refusals are counted, and the last one is kept for the status document.
  */
 import type { ClusterId, Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -36,25 +36,25 @@ export interface Verifier
   extends Pick<CertificatePolicy, 'own' | 'known' | 'isNewer' | 'issued' | 'judge'> {
   readonly clusterId: ClusterId;
   readonly authorities: TrustAnchors;
-  /** Takes what the log brought; what is not signed by the authority counts for nothing. */
+  /** Takes the log's certificates, and ignores those that the CA didn't sign. */
   setIssued(records: readonly CertificateRecord[]): Promise<void>;
   /** Takes a newer certificate of this node; throws when it is not one. */
   setOwn(text: string): Promise<Shown>;
   /**
-   * Verifies what a peer showed and keeps it; throws with the code of what is wrong. The answer is
-   * what the peer counts as: an old certificate proves who it is, never more than the newest.
+   * Verifies and stores a peer's certificate, or throws with the reason code. Returns the peer's
+   * effective certificate: an old one proves its identity but never grants more than the newest.
    */
   learn(peer: PeerId, text: string | null): Promise<Certificate>;
   /**
-   * Checks a certificate of any time: signature, cluster and revocation, not its validity. Answers
-   * the newest claims of that key.
+   * Checks a certificate's signature, cluster and revocation, but not its dates. Returns the newest
+   * claims of that key.
    */
   examine(peer: PeerId, text: string): Promise<Examined>;
-  /** Takes what the log says of the authority and of revoked keys. */
+  /** Takes the log's CA statements and revocations. */
   follow(statements: readonly LoggedStatement[], rows: readonly Revocation[]): Promise<void>;
-  /** Whether no certificate of this key will ever count, by the log. */
+  /** Whether the log has revoked every certificate of this key. */
   isRevoked(peer: PeerId): boolean;
-  /** Statements and revocations of the log that count for nothing: nobody who may signed them. */
+  /** The number of statements and revocations in the log that lack an authorized signature. */
   ignored(): number;
   /** Counts and remembers a refusal. */
   refused(peer: PeerId, what: string, refusal: Refusal): void;
@@ -67,11 +67,11 @@ export interface VerifierDeps {
   readonly credentials: Credentials;
   /** By the log, as far as this node has it. */
   readonly isMember: (peer: PeerId) => boolean;
-  /** Told of every refusal; which of them become events is decided in `foreign-events.ts`. */
+  /** Called for every refusal. `event-throttle.ts` decides which of them become events. */
   readonly onRefused: (refusal: LastRefusal) => void;
 }
 
-/** Without a signature it counts in the part of a log that was written before there were any. */
+/** An unsigned revocation is valid only in the part of the log from before signed statements. */
 function floorsOf(authorities: TrustAnchors, rows: readonly Revocation[]) {
   const { floors: signed = new Map<PeerId, number>(), signedSince = null } =
     authorities.followed() ?? {};
@@ -117,7 +117,7 @@ export async function openVerifier(deps: VerifierDeps): Promise<Verifier> {
         const found = known?.text === certificate ? known : await read(certificate);
         all.push({ peer, atIndex, found });
       } catch (thrown) {
-        // Anybody may write to the log; by another authority it is worth nothing.
+        // Any leader can write to the log, so a certificate from another CA is ignored.
         if (!(thrown instanceof AgentError)) throw thrown;
       }
     judge.setIssued(all);

@@ -1,4 +1,4 @@
-/** What the agent offers for the day when something is lost. */
+/** The running agent's interface for backups and disaster recovery. */
 import type { EpochId, LogIndex, PeerId } from '../../base/brand.ts';
 
 /** What is known before a new epoch is forced, and what may be lost by it. */
@@ -6,21 +6,21 @@ export interface RecoveryPlan {
   readonly name: string;
   readonly epoch: number;
   readonly epochId: EpochId;
-  /** The new epoch goes on after this entry; what only others have is lost. */
+  /** The new epoch continues after this entry. Entries that only other nodes have are lost. */
   readonly lastIndex: LogIndex;
   readonly commitIndex: LogIndex;
   readonly voters: readonly {
     readonly name: string;
     readonly peerId: PeerId;
     readonly answers: boolean;
-    /** Why it takes part in no decision, also if it answers; null: it does. */
+    /** Why it can't vote, even if it answers; null if it can. */
     readonly error: string | null;
   }[];
-  /** A majority of the old voters answers and can vote: then nothing is to be recovered. */
+  /** A majority of the old voters answers and can vote, so no recovery is needed. */
   readonly quorum: boolean;
   /** Members that don't answer. */
   readonly lostMembers: readonly string[];
-  /** Pins that are allocated to lost members only; the first of them by name. */
+  /** Pins that are allocated only to lost members: their number, and the first few. */
   readonly pinsOnlyOnLost: { readonly count: number; readonly first: readonly string[] };
   readonly warnings: readonly string[];
 }
@@ -33,15 +33,15 @@ export interface ForcedEpoch {
 
 export interface Recovery {
   /**
-   * A backup of the cluster as this node has it, as bytes in order; with blocks also those of its
-   * pins, as far as a member has them.
+   * Streams a backup of the cluster as this node has it. `withBlocks` adds the pins' blocks, as far
+   * as any member has them.
    */
   backup(withBlocks: boolean): Promise<AsyncIterable<Uint8Array>>;
-  /** Asks every old voter anew. */
+  /** Contacts every old voter again. */
   plan(): Promise<RecoveryPlan>;
   /**
-   * Refuses while a majority of the old voters can decide, where this node can't vote, or if
-   * `oldEpoch` is not this epoch's number. Then the agent stops and comes back in the new epoch.
+   * Stops the agent and restarts it in a new epoch. Refused while a majority of the old voters can
+   * decide, if this node can't vote, or if `oldEpoch` is not the current epoch number.
    */
   forceNewEpoch(oldEpoch: number): Promise<ForcedEpoch>;
 }

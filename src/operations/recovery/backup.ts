@@ -1,7 +1,7 @@
 /**
- * A backup of the cluster as this node has it, while it runs: one consistent state of the catalog
- * with the configuration, cluster and epoch that belong to it. It holds every write that was
- * acknowledged before, if a leader could be asked, and says whether one could.
+ * Backs up the cluster from a running node: one consistent state of the catalog, with its
+ * configuration, cluster id and epoch. If a leader was reachable, the backup contains every write
+ * acknowledged before it. Its header records whether that was so.
  */
 import { createReadStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { type BackupHeader, encodeBackup } from '../../store/backup-file.ts';
 import { version } from '../../system/version.ts';
 
 const readTimeoutMs: Ms = 3000;
-/** The log moves on while the snapshot is written; then it is tried again. */
+/** The log may be compacted past the snapshot while it is written. Then the snapshot is retried. */
 const triesMax = 3;
 
 export interface BackupDeps {
@@ -26,7 +26,7 @@ export interface BackupDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-/** Whether a leader could be asked up to where everything is acknowledged. */
+/** Waits for a linearizable read. Returns false if no leader could be asked. */
 async function caughtUp(deps: BackupDeps): Promise<boolean> {
   try {
     await deps.node().replica.read(readTimeoutMs);
@@ -103,7 +103,7 @@ export async function openBackup(
   const bytes = whole();
   const close = async (): Promise<IteratorResult<Uint8Array>> => {
     await bytes.return(undefined);
-    // Whoever asked may be gone before the first byte: what has not begun runs no `finally`.
+    // The client may be gone before the first byte, and an unstarted generator runs no `finally`.
     await rm(path, { force: true });
     return { done: true, value: undefined };
   };

@@ -1,10 +1,9 @@
 /**
- * A new epoch by force, on the data folder of a stopped agent: everything in the log is applied,
- * whether or not a majority ever had it, and a log of a new epoch goes on from there with this node
- * as its only voter. The old log and catalog are archived; until then they stay as they were, so
- * that an interruption leaves the node in its old epoch. All old members stay members, so that they
- * keep names and allocations and can come back by `rejoin`; their messages of the old epoch are
- * refused.
+ * Forces a new epoch on the data folder of a stopped agent. The whole log is applied, committed or
+ * not, and a new log continues from there with this node as its only voter. The old log and catalog
+ * stay unchanged until they are archived, so an interruption leaves the node in its old epoch. All
+ * old members remain members: they keep their names and allocations and can return with `rejoin`.
+ * Their messages from the old epoch are refused.
  */
 import { existsSync, rmSync } from 'node:fs';
 import type { EpochId } from '../../base/brand.ts';
@@ -32,7 +31,7 @@ async function applyAll(stores: Stores): Promise<void> {
     await stores.catalog.apply(missing.slice(at, at + batchEntriesMax));
 }
 
-/** The folder of a stopped node; a mistyped path doesn't become a new folder. */
+/** Opens the folder of a stopped node. A mistyped path does not create a new folder. */
 export function openStopped(path: string): DataFolder {
   if (existsSync(path)) return openDataFolder(path);
   throw new AgentError('not-found', `data folder ${path} does not exist`);
@@ -45,8 +44,8 @@ export function memberOf(folder: DataFolder): MemberFile {
 }
 
 /**
- * It left its cluster, or its epoch for one that did not let it in: nobody is there, since the id
- * was wrong, or it was forgotten there.
+ * Whether the node left its cluster, or rejoined into an epoch that never admitted it (the id was
+ * wrong, or the node was forgotten there).
  */
 export const isAstray = ({ left = false, pastEpochs, certificate }: MemberFile): boolean =>
   left || (pastEpochs.length > 0 && certificate === null);
@@ -69,7 +68,7 @@ export function openOwnStores(
   });
 }
 
-/** Refuses before anything changes: what was applied here is never taken back. */
+/** Refuses before anything changes, because applied entries are never undone. */
 function checkMayLead(
   member: MemberFile,
   configuration: Configuration,
@@ -82,7 +81,7 @@ function checkMayLead(
   throw new AgentError('forbidden', `${member.name} may not lead: recover on a master or worker`);
 }
 
-/** Answers where the old log is archived. */
+/** Returns the path of the archive with the old log. */
 export async function forceNewEpoch(
   data: string,
   options: { readonly epoch: EpochId; readonly identity: string; readonly wallMs: number },
@@ -107,7 +106,7 @@ export async function forceNewEpoch(
     const next = await openOwnStores(folder, member, options.identity, catalogDir);
     try {
       await applyAll(next);
-      // Somebody may want the pause: `recover` tells of it before.
+      // Keep a pause, which may be intended. `recover` warns of it beforehand.
       await fixUpCatalog(next.catalog, { wallMs: options.wallMs, endsPause: false });
     } finally {
       await next.close();

@@ -1,8 +1,8 @@
 /**
- * Recovery as far as it needs the running agent: backups, and the decision to force a new epoch.
- * Whoever wants one must be unable to get a majority: every old voter is asked again at that
- * moment, over the mesh, and only one that answers as a member of this epoch, and says nothing that
- * keeps it from voting, counts.
+ * The part of recovery that needs the running agent: backups, and the decision to force a new
+ * epoch. Forcing is allowed only without a majority. Every old voter is contacted again over the
+ * mesh at that moment, and counts only if it answers as a member of this epoch and reports nothing
+ * that keeps it from voting.
  */
 import { randomBytes } from 'node:crypto';
 import type { Ms, PeerId } from '../../base/brand.ts';
@@ -28,7 +28,7 @@ export interface RecoveryDeps extends BackupDeps {
   readonly onNewEpoch: ((order: EpochOrder) => void) | null;
 }
 
-/** Null when it answers as a member of this epoch, else why not. */
+/** Returns null if the peer answers as a member of this epoch, otherwise the error. */
 async function silence(node: Node, peer: PeerId): Promise<string | null> {
   if (peer === node.self) return null;
   const late = new AgentError('timeout', `no answer within ${askTimeoutMs} ms`);
@@ -68,7 +68,7 @@ const warnings = [
     '`bellwether rejoin --accept-epoch ID` on it; what only it had is then in its archive.',
 ];
 
-/** A pause outlasts the epoch: somebody may want it, but it also keeps everybody from voting. */
+/** A pause carries over to the new epoch. It may be intended, but it also blocks new voters. */
 async function pauseWarnings({ node, clock }: RecoveryDeps): Promise<string[]> {
   const { value } = await node().stores.catalog.query('operations', {});
   const { pause } = value as OperationRecords;
@@ -102,7 +102,7 @@ async function makePlan(deps: RecoveryDeps): Promise<RecoveryPlan> {
   };
   const lost = new Set([...all].filter((peer) => !answers(peer)));
   const voting = new Set([...voters, ...(outgoing ?? [])]);
-  // A majority decides nothing under a leader that it can't have.
+  // A majority is useless unless one of its voters may lead.
   const heir = members.some(
     ({ peerId, leads }) => leads && voting.has(peerId) && hindrance(peerId) === null,
   );
@@ -161,7 +161,7 @@ async function force(deps: RecoveryDeps, oldEpoch: number): Promise<ForcedEpoch>
     epochId: randomBytes(16).toString('hex'),
     parentEpochId: epoch,
   };
-  // The caller has its answer before the port that carries it goes down.
+  // Deferred, so that the caller gets its answer before the HTTP API goes down.
   setImmediate(() => onNewEpoch({ ...forced, identity: node.self }));
   return forced;
 }

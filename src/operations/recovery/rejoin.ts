@@ -1,8 +1,8 @@
 /**
- * `rejoin`, on the data folder of a stopped agent: a person says that this node gives up the epoch
- * it is in for another one. Log, catalog and with them the fence are archived, blocks and identity
- * stay, and the node comes back with an empty log. It never votes twice: a key goes into an epoch
- * once, and an epoch that it has left is refused for ever.
+ * `rejoin`: moves the data folder of a stopped agent to another epoch, on an operator's command.
+ * The log and the catalog, and with them the fence, are archived. Blocks and identity stay, and the
+ * node restarts with an empty log. It never votes twice, because a key enters an epoch only once:
+ * an epoch that it has left is refused for ever.
  */
 import { z } from 'zod';
 import type { EpochId } from '../../base/brand.ts';
@@ -75,7 +75,7 @@ export async function rejoinEpoch(options: {
         epochNumber: 0,
         parentEpoch: null,
         pastEpochs: [...member.pastEpochs, member.epoch],
-        certificate: null, // until it is let in there
+        certificate: null, // until it is admitted there
         bootstrap: false,
       },
     });

@@ -1,10 +1,10 @@
 /**
- * `repair`, on the data folder of a stopped agent: finds out what is damaged and does what is safe
- * for exactly that. A catalog is derived and can be made again, from the log or from another
- * member's backup. A log holds this node's vote: without it the node may never vote under its old
- * key, so it can only come back as a new one, with its blocks. So does a node that has left, or
- * that went to an epoch which did not let it in: its key never goes back. And so does one that is
- * wanted in another cluster, as after a restore, if its owner says so.
+ * `repair`: finds what is damaged in the data folder of a stopped agent, and does what is safe for
+ * that damage. The catalog is derived, so it can be rebuilt from the log or from another member's
+ * backup. The log holds this node's vote. Without it the node must never vote under its old key, so
+ * it can only return as a new node, keeping its blocks. The same goes for a node that has left or
+ * was not admitted after a `rejoin`, and, with `--force`, for one that is to join another cluster,
+ * as after a restore.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
@@ -29,22 +29,22 @@ export interface RepairOptions {
   readonly from: string | null;
   /** Whether the node may give up its key. */
   readonly asNewNode: boolean;
-  /** Then it does, whether or not it has to. */
+  /** With `asNewNode`: give up the key even if that is not necessary. */
   readonly force?: boolean;
   readonly wallMs: number;
 }
 
 export interface Repaired {
   readonly name: string;
-  /** What was found, in words; null: nothing is damaged. */
+  /** A description of the damage; null if there is none. */
   readonly damage: string | null;
   readonly done: 'nothing' | 'catalog-from-log' | 'catalog-from-backup' | 'new-node';
   readonly archive: string | null;
-  /** What a person has to do now. */
+  /** What the operator has to do next. */
   readonly next: string;
 }
 
-/** The text of a `damaged` error; anything else is not for a repair to judge. */
+/** Returns the message of a `damaged` error, and rethrows any other. */
 function damageOf(thrown: unknown): string {
   const error = asAgentError(thrown);
   if (error.code !== 'damaged') throw thrown;
@@ -76,9 +76,9 @@ async function catalogDamage(folder: DataFolder, log: LogStore): Promise<string 
   }
 }
 
-/** What the catalog has applied and the log no longer holds; null: nothing, as far as is known. */
+/** Describes entries that the catalog has applied and the log has lost; null if none are known. */
 async function lostFromLog(folder: DataFolder, log: LogStore): Promise<string | null> {
-  // Its true start: the catalog takes back a snapshot that the log is said not to have taken.
+  // Pass the true start, or the catalog would roll back a snapshot that the log seems to lack.
   const endless = {
     startIndex: () => log.startIndex(),
     lastIndex: () => Number.MAX_SAFE_INTEGER,
@@ -95,7 +95,7 @@ async function lostFromLog(folder: DataFolder, log: LogStore): Promise<string | 
   }
 }
 
-/** The key and all that was given to it or depends on it; the blocks stay. */
+/** The key and everything issued to it or dependent on it. The blocks stay. */
 const asNewFiles = [
   'identity.key',
   'certificate.jwt',
@@ -110,7 +110,7 @@ const asNewFiles = [
   clashFile,
 ];
 
-/** Refuses without the consent to it. */
+/** Makes the folder a new node if `--as-new-node` allows it, and throws otherwise. */
 function giveUpKey(folder: DataFolder, options: RepairOptions, damage: string): Repaired {
   const { name } = memberOf(folder);
   if (options.asNewNode) return becomeNew(folder, options, damage);
@@ -139,7 +139,7 @@ function becomeNew(folder: DataFolder, options: RepairOptions, damage: string | 
   return { name, damage, done: 'new-node', archive, next: way.join(', then ') };
 }
 
-/** Without a master nobody makes a token. The last one's key is whole, whatever its log is. */
+/** Only a master can create a token. The last master's CA key is intact even if its log is not. */
 const anotherMaster = (archive: string): string =>
   `if the cluster has no other master, copy ${join(archive, secretFile)} into the data folder of ` +
   'a worker, restart its agent and run there: bellwether role set ITS-NAME master';
@@ -150,7 +150,7 @@ function hashAt({ restored }: LogStore, index: LogIndex): string | null {
   return restored.entries.find((entry) => entry.index === index)?.hash ?? null;
 }
 
-/** Refuses a backup that this node's log can't go on from. */
+/** Refuses a backup that this node's log can't continue from. */
 function checkFits(header: BackupHeader, member: MemberFile, log: LogStore): void {
   const { clusterId, epoch, meta } = header;
   if (clusterId !== member.clusterId)
@@ -178,8 +178,8 @@ async function prepareFromBackup(folder: DataFolder, log: LogStore, file: string
     const { header, catalogPath } = await extractBackup(file, work);
     checkFits(header, memberOf(folder), log);
     await installCatalog(prepared(folder.path, 'catalog'), catalogPath);
-    // Further than this log: as a snapshot from the leader would, it replaces the log. The vote and
-    // the lease stay as they are.
+    // The backup is ahead of this log and replaces it, as a leader's snapshot would. The vote and
+    // the lease stay unchanged.
     if (header.meta.index > log.lastIndex()) {
       const installSnapshot = { meta: header.meta, ref: file };
       await log.persist([{ id: 1, hardState: null, cutBackTo: null, append: [], installSnapshot }]);
@@ -191,7 +191,7 @@ async function prepareFromBackup(folder: DataFolder, log: LogStore, file: string
 
 type Verdict = Pick<Repaired, 'damage' | 'done'>;
 
-/** Looks at the catalog and prepares another one where it is damaged. */
+/** Verifies the catalog, and prepares a replacement if it is damaged. */
 async function checkCatalog(
   folder: DataFolder,
   log: LogStore,

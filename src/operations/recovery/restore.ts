@@ -1,8 +1,8 @@
 /**
- * What can be done with a backup file: reading it back whole, and making of it the data folder of
- * the first master of a new cluster. It is built aside and put in place when it has been read back,
- * so there is never half a one that starts. It shares nothing with the old cluster but the state:
- * cluster id, epoch, identity key, network key and authority are new.
+ * Verifies a backup file, and restores it as the data folder of a new cluster's first master. The
+ * folder is built in a temporary location and moved into place after it has been read back, so a
+ * partial one can never start. It shares only the state with the old cluster: cluster id, epoch,
+ * identity key, network key and CA are new.
  */
 import { randomBytes } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
@@ -48,7 +48,7 @@ export interface BackupInfo {
   readonly blocks: number | null;
   readonly blockBytes: number;
   readonly pinsWithBlocks: number;
-  /** Pins whose blocks are not all in it, the first of them by CID; null: made without blocks. */
+  /** Pins with missing blocks: their number and first CIDs. Null if made without blocks. */
   readonly pinsMissing: { readonly count: number; readonly first: readonly string[] } | null;
 }
 
@@ -98,7 +98,7 @@ async function unpack(file: string, dir: string, withBlocks = true) {
   return { extracted, catalog };
 }
 
-/** Beside the backup, where there is room for it; it may lie where nothing can be written. */
+/** Creates a work folder beside the backup, or in the temp folder if that location is read-only. */
 async function makeWorkFolder(file: string): Promise<string> {
   const name = '.bellwether-verify-';
   try {
@@ -111,7 +111,7 @@ async function makeWorkFolder(file: string): Promise<string> {
 
 export interface ReadBackup {
   readonly facts: BackupInfo;
-  /** Pins that it has all blocks of. */
+  /** Pins whose blocks are all in the backup. */
   readonly whole: readonly string[];
   /** All the others; null: made without blocks. */
   readonly missing: readonly string[] | null;
@@ -139,13 +139,13 @@ export const verifyBackup = async (file: string): Promise<BackupInfo> =>
 const nodeFile = 'node.json';
 const draftName = '.restoring';
 const contentName = 'content';
-/** The second one is what a new volume may hold. */
+/** Entries that an empty folder may have. A new volume may contain `lost+found`. */
 const nothings: readonly string[] = [draftName, 'lost+found'];
 
-/** Where one of these is there is a node, or what is to be repaired. */
+/** Any of these means that the folder holds a node, or something to repair. */
 const ofNodes = [nodeFile, 'identity.key', 'log', 'catalog', 'change.json'];
 
-/** Or holds what a node left that gave up its key: its blocks are those of the restored pins. */
+/** Also accepts the folder of a node that gave up its key, whose blocks serve the restored pins. */
 async function mustBeEmpty(data: string): Promise<void> {
   if (!existsSync(data)) return;
   const found = (await readdir(data)).filter((name) => !nothings.includes(name));
@@ -163,11 +163,11 @@ export interface Restored extends BackupInfo {
   readonly name: string;
   readonly newClusterId: string;
   readonly newEpoch: string;
-  /** Pins that end later than the backup says: one may have been prolonged since it was made. */
+  /** Pins whose expiry was postponed, because they may have been extended after the backup. */
   readonly pinsKept: PinsKept;
 }
 
-/** The blocks of the backup into the new folder, each hashed; their pins need no fetching there. */
+/** Verifies and imports the backup's blocks, so that their pins need no fetching. */
 async function takeBlocks(
   content: string,
   { blocksPath }: ExtractedBackup,
@@ -189,7 +189,7 @@ export interface RestoreOptions {
   readonly wallMs: number;
 }
 
-/** As an agent's configuration would have it, told before all the work. */
+/** Validates the name as the agent's configuration would, before the long work begins. */
 function checkName(name: string | null): void {
   const issue = configSchema.shape.nodeId.nullable().safeParse(name).error?.issues[0];
   if (issue) throw new AgentError('bad-request', `name ${name}: ${issue.message}`);
@@ -201,14 +201,14 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   const data = resolve(options.data);
   if (!existsSync(file)) throw new AgentError('not-found', `there is no file ${file}`);
   await mustBeEmpty(data);
-  // A folder that is there may be a mount: it can't be replaced, and the room is inside.
+  // An existing folder may be a mount point: it can't be replaced, and the free space is inside.
   const dir = existsSync(data) ? join(data, draftName) : `${data}${draftName}`;
   await rm(dir, { recursive: true, force: true });
   makeFolder(dir, 0o700);
   return withTempFiles(dir, () => restoreInto(dir, data, options));
 }
 
-/** `node.json` comes last: without it no agent starts on what an interruption left. */
+/** Moves `node.json` last, so that no agent starts on an interrupted restore. */
 async function putInPlace(dir: string, data: string): Promise<void> {
   const { syncDir } = createDisk();
   if (dirname(dir) !== data) {
@@ -222,12 +222,12 @@ async function putInPlace(dir: string, data: string): Promise<void> {
   await syncDir(data);
 }
 
-/** Makes the new folder in `dir` and puts it in the place of `data`. */
+/** Builds the new folder in `dir` and moves it to `data`. */
 async function restoreInto(dir: string, data: string, options: RestoreOptions): Promise<Restored> {
   const { extracted, catalog } = await unpack(options.file, dir, options.withBlocks);
   const { meta, node } = extracted.header;
   const name = options.name ?? node.name;
-  // Blocks that are there stay, and those of the backup come to them.
+  // Existing blocks stay, and the backup's blocks are added to them.
   const own = join(data, contentName);
   const content = existsSync(own) ? own : join(dir, contentName);
   const car = await takeBlocks(content, extracted, options.wallMs);
@@ -261,7 +261,7 @@ async function restoreInto(dir: string, data: string, options: RestoreOptions): 
   return { ...facts, data, name, newClusterId: clusterId, newEpoch: epoch, pinsKept };
 }
 
-/** Opens what was made as an agent would, compares, and makes the old state one to go on from. */
+/** Opens the result as an agent would, compares it with the backup, and fixes up the catalog. */
 async function finish(
   dir: string,
   member: MemberFile,
@@ -285,7 +285,7 @@ async function finish(
       throw new AgentError('internal', `${dir} reads back as ${index} ${digest}`);
     if (stores.log.lastIndex() !== index + 1)
       throw new AgentError('internal', `the log in ${dir} ends at ${stores.log.lastIndex()}`);
-    // Whoever paused the old cluster did not mean this one: it could let nobody vote.
+    // A pause was meant for the old cluster. Here it would keep every new node from voting.
     return await fixUpCatalog(stores.catalog, { wallMs, endsPause: true });
   } finally {
     await stores.close();

@@ -1,6 +1,6 @@
 /**
- * Makes a log and catalog that begin with the state of a catalog snapshot, or with a catalog that
- * is there already, in an epoch of its own: how a restored cluster and a new epoch begin.
+ * Creates the log and the catalog with which a restored cluster or a forced epoch begins. They
+ * continue from a catalog snapshot or an existing catalog, in a new epoch.
  */
 
 import type { EpochId, LogIndex, Ms } from '../../base/brand.ts';
@@ -13,7 +13,7 @@ import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
 export interface Origin {
   readonly clusterId: string;
   readonly epoch: EpochId;
-  /** The only one that votes at first. */
+  /** The only initial voter. */
   readonly certificate: Certificate;
   readonly legacy: Legacy;
 }
@@ -43,17 +43,17 @@ export async function seedLog(dir: string, origin: Origin): Promise<void> {
   }
 }
 
-/** No pin ends earlier after it: whoever prolonged one since has time to notice and do it again. */
+/** No pin expires sooner than this after a recovery, so that a lost extension can be repeated. */
 const pinsStayMs: Ms = 30 * 86_400_000;
 
-/** Pins that stay longer than they were to. */
+/** The pins whose expiry was postponed. */
 export interface PinsKept {
   readonly count: number;
   /** RFC 3339. */
   readonly until: string;
 }
 
-/** What followed this state is lost: nothing is to be deleted because of what it still says. */
+/** The entries after this state are lost, so its tombstones and expiries must delete nothing. */
 export async function fixUpCatalog(
   catalog: CatalogStore,
   { wallMs, endsPause }: { readonly wallMs: Ms; readonly endsPause: boolean },
@@ -73,9 +73,9 @@ export interface CatalogInfo {
 
 const pageLimit = 500;
 
-/** Replaces the catalog in `dir` by a snapshot, or makes it of one, and reads it back. */
+/** Installs a snapshot as the catalog in `dir`, and reads it back. */
 export async function installCatalog(dir: string, snapshot: string): Promise<CatalogInfo> {
-  // The log that it belongs to is elsewhere, or not made yet: it takes the installation as it is.
+  // The real log is elsewhere or does not exist yet. This stub accepts any installed index.
   let at: LogIndex = 0;
   const log = { startIndex: () => at, lastIndex: () => at };
   const catalog = await openCatalogStore({ dir, log });

@@ -1,8 +1,8 @@
 /**
- * The ipfs-cluster that the agents run together: secret, addresses and trust from the replicated
- * catalog, told to this node's daemons. Level-triggered: every round compares what the catalog
- * says with what each daemon was started with, and starts it again where that matters, so a new
- * leader, a new member or a new address reaches everybody without a hand.
+ * The federation: the ipfs-cluster that the agents run together. Its secret, addresses and trusted
+ * peers come from the replicated catalog. The loop is level-triggered: each round compares the
+ * catalog with what each local daemon was started with, and restarts the daemon if that matters. So
+ * a new leader, member or address reaches every daemon without an operator.
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -36,7 +36,7 @@ const lookAgainMs: Ms = 250;
 const askMsMax: Ms = 3000;
 /** How long a daemon that starts for the first time waits for the daemons of the other leaders. */
 const othersMsMax: Ms = 8000;
-/** A change must have stood for so long, and a lost connection too, before a daemon restarts. */
+/** How long a trust change, and a lost connection, must last before a daemon restarts. */
 const settleMs: Ms = 4000;
 const lostMsMax: Ms = 15_000;
 
@@ -56,7 +56,7 @@ export interface FederationDeps {
 export interface AgentFederation extends Federation {
   start(): void;
   stop(): Promise<void>;
-  /** Answers followers of this leader; the mirror hands in what its service holds. */
+  /** Serves the leader's pinset to followers. The mirror supplies it. */
   readonly pinsets: ReturnType<typeof createPinsets>;
   record(): FederationRecord | null;
 }
@@ -120,7 +120,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
 
   const rowOf = (node: string) => record?.peers.find((peer) => peer.node === node);
 
-  /** The leader writes what a member says of its own daemon. */
+  /** On the leader: commits a member's report of its own daemon. */
   async function take(from: string, daemon: ClusterDaemon): Promise<boolean> {
     const { replica, directory, peers } = joined();
     if (replica.mayAct() === null) return false;
@@ -139,7 +139,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     return true;
   }
 
-  /** The daemon if it runs by what the catalog said, and not for somebody else's cluster. */
+  /** The daemon, if it runs with the catalog's configuration and not for a foreign cluster. */
   function runningOf(kind: (typeof kinds)[number]) {
     const { mode, state, finding, ports } = deps.daemons().one(kind).view();
     if (mode !== 'managed' || state !== 'running' || finding === null) return null;
@@ -148,7 +148,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     return { launched, ports, facts: finding.facts };
   }
 
-  /** A machine may get other addresses while its daemon runs, also one that was found running. */
+  /** A machine's addresses may change while its daemon runs, also for an adopted daemon. */
   function lookAtOwn(): void {
     for (const kind of kinds.filter(speaks)) {
       const daemon = runningOf(kind);
@@ -158,7 +158,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     }
   }
 
-  /** Says who this node's daemon is, unless the catalog says so already. */
+  /** Reports this node's daemon to the leader, unless the catalog is up to date. */
   async function tell(): Promise<void> {
     lookAtOwn();
     const { self, leadership, mesh } = joined();
@@ -174,12 +174,12 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     decodeNodeMessage('cluster daemon answer', clusterDaemonAnswerSchema, answer);
   }
 
-  /** The next round says it again; the rest of this one doesn't wait for that. */
+  /** Ignores rate limiting. The next round reports again, and this one continues. */
   function unlessHeldBack(thrown: unknown): void {
     if (asAgentError(thrown).code !== 'overloaded') throw thrown;
   }
 
-  /** The secret is made once, by the first leader that is told of a daemon. */
+  /** The secret is created once, by the first leader that learns of a daemon. */
   async function found(now: FederationRecord): Promise<void> {
     const { replica } = joined();
     if (now.secret !== null || now.peers.length === 0 || replica.mayAct() === null) return;
@@ -232,7 +232,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     onFailure: (error) => deps.onFailure('a round of the ipfs-cluster federation failed', error),
   });
 
-  /** Do all nodes that may lead have told of their daemon? */
+  /** Whether every node that may lead has reported its daemon. */
   function othersThere(now: FederationRecord): boolean {
     const { members } = joined().directory.configuration();
     return members.every(
@@ -241,9 +241,9 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   }
 
   /**
-   * The cluster knows one daemon of each node. Where both run it is the service: if each named
-   * itself, trust would change with every start and start everybody's daemons again. A follower
-   * dials the others, and nobody has to know of it.
+   * Whether this kind is the node's one daemon in the catalog. If both kinds run, it is the
+   * service. If each reported itself, trust would change at every start and restart all daemons. A
+   * follower dials out, so no peer needs to know of it.
    */
   const speaks = (kind: FederationPeer['kind']): boolean =>
     kind === 'ipfs_cluster_service' ||

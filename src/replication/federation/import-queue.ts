@@ -1,7 +1,7 @@
 /**
- * New pins on their way into ipfs-cluster. The blocks of one may take hours, so a round waits a
- * moment for it and goes on with the others; it ends by itself. They take turns in the order of
- * their CIDs, round and round: those whose blocks never come must not keep out the rest.
+ * Tracks the new pins whose blocks are being imported for ipfs-cluster. An import may take hours,
+ * so a round waits briefly for it and then moves on while it continues. Pins start round-robin in
+ * CID order, so that those whose blocks never arrive can't starve the rest.
  */
 import type { Ms } from '../../base/brand.ts';
 import { pause } from '../../system/deadline.ts';
@@ -10,11 +10,11 @@ const atOnceMax = 8;
 const waitMsMax: Ms = 2000;
 
 export interface ImportQueue {
-  /** Whether this one may begin now; asked in the order of CIDs. */
+  /** Whether this import may begin now. Call it in CID order. */
   isDue(cid: string): boolean;
-  /** Resolves when it has ended, or after a moment; the work tells of its failure itself. */
+  /** Resolves when the work ends or after a short wait. The work reports its own failure. */
   begin(cid: string, work: () => Promise<void>): Promise<void>;
-  /** A round has gone through the new ones, or only through the first of them. */
+  /** A round has gone through all new pins (`isWhole`), or only the first of them. */
   passed(isWhole: boolean): void;
   /** Resolves when none is under way any more. */
   ended(): Promise<unknown>;
@@ -24,7 +24,7 @@ export function createImportQueue(): ImportQueue {
   const underWay = new Map<string, Promise<void>>();
   /** The last one that began in this pass. */
   let last = '';
-  /** One had to wait for want of room: the next pass goes on with it. */
+  /** A pin found no free slot, so the next pass continues with it. */
   let leftOut = false;
 
   return {

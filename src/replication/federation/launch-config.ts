@@ -1,6 +1,6 @@
 /**
- * What each cluster daemon was last started with, kept beside it, so that an agent that adopts it
- * later knows whether the catalog has moved on. It holds no secret.
+ * Records what each cluster daemon was last started with, in a file beside it. An agent that adopts
+ * the daemon later can then see whether the catalog has changed. The file holds no secret.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ export interface LaunchNotes {
   write(type: string, note: LaunchNote): Promise<void>;
 }
 
-/** Of what can't be read nothing holds: the daemon is started again with what does. */
+/** An unreadable file counts as an empty configuration, so the daemon is restarted. */
 const damaged: LaunchNote = { trusted: '', addresses: '' };
 
 function parse(text: string): LaunchNote {

@@ -1,22 +1,23 @@
 /**
- * Room for a pin's second copy. Placement counts the one in the agents' own store; what is in
- * ipfs-cluster lies in kubo, mostly on the same disk. A full disk takes a node's lead away, and the
- * next leader would go on filling its own: so a pin waits until all who are to get it have room.
+ * Checks that there is disk space for a pin's mirrored copy. Placement counts only the copy in the
+ * agents' own store, but ipfs-cluster keeps another in kubo, usually on the same disk. A full disk
+ * costs a node its leadership, and the next leader would then fill its own. So a pin waits until
+ * every node that is to get it has space.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import { freeBytesOf } from '../../store/disk.ts';
 import type { Wanted } from './mirrored-pin.ts';
 
-/** Stays free on every disk: the agent needs it, and what others said is some time old. */
+/** Kept free on every disk, because the agent needs space and peers' reports are a little old. */
 const reserveBytes = 1024 ** 3;
-/** The others have this long to fetch a pin; after that their disks tell. */
+/** How long a pin is counted for the other nodes. After that their reported free space applies. */
 const fetchMsUsual: Ms = 900_000;
 const underWayMax = 10_000;
 
 export interface MirrorCapacityDeps {
   readonly daemons: () => Daemons;
-  /** On the disk of a node's data folder, as it said last; null: it has said nothing. */
+  /** The last reported free space on a node's data disk; null if it has not reported. */
   readonly bytesFreeOf: (node: PeerId) => number | null;
   readonly nowMs: () => Ms;
 }
@@ -33,7 +34,7 @@ interface UnderWay {
 
 export function createMirrorCapacity(deps: MirrorCapacityDeps) {
   const underWay = new Map<string, UnderWay>();
-  /** All that is under way to a node. */
+  /** The bytes in transit to each node. */
   const coming = new Map<PeerId, number>();
   let own: { readonly node: PeerId; readonly bytesFree: number | null } | null = null;
 
@@ -61,23 +62,25 @@ export function createMirrorCapacity(deps: MirrorCapacityDeps) {
   }
 
   return {
-    /** Before a round of this node, whose kubo may have a disk of its own. */
+    /** Refreshes the local free space before a round. Kubo may have a disk of its own. */
     look: async (self: PeerId): Promise<void> => {
       for (const [cid, { untilMs }] of underWay) if (untilMs <= deps.nowMs()) forget(cid);
       const { folder } = deps.daemons().one('ipfs').view();
       own = { node: self, bytesFree: folder === null ? null : await freeBytesOf(folder) };
     },
-    /** The first of these nodes that has no room for it, or null. */
+    /** The first of these nodes that lacks space for the pin, or null. */
     lacking: ({ cid, bytes }: Pin, nodes: readonly PeerId[]): PeerId | null => {
       const counted = underWay.get(cid)?.nodes ?? [];
       return nodes.find((node) => !counted.includes(node) && left(node) < bytes) ?? null;
     },
-    /** Its blocks go into this node's kubo, and then to the others. */
+    /** Counts a pin whose blocks go into the local kubo and then to the other nodes. */
     begin: ({ cid, bytes }: Pin, nodes: readonly PeerId[]): void => {
       const untilMs = underWay.get(cid)?.untilMs ?? Number.POSITIVE_INFINITY;
       count(cid, { nodes, bytes, untilMs });
     },
-    /** This node's disk tells from now on. Tried again and again it is not counted for ever. */
+    /**
+     * The local disk now reflects the pin. Retries don't extend how long it counts for the others.
+     */
     arrived: (cid: string): void => {
       const pin = underWay.get(cid);
       if (pin === undefined) return;

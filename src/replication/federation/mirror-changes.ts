@@ -1,7 +1,7 @@
 /**
- * What the mirror changes in ipfs-cluster, one pin at a time. The service takes whatever pin it is
- * given and forgets the one before, whoever made it: it knows no "only if there is none". So each
- * change looks at the pin as it is now, right before, and leaves alone what is somebody else's.
+ * The mirror's changes to ipfs-cluster, one pin at a time. The service has no conditional write: a
+ * new pin replaces the old one, whoever created it. So each change reads the pin just beforehand
+ * and leaves it alone if the mirror did not create it.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
@@ -29,11 +29,11 @@ import type { MirrorCapacity } from './mirror-capacity.ts';
 import { mustForget, type Wanted, wantedOf } from './mirrored-pin.ts';
 
 const changeMsMax: Ms = 30_000;
-/** How long kubo may take none of a pin's blocks; all of them take as long as they need. */
+/** How long an import may make no progress. Its total time is not limited. */
 const importSilentMsMax: Ms = 600_000;
 const broughtMax = 10_000;
 
-/** Where changes go, and the node whose catalog and right to act they rest on. */
+/** The service to change, and the node whose catalog and right to act justify the changes. */
 export interface Target {
   readonly client: DaemonClient;
   readonly node: Node;
@@ -77,7 +77,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   const tell = ({ cid, min, peers }: Wanted): void =>
     deps.event('cluster-pin', { cid, min, peers });
 
-  /** As the catalog has it now; null: it is not to be there any more. */
+  /** The pin as the catalog has it now; null if it should no longer be mirrored. */
   async function newest({ stores, directory }: Node, cid: string): Promise<Wanted | null> {
     const { value } = await stores.catalog.query('pins.get', { cid });
     const record = deps.record();
@@ -95,10 +95,12 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
       stop,
     );
 
-  /** Pins whose blocks are all in kubo, but that the service has not taken. */
+  /** Pins whose blocks are all in kubo, but that the service has not accepted. */
   const brought = new Set<CidText>();
 
-  /** The service may refuse a pin for days: its blocks go into kubo once, unless they are lost. */
+  /**
+   * Imports the blocks once, unless they are lost, because the service may refuse a pin for days.
+   */
   async function bring(kubo: Endpoint, cid: CidText): Promise<void> {
     if (brought.has(cid) && (await ask((signal) => hasBlock(kubo, cid, signal)))) return;
     await fill(kubo, cid);
@@ -106,17 +108,17 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     brought.add(cid);
   }
 
-  /** One that the cluster has not got: its blocks into this node's kubo first. */
+  /** Adds a pin that ipfs-cluster lacks, after importing its blocks into the local kubo. */
   async function add(to: Target, cid: CidText): Promise<void> {
-    // It may have got there after the list was read.
+    // It may have been added after the list was read.
     if ((await look(to, cid)) !== null) return;
     const kubo = kuboNow();
     if (kubo !== null) await bring(kubo, cid);
-    // The blocks may have taken hours.
+    // Read the pin again, because the import may have taken hours.
     const wanted = await newest(to.node, cid);
     if (wanted === null) return;
-    // A peer without a metric yet can't be allocated: the pin gets in now, and its peers when
-    // they are known. Only a minimum that isn't met makes the service allocate anew.
+    // A peer without a metric can't be allocated yet, so add the pin now and its peers later. The
+    // service reallocates only when the minimum isn't met.
     const isDone = await post(to, wanted).catch((thrown: unknown) => {
       if (wanted.min <= 1) throw thrown;
       return post(to, { ...wanted, min: 1 });
@@ -125,19 +127,19 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     if (isDone) tell(wanted);
   }
 
-  /** One of the mirror's, to other peers or another number of them. */
+  /** Changes the peers or the replication factor of one of the mirror's pins. */
   async function move(to: Target, wanted: Wanted, known: ClusterAllocation): Promise<void> {
     if (mustForget(known, wanted)) {
       const there = await ask((signal) => allocatablePeers(to.client, signal));
-      // Others would be taken for one that is away, or whose kubo is full.
+      // The service would substitute others for a peer that is down or whose kubo is full.
       if (wanted.peers.some((peer) => !there.has(peer))) return;
-      // For a moment every peer shall hold it, so none lets go of it before its successor is named.
+      // Briefly pin it everywhere, so that no peer drops it before its successor is named.
       await post(to, { ...wanted, min: -1, max: -1, peers: [] });
     }
     if (await post(to, wanted)) tell(wanted);
   }
 
-  /** Only what the mirror made, and only if the catalog says that it was removed; or false. */
+  /** Unpins only a pin that the mirror created and that has a tombstone. Returns whether it did. */
   async function remove(to: Target, cid: string): Promise<boolean> {
     const { client, node } = to;
     const { value } = await node.stores.catalog.query('tombstones.get', { cid });
@@ -152,7 +154,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   const failed = ({ client }: Target): Promise<string[]> =>
     ask((signal) => failedPins(client, signal));
 
-  /** One that a peer could not fetch: its blocks once more, if they are not in kubo any more. */
+  /** For a pin that a peer could not fetch: imports its blocks again if kubo has lost them. */
   async function refill({ client, node }: Target, cid: CidText): Promise<void> {
     const kubo = kuboNow();
     const wanted = await newest(node, cid);

@@ -1,9 +1,8 @@
 /**
- * The leader's hand on ipfs-cluster: the catalog's pins are what its own, trusted service shall
- * have. Level-triggered and idempotent; only while this node may act and nobody has paused the
- * cluster, asked again before every single change. A pinset that did not arrive whole changes
- * nothing. A pin that somebody else made there stays as it is, and one of the mirror's is taken
- * away only if the catalog remembers that it was removed.
+ * The leader mirrors the catalog's pins into its own, trusted ipfs-cluster-service. The loop is
+ * level-triggered and idempotent. Before every change it checks that this node may act and that the
+ * cluster is not paused. An incomplete pinset changes nothing. Pins that others created there are
+ * left alone, and one of the mirror's is removed only if the catalog has its tombstone.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
@@ -24,7 +23,7 @@ const roundMs: Ms = 3000;
 const listMsMax: Ms = 60_000;
 const changesMax = 64;
 const pageLimit = 500;
-/** A change that did not bring what was asked for (peers without metrics) is tried again then. */
+/** The retry delay for a change that missed its goal (peers without metrics). */
 const againMs: Ms = 8000;
 const triedMax = 10_000;
 
@@ -57,7 +56,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   let service: { readonly url: string; readonly client: DaemonClient } | null = null;
   let tried = new Map<string, Ms>();
   let toldCode: string | null = null;
-  /** Up to which CID pins had their turn to be moved, where that takes several rounds. */
+  /** The last CID that was moved, when the moves take several rounds. */
   let movedTo = '';
   const aborter = new AbortController();
   const stop = aborter.signal;
@@ -149,8 +148,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
     let removed = 0;
     for (const cid of leftover) {
       if (removed >= most || stop.aborted) break;
-      // One that the catalog knows nothing of stays, and neither keeps the rounds going nor the
-      // others from being removed.
+      // A pin that the catalog doesn't know stays. It must neither trigger further rounds nor use
+      // up the limit on removals.
       if (await change.remove(to, cid)) removed += 1;
     }
     if (changes + removed > 0) rounds.trigger();
@@ -218,7 +217,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
       await service?.client.close();
     },
     state: () => {
-      // A round waits for a long list; what is wrong with the service is known before it ends.
+      // A round may wait long for the list. The daemon's probe shows a failure sooner.
       const wrong = deps.daemons().one('ipfs_cluster_service').view().checkError;
       if (state.state !== 'mirroring' || wrong === null) return state;
       return { ...state, state: 'queued', code: 'service-unreachable', detail: wrong };

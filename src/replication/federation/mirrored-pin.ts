@@ -1,4 +1,4 @@
-/** What a pin of the catalog is in ipfs-cluster's terms, and whether it is there like that. */
+/** Translates a catalog pin into ipfs-cluster's terms, and compares it with the pin there. */
 import type { PeerId } from '../../base/brand.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
@@ -16,9 +16,9 @@ export interface Wanted {
 }
 
 /**
- * The allocation in the cluster's terms. Only services can be named: a follower holds what every
- * peer holds, so where one of the nodes follows, or has no daemon, every peer holds it. Who is no
- * member any more has a place until another copy is proved, and holds nothing.
+ * The allocation in ipfs-cluster's terms. Only services can be named, and a follower holds only
+ * what every peer holds. So if an allocated node is a follower or has no daemon, every peer gets
+ * the pin. A former member stays allocated until another copy is verified, but holds nothing.
  */
 export function wantedOf(
   pinned: PinRecord,
@@ -35,7 +35,7 @@ export function wantedOf(
   return { ...pin, min: peers.length, max: peers.length, peers };
 }
 
-/** The nodes whose kubo would get it anew; the leader's gets the blocks of every new one. */
+/** The nodes whose kubo would newly get the pin. The leader's gets the blocks of every new pin. */
 export function takersOf(
   { peers }: Wanted,
   record: FederationRecord,
@@ -57,8 +57,8 @@ export function matches(have: ClusterAllocation, wanted: Wanted): boolean {
 }
 
 /**
- * The service leaves peers that suffice in number as they are, whichever are asked for: only if it
- * forgets them first does a pin move away from one of them.
+ * Whether the allocation must be cleared first. The service keeps the current peers if there are
+ * enough of them, whichever peers are requested.
  */
 export const mustForget = (have: ClusterAllocation, wanted: Wanted): boolean =>
   wanted.peers.length > 0 && (have.allocations ?? []).some((peer) => !wanted.peers.includes(peer));

@@ -1,6 +1,6 @@
 /**
- * What the leader's service wants each peer of the cluster to hold, told to followers page by page.
- * Only a pinset that was read whole counts, and only while it is fresh.
+ * Serves, page by page, the pins that the leader's service allocates to each ipfs-cluster peer. A
+ * pinset is served only if it was read completely, and only while it is fresh.
  */
 import type { Ms } from '../../base/brand.ts';
 import { type ClusterAllocation, isFor } from '../../daemons/cluster/rest.ts';
@@ -41,7 +41,7 @@ export function createPinsets(deps: PinsetsDeps) {
     };
   }
 
-  /** All that the leader's service wants this peer to hold; null: nobody knows now. */
+  /** All pins that the leader's service allocates to this peer; null if that is unknown now. */
   async function ask(
     peerId: string,
     signal: AbortSignal,
@@ -75,7 +75,7 @@ export function createPinsets(deps: PinsetsDeps) {
 
   return {
     ask,
-    /** The whole pinset of this node's service, just read; in the order of CIDs. */
+    /** Stores the complete pinset just read from this node's service, sorted by CID. */
     hold: (pins: readonly ClusterAllocation[]): void => {
       const sorted = [...pins].sort((a, b) => (a.cid < b.cid ? -1 : 1));
       held = { pins: sorted, atMs: performance.now() };

@@ -1,8 +1,8 @@
 /**
- * Blocks for pins that a peer of ipfs-cluster gave up. What only others are to hold lies unpinned
- * in the leader's kubo, whose garbage collection may take it before they have it. A pin there would
- * not keep it, because ipfs-cluster unpins on each peer what only others are to hold. So what is
- * gone is brought anew, by whoever leads now.
+ * Imports blocks again for pins that an ipfs-cluster peer gave up. Content allocated only to other
+ * peers is unpinned in the leader's kubo, whose garbage collection may remove it before they have
+ * fetched it. A local pin would not help, because ipfs-cluster unpins on each peer what is
+ * allocated only to others. So the current leader imports what is gone.
  */
 import type { Ms } from '../../base/brand.ts';
 import type { MirrorChanges, Target } from './mirror-changes.ts';
@@ -11,7 +11,7 @@ import type { MirrorChanges, Target } from './mirror-changes.ts';
 const everyMs: Ms = 300_000;
 
 export interface Reimports {
-  /** Begins a pass over them, one after the other, if it is time for one; nobody waits for it. */
+  /** Starts a sequential pass over the failed pins in the background, if one is due. */
   trigger(to: Target): void;
   ended(): Promise<void>;
 }

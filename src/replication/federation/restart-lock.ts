@@ -1,8 +1,8 @@
 /**
- * Whose turn it is to start its daemons again. Trust and the network key change on all machines at
- * once, and their daemons must not go away at once: the leader lets one machine after another do
- * it. It keeps that in memory, as whoever has the turn says so in every round: a new leader first
- * listens, and a machine that went silent has it no longer.
+ * The lock by which the leader lets one machine at a time restart its daemons. Trust and the
+ * network key change on all machines at once, but their daemons must not all go down together. The
+ * lock is kept in memory, and its holder renews it in every round. So a new leader waits for
+ * renewals before it grants the lock, and a silent machine loses it.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -21,7 +21,7 @@ const silentMsMax: Ms = 12_000;
 const askMsMax: Ms = 3000;
 const request = 'restart-turn';
 
-/** What the leader of `term` answers to each step of a member. */
+/** Returns the leader's decision function: whether a member holds the lock after its step. */
 export function createLockKeeper(nowMs: () => Ms) {
   let has: { readonly peer: PeerId; readonly heardMs: Ms } | null = null;
   let reign = { term: -1, sinceMs: 0 };
@@ -40,7 +40,7 @@ export function createLockKeeper(nowMs: () => Ms) {
 }
 
 export interface RestartLock {
-  /** Tells the leader how far this node is; answers whether it has the turn. */
+  /** Reports this node's step to the leader. Returns whether this node holds the lock. */
   tell(step: RestartStep): Promise<boolean>;
   /** Answers the other members while this node leads. */
   serve(): void;
@@ -60,7 +60,7 @@ export function createRestartLock(node: () => Node | null, nowMs: () => Ms): Res
       const answer = await mesh.request(leader, request, body, { timeoutMs: askMsMax });
       return decodeNodeMessage('restart turn answer', restartTurnAnswerSchema, answer).given;
     } catch (thrown) {
-      // A leader of an older version gives no turns: its members don't wait for any.
+      // An older leader has no lock, so its members don't wait for one.
       if (thrown instanceof AgentError && thrown.code === 'not-built') return true;
       throw thrown;
     }

@@ -1,9 +1,9 @@
 /**
- * Starts daemons again that run with what no longer holds: another address of their kubo, a rotated
- * key, a change of trust. Level-triggered: whoever is asked for in every round is started again
- * once the reason has lasted. What concerns all machines at once is done by one after another, and
- * the next one has its turn when the daemons of this one run again. Like all that happens by itself
- * it waits while healing is held back.
+ * Restarts daemons whose launch configuration is out of date: a new kubo address, a rotated key or
+ * a change of trust. It is level-triggered: a daemon restarts once its reason has lasted over
+ * several rounds. A change that affects all machines is applied to one at a time, and the next gets
+ * the lock when this one's daemons run again. Like every automatic action, it waits while healing
+ * is suspended.
  */
 import type { Ms } from '../../base/brand.ts';
 import {
@@ -19,27 +19,27 @@ import type { RestartLock } from './restart-lock.ts';
 const restartMsMax: Ms = 60_000;
 /** Longer than a daemon that was just started takes to find what it needs. */
 const outdatedMsMax: Ms = 10_000;
-/** A daemon that does not come back holds up the other machines for so long. */
+/** A daemon that does not come back blocks the other machines for at most this long. */
 const turnMsMax: Ms = 300_000;
 
 export interface RollingRestartDeps {
   readonly daemons: () => Pick<Daemons, 'one' | 'views'>;
   readonly turns: Pick<RestartLock, 'tell'>;
   readonly nowMs: () => Ms;
-  /** One that a new start did not help is not started again for this reason before. */
+  /** If a restart did not help, the daemon is not restarted for that reason again this soon. */
   readonly coolDownMs: Ms;
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
 export interface RollingRestart {
-  /** Has `what` been so for as long as `forMs`? */
+  /** Whether the condition `what` has held for `forMs`. */
   lasted(what: string, is: boolean, forMs: Ms): boolean;
-  /** To be started again when this machine has its turn; said anew in every round. */
+  /** Requests a restart for when this machine has the lock. Repeat it in every round. */
   want(type: DaemonType, reason: string): void;
-  /** Looks for daemons that say of themselves that only a new start helps. */
+  /** Checks for daemons whose probe reports that only a restart helps. */
   look(): void;
-  /** Starts those again that are wanted, if it is this machine's turn. */
+  /** Restarts the requested daemons if this machine gets the lock. */
   takeTurn(): Promise<void>;
 }
 
@@ -47,10 +47,10 @@ export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
   const sinceMs = new Map<string, Ms>();
   /** Kinds whose restart is under way. */
   const restarting = new Set<DaemonType>();
-  /** When one that was outdated was started again. */
+  /** When each outdated daemon was last restarted. */
   const renewedMs = new Map<DaemonType, Ms>();
   const wanted = new Map<DaemonType, string>();
-  /** Since when this machine has the turn, and what it started again; null: it has none. */
+  /** Since when this machine holds the lock, and what it restarted; null if it does not. */
   let turn: { readonly sinceMs: Ms; readonly types: Set<DaemonType> } | null = null;
 
   function lasted(what: string, is: boolean, forMs: Ms): boolean {
@@ -92,7 +92,7 @@ export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
     else renew(type, problem.text);
   }
 
-  /** All that was started again runs, or has had its time. */
+  /** Whether all restarted daemons run again, or the time is up. */
   function isDone({ sinceMs: fromMs, types }: NonNullable<typeof turn>): boolean {
     if (deps.nowMs() - fromMs >= turnMsMax) return true;
     const isBack = (type: DaemonType): boolean => {

@@ -1,13 +1,13 @@
 /**
- * What the leader said of all pins when it took this node's last report. It says so with every
- * report; once as many are missing as make a node count as gone, it is no word of now.
+ * Caches the pin totals that the leader returns with every report. They expire after as many missed
+ * reports as make a node count as failed.
  */
 import type { Ms } from '../../base/brand.ts';
 import { reportLastsMs } from '../leader/node-views.ts';
 import type { Summary } from '../leader/reconciler.ts';
 
 export interface LeaderSummary {
-  /** null: it is forgotten, for somebody else leads. */
+  /** null clears the cache, after a change of leader. */
   note(summary: Summary | null): void;
   now(): Summary | null;
 }

@@ -1,6 +1,6 @@
 /**
- * Two long lists compared piece by piece: one page of each, in the same order and after the same
- * key. Only as far as both pages reach is anything known; there the next pair begins.
+ * Compares two long sorted lists page by page. Both pages start after the same key. The result
+ * covers only the range that both pages reach, and the next pair starts there.
  */
 export interface KeyPage {
   /** In ascending order. */

@@ -1,22 +1,23 @@
 /**
- * Makes this node hold what its own applied catalog says, and nothing that a committed entry took
- * away. Each round looks at the pins that have changed, and walks on a part of the way through all
- * that is allocated or held here: what was missed costs a walk and never a copy, and the pins that
- * rest cost next to nothing, however many they are. Up to a thousand are one part.
+ * Makes the local store match this node's applied catalog. Each round checks the pins that changed,
+ * and one page (up to 1,000 pins) of a continuous scan over everything allocated or held here. So a
+ * missed change costs a scan but never a copy, and unchanged pins cost almost nothing.
  *
- * A copy is forgotten only because of a committed entry: the pin's removal (its tombstone), the
- * refusal of the pin that an add here made it for, or an allocation that doesn't name this node and
- * names the verified copies it relied on; and for the latter only while the leader says, too, that
- * they are there. A pin that no leader took is as good as refused. Absence proves nothing, and
- * neither does a catalog that may have missed a later pin of the same content: after a cut this
- * node may hold the last copy of what was removed meanwhile, and pinned again.
+ * A copy is dropped only because of one of these:
+ * - the pin's committed removal (its tombstone);
+ * - the committed refusal of the pin that a local add stored it for, or a proposal of that pin that
+ *   no leader accepted;
+ * - a committed allocation that omits this node and names the verified copies that it relied on,
+ *   and only while the leader confirms those copies.
  *
- * A part of what was removed may be a pin of its own whose copies are still being made from here:
- * then it is held like any other copy that nobody has let go yet.
+ * A pin's absence proves nothing. Nor does a catalog that may have missed a later pin of the same
+ * content: after a partition this node may hold the last copy of something that was removed and
+ * pinned again. A part of removed content may be a pin of its own that is still being copied from
+ * here. It is then held like any other copy that has not been released.
  *
- * Blocks of no pin are collected a while after a copy was forgotten, and after every start: an
- * agent that ends in between, or in the middle of an add, leaves some. And once a day, since some
- * become needless by time alone.
+ * Unpinned blocks are collected shortly after a copy is dropped. They are also collected after
+ * every start, because a crash before that or during an add leaves some, and once a day, because
+ * some become garbage through time alone.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { mayDrop, type PinRecord, type Tombstone } from '../../catalog/query-pins.ts';
@@ -29,7 +30,7 @@ import { differenceOf } from './list-difference.ts';
 const collectAfterMs = 30_000;
 const collectEveryMs = 86_400_000;
 const pageLimit = 1000;
-/** Copies that one round looks at because something may be wrong with them. */
+/** The most suspect copies that one round checks. */
 const looksMax = 5000;
 
 export interface PinTrackerDeps {
@@ -37,13 +38,13 @@ export interface PinTrackerDeps {
   readonly engine: ContentEngine;
   readonly query: (name: string, args: unknown) => Promise<unknown>;
   readonly appliedIndex: () => LogIndex;
-  /** What adds have made or are making: their copies are not in the catalog yet. */
+  /** Running and recent adds, whose copies are not in the catalog yet. */
   readonly adding: Pick<Adding, 'active' | 'added'>;
   /** Resolves when the catalog here has all that was committed before; rejects without a leader. */
   readonly caughtUp: () => Promise<LogIndex>;
-  /** While the cluster is paused nothing is forgotten and nothing collected. */
+  /** While the cluster is paused, no copy is dropped and no garbage is collected. */
   readonly paused: () => boolean;
-  /** A pin that is new or was changed has its copy here already: the leader may not know that. */
+  /** A new or changed pin already has its copy here, which the leader may not know. */
   readonly onHeld: (copy: PinStatus) => void;
   readonly onForgotten: (cid: CidText, reason: string) => void;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -54,9 +55,9 @@ export interface PinTracker {
   stop(): Promise<void>;
   /** The catalog may have changed. */
   trigger(): void;
-  /** The leader says now that these, and no others, have their verified copies elsewhere. */
+  /** The leader confirms that exactly these pins have enough verified copies elsewhere. */
   release(cids: readonly CidText[]): void;
-  /** The engine began anew: what was under way in it may have left blocks. */
+  /** The engine restarted. Its interrupted work may have left blocks behind. */
   restarted(): void;
 }
 
@@ -67,15 +68,15 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
   /** Pins whose copy here may not be as the catalog wants it. */
   const open = new Set<CidText>();
   let walkedTo: CidText | null = null;
-  /** Until the end of the walk, its next part comes at once. */
+  /** Until the scan ends, its next page follows at once. */
   let hurried = true;
-  /** The next walk has to hurry, too: something that may go had to stay. */
+  /** The next scan must hurry too, because a droppable copy had to stay. */
   let postponed = false;
   let released: ReadonlySet<CidText> = new Set();
   /** This round has waited for all that was committed before it. */
   let isCurrent = false;
   let collectTimer: NodeJS.Timeout | null = null;
-  /** When copies were forgotten whose blocks have to stay for a while. */
+  /** When each recently dropped copy was dropped. Its blocks must stay for a while. */
   const recent = new Map<CidText, Ms>();
   let daily: NodeJS.Timeout | undefined;
   let running = false;
@@ -87,7 +88,7 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
     onFailure: (error) => deps.onFailure('holdings were not reconciled', error),
   });
 
-  /** Compares the next part of what is allocated here with what is here: where they differ. */
+  /** Compares the next page of allocations with the local copies, and returns the differences. */
   async function walk(): Promise<CidText[]> {
     const page = (await deps.query('allocations.forPeer', {
       peer: self,
@@ -112,13 +113,13 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
     try {
       engine.pin(cid);
     } catch (error) {
-      // What the engine refuses now it refuses later: it must not stand in the way of the others.
+      // The engine would refuse it again, so it must not block the others.
       open.delete(cid);
       deps.onFailure("a pin can't be held here", error);
     }
   }
 
-  /** Fetches what is missing here; answers what may be here needlessly. */
+  /** Fetches missing copies, and returns those that may be unneeded. */
   async function look(cids: readonly CidText[]): Promise<CidText[]> {
     const needless: CidText[] = [];
     const answer = (await deps.query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
@@ -142,7 +143,7 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
 
   const isReleased = (pin: PinRecord): boolean => mayDrop(pin, self) && released.has(pin.cid);
 
-  /** The committed entry by which this node may forget the copy, or null. */
+  /** The committed reason that permits dropping the copy, or null. */
   async function licence(cid: CidText): Promise<string | null> {
     const appliedIndex = deps.appliedIndex();
     const pin = (await deps.query('pins.get', { cid })) as PinRecord | null;
@@ -158,9 +159,9 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
   }
 
   /**
-   * The same, for sure: the pin may have been made again by an entry that is still to be applied
-   * here. One that was refused during this round may have been pinned by somebody else since it
-   * began. Without a leader the copy stays for a later round.
+   * Like `licence`, but after catching up: an entry that is not applied here yet may have recreated
+   * the pin. A pin that was refused during this round may have been pinned by someone else since
+   * the round began. Without a leader the copy stays for a later round.
    */
   async function sureLicence(cid: CidText): Promise<string | null> {
     const reason = await licence(cid);
@@ -204,7 +205,7 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
     return performance.now() - begunMs;
   }
 
-  /** One at a time: what was forgotten during a collection is spared by it, and needs the next. */
+  /** One collection at a time. A copy dropped during one is spared and needs the next. */
   function collectLater(afterMs: Ms = collectAfterMs): void {
     if (!running) return;
     collectTimer ??= setTimeout(async () => {
@@ -230,13 +231,13 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
     }
   }
 
-  /** Says after how long there is more to collect, or null. */
+  /** Collects garbage. Returns the delay until there is more to collect, or null. */
   async function collect(): Promise<Ms | null> {
     if (deps.paused()) return collectAfterMs;
     await keepParts();
     const dueMs = performance.now() - collectAfterMs;
     for (const [cid, atMs] of recent) if (atMs <= dueMs) recent.delete(cid);
-    // Somebody may take a removal back, and all nodes collect at about the same time.
+    // Spare recent ones: a user may undo a removal, and all nodes collect at about the same time.
     await engine.collectGarbage([...recent.keys()]);
     const [oldestMs] = recent.values();
     if (oldestMs === undefined) return null;
@@ -263,7 +264,7 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
       if (cids.length > 0) rounds.trigger();
     },
     restarted: () => {
-      // Calls that it lost left gaps anywhere: after this walk comes another one.
+      // Lost calls may have left gaps anywhere, so another full scan follows this one.
       hurried = true;
       postponed = true;
       collectLater();

@@ -1,7 +1,7 @@
 /**
- * Tells the leader what this node holds: everything once after a change of leader or when asked,
- * then what has changed, and a sign of life in between. Level-triggered: a lost report costs a
- * period, because the leader sees the gap in the sequence and asks for everything.
+ * Reports this node's copies to the leader: a full report after a change of leader or on request,
+ * then the changes, and empty reports as heartbeats. A lost report costs one period, because the
+ * leader sees the gap in the sequence and asks for a full one.
  */
 import type { CidText, EpochId, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
@@ -20,9 +20,9 @@ export interface ReporterDeps {
   /** Whether copies may be placed here (a leecher holds content only for itself). */
   readonly holdsContent: () => boolean;
   readonly epoch: () => EpochId;
-  /** Whom to tell: null where nobody leads, or where this node takes no part any more. */
+  /** The leader to report to; null if there is none, or if this node has stopped taking part. */
   readonly leader: () => PeerId | null;
-  /** How many there are: the more, the less often each reports without news. */
+  /** The number of members. The more there are, the rarer the heartbeats. */
   readonly members: () => number;
   /** Sends to the leader, which may be this node. */
   readonly deliver: (leader: PeerId, report: Report) => Promise<ReportAnswer>;

@@ -1,9 +1,9 @@
 /**
- * The leader's proof that copies are there: a holder must hash a nonce with a block that the leader
- * picks at random, and the answer must equal that of another copy (the leader's own if it has one).
- * Where the two differ, where the holder can't give that block, or where there is no other copy, it
- * re-reads and hashes every block, and fetches what it lacks.
- * A copy counts as verified in this leader's term only.
+ * The leader's proof of possession. A holder must hash a nonce with a block that the leader picks
+ * at random, and the result must equal that of another copy (the leader's own, if it has one). If
+ * they differ, if the holder can't read the block, or if there is no other copy, the holder
+ * re-hashes every block and fetches what it lacks. A copy counts as verified only in this leader's
+ * term.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import type { CidText, PeerId, Term } from '../../base/brand.ts';
@@ -15,7 +15,7 @@ import type { Observed } from './observed.ts';
 const parallelMax = 4;
 const queueMax = 10_000;
 
-/** With these a node says nothing of the block that it was asked for. */
+/** These errors reveal nothing about the challenged block. */
 const saysNothing = new Set<ErrorCode>([
   'timeout',
   'unavailable',
@@ -35,16 +35,13 @@ export interface ChallengesDeps {
   /** The term in which this node acts, or null. */
   readonly actingTerm: () => Term | null;
   readonly onVerified: (cid: CidText, peer: PeerId) => void;
-  /** Asked for a proof, it gave none: an earlier one does not count any more. */
+  /** The copy gave no proof when challenged, so its earlier proof no longer counts. */
   readonly onUnproved: (cid: CidText, peer: PeerId) => void;
   readonly onFailed: (cid: CidText, peer: PeerId, detail: string) => void;
 }
 
 export interface Challenges {
-  /**
-   * Queues the copy unless it is queued; beyond the maximum the next round of the plan asks
-   * again.
-   */
+  /** Queues a challenge, once. If the queue is full, the planner's next round asks again. */
   ask(cid: CidText, peer: PeerId): void;
   clear(): void;
   idle(): Promise<void>;
@@ -67,7 +64,7 @@ export function createChallenges(deps: ChallengesDeps): Challenges {
     if (others.includes(deps.self)) return deps.self;
     const alive = deps.alive();
     const living = others.filter((other) => alive.has(other));
-    // A new leader has not heard all of anybody yet: then one that may answer is good enough.
+    // A new leader has no full reports yet. Then any peer that may answer is good enough.
     const asked = living.length > 0 ? living : others;
     const verified = asked.find((other) => observed.copy(cid, other)?.verifiedTerm !== null);
     return verified ?? asked[0] ?? null;
@@ -128,9 +125,9 @@ export function createChallenges(deps: ChallengesDeps): Challenges {
   function failed(cid: CidText, peer: PeerId, error: AgentError): void {
     const copy = observed.copy(cid, peer);
     if (copy !== null) copy.verifiedTerm = null;
-    // Losing the lead or a link says nothing about the copy; the next round asks again.
+    // Losing leadership or stopping reveals nothing about the copy. The next round asks again.
     if (error.code === 'not-leader' || error.code === 'stopped') return;
-    // Silence accuses nobody, but a disk that hangs is silent for ever: no copy to count on.
+    // A timeout is not a failed proof, but a hung disk is silent for ever, so the copy is doubted.
     if (copy !== null) {
       copy.doubtedMs = deps.nowMs();
       copy.doubtedSinceMs ??= copy.doubtedMs;

@@ -1,8 +1,8 @@
 /**
- * The members as the planner sees them, from what the leader has observed. A node is alive while
- * its reports come; how long it is gone counts from its last report to this leader, or from when
- * this node began to lead, so a fresh leader never calls anybody long gone. Where the lead moves
- * all the time nobody would ever be: after a minute a leader takes what all know of who failed.
+ * Builds the planner's view of the members from the leader's observations. A node is alive while
+ * its reports arrive. Its downtime counts from its last report to this leader, or from the start of
+ * this leadership, so a new leader never considers a node long gone. With frequent leader changes
+ * no node ever would be, so after a minute the leader also uses the failure detector's downtime.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { MemberHealth } from '../../health/api.ts';
@@ -11,7 +11,7 @@ import type { NodeView } from '../plan/observed.ts';
 import type { Observed, ObservedNode } from './observed.ts';
 
 const reportMsUsual: Ms = 2000;
-/** Up to so many members report at that pace; more share what the leader takes from them. */
+/** Up to this many members report at the usual rate. More members share the same total rate. */
 const membersUsual = 10;
 /** Two lost reports make a node suspect, three failed. */
 const [suspectReports, failedReports] = [2.25, 3.25];
@@ -20,12 +20,14 @@ const [suspectReports, failedReports] = [2.25, 3.25];
 export const reportPeriodMs = (members: number): Ms =>
   reportMsUsual * Math.max(1, members / membersUsual);
 
-/** Without a report for so long a node counts as gone, and so does the leader's word to it. */
+/**
+ * After this long without a report, a node counts as failed and the leader's last answer expires.
+ */
 export const reportLastsMs = (members: number): Ms => failedReports * reportPeriodMs(members);
 
 /**
- * When a new leader hears of a node first, by `chance` from 0 to 1. Most have no link to it: all at
- * once they would keep it busy with handshakes while it still has to settle.
+ * The delay of the first report to a new leader, with `chance` from 0 to 1. Most nodes have no link
+ * to it, and all their handshakes at once would overload it while it settles.
  */
 export const firstReportMs = (members: number, chance: number): Ms =>
   (chance * (reportPeriodMs(members) - reportMsUsual)) / 2;
@@ -35,7 +37,7 @@ export type HealthOf = (
   peer: PeerId,
 ) => Pick<MemberHealth, 'health' | 'flapsForMs' | 'state' | 'lastSeenMs'>;
 
-/** A lead that is younger may still have to hear of somebody. */
+/** A leader that is younger than this may not have received every node's report yet. */
 const youngMs: Ms = 60_000;
 
 export function nodeViews(input: {
@@ -70,7 +72,7 @@ export function nodeViews(input: {
   });
 }
 
-/** `missed`: for how many periods nothing came. */
+/** `missed`: the number of periods without a report. */
 function stateOf(node: ObservedNode | null, missed: number): NodeView['state'] {
   if (missed >= failedReports) return 'failed';
   return node?.complete !== true || missed >= suspectReports ? 'suspect' : 'alive';

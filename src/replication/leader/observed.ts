@@ -1,7 +1,7 @@
 /**
- * What the leader has heard of the others' copies: observed state, kept in memory only, forgotten
- * with the lead and told anew to the next leader. A node counts as heard completely once its first
- * full report has arrived; before that, nothing may be concluded from what it has not said.
+ * The observed state: what the nodes have reported to the leader about their copies. It is kept in
+ * memory only, dropped when leadership ends, and reported again to the next leader. Until a node's
+ * first full report has arrived, nothing may be concluded from a copy's absence.
  */
 import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { PinStatus } from '../../content/api.ts';
@@ -15,19 +15,19 @@ interface Failure {
 
 export interface Copy {
   status: PinStatus;
-  /** Monotonic instant at which this was heard. */
+  /** Monotonic time at which the report arrived. */
   atMs: Ms;
   /**
-   * Since when this leader hears this state; of one that fails or is to be had nowhere, since when
-   * it has got no further, however often it was tried. Clocks of two machines are never compared.
+   * Since when this leader has seen this state. For a failed or unavailable copy, since when it has
+   * made no progress, however often it was retried. Clocks of two machines are never compared.
    */
   stateSinceMs: Ms;
-  /** Its first failure of this kind since it last got on, and how far it had got by then. */
+  /** Its first failure of this kind since it last made progress, and its progress then. */
   failure: Failure | null;
   /** Term in which the copy proved possession to this leader; null: not yet. */
   verifiedTerm: Term | null;
   verifiedMs: Ms;
-  /** Since when it has failed every proof that it was asked for; null: not the last one. */
+  /** Since when it has failed every challenge; null unless it failed the last one. */
   doubtedSinceMs: Ms | null;
   /** When it failed the last one. */
   doubtedMs: Ms;
@@ -45,11 +45,11 @@ export interface ObservedNode {
   holdsContent: boolean;
   usage: Report['usage'];
   readonly pins: ReadonlyMap<CidText, Copy>;
-  /** Running totals over the pins: nobody has to go through them for a number. */
+  /** Running totals, so that a count needs no scan of the pins. */
   readonly totals: Readonly<CopyTotals>;
 }
 
-/** From failed proof to failed proof: who is not asked, or was cut off meanwhile, fails nothing. */
+/** The time from the first to the last failed proof. Time unchallenged or cut off doesn't count. */
 export function doubtedForMs({ doubtedSinceMs, doubtedMs }: Copy, steadySinceMs: Ms): Ms | null {
   if (doubtedSinceMs === null) return null;
   return Math.max(0, doubtedMs - Math.max(doubtedSinceMs, steadySinceMs));
@@ -66,20 +66,18 @@ export interface CopyTotals {
 interface KeptNode extends ObservedNode {
   readonly pins: Map<CidText, Copy>;
   readonly totals: CopyTotals;
-  /** Copies that a full report under way has not told again yet; null: none is. */
+  /** Copies that the running full report has not repeated yet; null if none is running. */
   untold: Set<CidText> | null;
 }
 
 export interface Observed {
-  /** Takes a report in; `resend` when something between was missed. */
+  /** Applies a report. `resend` is set if an earlier one was missed. */
   accept(from: PeerId, report: Report, nowMs: Ms): { resend: boolean; changed: CidText[] };
   node(peer: PeerId): ObservedNode | null;
   nodes(): IterableIterator<ObservedNode>;
   copiesOf(cid: CidText): { peer: PeerId; copy: Copy }[];
   copy(cid: CidText, peer: PeerId): Copy | null;
-  /**
-   * Of these copies of a node the ones that are of a pin count as heard last, and no others stay.
-   */
+  /** Drops the given copies that belong to no pin, and marks the others as most recent. */
   sift(peer: PeerId, isPin: ReadonlyMap<CidText, boolean>): void;
   clear(): void;
 }
@@ -107,7 +105,7 @@ function begin(from: PeerId, report: Report): KeptNode {
   };
 }
 
-/** Each try begins as `fetching`: only one that gets further than the failed one forgives it. */
+/** Each retry begins as `fetching`. Only one that gets further clears the failure. */
 function failureOf(
   before: Failure | null,
   { state, bytesDone }: PinStatus,
@@ -122,7 +120,7 @@ function failureOf(
 function take(node: KeptNode, status: PinStatus, nowMs: Ms): void {
   const old = node.pins.get(status.cid);
   const sameState = old !== undefined && old.status.state === status.state;
-  // A copy that was fetched anew has to prove itself anew.
+  // A copy that was fetched again must be verified again.
   const same = sameState && status.state === 'pinned';
   const failure = failureOf(old?.failure ?? null, status, nowMs);
   const failedSinceMs = status.state === failure?.state ? failure.sinceMs : undefined;
@@ -146,7 +144,7 @@ function drop(node: KeptNode, cid: CidText): void {
   node.pins.delete(cid);
 }
 
-/** `lastsMs`: how long the word of a node lasts; a longer silence is a break. */
+/** `lastsMs`: how long a node's report is valid. A longer silence is a break. */
 export function createObserved(lastsMs = (): Ms => Number.POSITIVE_INFINITY): Observed {
   const nodes = new Map<PeerId, KeptNode>();
 
@@ -158,7 +156,7 @@ export function createObserved(lastsMs = (): Ms => Number.POSITIVE_INFINITY): Ob
         return { resend: true, changed: [] };
       const node = sameProcess ? known : begin(from, report);
       nodes.set(from, node);
-      // Until it has been told to its end, a repeated full report takes nothing away.
+      // A repeated full report removes nothing until its last part has arrived.
       if (report.full) node.untold = new Set(node.pins.keys());
       node.seq = report.seq;
       if (!sameProcess || nowMs - node.reportedMs > lastsMs()) node.steadySinceMs = nowMs;

@@ -1,7 +1,7 @@
 /**
- * The leader keeps the `peer_lists` index in step with who belongs and where they are; only a
- * material change is an entry, so a quiet cluster writes nothing. What others wrote there under
- * keys of their own is none of its business.
+ * The leader keeps the `peer_lists` index in step with the members and their addresses. Only a
+ * material change becomes an entry, so a quiet cluster writes nothing. Rows that users wrote under
+ * their own keys are left alone.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Node } from '../../node/node.ts';
@@ -15,7 +15,7 @@ import {
 } from '../plan/peer-lists.ts';
 
 const pageLimit = 1000;
-/** So begins the peer ID of an Ed25519 key, which every member has; others may keep more here. */
+/** The prefix of an Ed25519 peer id, which every member has. Users may keep other rows here. */
 const idPrefix = '12D3KooW';
 const proposeTimeoutMs = 5000;
 
@@ -52,14 +52,14 @@ export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
   const facts = members.flatMap((member) => factsOf(directory, member.peerId));
   for (const command of planPeerLists({ rows, facts, members: ids })) {
     if (deps.mayAct() === null) break;
-    // Who moves all the time gets its newest row in a later round.
+    // A member that keeps changing is rate-limited and gets its newest row in a later round.
     if (command.type === 'index.put' && !peers.pace.take(command.key, 'peer_lists')) continue;
     await deps.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs });
   }
   return readMs;
 }
 
-/** What is known of a member, or nothing while it has said nothing of itself. */
+/** A member's details; empty until it has reported them. */
 function factsOf(directory: Directory, peer: PeerId): PeerDetails[] {
   const { certificate, addresses, statusUrl, version, content } = directory.factsOf(peer);
   if (certificate === null || version === null || addresses.length === 0) return [];

@@ -1,8 +1,8 @@
 /**
- * Which pins the planner looks at. Few pins are all looked at in every round. Of many, a round
- * looks at those that have changed, in the catalog or in what the nodes say of their copies; at all
- * of them when a node comes, goes or is drained, when a limit left something to do, and now and
- * then: time alone changes things, too, and what was missed shall cost no more than a while.
+ * Chooses the pins that the planner examines. With few pins, every round scans all of them. With
+ * many, a round examines only those that changed in the catalog or in the nodes' reports. A full
+ * scan runs when a node joins, fails or is drained, when a limit left work undone, and
+ * periodically, because time alone changes things and a missed change must not last.
  */
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
@@ -12,32 +12,32 @@ import type { NodeView } from '../plan/observed.ts';
 const pageLimit = 250;
 const fewPins = 2000;
 const allEveryMs: Ms = 60_000;
-/** Looking at all takes at most this part of the time when nothing happens. */
+/** In a quiet cluster, full scans take at most this share of the time. */
 const shareMax = 1 / 20;
-/** With more changed copies than these, all pins are looked at. */
+/** More changed copies than this trigger a full scan. */
 const touchedMax = 20_000;
 
 export interface PinPage {
   readonly pins: readonly PinRecord[];
-  /** Changed, and no pins any more. */
+  /** Changed CIDs that are no longer pins. */
   readonly gone: readonly CidText[];
 }
 
 export interface PlanScope {
-  /** Something is new about copies of these. */
+  /** Marks pins whose copies have changed. */
   touch(cids: readonly CidText[]): void;
-  /** Whether all pins are to be looked at now. */
+  /** Whether a full scan is due. */
   allDue(nodes: readonly NodeView[]): boolean;
   all(nodes: readonly NodeView[]): AsyncGenerator<PinPage>;
-  /** All were looked at, and acted on as far as the limits let it. */
+  /** A full scan has ended. `more`: a limit left work undone. */
   finished(round: { pins: number; more: boolean; tookMs: Ms }): void;
   changed(): AsyncGenerator<PinPage>;
-  /** Of those that have changed, some were not acted on for want of room. */
+  /** A limit left some of the changed pins unhandled. */
   unfinished(): void;
   reset(): void;
 }
 
-/** What decides, of a node, which copies count and whether it gets any. */
+/** A fingerprint of the node properties that decide which copies count and who gets new ones. */
 const standingOfNodes = (nodes: readonly NodeView[], repairGraceMs: Ms): string =>
   nodes
     .map(({ peer, role, state, draining, flapping, goneForMs }) =>
@@ -63,7 +63,7 @@ export function createPlanScope(deps: {
     missed = false;
     changes.skip();
     seenNodes = standingOfNodes(nodes, deps.repairGraceMs);
-    dueMs = -Infinity; // unless this one is finished
+    dueMs = -Infinity; // until this scan finishes
     let after: string | null = null;
     do {
       const page = (await deps.query('pins.list', { after, limit: pageLimit })) as {

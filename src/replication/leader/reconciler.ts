@@ -1,8 +1,8 @@
 /**
- * The acting leader's loop over content: reads what is desired page by page (of many pins mostly
- * the ones that have changed), holds it against what was observed, and carries out the plan. The
- * right to act is asked for again before every single effect; proposals are compare-and-set, so a
- * plan that has gone stale changes nothing.
+ * The acting leader's reconcile loop. It reads the desired state page by page (with many pins,
+ * mostly the changed ones), compares it with the observed state, and executes the plan. The right
+ * to act is checked before every effect. Proposals are compare-and-set, so a stale plan changes
+ * nothing.
  */
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
@@ -29,9 +29,9 @@ import { createUnderReplicatedSet } from './under-replicated.ts';
 const proposalsParallelMax = 64;
 const proposeTimeoutMs = 5000;
 const hurryTimeoutMs = 2000;
-/** While all pins are looked at, the ones that change meanwhile wait for this long. */
+/** During a full scan, changed pins are handled at this interval. */
 const besidesMs: Ms = 500;
-/** Pins that are named in one event, and nodes with each. */
+/** The most pins that one event lists, and the most nodes per pin. */
 const shortfallsMax = 20;
 
 export type Summary = {
@@ -55,7 +55,7 @@ export interface ReconcilerDeps {
   readonly leadsSinceMs: () => Ms;
   readonly healthOf: HealthOf;
   readonly mayAct: () => ActingRight | null;
-  /** The same, and null while the cluster is paused: asked before every single change. */
+  /** Like `mayAct`, but also null while the cluster is paused. Checked before every change. */
   readonly mayChange: () => ActingRight | null;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly members: () => readonly Certificate[];
@@ -73,19 +73,19 @@ export interface ReconcilerDeps {
 export interface Reconciler {
   /** One round, if this node acts; answers how long it planned, ms. */
   round(): Promise<Ms>;
-  /** Something is new about copies of these. */
+  /** Marks pins whose copies have changed. */
   touch(cids: readonly CidText[]): void;
   summary(): Summary | null;
-  /** Pins that are not short as far as is known; this leader has still to ask for proofs. */
+  /** The number of pins that are not known to be short but that this leader has yet to verify. */
   checking(): number;
   /** The members as the plan sees them now. */
   nodes(): readonly NodeView[];
   /**
-   * Copies of this peer that are not allocated and have their verified copies elsewhere; none while
-   * this node may not act: it may have slept, and its list with it.
+   * This peer's unallocated copies that have enough verified copies elsewhere. Empty while this
+   * node may not act, because it may have been suspended and its list be stale.
    */
   releasable(peer: PeerId): readonly CidText[];
-  /** Observed state was forgotten with the lead. */
+  /** Clears all state, after leadership was lost. */
   reset(): void;
 }
 
@@ -183,7 +183,7 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
   async function summed(): Promise<Summary> {
     const { counts } = (await deps.query('stats', {})) as CatalogStats;
     const alive = alivePeers(nodesNow());
-    // A node that is gone fetches nothing, whatever it said last.
+    // A node that is down fetches nothing, whatever it last reported.
     const totals = [...observed.nodes()].flatMap((node) =>
       alive.has(node.peerId) ? [node.totals] : [],
     );
@@ -199,7 +199,7 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
   async function change(action: Action): Promise<void> {
     const right = deps.mayChange();
     if (right === null) {
-      // Nothing else would look at it again once the cluster is no longer paused.
+      // Otherwise nothing would revisit the pin when the pause ends.
       scope.touch([action.cid]);
       return;
     }
@@ -207,7 +207,7 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
     if (command === null || action.type === 'hurry' || action.type === 'challenge') return;
     metrics.count('plan_actions');
     const result = await deps.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs });
-    // The log may know of a pause that this node has still to hear of.
+    // The log may contain a pause that this node has not applied yet.
     if (!result.ok && result.code === 'conflict') scope.touch([action.cid]);
     const { type, cid, reason } = action;
     const peers = 'peers' in action ? action.peers : undefined;
@@ -241,13 +241,15 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
         .catch((error: unknown) => failed(`an order to ${peer}`, error));
   }
 
-  /** Losing the lead in the middle is no failure: the next leader plans anew. */
+  /** Losing leadership is not a failure: the next leader plans again. */
   function failed(what: string, thrown: unknown): void {
     if (asAgentError(thrown).code === 'not-leader') return;
     deps.onFailure(`${what} was not carried out`, thrown);
   }
 
-  /** Told when other pins are short, or for other reasons: the room on a disk changes always. */
+  /**
+   * Emits an event when the short pins or their reasons change. Free space always does, so skip it.
+   */
   function tellShortfalls({ shortfalls }: Plan): void {
     const first = shortfalls.slice(0, shortfallsMax).map((one) => {
       return { ...one, excluded: one.excluded.slice(0, shortfallsMax) };

@@ -1,9 +1,9 @@
 /**
- * What the leader does with a node's report: it notes the copies, has the new ones proved and tells
- * the planner. A node may hold copies of what is no pin here: one that is being added, or all that
- * a catalog from a backup lacks. Of those the ones that were heard last are kept, and no more than
- * fit: whoever makes them up would fill the leader's memory otherwise. Such a report is not
- * refused, for an honest node would say all of it again, and again be refused.
+ * The leader's handling of a node's report: it records the copies, challenges the new ones and
+ * notifies the planner. A node may hold copies that belong to no pin: an add in progress, or
+ * everything that a restored catalog lacks. Only a bounded number of the most recent of those is
+ * kept, so that made-up copies can't exhaust the leader's memory. Such a report is not refused,
+ * because an honest node would resend it and be refused for ever.
  */
 import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { CatalogStats } from '../../catalog/query-records.ts';
@@ -11,7 +11,7 @@ import type { Report } from '../../wire/node-message.ts';
 import type { Challenges } from './challenges.ts';
 import type { Observed } from './observed.ts';
 
-/** Copies of one node that are of no pin. */
+/** The limit, per node, on copies that belong to no pin. */
 const strangersMax = 20_000;
 const pageLimit = 1000;
 
@@ -22,12 +22,12 @@ export interface ReportHandlerDeps {
   readonly nowMs: () => Ms;
   /** The term in which this node acts, or null. */
   readonly actingTerm: () => Term | null;
-  /** Something is new about copies of these. */
+  /** The copies of these pins have changed. */
   readonly onCopies: (cids: readonly CidText[]) => void;
 }
 
 export interface ReportHandler {
-  /** `resend`: something between was missed, and the node has to tell everything. */
+  /** `resend`: an earlier report was missed, and the node must send a full one. */
   take(from: PeerId, report: Report): Promise<{ resend: boolean }>;
 }
 

@@ -1,8 +1,8 @@
 /**
- * Copies that nobody needs: outside the allocation while enough allocated ones are proved. Whole or
- * not: one that is still being fetched would only take its node's time from others.
- * Noted while the planner goes through the pins, and judged once more when a node is told: of the
- * copies that a surplus one relies on, some may have gone since.
+ * Tracks surplus copies: those outside the allocation of a pin that has enough verified copies
+ * within it. Incomplete copies count too, because fetching them only slows other fetches. They are
+ * noted during planning and checked again before they are released, because the copies that they
+ * rely on may have gone since.
  */
 import type { CidText, PeerId } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
@@ -11,7 +11,7 @@ import type { CopyStates } from '../plan/copy-state.ts';
 import type { CopyView } from '../plan/observed.ts';
 
 export interface Surplus {
-  /** Notes or forgets the copies of this pin; false: there were more than fit. */
+  /** Updates this pin's surplus copies. Returns false if a per-node limit left some out. */
   note(standing: Pick<CopyStates, 'pin' | 'reports'>, alive: ReadonlySet<PeerId>): boolean;
   forget(cid: CidText): void;
   /** What this peer may drop now. */

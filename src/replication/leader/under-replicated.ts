@@ -1,14 +1,14 @@
 /**
- * How many pins have their proved copies, kept up to date pin by pin. Only those that haven't are
- * remembered: in a healthy cluster that is next to nothing, however many pins there are.
+ * Tracks, pin by pin, which pins lack verified copies. Only those are stored, so in a healthy
+ * cluster the set is nearly empty however many pins there are.
  */
 import type { CidText } from '../../base/brand.ts';
 import type { ReplicationState } from '../plan/copy-state.ts';
 
 export interface UnderReplicatedSet {
-  /** null: it is no pin any more. */
+  /** null: the pin no longer exists. */
   note(cid: CidText, place: ReplicationState | null): void;
-  /** All pins will be noted now; once they are, nothing that was noted before counts. */
+  /** Begins a full scan. At `end`, its results replace everything noted before. */
   begin(): void;
   end(): void;
   counts(): { readonly checking: number; readonly short: number };

@@ -1,7 +1,8 @@
 /**
- * The master's side of joining: makes one-time tokens, turns a token into a certificate, and renews
- * certificates. What a token allows is signed when it is made, so that its entry in the log, which
- * any leader could write, proves only that it is unused. A secret is shown to masters alone.
+ * The master's side of joining: creates one-time tokens, exchanges a token for a certificate, and
+ * renews certificates. A token's grant is signed when the token is created. Its log entry, which
+ * any leader could write, therefore proves only that it is unused. The CA's secret key is sent to
+ * masters only.
  */
 import { hash, randomBytes } from 'node:crypto';
 import type { Ms, PeerId } from '../../../base/brand.ts';
@@ -66,7 +67,7 @@ export interface EnrolmentDeps {
   readonly handOver: () => Promise<void>;
   readonly tokens: () => Promise<readonly TokenRecord[]>;
   readonly issued: () => Promise<IssuedCertificates>;
-  /** Returns when trust knows everything that was acknowledged before. */
+  /** Resolves once the verifier reflects every write acknowledged before the call. */
   readonly catchUp: () => Promise<void>;
   readonly tokenCheck: TokenCheck;
   readonly ask: RotationDeps['ask'];
@@ -76,7 +77,7 @@ export interface EnrolmentDeps {
 
 const hashOf = (secret: string): string => hash('sha256', secret, 'hex');
 
-/** Where others dial, without the peer ids; addresses of this machine alone come last. */
+/** Strips the peer ids from the addresses and puts loopback addresses last. */
 function dialable(addresses: readonly string[]): string[] {
   const bare = addresses.map((address) => address.replace(/\/p2p\/[^/]+$/, ''));
   const local = (address: string): number => (/^\/(ip4\/127\.|ip6\/::1\/)/.test(address) ? 1 : 0);
@@ -98,7 +99,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
         'this master has not got the secret of the newest authority yet; it asks the others for ' +
           'it every few seconds',
       );
-    // By name: most ports answer on their own machine alone, all at the same address.
+    // List names: most HTTP APIs listen on loopback only, all at the same URL.
     const places = masters().map(({ name, peerId }) => {
       const { statusUrl } = directory.factsOf(peerId);
       return statusUrl === null ? name : `${name} (${statusUrl} there)`;
@@ -160,7 +161,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     return grant;
   }
 
-  /** The name that a token gives; null: it leaves that to the machine. */
+  /** The name that a token assigns; null if the joining machine chooses. */
   async function nameIn(id: string): Promise<string | null> {
     const made = (await deps.tokens()).find((token) => token.id === id);
     return made === undefined ? null : (await readGrant(made.grant)).name;
@@ -171,18 +172,18 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     const secretHash = hashOf(asked.secret);
     const use = { id: asked.id, hash: secretHash, peer: from };
     await deps.tokenCheck.check(use);
-    // Before the token is used up: it counts once.
+    // Check the name first, because the token can be used only once.
     const wanted = (await nameIn(asked.id)) ?? asked.name;
     if (wanted !== null) {
       names.refuseTaken(wanted, from);
       names.promise(wanted, from);
     }
-    // The key that a token let in may show it for ever, and each time is an entry.
+    // The key that used a token may present it again at any time, and each time costs an entry.
     const paced: typeof deps.propose = (command, timeoutMs) =>
       deps.peers.pace.write(from, 'enrol', () => deps.propose(command, timeoutMs));
     const used = await applied({ type: 'token.use', ...use }, paced);
     const { grant: text } = used as { grant: string };
-    // A key may repeat its token for ever: what was taken since then, also by a rotation, is gone.
+    // A repeated token must not bring back rights that were since revoked or lost in a rotation.
     await deps.catchUp();
     const pair = authority();
     const grant = await readGrant(text);
@@ -223,7 +224,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     }
   }
 
-  /** The next certificate of a member whose last one may be over, with the same rights. */
+  /** Issues a member's next certificate with the same rights. The last one may have expired. */
   async function onRenew(from: PeerId, body: Uint8Array): Promise<Uint8Array> {
     const { certificate } = decodeNodeMessage('renew', renewSchema, body);
     const examined = await trust.examine(from, certificate);
@@ -242,7 +243,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     const list: TokenReport[] = [];
     for (const { id, grant, expiresAtMs, usedBy } of await deps.tokens()) {
       const allowed = await readGrant(grant).catch((thrown: unknown) => {
-        // Of an authority that no longer counts, as after a restore: so does the token.
+        // Signed by a CA that is no longer accepted, as after a restore, so the token is invalid.
         if (thrown instanceof AgentError) return null;
         throw thrown;
       });

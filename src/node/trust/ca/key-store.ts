@@ -1,10 +1,10 @@
 /**
- * The authority's secret key on this node: every master has it, nobody else. A node that becomes a
- * master asks another one for it; a node that is no master any more deletes its copy once a master
- * has shown that it has the same: without the key nobody is ever let in or certified again. The
- * secret of a successor is given to all masters before the log makes it the authority, so that a
- * machine that dies then takes nothing along; it waits in a file of its own and signs nothing until
- * then.
+ * Holds the CA's secret key, which every master has and no other node. A node that becomes a master
+ * fetches it from another one. A demoted master deletes its copy only after a master has proved
+ * that it has the key, because without it no node can ever join or renew again.
+ *
+ * In a rotation the new secret goes to all masters before the log makes it current, so the loss of
+ * one machine does not lose it. Until then it waits in a separate file and signs nothing.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -31,17 +31,17 @@ import { createVerifier, kidOf, signStatement } from '../signatures.ts';
 import type { Verifier } from '../verifier.ts';
 
 const askTimeoutMs: Ms = 5000;
-/** Asked by a master for the secret; answered to masters alone. */
+/** A master's request for the secret key. Only masters get an answer. */
 export const authorityRequest = 'authority';
-/** Asked by any member: whether this master has the secret and goes on to have it. */
+/** Any member's request for proof that this master has the key and will keep it. */
 export const keeperRequest = 'authority-keeper';
-/** Masters whose refusals are told in one text. */
+/** The most refusals that one message lists. */
 const whysMax = 8;
 
 export interface CaKeyStoreDeps {
   readonly dir: string;
   readonly secret: AuthorityPair | null;
-  /** Of successors that the log did not bring yet. */
+  /** Secrets of successor keys that are not in the log yet. */
   readonly next: readonly AuthorityPair[];
   readonly trust: Verifier;
   readonly mesh: Pick<Mesh, 'request'>;
@@ -50,29 +50,31 @@ export interface CaKeyStoreDeps {
   readonly event: EmitEvent;
 }
 
-/** Who else has the key, before somebody goes who has it. */
+/** Checks that another master has the CA key before a holder goes. */
 export interface CaKeyHolders {
-  /** Why the key may be lost with this node; null: another master has it, or this one has none. */
+  /**
+   * Why the key may be lost with this node; null if another master has it, or this node has none.
+   */
   whyKept(): Promise<string | null>;
-  /** Why it may be lost with that member; null: a master that stays has it. */
+  /** Why the key may be lost with that member; null if a remaining master has it. */
   whyLost(gone: PeerId): Promise<string | null>;
   /**
-   * From here on this master is no keeper for others, until what it returns is called: of two that
-   * go at the same time each would count on the other.
+   * Stops vouching for the key until the returned function is called. Otherwise two masters that go
+   * at the same time would each rely on the other.
    */
   part(): () => void;
 }
 
 export interface CaKeyStore extends CaKeyHolders {
-  /** What this node signs with; null: it has not the newest authority's secret. */
+  /** The signing key; null if this node does not hold the current CA key. */
   secret(): AuthorityPair | null;
-  /** Makes the folder hold what this node's role asks for; throws when nobody could be asked. */
+  /** Fetches or deletes the key as this node's role requires. Throws if no master could confirm. */
   settle(): Promise<void>;
-  /** Keeps the secret of a successor until the log makes it the authority. */
+  /** Stores a successor's secret until the log makes it the current key. */
   hold(next: AuthorityPair): Promise<void>;
-  /** The secret, for another master; throws where the log names `peer` as none. */
+  /** The secret key, for another master. Throws if the log does not list `peer` as a master. */
   answer(peer: PeerId): Uint8Array;
-  /** Proof for any member that this master has the key; throws where it is about to go. */
+  /** Proves that this master has the key. Throws if it is about to give the key up. */
   vouch(): Promise<Uint8Array>;
 }
 
@@ -83,7 +85,7 @@ async function mustProve(x: string, proof: string): Promise<void> {
   await (await createVerifier([x])).verify('authority', proof);
 }
 
-/** Throws where the two parts are not one key. */
+/** Throws unless the secret and the public key belong together. */
 export async function mustBePair(pair: AuthorityPair, clusterId: string): Promise<void> {
   const proof = await prove(pair, clusterId).catch((cause: unknown) => {
     const why = 'the secret is not that of its public key';
@@ -97,14 +99,14 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
   const path = join(deps.dir, secretFile);
   const nextPath = join(deps.dir, nextSecretFile);
   let { secret, next } = deps;
-  /** Acts under way that may take the key from this node. */
+  /** Running operations that may take the key from this node. */
   let parting = 0;
 
   const isSigner = (pair: AuthorityPair): boolean => pair.x === trust.authorities.signer();
   const held = (): AuthorityPair[] => (secret === null ? next.slice() : [secret, ...next]);
   const current = (): AuthorityPair | null => held().find(isSigner) ?? null;
 
-  /** The first answer that `read` takes; throws what all of them said instead. */
+  /** Returns the first answer that `read` accepts, or throws with all masters' errors. */
   async function askOneOf<T>(
     masters: readonly PeerId[],
     request: string,
@@ -131,13 +133,13 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
   const ask = (): Promise<AuthorityPair> =>
     askOneOf(deps.masters(), authorityRequest, async (answer) => {
       const pair = decodeNodeMessage('authority', authorityPairSchema, answer);
-      // Believed only if it signs what this node's authority is known by.
+      // Accept the secret only if it belongs to the current CA key.
       await mustBePair(pair, trust.clusterId);
       mustBeNewest(pair.x);
       return pair;
     });
 
-  /** Asks for a proof: records don't tell who has fetched the key, or is there at all. */
+  /** Asks for a proof, because member records don't show who has fetched the key or is running. */
   async function whyNobody(masters: readonly PeerId[]): Promise<string | null> {
     try {
       await askOneOf(masters, keeperRequest, async (answer) => {
@@ -157,8 +159,8 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
   async function take(pair: AuthorityPair): Promise<void> {
     await writeSecret(deps.dir, pair);
     secret = pair;
-    // What came before it was to follow the key that has its successor now; what came later may
-    // follow this one, and its maker may be gone by then.
+    // Earlier candidates have lost to this key. Later ones may still succeed it, and their creator
+    // may be gone by then, so keep those.
     const later = next.slice(next.findIndex(({ x }) => x === pair.x) + 1);
     if (later.length === 0) await rm(nextPath, { force: true });
     else await writeNextSecrets(deps.dir, later);
@@ -169,7 +171,7 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
     const { role, name } = trust.own().member;
     if (role !== 'master') {
       if (secret === null && next.length === 0) return;
-      // Whoever certified this node may have left meanwhile, or have been demoted by it.
+      // The master that demoted this node may since have left, or been demoted by this node.
       const why = await whyKept();
       if (why !== null)
         throw new AgentError(
@@ -183,7 +185,7 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
       deps.event('authority-deleted', {});
       return;
     }
-    // The log is still read up to the place that brought it.
+    // The log has not been applied up to the entry that introduces this key yet.
     if (secret !== null && trust.authorities.place(secret.x) < 0) return;
     if (secret !== null && isSigner(secret)) return;
     await take(next.find(isSigner) ?? (await ask()));
@@ -217,7 +219,7 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
     return encodeEnrolment({ x: pair.x, proof: await prove(pair, trust.clusterId) });
   }
 
-  /** One after the other: both write the same files. */
+  /** `settle` and `hold` write the same files. */
   const exclusive = createMutex();
 
   return {
@@ -230,7 +232,7 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
         next = kept;
       }),
     answer: (peer) => {
-      // Its certificate says so; that may be an old one, of a machine that is no member any more.
+      // The peer's certificate is not enough: it may be the old one of a former member.
       if (deps.masters().includes(peer)) return encodeEnrolment(mustHave());
       throw new AgentError('role-not-certified', `by the log ${peer} is no master`);
     },

@@ -1,6 +1,6 @@
 /**
- * Whom a name belongs to. Machines made from one image have the same host name and may join at
- * once: for a minute a name is kept for the key that asked for it first.
+ * Reserves a node name during a join. Machines made from one image share a host name and may join
+ * at the same time, so a name is held for a minute for the first key that asked for it.
  */
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -11,7 +11,7 @@ import type { Directory } from '../../replica/peer-directory.ts';
 const promisedMs: Ms = 60_000;
 
 export interface NameReservations {
-  /** Throws `conflict` if the name belongs, or was promised, to another key; null: to any. */
+  /** Throws `conflict` if another key has or reserved the name. With a null `peer`, any key. */
   refuseTaken(name: string, peer: PeerId | null): void;
   promise(name: string, peer: PeerId): void;
 }

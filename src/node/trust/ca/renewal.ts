@@ -1,9 +1,8 @@
 /**
- * Keeps this node certified: well before its certificate runs out, and also when it has run out
- * already, it gets the next one with the same rights; so it does when its authority has a
- * successor, or when its own was dated by a clock that was far ahead. A master with the secret of
- * the newest authority signs its own; others ask a master. The same rounds see to it that a master
- * has the key to sign with, and nobody else.
+ * Renews this node's certificate with the same rights: well before it expires, after it has
+ * expired, when its CA key has a successor, or when a clock far ahead dated it. A master that holds
+ * the current CA key signs its own; other nodes ask a master. The same loop makes sure that
+ * masters, and only masters, hold the CA key.
  */
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -21,14 +20,14 @@ import type { CaKeyStore } from './key-store.ts';
 
 const lookMs: Ms = 10 * 60_000;
 /**
- * A certificate that has not begun for so long, which two looks tell, has wrong dates. Before that
- * it may be the clock: a machine may boot in the past and be corrected a minute later.
+ * A certificate that stays not yet valid for this long (two checks) has wrong dates. Before that,
+ * the local clock may be at fault: a machine can boot in the past and be corrected a minute later.
  */
 const earlyMsMax: Ms = 0.9 * lookMs;
-/** After a failure, or an answer of a former authority, it is tried again this soon. */
+/** The retry delay after a failure, or after an answer signed by a former CA key. */
 const againMs: Ms = 5000;
 const askTimeoutMs: Ms = 10_000;
-/** What a certificate just made is refused with where its maker's clock and this one differ. */
+/** The code that refuses a new certificate when the issuer's clock differs from this one. */
 const clocksDiffer = 'certificate-expired';
 
 export interface RenewalDeps {
@@ -40,14 +39,14 @@ export interface RenewalDeps {
   readonly masters: () => readonly PeerId[];
   /** Keeps the certificate in the data folder. */
   readonly write: (text: string) => Promise<void>;
-  /** Tells the others. */
+  /** Announces the new certificate. */
   readonly onRenewed: () => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
 export interface Renewal {
   start(): void;
-  /** Looks soon: this node was certified in another role, or the authority has a successor. */
+  /** Schedules a check, after a role change or a CA rotation. */
   trigger(inMs?: Ms): void;
   stop(): Promise<void>;
 }
@@ -68,13 +67,15 @@ export function createRenewal(deps: RenewalDeps): Renewal {
     return earlySinceMs !== null && monoMs - earlySinceMs >= earlyMsMax;
   }
 
-  /** By this clock its dates are wrong or near their end; the next one is better, whoever signs. */
+  /**
+   * Whether the certificate is misdated or expires soon. Then a new one from any CA key is better.
+   */
   const isUntimely = (): boolean => endsSoon(trust.own().claims, clock.wallMs()) || staysEarly();
 
-  /** The dates of the certificate, or the authority that signed it, call for another one. */
+  /** Whether the certificate's dates or its CA key require a renewal. */
   const isDue = (): boolean => isUntimely() || isOutdated(trust, authorities);
 
-  /** The next certificate by this master; throws where this node could not take it. */
+  /** Asks one master for the next certificate. Throws if this node can't accept it. */
   async function askOne(master: PeerId): Promise<Pick<Shown, 'text' | 'by'>> {
     const { text: shown, claims, by: before } = trust.own();
     const body = encodeEnrolment({ certificate: shown });
@@ -91,8 +92,8 @@ export function createRenewal(deps: RenewalDeps): Renewal {
   }
 
   /**
-   * The first answer that serves: the clock of a master may be wrong, and one that was away itself
-   * signs with a former authority. Another one may know better.
+   * Returns the first usable answer. One master's clock may be wrong, or it may have missed a
+   * rotation and sign with a former key, so the others are tried too.
    */
   async function ask(): Promise<string> {
     const own = trust.own();
@@ -104,7 +105,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
         if (found.by === authorities.newest()) return found.text;
         if (authorities.place(found.by) >= authorities.place(best.by)) best = found;
       } catch (thrown) {
-        // That clocks differ is what a person can mend.
+        // Keep a clock difference as the reported error, because an operator can fix it.
         if (last.code !== clocksDiffer) last = asAgentError(thrown);
       }
     }
@@ -119,7 +120,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
     const sign = () => signCertificate(secret, renewed(trust.own().claims, clock.wallMs()));
     if (secret.x === authorities.newest()) return sign();
     try {
-      // This master was away: what its secret signs may count for nobody else by now.
+      // This master missed a rotation, and the others may no longer accept its key.
       return await ask();
     } catch (thrown) {
       const gain = authorities.place(secret.x) - authorities.place(trust.own().by);
@@ -136,14 +137,14 @@ export function createRenewal(deps: RenewalDeps): Renewal {
   }
 
   async function round(): Promise<void> {
-    // First the certificate: a master whose own is of a retired authority gets no secret.
+    // Renew first: a master with a certificate from a retired key is not given the secret.
     if (isDue() && deps.keyStore.secret() === null) await renew();
     await deps.keyStore.settle();
-    // Whoever has no secret has asked already.
+    // A node without the secret has already asked above.
     if (isDue() && deps.keyStore.secret() !== null) await renew();
   }
 
-  /** As long as no master that answers has what this node needs: ever more rarely. */
+  /** Backs off while no reachable master can issue what this node needs. */
   function pauseMs(): Ms {
     const ms = isDue() ? behindMs : lookMs;
     behindMs = isDue() ? Math.min(2 * behindMs, lookMs) : againMs;
@@ -155,7 +156,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
     work = round()
       .then(pauseMs, (error: unknown) => {
         deps.onFailure('the certificate or its key was not renewed', error);
-        // It may be this node's clock that is wrong: then every master signs in vain each time.
+        // Back off if the local clock may be wrong, or every master would sign in vain each time.
         return asAgentError(error).code === clocksDiffer ? pauseMs() : againMs;
       })
       .then((inMs) => {
@@ -166,7 +167,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
 
   function trigger(inMs: Ms = 0): void {
     if (stopped) return;
-    // A look that is under way may have missed it.
+    // A running check may have missed the change.
     if (timer === null) again = true;
     else {
       clearTimeout(timer);

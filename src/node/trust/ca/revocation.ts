@@ -1,7 +1,7 @@
 /**
- * `revoke`: a key counts for nothing any more, whatever certificate it shows. Works for a member
- * and for one that left or was forgotten before: forgetting alone takes no certificate away. Every
- * step may be repeated; asking again finishes what was interrupted.
+ * `revoke`: a key is refused from now on, whatever certificate it presents. It also works for a
+ * former member, because leaving or being forgotten does not invalidate a certificate. Every step
+ * is idempotent, so repeating the command finishes an interrupted revocation.
  */
 
 import type { Ms, PeerId } from '../../../base/brand.ts';
@@ -18,7 +18,7 @@ import { signRevocation } from '../succession.ts';
 import type { Verifier } from '../verifier.ts';
 
 const reconfigureTimeoutMs: Ms = 10_000;
-/** Keys that are told to whoever has to choose among them. */
+/** The most keys that the error for an ambiguous name lists. */
 const toldMax = 8;
 
 export interface RevokeDeps {
@@ -31,18 +31,18 @@ export interface RevokeDeps {
   readonly reconfigure: (change: ConfigurationChange, timeoutMs: Ms) => Promise<void>;
   /** Resolves once the command is in the log and was not refused. */
   readonly applied: (command: Command) => Promise<unknown>;
-  /** Returns when members and revocations are known as they were acknowledged before. */
+  /** Resolves once members and revocations reflect every write acknowledged before the call. */
   readonly catchUp: () => Promise<void>;
   readonly event: EmitEvent;
 }
 
 interface Key extends Revoked {
   readonly isMember: boolean;
-  /** For a person who has to choose. */
+  /** A description for the operator who has to choose between keys. */
   readonly what: string;
 }
 
-/** Members, then those that are none any more, the last one first. */
+/** The members, then the former members, most recent first. */
 function keysIn({ members, departed = [] }: Configuration): Key[] {
   const inside = new Set(members.map(({ peerId }) => peerId));
   const gone = departed.filter(({ peerId }) => !inside.has(peerId));
@@ -58,13 +58,15 @@ function keysIn({ members, departed = [] }: Configuration): Key[] {
 export function createRevoke(deps: RevokeDeps) {
   const { trust, clock, directory } = deps;
 
-  /** A name passes to the machine that comes next: by now it may stand for a healthy one. */
+  /**
+   * Resolves a name or peer id. Names are reused, so a name may now belong to a healthy machine.
+   */
   function keyOf(asked: string): Key {
     const keys = keysIn(directory.configuration());
     const exact = keys.find(({ peerId }) => peerId === asked);
     if (exact !== undefined) return exact;
     const named = keys.filter(({ name }) => name === asked);
-    // Whoever asks once more for a key that is revoked must not hit the member that has its name.
+    // Repeating the command for a revoked key must not hit the member that now has its name.
     const meant = named.some(({ isMember }) => isMember)
       ? named
       : named.filter(({ peerId }) => !trust.isRevoked(peerId));
@@ -78,7 +80,7 @@ export function createRevoke(deps: RevokeDeps) {
     throw new AgentError('not-found', `no member is or was called ${asked}, or has that peer id`);
   }
 
-  /** Where a leader dies over it the next one completes it, and refuses what is repeated then. */
+  /** If the leader dies during the change, the next one completes it and refuses the retry. */
   async function forget(peerId: PeerId): Promise<void> {
     const change = { type: 'forget', peerId, atMs: clock.wallMs() } as const;
     try {
@@ -94,7 +96,7 @@ export function createRevoke(deps: RevokeDeps) {
 
   async function end(pair: AuthorityPair, key: Key, reason: string): Promise<void> {
     const { peerId, name, isMember } = key;
-    // While it may still vote: a voter that is refused could never be voted out.
+    // Remove it while it can still vote. A refused voter might make its own removal impossible.
     if (isMember) await forget(peerId);
     const what = { sub: peerId, floor: generationMax, reason };
     const statement = await signRevocation(trust.clusterId, pair, what, clock.wallMs());

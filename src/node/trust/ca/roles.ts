@@ -1,8 +1,8 @@
 /**
- * `role set`: another certificate for a member in place, under the same key. Rights are given after
- * the certificate says so and taken before it does: whoever loses its vote is out of the voters by
- * a joint change first, so that no vote is ever waited for that nobody would count. Every step may
- * be repeated; asking again finishes what was interrupted.
+ * `role set`: gives a member a new certificate under the same key. A vote is granted after the
+ * certificate allows it, and withdrawn by a joint change before the certificate forbids it. So the
+ * cluster never waits for a vote that nobody would count. Every step is idempotent, so repeating
+ * the command finishes an interrupted change.
  */
 
 import type { Ms, PeerId } from '../../../base/brand.ts';
@@ -23,7 +23,7 @@ import type { CaKeyHolders } from './key-store.ts';
 const proposeTimeoutMs: Ms = 10_000;
 /** Longer than a change of voters waits for its majority. */
 const reconfigureTimeoutMs: Ms = 15_000;
-/** Two masters that certify at once take different generations. */
+/** Two masters may pick the same generation at once. The loser retries with the next. */
 const triesMax = 4;
 
 export interface IssuedCertificates {
@@ -50,7 +50,7 @@ export interface RolesDeps {
 }
 
 export interface Roles {
-  /** `zone`: its failure zone from now on; null: as it is. */
+  /** `zone`: the member's new failure zone; null keeps the current one. */
   set(name: string, role: Role, zone?: string | null): Promise<RoleSet>;
 }
 
@@ -64,7 +64,7 @@ const isSame = (a: Certificate, b: Certificate): boolean =>
 export function createRoles(deps: RolesDeps): Roles {
   const { trust, clock } = deps;
 
-  /** A certificate above all that this key ever had, in the log. */
+  /** Issues and commits a certificate with a generation above all earlier ones. */
   async function certify(claims: Claims): Promise<string> {
     for (let tries = 1; ; tries++) {
       const { highest } = await deps.issued();
@@ -78,7 +78,7 @@ export function createRoles(deps: RolesDeps): Roles {
     }
   }
 
-  /** Whether the newest certificate says so already. */
+  /** Whether the newest certificate already matches. */
   async function isCertified(next: Certificate): Promise<boolean> {
     await trust.setIssued((await deps.issued()).certificates);
     const { certificate } = trust.judge(next.peerId);
@@ -92,8 +92,8 @@ export function createRoles(deps: RolesDeps): Roles {
   }
 
   /**
-   * Whoever takes the key from another master has to stay one. The log puts the records of two that
-   * demote each other in an order: whoever comes later sees it here, before it certifies.
+   * A master that demotes another must stay a master itself. If two demote each other, the log
+   * orders their member records, and the later one notices here, before it certifies.
    */
   async function mustStayMaster(member: Certificate, next: Certificate): Promise<void> {
     const { peerId: self, name } = trust.own().member;
@@ -113,7 +113,7 @@ export function createRoles(deps: RolesDeps): Roles {
     await certify({ ...claims, rank: next.rank });
   }
 
-  /** A leader that will not lead any more gives the lead away before anything changes. */
+  /** A leader that loses the right to lead transfers leadership before anything changes. */
   async function freeOfLead(next: Certificate): Promise<boolean> {
     if (deps.leader() !== next.peerId || next.leads) return false;
     try {
@@ -137,7 +137,7 @@ export function createRoles(deps: RolesDeps): Roles {
     return role === 'master' ? change(member, next) : demote(member, next);
   }
 
-  /** A master that is none any more deletes its key, so one that stays has to have it. */
+  /** A demoted master deletes the CA key, so a remaining master must have it. */
   async function demote(member: Certificate, next: Certificate): Promise<RoleSet> {
     const { custody } = deps;
     const isOwn = next.peerId === trust.own().member.peerId;

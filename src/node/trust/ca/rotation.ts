@@ -1,8 +1,8 @@
 /**
- * Another authority while everything runs. `rotate` gives the new secret to the masters and then
- * lets the log say that it follows; from there on it alone signs and lets others in, and members
- * take a certificate of it. `retire` ends the former ones for members, too: that is a person's act,
- * because whoever was away meanwhile has to ask for a certificate first.
+ * Rotates the CA key while the cluster runs. `rotate` gives the new secret to the masters and then
+ * commits the succession. From then on only the new key signs and admits nodes, and members renew
+ * their certificates. `retire` stops accepting the former keys from members too. That is a manual
+ * step, because a member that was away then needs a new certificate first.
  */
 
 import type { Ms, PeerId } from '../../../base/brand.ts';
@@ -24,7 +24,7 @@ import { signRetirement, signSuccession } from '../succession.ts';
 import type { Verifier } from '../verifier.ts';
 import { type CaKeyStore, mustBePair } from './key-store.ts';
 
-/** From master to master: keep this secret until the log says that it follows. */
+/** From master to master: store this secret until the log makes it the current key. */
 const nextRequest = 'authority-next';
 const askTimeoutMs: Ms = 5000;
 
@@ -37,7 +37,7 @@ export interface RotationDeps {
   /** The secret that signs; throws where this node has none. */
   readonly authority: () => AuthorityPair;
   readonly applied: (command: Command) => Promise<unknown>;
-  /** Returns when trust knows everything that was acknowledged before. */
+  /** Resolves once the verifier reflects every write acknowledged before the call. */
   readonly catchUp: () => Promise<void>;
   readonly ask: (
     peer: PeerId,
@@ -79,7 +79,7 @@ export function createRotation(deps: RotationDeps): Rotation {
     };
   }
 
-  /** null: it has it; otherwise why not, from a master that could be asked or could not. */
+  /** Sends the secret to one master. Returns null on success, otherwise the error. */
   async function give(next: AuthorityPair, to: PeerId): Promise<AgentError | null> {
     try {
       await deps.ask(to, nextRequest, encodeEnrolment(next), askTimeoutMs);
@@ -90,8 +90,8 @@ export function createRotation(deps: RotationDeps): Rotation {
   }
 
   /**
-   * Every linked master has it afterwards, and one at least where there are others: the key must
-   * not be lost with this machine. One that refuses it stops the rotation.
+   * Gives the secret to every linked master, and to at least one if there are others, so that it
+   * can't be lost with this machine. A linked master that refuses it stops the rotation.
    */
   async function giveToMasters(
     next: AuthorityPair,
@@ -135,12 +135,12 @@ export function createRotation(deps: RotationDeps): Rotation {
     const to = await generateAuthority();
     await deps.keyStore.hold(to);
     const { held: heldBy, waiting } = await giveToMasters(to);
-    // Whatever was made until now is signed by a former key from here on.
+    // All open tokens are signed by what now becomes a former key.
     const tokensEnded = await deps.openTokens();
     const statement = await signSuccession(trust.clusterId, { from, to }, clock.wallMs());
     await deps.applied({ type: 'authority.put', kind: 'succession', statement });
     await deps.catchUp();
-    // Another master may have let the next one follow already: this one was made all the same.
+    // Another master may already have rotated again. This rotation still succeeded.
     if (!keys.followed()?.keys.some(({ x }) => x === to.x))
       throw new AgentError(
         'conflict',

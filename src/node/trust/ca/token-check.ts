@@ -1,7 +1,7 @@
 /**
- * What stands before the log when a machine comes with a join token. Anybody with the network key
- * may ask, as often as they like, so a guess is refused by the catalog that is applied here and
- * becomes no entry. Of an address with too many wrong ones no other node is asked for news either.
+ * Checks a join token before anything is proposed. Any holder of the network key may try as often
+ * as it likes, so a guess is refused from the local catalog and never becomes a log entry. For an
+ * address with too many wrong tokens, this node does not even catch up with the leader first.
  */
 import type { Ms, PeerId } from '../../../base/brand.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -10,7 +10,7 @@ import type { TokenQuestion } from '../../../catalog/query-identity.ts';
 import { clockToleranceMs, type Refusal } from '../../../wire/certificate.ts';
 import { type RefusalLog, withoutPort } from '../refusal-log.ts';
 
-/** Wrong ones of one address within `crowdMs`. */
+/** The wrong tokens allowed per address within `crowdMs`. */
 const wrongMax = 5;
 const crowdMs: Ms = 60_000;
 const addressesMax = 1024;
@@ -22,16 +22,16 @@ export interface TokenUse {
 }
 
 export interface TokenCheck {
-  /** Throws where the log would refuse this use; what only the log knows it may still refuse. */
+  /** Throws if the log would refuse this use. The log may still refuse one that passes. */
   check(use: TokenUse): Promise<void>;
-  /** This machine was refused, here or by the log. */
+  /** Records that a machine was refused, here or by the log. */
   refused(peer: PeerId, error: AgentError): void;
 }
 
 export interface TokenCheckDeps {
   readonly clock: Clock;
   readonly refusalLog: RefusalLog;
-  /** By the catalog of this node. */
+  /** Looks the token up in the local catalog. */
   readonly refusal: (question: TokenQuestion) => Promise<Refusal | null>;
   /** Returns when everything that was acknowledged before is applied here. */
   readonly catchUp: () => Promise<void>;
@@ -59,7 +59,7 @@ export function createTokenCheck(deps: TokenCheckDeps): TokenCheck {
       const atMs = clock.wallMs() - (crowded ? 0 : clockToleranceMs);
       let refusal = await deps.refusal({ ...use, atMs });
       if (refusal?.code === 'token-wrong' && !crowded) {
-        // Another master may have made it a moment ago.
+        // Another master may have created the token a moment ago.
         await deps.catchUp();
         refusal = await deps.refusal({ ...use, atMs });
       }
