@@ -33,7 +33,7 @@ import type { Agent, Fresh, Readiness } from './api.ts';
 import { createDaemonServices } from './daemon-services.ts';
 import { createNodeView, type NodeView } from './node-view.ts';
 
-const handOverTimeoutMs: Ms = 1500;
+const transferTimeoutMs: Ms = 1500;
 const ownProposalTimeoutMs: Ms = 10_000;
 
 const notJoined: Readiness = {
@@ -74,7 +74,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   let view: NodeView | null = null;
   let starting: Promise<void> = Promise.resolve();
   let stopping: Promise<void> | null = null;
-  let sayTimer: NodeJS.Timeout | null = null;
+  let announceTimer: NodeJS.Timeout | null = null;
   let eventStore: EventStore | null = null;
   let replication: Replication | null = null;
   let health: HealthWatch | null = null;
@@ -88,7 +88,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   const onFailure = createFailureLog({
     clock,
     count: () => metrics.count('failures'),
-    tell: (what, failure) => {
+    report: (what, failure) => {
       events.append('failure', { what, ...failure });
       logger.warn(failure, what);
     },
@@ -97,7 +97,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     if (fatal) return;
     fatal = true;
     const error = thrown instanceof Error ? thrown : new Error(String(thrown));
-    logger.fatal({ err: error }, 'the agent stops: its own state is broken');
+    logger.fatal({ err: error }, 'the agent is stopping because an internal invariant failed');
     (options.onFatal ?? endProcess)(error);
   };
   const daemons = createDaemonServices({
@@ -141,21 +141,24 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     statusUrl: () => statusUrl,
     onRefused: ({ peer, name, what, code, detail }) =>
       event('peer-refused', { peer, name, what, code, detail: detail.slice(0, 300) }),
-    onCertified: () => say(),
-    onFact: createConsensusEventSink({ clock, metrics, events, propose: proposeAside }),
+    onCertified: () => announceNow(),
+    onConsensusEvent: createConsensusEventSink({ clock, metrics, events, propose: proposeAside }),
     onChanged: () => {
       replication?.onApplied();
-      maintenance?.standing.trigger();
+      maintenance?.maintenanceState.trigger();
     },
     onFailure,
     onFatal,
   });
 
-  const say = (): void => {
+  const announceNow = (): void => {
     if (node === null || stopping !== null) return;
     announce(node, { provider: replication?.provider() ?? null, statusUrl }, onFailure);
-    if (sayTimer !== null) clearTimeout(sayTimer);
-    sayTimer = setTimeout(say, announceAgainMs(node.directory.configuration().members.length));
+    if (announceTimer !== null) clearTimeout(announceTimer);
+    announceTimer = setTimeout(
+      announceNow,
+      announceAgainMs(node.directory.configuration().members.length),
+    );
   };
 
   async function openEvents(): Promise<void> {
@@ -194,7 +197,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       daemons: daemons.views,
       federation: daemons.page,
       holdsContent: () => (replication?.provider() ?? null) !== null,
-      standing: () => maintenance?.standing ?? null,
+      maintenanceState: () => maintenance?.maintenanceState ?? null,
     });
     maintenance = createMaintenance({
       node: started,
@@ -211,11 +214,11 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       events: events.newest,
       onLeft: () => options.onLeft?.(),
     });
-    const { standing } = maintenance;
-    replication = startContent(started, standing, health);
-    standing.start();
+    const { maintenanceState } = maintenance;
+    replication = startContent(started, maintenanceState, health);
+    maintenanceState.start();
     daemons.joined();
-    say();
+    announceNow();
     events.append('started', { name: config.nodeId, role: config.role, version });
   }
 
@@ -224,16 +227,16 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     aborter.abort();
     // The caller of `start` handles its result. Here it only has to be finished.
     await Promise.allSettled([starting]);
-    if (sayTimer !== null) clearTimeout(sayTimer);
+    if (announceTimer !== null) clearTimeout(announceTimer);
     if (node !== null && !fatal && node.leadership.view().state === 'leader')
       await node.replica
-        .transfer(null, handOverTimeoutMs)
-        .catch((error: unknown) => onFailure('the lead was not handed over', error));
+        .transfer(null, transferTimeoutMs)
+        .catch((error: unknown) => onFailure('leadership was not transferred', error));
     await health
       ?.stop()
-      .catch((error: unknown) => onFailure('the last health record was not said', error));
+      .catch((error: unknown) => onFailure('the last health record was not published', error));
     await contentStarting;
-    await maintenance?.standing.stop();
+    await maintenance?.maintenanceState.stop();
     await replication
       ?.stop()
       .catch((error: unknown) => onFailure('content did not stop cleanly', error));
@@ -247,7 +250,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   /** Content starts in the background, so that it delays neither joining nor elections. */
   function startContent(
     started: Node,
-    standing: MaintenanceState,
+    maintenanceState: MaintenanceState,
     watch: HealthWatch,
   ): Replication {
     const made = createReplication({
@@ -259,11 +262,11 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       event,
       incarnation: started.mesh.incarnation,
       health: watch,
-      paused: () => standing.pause() !== null,
-      isDraining: standing.isDraining,
+      paused: () => maintenanceState.pause() !== null,
+      isDraining: maintenanceState.isDraining,
       onEngine: engineEvents(started.refusalLog, event),
       trace: (text, data) => logger.debug(data, text),
-      onProvider: () => say(),
+      onProvider: () => announceNow(),
       onFailure,
     });
     contentStarting = made
@@ -274,7 +277,8 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
 
   const content = (): Replication => {
     running();
-    if (replication === null) throw new AgentError('unavailable', 'content is not there yet');
+    if (replication === null)
+      throw new AgentError('unavailable', 'the content engine has not started yet');
     return replication;
   };
 
@@ -302,7 +306,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     },
     setStatusUrl: (url) => {
       statusUrl = url;
-      say();
+      announceNow();
     },
     status: () => seen().status(),
     clusterWallMs: () => seen().clusterWallMs(),

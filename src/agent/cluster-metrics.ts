@@ -33,21 +33,23 @@ function reportVoters(metrics: AgentMetrics, voting: () => VotingInput): void {
     const input = voting();
     return input.consensus.configuration.voters.filter((peer) => votes(input, peer)).length;
   });
-  metrics.gauge('has_quorum', 'Enough voters take part to decide: 1, else 0', () =>
+  metrics.gauge('has_quorum', '1 if a majority of the voters takes part, else 0', () =>
     flag(spare() >= 0),
   );
-  metrics.gauge('failure_tolerance', 'Voters that may be lost before nothing is decided', () =>
+  metrics.gauge('failure_tolerance', 'Voters that may still fail without losing the quorum', () =>
     Math.max(0, spare()),
   );
 }
 
 export function reportClusterMetrics(metrics: AgentMetrics, sources: FigureSources): void {
   const { leader, mode, voting, health, replication } = sources;
-  metrics.gauge('has_leader', 'A leader is known here and heard: 1, else 0', () =>
+  metrics.gauge('has_leader', '1 if this node knows a leader and hears from it, else 0', () =>
     flag(leader().leader !== null && mode().degradedReason !== 'leader-unheard'),
   );
-  metrics.gauge('is_leader', 'This node leads and may act, as GET /leader says: 1, else 0', () =>
-    flag(leader().acting),
+  metrics.gauge(
+    'is_leader',
+    '1 if this node is the acting leader (as in GET /leader), else 0',
+    () => flag(leader().acting),
   );
   const log = () => voting().consensus;
   metrics.gauge('term', 'Term of the election', () => log().term);

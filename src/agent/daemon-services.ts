@@ -19,9 +19,8 @@ import type { HealthWatch } from '../health/api.ts';
 import { askPeerId } from '../mesh/ask-peer-id.ts';
 import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
-import type { Node } from '../node/node.ts';
 import { sendingKeyText } from '../node/trust/network-key-ring.ts';
-import { createFederation } from '../replication/federation/federation.ts';
+import { createFederation, type FederationNode } from '../replication/federation/federation.ts';
 import { createMirror, type MirrorState } from '../replication/federation/mirror.ts';
 import type { EmitEvent } from '../wire/event.ts';
 
@@ -31,7 +30,7 @@ export interface DaemonServicesDeps {
   readonly folder: Pick<DataFolder, 'path' | 'token'>;
   readonly health: () => Pick<HealthWatch, 'of'> | null;
   readonly statusUrl: () => string | null;
-  readonly node: () => Node | null;
+  readonly node: () => FederationNode | null;
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -61,7 +60,7 @@ export interface DaemonServices extends Daemons {
 
 /** The URL, with the token, from which a follower on this machine gets its configuration. */
 function templateUrlOf(statusUrl: string | null, token: string): string {
-  if (statusUrl === null) throw new AgentError('unavailable', 'the status port is not there yet');
+  if (statusUrl === null) throw new AgentError('unavailable', 'the HTTP API has not started yet');
   const url = new URL('/v1/federation/service.json', statusUrl);
   url.username = 'bellwether';
   url.password = token;
@@ -152,7 +151,10 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       }
       const view = federation.view();
       if (view === null)
-        throw new AgentError('unavailable', 'no node of this cluster has told of its ipfs-cluster');
+        throw new AgentError(
+          'unavailable',
+          'no node of this cluster has reported an ipfs-cluster daemon yet',
+        );
       return federationTemplate(view);
     },
   };

@@ -48,7 +48,7 @@ export interface NodeViewDeps {
   readonly replication: () => ReplicationSummary | null;
   readonly holdsContent: () => boolean;
   readonly daemons: () => readonly DaemonView[];
-  readonly standing: () => MaintenanceState | null;
+  readonly maintenanceState: () => MaintenanceState | null;
   readonly federation: () => FederationPage | null;
 }
 
@@ -63,7 +63,24 @@ export interface NodeView {
   whyMute(peer: PeerId): string | null;
 }
 
-export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
+export function createNodeView(
+  node: Pick<
+    Node,
+    | 'self'
+    | 'replica'
+    | 'directory'
+    | 'leadership'
+    | 'stores'
+    | 'mesh'
+    | 'trust'
+    | 'clashes'
+    | 'refusalLog'
+    | 'member'
+    | 'strays'
+    | 'certificate'
+  >,
+  deps: NodeViewDeps,
+): NodeView {
   const { replica, directory, leadership, stores } = node;
   const { zone: zoneAtStart } = node.certificate();
   let counts: Readonly<Record<string, number>> = {};
@@ -125,7 +142,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
 
   async function input(): Promise<StatusInput> {
     const index = await indexCounts();
-    const records = await deps.standing()?.read();
+    const records = await deps.maintenanceState()?.read();
     const { members, voters } = directory.configuration();
     const undialable = members
       .filter(({ peerId, votes }) => votes && !voters.includes(peerId))
@@ -133,7 +150,7 @@ export function createNodeView(node: Node, deps: NodeViewDeps): NodeView {
       .map(({ name }) => name);
     return {
       draining: new Set(records?.drains.map(({ peer }) => peer) ?? []),
-      paused: deps.standing()?.pause() ?? null,
+      paused: deps.maintenanceState()?.pause() ?? null,
       member: node.member,
       certificate: node.certificate(),
       startedAtMs: deps.startedAtMs,

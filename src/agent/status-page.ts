@@ -71,7 +71,7 @@ export type VotingInput = Pick<
 /**
  * The reason codes in the peer's health record. A record that was not refreshed in time has none.
  */
-function saidBy(input: VotingInput, peer: PeerId): string[] {
+function healthCodesOf(input: VotingInput, peer: PeerId): string[] {
   const { record, recordAgeMs } = input.healthOf(peer);
   const fresh = (recordAgeMs ?? 0) < recordLastsMs(input.directory.configuration().members.length);
   return fresh ? (record?.reasons ?? []).map(({ code }) => code) : [];
@@ -83,26 +83,27 @@ function saidBy(input: VotingInput, peer: PeerId): string[] {
  */
 function alarmsOf(input: VotingInput, peer: PeerId): string[] {
   const { clashes, directory } = input;
-  const says = clashes.saidSo(peer) || saidBy(input, peer).includes('identity-clash');
+  const reported =
+    clashes.isReported(peer) || healthCodesOf(input, peer).includes('identity-clash');
   const own = peer === directory.self && clashes.own() !== null;
-  return says || own || clashes.clashes(peer) ? ['identity-clash'] : [];
+  return reported || own || clashes.clashes(peer) ? ['identity-clash'] : [];
 }
 
 /** One row of `members`. */
 export function memberRow(input: StatusInput, member: Certificate): MemberRow {
   const { peerId, name, role, zone } = member;
   const self = peerId === input.directory.self;
-  const facts = input.directory.factsOf(peerId);
+  const info = input.directory.infoOf(peerId);
   const { state, lastSeenMs, health, score, record, flapsForMs } = input.healthOf(peerId);
   return {
     name,
     peerId,
     role,
     zone,
-    addresses: self ? input.addresses : facts.addresses,
-    statusUrl: self ? input.statusUrl : facts.statusUrl,
-    version: self ? version : facts.version,
-    capabilities: (self ? input.holdsContent : facts.content !== null) ? ['content'] : [],
+    addresses: self ? input.addresses : info.addresses,
+    statusUrl: self ? input.statusUrl : info.statusUrl,
+    version: self ? version : info.version,
+    capabilities: (self ? input.holdsContent : info.content !== null) ? ['content'] : [],
     state,
     draining: input.draining.has(peerId),
     flapping: flapsForMs > 0,
@@ -111,7 +112,7 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
     notDialledBy: (record?.notDialledBy ?? []).map((peer) => input.directory.nameOf(peer)),
     health,
     score,
-    incarnation: self ? input.incarnation : facts.incarnation,
+    incarnation: self ? input.incarnation : info.incarnation,
     lastSeenMs: lastSeenMs === null ? null : Math.round(lastSeenMs),
   };
 }
@@ -121,30 +122,30 @@ export function leaderRow(directory: Directory, leader: PeerId | null, ownUrl: s
   const certificate = directory.certificateOf(leader);
   if (certificate === null) return null;
   const self = leader === directory.self;
-  const statusUrl = self ? ownUrl : directory.factsOf(leader).statusUrl;
+  const statusUrl = self ? ownUrl : directory.infoOf(leader).statusUrl;
   return { name: certificate.name, peerId: leader, role: certificate.role, statusUrl };
 }
 
 /** A voter's own reason codes: why it can't lead (only a leader knows), and why it is unhealthy. */
-function wordsOf(input: VotingInput, peer: PeerId): (string | null)[] {
+function reportedCodesOf(input: VotingInput, peer: PeerId): (string | null)[] {
   const { consensus, directory } = input;
   const heard = consensus.state === 'leader' ? consensus.progress : [];
-  const word =
+  const cannotLead =
     peer === directory.self
       ? consensus.cannotLeadReason
       : (heard.find((one) => one.peer === peer)?.cannotLead ?? null);
-  return [word, ...saidBy(input, peer)];
+  return [cannotLead, ...healthCodesOf(input, peer)];
 }
 
 /** The reason code that a voter reports for not voting although it answers, or null. */
 export const whyMute = (input: VotingInput, peer: PeerId): string | null =>
-  wordsOf(input, peer).find(isVoteless) ?? null;
+  reportedCodesOf(input, peer).find(isVoteless) ?? null;
 
 /** Whether a voter takes part in decisions, as far as this node knows. The leader knows most. */
 export function votes(input: VotingInput, peer: PeerId): boolean {
   return canVote({
     state: input.healthOf(peer).state,
-    says: wordsOf(input, peer),
+    reported: reportedCodesOf(input, peer),
     alarms: alarmsOf(input, peer),
     strayed: input.strays.some(({ name }) => name === input.directory.nameOf(peer)),
     refusal: input.trust.judge(peer).refusal?.code ?? null,

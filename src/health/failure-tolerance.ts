@@ -12,7 +12,7 @@ import type { MemberState } from './rules/watched-member.ts';
 export interface Voter {
   readonly state: MemberState;
   /** The codes that it currently reports: its health reasons, and why it can't lead. */
-  readonly says: readonly (string | null)[];
+  readonly reported: readonly (string | null)[];
   readonly alarms: readonly string[];
   /** It is in another epoch. */
   readonly strayed: boolean;
@@ -20,13 +20,13 @@ export interface Voter {
   readonly refusal: ErrorCode | null;
 }
 
-export const canVote = ({ state, says, alarms, strayed, refusal }: Voter): boolean =>
+export const canVote = ({ state, reported, alarms, strayed, refusal }: Voter): boolean =>
   state === 'alive' &&
   alarms.length === 0 &&
   !strayed &&
   // A voter that this node has not met yet is still known to the others.
   (refusal === null || refusal === 'certificate-missing') &&
-  !says.some(isVoteless);
+  !reported.some(isVoteless);
 
 /**
  * The number of voters beyond a majority; negative without a quorum. In a joint configuration both

@@ -25,7 +25,7 @@ export function meshStatsOf(input: {
   return {
     members: members.length,
     discovered: members.filter(
-      (peer) => linked.has(peer) || directory.factsOf(peer).addresses.length > 0,
+      (peer) => linked.has(peer) || directory.infoOf(peer).addresses.length > 0,
     ).length,
     wanted: wanted.length,
     connected: wanted.filter(({ connected }) => connected).length,
@@ -43,14 +43,14 @@ function portOf(addresses: readonly string[]): number | null {
 }
 
 export function meshReportOf(
-  facts: MeshStats,
+  stats: MeshStats,
   mesh: Mesh,
   more: Pick<MeshReport, 'bootstrapPeers' | 'lastHealAt'>,
 ): MeshReport {
   const addresses = mesh.addresses();
   const { sent, received } = mesh.traffic();
   return {
-    ...facts,
+    ...stats,
     ...more,
     peerId: mesh.peerId,
     port: portOf(addresses),

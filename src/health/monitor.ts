@@ -32,7 +32,7 @@ import { createPublishSchedule } from './rules/publish-schedule.ts';
 import { createRecordTable } from './rules/record-table.ts';
 import { type NodeScore, nodeScore } from './rules/score.ts';
 
-const lookEveryMs: Ms = 1000;
+const measureEveryMs: Ms = 1000;
 const resourcesEveryMs: Ms = 5000;
 const healEveryMs: Ms = 30_000;
 /** After its start a node has this long to find the others. */
@@ -47,12 +47,15 @@ export interface DaemonHealth {
 }
 
 export interface HealthWatchDeps {
-  readonly node: Node;
+  readonly node: Pick<
+    Node,
+    'self' | 'directory' | 'mesh' | 'replica' | 'leadership' | 'clashes' | 'peers' | 'networkKeys'
+  >;
   readonly clock: Clock;
   readonly resources: () => Promise<Resources>;
   readonly contentUp: () => boolean;
   readonly bootstrapPeers: number;
-  readonly alsoSaid: () => Pick<HealthGossip, 'dialable' | 'notDialledBy' | 'networkKeys'>;
+  readonly extraFields: () => Pick<HealthGossip, 'dialable' | 'notDialledBy' | 'networkKeys'>;
   readonly daemons: () => readonly DaemonHealth[];
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -63,15 +66,15 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   const { directory, mesh, replica, self } = node;
   const nowMs = (): Ms => clock.now().monoMs;
   const startedMs = nowMs();
-  const book = createRecordTable<HealthGossip>();
+  const records = createRecordTable<HealthGossip>();
   let beat = 0;
   let own: NodeScore | null = null;
   let grading: Grading | null = null;
   let resources: Resources | null = null;
   let resourcesMs = Number.NEGATIVE_INFINITY;
   let gossipMs: Ms | null = null;
-  const saying = createPublishSchedule(startedMs);
-  let lookTimer: NodeJS.Timeout | null = null;
+  const schedule = createPublishSchedule(startedMs);
+  let measureTimer: NodeJS.Timeout | null = null;
   let healedMs = Number.NEGATIVE_INFINITY;
   let lastHealAt: string | null = null;
   let leaving = false;
@@ -89,7 +92,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     node,
     clock,
     detector,
-    onSay: (above) => {
+    onPublish: (above) => {
       beat = Math.max(beat, above);
       publisher.soon();
     },
@@ -100,7 +103,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     },
   });
 
-  const meshFacts = () =>
+  const meshStats = () =>
     meshStatsOf({
       self,
       directory,
@@ -121,7 +124,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         identityClash: node.clashes.own() !== null,
       }),
       ...(resources === null ? [] : [machineComponent(resources)]),
-      ...(settled ? [meshComponent(meshFacts())] : []),
+      ...(settled ? [meshComponent(meshStats())] : []),
       ...deps
         .daemons()
         .filter(({ judged }) => judged)
@@ -152,7 +155,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         score: judged.get(facts.type)?.score ?? null,
         version: version?.slice(0, 64) ?? null,
       })),
-      ...deps.alsoSaid(),
+      ...deps.extraFields(),
       leaving,
       accused: detector.accusations().map((one) => ({ ...one })),
     };
@@ -164,9 +167,9 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     nowMs,
     members: () => watched.length,
     doubt: detector.doubt,
-    say: async (again) => {
+    publish: async (again) => {
       beat += 1;
-      saying.said(graded(), watched.length, nowMs());
+      schedule.said(graded(), watched.length, nowMs());
       await mesh.publish('health', encodeGossip('health', record()), again);
     },
     onFailure: (error) => deps.onFailure('the health record was not published', error),
@@ -199,12 +202,12 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     if (hangs === undefined || hangs.score >= healthyFrom) return;
     if (nowMs() - healedMs < healEveryMs) return;
     const why = hangs.reasons.map(({ code }) => code).join(', ');
-    healMesh(why).catch((error: unknown) => deps.onFailure('the mesh was not mended', error));
+    healMesh(why).catch((error: unknown) => deps.onFailure('the mesh was not healed', error));
   }
 
-  function look(): void {
+  function tick(): void {
     readResources().catch((error: unknown) =>
-      deps.onFailure('the use of this machine could not be read', error),
+      deps.onFailure('the resource usage of this machine could not be read', error),
     );
     own = measure();
     const before = grading?.grade ?? null;
@@ -217,7 +220,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         reasons: own.reasons.map(({ component, code }) => `${component}: ${code}`),
       });
     healWhereNeeded();
-    const due = saying.due(graded(), watched.length, nowMs());
+    const due = schedule.due(graded(), watched.length, nowMs());
     if (due !== null) publisher.soon(due === 'news');
   }
 
@@ -226,12 +229,12 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     if (members === watched) return;
     watched = members;
     const peers = members.map(({ peerId }) => peerId);
-    book.setMembers(peers);
+    records.setMembers(peers);
     detector.setMembers(peers, nowMs());
     for (const { peerId, connected } of mesh.links())
       if (connected && detector.view(peerId)?.heardMs === null)
         detector.link(peerId, true, nowMs());
-    prober.turn();
+    prober.wake();
   }
 
   function ownHealth(): MemberHealth {
@@ -250,28 +253,28 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
   return {
     start: () => {
       node.peers.watch({
-        onWord: (peer) => detector.heard(peer, nowMs()),
+        onMessage: (peer) => detector.heard(peer, nowMs()),
         onLink: (peer, open) => {
           detector.link(peer, open, nowMs());
-          prober.turn();
+          prober.wake();
         },
-        onGossip: (peer, said, saidMs) => {
+        onGossip: (peer, gossip, publishedMs) => {
           if (peer !== self) gossipMs = nowMs();
-          if (said.type !== 'health' || peer === self) return;
-          book.take(peer, said, saidMs);
-          detector.record(peer, said, nowMs(), saidMs);
+          if (gossip.type !== 'health' || peer === self) return;
+          records.take(peer, gossip, publishedMs);
+          detector.record(peer, gossip, nowMs(), publishedMs);
           prober.soon();
         },
       });
       prober.start();
       setMembers();
       directory.onChange(setMembers);
-      node.networkKeys.onTold(() => publisher.soon());
-      lookTimer = setInterval(look, lookEveryMs);
-      look();
+      node.networkKeys.onReport(() => publisher.soon());
+      measureTimer = setInterval(tick, measureEveryMs);
+      tick();
     },
     stop: async () => {
-      if (lookTimer !== null) clearInterval(lookTimer);
+      if (measureTimer !== null) clearInterval(measureTimer);
       prober.stop();
       leaving = true;
       await publisher.end();
@@ -279,7 +282,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     of: (peer) => {
       if (peer === self) return ownHealth();
       const view = detector.view(peer);
-      const held = book.of(peer);
+      const held = records.of(peer);
       const state = view?.state ?? 'suspect';
       const heardMs = view?.heardMs ?? null;
       const gone = state === 'failed' || state === 'left';
@@ -299,7 +302,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
     score: () => own?.score ?? null,
     resources: () => resources,
     meshReport: () =>
-      meshReportOf(meshFacts(), mesh, { bootstrapPeers: deps.bootstrapPeers, lastHealAt }),
+      meshReportOf(meshStats(), mesh, { bootstrapPeers: deps.bootstrapPeers, lastHealAt }),
     healMesh,
   };
 }

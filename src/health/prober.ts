@@ -36,7 +36,7 @@ export interface Prober {
   start(): void;
   stop(): void;
   /** Schedules a step at once, after a local input. */
-  turn(): void;
+  wake(): void;
   /** Schedules a batched step, after gossip. There may be hundreds of calls a second. */
   soon(): void;
 }
@@ -49,7 +49,7 @@ export interface ProberDeps {
   readonly clock: Clock;
   readonly detector: Pick<FailureDetector, 'step' | 'nextWakeMs' | 'result' | 'knowsLink'>;
   /** Asks for a new health record whose beat is above this. */
-  readonly onSay: (above: number) => void;
+  readonly onPublish: (above: number) => void;
   readonly onChanged: (change: Extract<DetectorAction, { type: 'changed' }>) => void;
 }
 
@@ -63,7 +63,7 @@ export function createProber(deps: ProberDeps): Prober {
   const ask = (peer: PeerId, timeoutMs: Ms): Promise<Uint8Array> =>
     node.mesh.request(peer, probeRequest, new Uint8Array(0), { timeoutMs, linkedOnly: true });
 
-  function tell(result: ProbeResult): void {
+  function report(result: ProbeResult): void {
     if (!running) return;
     detector.result(result, nowMs());
     soon(atOnceMs);
@@ -71,12 +71,12 @@ export function createProber(deps: ProberDeps): Prober {
 
   function probe(id: number, peer: PeerId): void {
     ask(peer, requestMsMax).then(
-      () => tell({ type: 'answered', id, peer }),
+      () => report({ type: 'answered', id, peer }),
       (thrown: unknown) => {
         const { code } = asAgentError(thrown);
         // An older node does not know this request, but its answer shows that it is alive.
-        if (code === 'not-built') tell({ type: 'answered', id, peer });
-        else if (code !== 'timeout') tell({ type: 'no-link', id, peer });
+        if (code === 'not-built') report({ type: 'answered', id, peer });
+        else if (code !== 'timeout') report({ type: 'no-link', id, peer });
       },
     );
   }
@@ -87,35 +87,35 @@ export function createProber(deps: ProberDeps): Prober {
       .request(helper, reachRequest, body, { timeoutMs: requestMsMax, linkedOnly: true })
       .then((bytes) => decodeNodeMessage('reach', reachAnswerSchema, bytes).answer)
       .then(
-        (answer) => tell({ type: 'helped', id, helper, answer }),
+        (answer) => report({ type: 'helped', id, helper, answer }),
         (thrown: unknown) => {
           // The helper answered, if only with an error.
           if (asAgentError(thrown).code !== 'timeout')
-            tell({ type: 'helped', id, helper, answer: 'unknown' });
+            report({ type: 'helped', id, helper, answer: 'unknown' });
         },
       );
   }
 
   async function help(body: Uint8Array): Promise<Uint8Array> {
     const { peer } = decodeNodeMessage('reach', reachSchema, body);
-    const say = (answer: ReachAnswer['answer']): Uint8Array => encodeNodeMessage({ answer });
-    if (peer === node.mesh.peerId) return say('reached');
-    if (!detector.knowsLink(peer)) return say('unknown');
+    const reply = (answer: ReachAnswer['answer']): Uint8Array => encodeNodeMessage({ answer });
+    if (peer === node.mesh.peerId) return reply('reached');
+    if (!detector.knowsLink(peer)) return reply('unknown');
     const begunMs = nowMs();
     try {
       await ask(peer, reachMs);
-      return say('reached');
+      return reply('reached');
     } catch (thrown) {
-      if (asAgentError(thrown).code === 'not-built') return say('reached');
+      if (asAgentError(thrown).code === 'not-built') return reply('reached');
       // After a local stall the answer may still be unread, so the result is unknown.
-      return say(nowMs() - begunMs > reachMs + lagMsMin ? 'unknown' : 'not-reached');
+      return reply(nowMs() - begunMs > reachMs + lagMsMin ? 'unknown' : 'not-reached');
     }
   }
 
   function arm(atMs: Ms): void {
     if (timer !== null) clearTimeout(timer);
     dueMs = atMs;
-    timer = setTimeout(turn, Math.max(1, atMs - nowMs()));
+    timer = setTimeout(wake, Math.max(1, atMs - nowMs()));
     timer.unref();
   }
 
@@ -124,7 +124,7 @@ export function createProber(deps: ProberDeps): Prober {
     if (running && atMs < dueMs) arm(atMs);
   }
 
-  function turn(): void {
+  function wake(): void {
     if (!running) return;
     let above: number | null = null;
     for (const action of detector.step(nowMs()))
@@ -133,17 +133,17 @@ export function createProber(deps: ProberDeps): Prober {
       else if (action.type === 'probe') probe(action.id, action.peer);
       else askHelp(action.id, action.helper, action.peer);
     arm(detector.nextWakeMs());
-    if (above !== null) deps.onSay(above);
+    if (above !== null) deps.onPublish(above);
   }
 
   return {
-    turn: () => soon(atOnceMs),
+    wake: () => soon(atOnceMs),
     soon: () => soon(gatherMs),
     start: () => {
       running = true;
       node.peers.serve(probeRequest, 'member', () => new Uint8Array(0));
       node.peers.serve(reachRequest, 'member', (_, body) => help(body));
-      turn();
+      wake();
     },
     stop: () => {
       running = false;

@@ -19,7 +19,7 @@ const pausePerMemberMs: Ms = 80;
 const membersFree = 16;
 const pauseMsMax: Ms = 60_000;
 /** Doubt decays, so a long wait is recomputed this often. */
-const lookMsMax: Ms = 1000;
+const recheckMsMax: Ms = 1000;
 
 const pauseMs = (members: number, doubt: number): Ms => {
   const wantedMs = (members - membersFree) * pausePerMemberMs * (1 + doubt);
@@ -39,11 +39,11 @@ export function createPublisher(deps: {
   /** This node's local health multiplier, in steps. */
   readonly doubt: () => number;
   /** `again`: the record is a periodic repeat. */
-  readonly say: (again: boolean) => Promise<void>;
+  readonly publish: (again: boolean) => Promise<void>;
   readonly onFailure: (error: unknown) => void;
 }): Publisher {
-  let saidMs = Number.NEGATIVE_INFINITY;
-  const words = { left: atOnceMax, countedMs: deps.nowMs() };
+  let publishedMs = Number.NEGATIVE_INFINITY;
+  const tokens = { left: atOnceMax, countedMs: deps.nowMs() };
   let timer: NodeJS.Timeout | null = null;
   let hasNews = false;
   let ended = false;
@@ -52,35 +52,35 @@ export function createPublisher(deps: {
   function waitMs(): Ms {
     const nowMs = deps.nowMs();
     const pause = pauseMs(deps.members(), deps.doubt());
-    refill(words, atOnceMax, pause, nowMs);
-    return Math.ceil(Math.max(0, saidMs + apartMs - nowMs, (1 - words.left) * pause));
+    refill(tokens, atOnceMax, pause, nowMs);
+    return Math.ceil(Math.max(0, publishedMs + apartMs - nowMs, (1 - tokens.left) * pause));
   }
 
-  function say(): Promise<void> {
+  function publish(): Promise<void> {
     const again = !hasNews;
     hasNews = false;
-    saidMs = deps.nowMs();
-    words.left -= 1;
-    return deps.say(again);
+    publishedMs = deps.nowMs();
+    tokens.left -= 1;
+    return deps.publish(again);
   }
 
-  function look(): void {
+  function publishWhenDue(): void {
     const ms = waitMs();
-    timer = ms > 0 ? setTimeout(look, Math.min(lookMsMax, ms)) : null;
-    if (ms === 0) say().catch(deps.onFailure);
+    timer = ms > 0 ? setTimeout(publishWhenDue, Math.min(recheckMsMax, ms)) : null;
+    if (ms === 0) publish().catch(deps.onFailure);
   }
 
   return {
     soon: (news = true) => {
       if (ended) return;
       hasNews ||= news;
-      timer ??= setTimeout(look, Math.min(lookMsMax, waitMs()));
+      timer ??= setTimeout(publishWhenDue, Math.min(recheckMsMax, waitMs()));
     },
     end: () => {
       ended = true;
       if (timer !== null) clearTimeout(timer);
       hasNews = true;
-      return say();
+      return publish();
     },
   };
 }

@@ -7,7 +7,7 @@ import { cpus, freemem, loadavg, totalmem } from 'node:os';
 import type { Resources } from '../wire/health-record.ts';
 import { createGpuProbe } from './gpu.ts';
 
-const lookMsMin = 1000;
+const sampleMsMin = 1000;
 
 const percent = (part: number): number => Math.round(Math.min(1, Math.max(0, part)) * 1000) / 10;
 
@@ -32,7 +32,7 @@ export function createResources(dataFolder: string): () => Promise<Resources> {
   let cpuPercent: number | null = null;
   const gpus = createGpuProbe();
   return async () => {
-    if (performance.now() - last.atMs >= lookMsMin) {
+    if (performance.now() - last.atMs >= sampleMsMin) {
       const next = cpuTimes();
       const total = next.total - last.total;
       cpuPercent = total > 0 ? percent((next.busy - last.busy) / total) : null;

@@ -8,12 +8,12 @@ import type { HealthGossip } from '../wire/health-record.ts';
 import type { HealthWatch } from './api.ts';
 import { createDaemonEvaluator } from './daemon-health.ts';
 import { createDialBack } from './dial-back.ts';
-import { createHealthWatch } from './monitor.ts';
+import { createHealthWatch, type HealthWatchDeps } from './monitor.ts';
 import { createResources } from './resources.ts';
 import { dialableOf } from './rules/dialable.ts';
 
 export interface StartHealthDeps {
-  readonly node: Node;
+  readonly node: HealthWatchDeps['node'] & Pick<Node, 'certificate'>;
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly dataFolder: string;
@@ -27,24 +27,28 @@ export interface StartHealthDeps {
 
 const fileCharactersMax = 256;
 
-function networkKeysSaid({ networkKeys }: Node): HealthGossip['networkKeys'] {
-  const { accepts, sends, file } = networkKeys.told();
+function networkKeysReport({
+  networkKeys,
+}: Pick<Node, 'networkKeys'>): HealthGossip['networkKeys'] {
+  const { accepts, sends, file } = networkKeys.report();
   return { accepts: [...accepts], sends, file: file?.slice(0, fileCharactersMax) ?? null };
 }
 
-const stateFigures: Record<string, number> = { alive: 0, suspect: 1, failed: 2, left: 3 };
+const stateValues: Record<string, number> = { alive: 0, suspect: 1, failed: 2, left: 3 };
 
-function tellFigures({ metrics, node, daemons }: StartHealthDeps, watch: HealthWatch): void {
+function registerMetrics({ metrics, node, daemons }: StartHealthDeps, watch: HealthWatch): void {
   const own = () => watch.of(node.self);
-  metrics.gauge('identity_clashes', 'Keys that two machines run with, this one among them', () =>
-    node.clashes.count(),
+  metrics.gauge(
+    'identity_clashes',
+    'Keys that are in use on two machines, including the key of this node',
+    () => node.clashes.count(),
   );
   metrics.gauge('health_score', 'Health of this node, 0 to 100', () => own().score);
   metrics.gauges('component_score', 'Health by component, 0 to 100', 'component', () =>
     Object.fromEntries((own().record?.components ?? []).map(({ name, score }) => [name, score])),
   );
   const members = () => node.directory.configuration().members;
-  metrics.gauges('member_score', 'Health of each member as it says, 0 to 100', 'member', () =>
+  metrics.gauges('member_score', 'Health that each member reports, 0 to 100', 'member', () =>
     Object.fromEntries(
       members().flatMap(({ name, peerId }) => {
         const { score } = watch.of(peerId);
@@ -58,7 +62,7 @@ function tellFigures({ metrics, node, daemons }: StartHealthDeps, watch: HealthW
     'member',
     () =>
       Object.fromEntries(
-        members().map(({ name, peerId }) => [name, stateFigures[watch.of(peerId).state] ?? 0]),
+        members().map(({ name, peerId }) => [name, stateValues[watch.of(peerId).state] ?? 0]),
       ),
   );
   const views = () => daemons().filter(({ mode }) => mode !== 'off');
@@ -88,9 +92,9 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
     clock,
     contentUp,
     bootstrapPeers,
-    alsoSaid: () => ({
+    extraFields: () => ({
       ...dialableOf(dialBack.found()),
-      networkKeys: networkKeysSaid(node),
+      networkKeys: networkKeysReport(node),
     }),
     event,
     onFailure,
@@ -98,7 +102,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
     daemons: () => judge.judge(deps.daemons(), node.certificate().role, clock.now().monoMs),
   });
   node.replica.setHealth(watch.score);
-  tellFigures(deps, watch);
+  registerMetrics(deps, watch);
   watch.start();
   dialBack.start();
   return {

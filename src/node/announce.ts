@@ -9,12 +9,13 @@ import { encodeGossip } from '../wire/gossip.ts';
 import { republishIntervalMs } from '../wire/gossip-pace.ts';
 import type { Node } from './node.ts';
 
-const sayEveryMs: Ms = 60_000;
+const announceEveryMs: Ms = 60_000;
 
-export const announceAgainMs = (members: number): Ms => republishIntervalMs(sayEveryMs, members);
+export const announceAgainMs = (members: number): Ms =>
+  republishIntervalMs(announceEveryMs, members);
 
 export function announce(
-  node: Node,
+  node: Pick<Node, 'trust' | 'mesh'>,
   { provider, statusUrl }: { provider: Provider | null; statusUrl: string | null },
   onFailure: (text: string, error: unknown) => void,
 ): void {

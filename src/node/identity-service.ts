@@ -39,7 +39,7 @@ import { kidOf } from './trust/signatures.ts';
 import type { Verifier } from './trust/verifier.ts';
 
 const readTimeoutMs = 10_000;
-const handOverTimeoutMs = 2000;
+const transferTimeoutMs = 2000;
 /** The stagger between members that ask a new CA for a certificate. */
 const renewalSpreadMs = 20;
 
@@ -68,7 +68,7 @@ export interface IdentityServiceDeps {
 
 export interface IdentityService {
   /** Loads the catalog's certificates into the verifier, and adopts a newer one for this node. */
-  look(): Promise<void>;
+  sync(): Promise<void>;
   /** Schedules a sync, because entries were applied. */
   onApplied(): void;
   readonly custody: CaKeyHolders;
@@ -106,8 +106,8 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
     const shown = linked().filter((peer) => trust.judge(peer).certificate?.role === 'master');
     return [...new Set([...shown, ...masters()])];
   }
-  deps.networkKeys.onTold(() => {
-    const { accepts, sends } = deps.networkKeys.told();
+  deps.networkKeys.onReport(() => {
+    const { accepts, sends } = deps.networkKeys.report();
     event('network-keys-changed', { accepts, sends });
   });
   const { secret, next } = credentials;
@@ -126,13 +126,13 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
     return value as IssuedCertificates;
   }
 
-  const looks = createCatalogSync({
+  const catalogSync = createCatalogSync({
     appliedIndex: () => stores.catalog.appliedIndex(),
-    look,
+    sync,
     onFailure: (error) => onFailure('certificates could not be read', error),
   });
 
-  async function look(): Promise<void> {
+  async function sync(): Promise<void> {
     const { value } = await stores.catalog.query('revocations.list', {});
     const { value: signed } = await stores.catalog.query('statements.list', {});
     const { statements } = signed as { statements: LoggedStatement[] };
@@ -155,8 +155,8 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
   /** Staggers renewals by the node's position in the member list. */
   function renewSoon(): void {
     const { members } = directory.configuration();
-    const place = members.findIndex(({ peerId }) => peerId === mesh.peerId);
-    renewal?.trigger(Math.max(0, place) * renewalSpreadMs);
+    const position = members.findIndex(({ peerId }) => peerId === mesh.peerId);
+    renewal?.trigger(Math.max(0, position) * renewalSpreadMs);
   }
 
   /** Adopts a newer certificate that the CA issued for this node. */
@@ -170,18 +170,18 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
     event('role-changed', { from: own.member.role, to: next.member.role });
     deps.onCertified(next.member);
     renewal?.trigger();
-    tell();
+    announceCertificate();
   }
 
   /** Sends the new certificate to all linked peers at once. */
-  function tell(): void {
+  function announceCertificate(): void {
     const { name, role } = trust.own().member;
     event('own-certificate-renewed', { name, role });
     for (const { peerId, connected } of mesh.links())
       if (connected)
         deps.membership
           .greet(peerId)
-          .catch((error: unknown) => onFailure('a peer did not take the hello', error));
+          .catch((error: unknown) => onFailure('a peer did not accept the hello', error));
   }
 
   function startRenewal(): void {
@@ -193,19 +193,19 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
       onFailure,
       masters: certifiers,
       write: kept.certificate,
-      onRenewed: tell,
+      onRenewed: announceCertificate,
     });
     renewal.start();
     trust.authorities.onChanged(renewSoon);
   }
 
   return {
-    look: looks.now,
-    onApplied: looks.trigger,
+    sync: catalogSync.now,
+    onApplied: catalogSync.trigger,
     custody: keyStore,
     start: (replica) => {
       startRenewal();
-      looks.start();
+      catalogSync.start();
       const { networkKeys, metrics, peers } = deps;
       return createEnrolment({
         trust,
@@ -222,7 +222,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
         propose: (command, timeoutMs) =>
           replica.proposer.propose(command, { idempotency: null, timeoutMs }),
         reconfigure: (change, timeoutMs) => replica.reconfigure(change, timeoutMs),
-        handOver: () => replica.transfer(null, handOverTimeoutMs),
+        transferLeadership: () => replica.transfer(null, transferTimeoutMs),
         tokenCheck: createTokenCheck({
           clock,
           refusalLog: deps.refusalLog,
@@ -243,7 +243,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
         },
         catchUp: async () => {
           await replica.read(readTimeoutMs);
-          await looks.now();
+          await catalogSync.now();
         },
         ask: (peer, name, body, timeoutMs) => mesh.request(peer, name, body, { timeoutMs }),
         linked,
@@ -254,7 +254,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
       });
     },
     stop: async () => {
-      looks.stop();
+      catalogSync.stop();
       await renewal?.stop();
     },
   };

@@ -50,7 +50,7 @@ export interface NodeDeps {
   readonly onRefused: (refusal: LastRefusal) => void;
   /** This node has a new certificate with another role or zone. */
   readonly onCertified: () => void;
-  readonly onFact: (fact: ConsensusEvent, directory: Directory) => void;
+  readonly onConsensusEvent: (event: ConsensusEvent, directory: Directory) => void;
   readonly onChanged: () => void;
   readonly onFailure: (text: string, error: unknown) => void;
   readonly onFatal: (error: unknown) => void;
@@ -70,7 +70,7 @@ export interface Node {
   readonly refusalLog: RefusalLog;
   readonly identity: IdentityApi;
   /** Loads certificates and network keys from the applied catalog now. */
-  lookAround(): Promise<void>;
+  syncCatalog(): Promise<void>;
   readonly custody: IdentityService['custody'];
   readonly networkKeys: KeyRing;
   readonly member: MemberFile;
@@ -105,7 +105,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
   let replica: Replica | null = null;
 
   const need = <T>(value: T | null, what: string): T => {
-    if (value === null) throw new AgentError('unavailable', `${what} is not there yet`);
+    if (value === null) throw new AgentError('unavailable', `${what} has not started yet`);
     return value;
   };
   const clashes = createIdentityClashMonitor({
@@ -180,7 +180,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     who: Identity,
     stores: Stores,
     member: MemberFile,
-    standing: IdentityService,
+    identityService: IdentityService,
   ): Promise<Replica> {
     const made = createReplica({
       config,
@@ -193,15 +193,15 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       storeReturn: deps.storeReturn,
       certificate: who.trust.own().member,
       incomingDir: folder.incomingDir,
-      onFact: (fact) => {
-        who.leadership.fact(fact);
-        if (fact.type === 'configuration-changed')
-          who.directory.setConfiguration(fact.configuration);
-        deps.onFact(fact, who.directory);
+      onConsensusEvent: (event) => {
+        who.leadership.apply(event);
+        if (event.type === 'configuration-changed')
+          who.directory.setConfiguration(event.configuration);
+        deps.onConsensusEvent(event, who.directory);
       },
       onChanged: () => {
         deps.onChanged();
-        standing.onApplied();
+        identityService.onApplied();
       },
       onFailure: deps.onFailure,
       onFatal: deps.onFatal,
@@ -259,7 +259,7 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     await who.mesh.start();
     closers.push({ name: 'mesh', close: () => who.mesh.stop() });
     const { member, stores } = await openMember(plan, who, signal);
-    const standing = createIdentityService({
+    const identityService = createIdentityService({
       ...who,
       config,
       clock,
@@ -276,16 +276,16 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
         deps.onCertified();
       },
     });
-    await standing.look();
-    closers.push({ name: 'standing', close: () => standing.stop() });
-    const places = await book.start(who.directory);
+    await identityService.sync();
+    closers.push({ name: 'standing', close: () => identityService.stop() });
+    const formerAddresses = await book.start(who.directory);
     closers.push({ name: 'addresses', close: () => book.stop() });
-    const made = await startReplica(who, stores, member, standing);
-    const face = standing.start(made);
+    const made = await startReplica(who, stores, member, identityService);
+    const identityApi = identityService.start(made);
     const search = { ...who, signal, onFailure: deps.onFailure };
     const seeds = dialSeeds({
       ...search,
-      places,
+      formerAddresses,
       peers: plan.type === 'bootstrap' ? config.peers : plan.peers,
       atOnce: plan.type === 'restart',
     });
@@ -303,9 +303,9 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
       peers,
       clashes,
       refusalLog,
-      identity: face,
-      lookAround: standing.look,
-      custody: standing.custody,
+      identity: identityApi,
+      syncCatalog: identityService.sync,
+      custody: identityService.custody,
       networkKeys: who.networkKeys,
       get member() {
         const { epochNumber, parentEpoch } = cluster;

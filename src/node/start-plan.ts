@@ -41,8 +41,8 @@ export function planStart(config: Config, folder: Folder): StartPlan {
       if (file.left)
         throw new AgentError(
           'forbidden',
-          `${file.name} has left its cluster; to join one anew, take an empty folder, or keep ` +
-            `its blocks: bellwether repair --as-new-node --data ${folder.path}`,
+          `${file.name} has left its cluster; to join one again, use an empty folder, or ` +
+            `keep its blocks with: bellwether repair --as-new-node --data ${folder.path}`,
         );
       return { type: 'restart', member: file, peers: peersOr(file.peers) };
     case 'founding':
@@ -59,8 +59,9 @@ export function checkRole(name: string, certified: Role, configured: Role): void
   if (certified === configured) return;
   throw new AgentError(
     'role-not-certified',
-    `${name} is certified as ${certified}, the configuration says ${configured}; give it as ` +
-      `${certified}, or join anew with a token for a ${configured} and an empty folder`,
+    `${name} is certified as ${certified}, but the configuration says ${configured}; ` +
+      `start it as ${certified}, or join again with a token for a ${configured} and an ` +
+      'empty folder',
   );
 }
 

@@ -111,7 +111,7 @@ export function createElectionAccounts(
       const unheard = remembered.flatMap(({ peerId, ballots }) => (ballots ? [] : [peerId]));
       if (winner === null && attempts.length === 0) {
         const silent = unheard.map((peer) => directory.nameOf(peer)).join(', ');
-        const missing = silent === '' ? '' : `; not heard: ${silent}`;
+        const missing = silent === '' ? '' : `; no answer from: ${silent}`;
         throw new AgentError('not-found', `no ballot of term ${term} is remembered${missing}`);
       }
       return { term, election: winner === null ? null : reportOf(winner), attempts, unheard };

@@ -30,7 +30,7 @@ export interface OwnRemovalDeps {
   readonly reasons: (peer: PeerId) => Promise<readonly Reason[]>;
   /** Whether the committed configuration no longer has this member. */
   readonly isOut: (peer: PeerId) => boolean;
-  readonly giveUpLead: () => Promise<void>;
+  readonly giveUpLeadership: () => Promise<void>;
   /** Commits a configuration without this member. */
   readonly remove: (peer: PeerId, by: string) => Promise<void>;
 }
@@ -56,8 +56,11 @@ export function createOwnRemoval(
       if (deps.isOut(peer)) return;
       // The sender has timed out by now and may assume that it stays.
       if (performance.now() - askedMs >= askTimeoutMs)
-        throw new AgentError('overloaded', 'others leave, and it takes long; nothing was done');
-      if (!leads()) throw new AgentError('not-leader', 'the lead was handed over: ask again');
+        throw new AgentError(
+          'overloaded',
+          'timed out behind other members that are leaving; nothing was done',
+        );
+      if (!leads()) throw new AgentError('not-leader', 'the leader has changed: try again');
       const reasons = force ? [] : await deps.reasons(peer);
       const blocking = reasons.filter(({ code }) => !settledBefore.has(code));
       if (blocking.length > 0) throw staying([missed(blocking)]);
@@ -74,7 +77,7 @@ export function createOwnRemoval(
   return async ({ owner: by, force }) => {
     // The next leader has verified no copy yet, so a leader checks itself before the transfer.
     const judged = leads();
-    if (judged) await decide(self, force, deps.giveUpLead);
+    if (judged) await decide(self, force, deps.giveUpLeadership);
     const { leader } = leadership.view();
     if (leader === null) throw new AgentError('no-quorum', 'no leader is known; nothing was done');
     const body = encodeNodeMessage({ by, force: force || judged });
@@ -85,7 +88,7 @@ export function createOwnRemoval(
       // An older leader accepts the removal only as a configuration change.
       if (code === 'not-built' && node.certificate().votes) return deps.remove(self, by);
       if (code !== 'timeout' && code !== 'unavailable') throw cause;
-      const text = `the leader did not answer (${message}), and may have taken this node out`;
+      const text = `the leader did not answer (${message}), and may have removed this node`;
       throw new AgentError('outcome-unknown', `${text}: ask again`, { cause });
     }
   };
@@ -111,9 +114,7 @@ export function createLeave(deps: LeaveDeps): Operations['leave'] {
     if (blocking.length > 0) whys.push(missed(blocking));
     const whyKept = await deps.custody.whyKept();
     if (whyKept !== null)
-      whys.push(
-        `${whyKept}: see to it that another master runs, or make one: role set NAME master`,
-      );
+      whys.push(`${whyKept}: start another master, or promote a member: role set NAME master`);
     if (whys.length > 0) throw staying(whys);
   }
 

@@ -15,9 +15,9 @@ export interface MaintenanceStateDeps {
   readonly wallMs: () => Ms;
   /** Why this node is unfit to lead now, or null. */
   readonly trouble: () => Promise<string | null>;
-  readonly tell: (standing: MaintenanceFlags) => void;
+  readonly onFlags: (flags: MaintenanceFlags) => void;
   /** The catalog shows a stop reservation for this node, which is still running. */
-  readonly onOwnTurn: () => void;
+  readonly onOwnReservation: () => void;
   /** Called after each read of the catalog by the loop. */
   readonly onRound: () => void;
   readonly onFailure: (error: unknown) => void;
@@ -39,7 +39,7 @@ const periodMs: Ms = 1000;
 
 export function createMaintenanceState(deps: MaintenanceStateDeps): MaintenanceState {
   let records: OperationRecords = { drains: [], pause: null, stopping: null };
-  let told = '';
+  let lastFlags = '';
 
   const isDraining = (peer: PeerId): boolean => records.drains.some((one) => one.peer === peer);
   const pause = (): Pause | null => {
@@ -55,13 +55,13 @@ export function createMaintenanceState(deps: MaintenanceStateDeps): MaintenanceS
   async function round(): Promise<Ms> {
     const begunMs = performance.now();
     await read();
-    if (records.stopping?.peer === deps.self) deps.onOwnTurn();
+    if (records.stopping?.peer === deps.self) deps.onOwnReservation();
     const trouble = await deps.trouble();
-    const standing = { draining: isDraining(deps.self), paused: pause() !== null, trouble };
-    const text = JSON.stringify(standing);
-    if (text !== told) {
-      told = text;
-      deps.tell(standing);
+    const flags = { draining: isDraining(deps.self), paused: pause() !== null, trouble };
+    const text = JSON.stringify(flags);
+    if (text !== lastFlags) {
+      lastFlags = text;
+      deps.onFlags(flags);
     }
     deps.onRound();
     return performance.now() - begunMs;

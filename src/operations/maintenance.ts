@@ -19,12 +19,12 @@ import type { Operations } from './api.ts';
 import { createImpairment } from './leader-impairment.ts';
 import { createMaintenanceState, type MaintenanceState } from './maintenance-state.ts';
 import { createNetworkKeys } from './network-keys.ts';
-import { createOperations } from './operations.ts';
+import { createOperations, type OperationsDeps } from './operations.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
 
 export interface MaintenanceDeps {
-  readonly node: Node;
+  readonly node: OperationsDeps['node'] & Pick<Node, 'trust' | 'networkKeys' | 'syncCatalog'>;
   readonly config: Config;
   readonly clock: Clock;
   readonly folder: DataFolder;
@@ -45,13 +45,13 @@ export interface MaintenanceDeps {
 
 export interface Maintenance {
   readonly operations: Operations;
-  readonly standing: MaintenanceState;
+  readonly maintenanceState: MaintenanceState;
 }
 
 export function createMaintenance(deps: MaintenanceDeps): Maintenance {
   const { node, config, clock, folder, event } = deps;
   const query = createCachedQuery(node.stores.catalog);
-  const standing = createMaintenanceState({
+  const maintenanceState = createMaintenanceState({
     self: node.self,
     query,
     wallMs: () => clock.wallMs(),
@@ -60,12 +60,12 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
       contentGone: () => deps.replication()?.contentGone() ?? false,
       flaps: () => deps.health.of(node.self).flapsForMs > 0,
     }),
-    tell: (next) => {
+    onFlags: (next) => {
       event('standing', { ...next });
-      node.replica.setStanding(next);
+      node.replica.setMaintenanceFlags(next);
       deps.suspend(next.paused ? 'paused' : next.draining ? 'draining' : null);
     },
-    onOwnTurn: () => operations.handBack(),
+    onOwnReservation: () => operations.handBack(),
     onRound: () => networkKeys.round(),
     onFailure: (error) => deps.onFailure('drains and pause were not read', error),
   });
@@ -83,7 +83,7 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     node,
     config,
     clock,
-    standing,
+    maintenanceState,
     event,
     onLeft,
     adding,
@@ -102,15 +102,15 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     query,
     catchUp: async () => {
       await node.replica.read(proposeTimeoutMs);
-      await node.lookAround();
+      await node.syncCatalog();
     },
     commit: async (command) => {
       const result = await node.replica.proposer.propose(command, proposeOptions);
       if (!result.ok) throw new AgentError(result.code, result.detail);
     },
-    mayDecide: () => node.replica.mayAct() !== null && standing.pause() === null,
+    mayDecide: () => node.replica.mayAct() !== null && maintenanceState.pause() === null,
     event,
     onFailure: deps.onFailure,
   });
-  return { operations: { ...operations, networkKeys }, standing };
+  return { operations: { ...operations, networkKeys }, maintenanceState };
 }

@@ -37,7 +37,7 @@ export interface NetworkKeys extends NetworkKeyOperations {
   round(): void;
 }
 
-type Said = NonNullable<HealthGossip['networkKeys']>;
+type Reported = NonNullable<HealthGossip['networkKeys']>;
 
 const iso = (ms: Ms): string => new Date(ms).toISOString();
 const list = (parts: readonly string[]): string => parts.join('; ');
@@ -47,10 +47,11 @@ const underWay = (next: string): AgentError =>
   new AgentError('conflict', `the key ${next} was added and is not sent yet: switch first`);
 
 /** Why a member has not followed to `target`, or null. */
-function whyBehind(said: Said | null, target: string, mustSend: boolean): string | null {
-  if (said === null) return 'has not said which keys it accepts: not seen yet, or an older program';
-  if (!said.accepts.includes(target)) return `does not accept ${target} yet`;
-  if (mustSend && said.sends !== target) return `still sends ${said.sends}`;
+function whyBehind(reported: Reported | null, target: string, mustSend: boolean): string | null {
+  if (reported === null)
+    return 'has not reported which keys it accepts: not seen yet, or an older version';
+  if (!reported.accepts.includes(target)) return `does not accept ${target} yet`;
+  if (mustSend && reported.sends !== target) return `still sends ${reported.sends}`;
   return null;
 }
 
@@ -65,7 +66,7 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
 
   function keysOf(known: readonly NetworkKeyRecord[]): NetworkKeysState['keys'] {
     const only = { state: 'sending' as const, since: null, by: null };
-    if (known.length === 0) return [{ fingerprint: ring.told().sends, ...only }];
+    if (known.length === 0) return [{ fingerprint: ring.report().sends, ...only }];
     return known.map(({ fingerprint, state, sinceMs, owner }) => ({
       fingerprint,
       state,
@@ -79,20 +80,20 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
     const fingerprintIn = (state: string): string | null =>
       keys.find((key) => key.state === state)?.fingerprint ?? null;
     const next = fingerprintIn('added');
-    const sending = fingerprintIn('sending') ?? ring.told().sends;
+    const sending = fingerprintIn('sending') ?? ring.report().sends;
     const members = deps.members().map(({ name, peerId }): NetworkKeyFollower => {
       const { state, record } = deps.healthOf(peerId);
-      const said = record?.networkKeys ?? null;
-      const detail = whyBehind(said, next ?? sending, next === null);
+      const reported = record?.networkKeys ?? null;
+      const detail = whyBehind(reported, next ?? sending, next === null);
       return {
         name,
         peerId,
         state,
         follows: detail === null,
         detail,
-        accepts: said?.accepts ?? null,
-        sends: said?.sends ?? null,
-        file: said?.file ?? null,
+        accepts: reported?.accepts ?? null,
+        sends: reported?.sends ?? null,
+        file: reported?.file ?? null,
       };
     });
     return { keys, sending, next, members };
@@ -120,15 +121,16 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
     if (files.length > 0)
       throw new AgentError(
         'conflict',
-        `networkKeyFile is configured (${list(files)}): put that key into network.key of the ` +
-          'data folder and take the setting out, else the next start would read the old key',
+        `networkKeyFile is configured (${list(files)}): put that key into network.key of ` +
+          'the data folder and remove the setting, or the next start would read the old key',
       );
     const silent = members.filter((member) => runs(member) && member.accepts === null);
     if (silent.length > 0)
       throw new AgentError(
         'conflict',
-        `not every running member can follow: ${list(silent.map(({ name }) => name))} has not ` +
-          'said which keys it accepts; it was not heard yet, or runs an older program',
+        `not every running member can follow: ${list(silent.map(({ name }) => name))} has ` +
+          'not reported which keys it accepts; it has not been seen yet, or runs an older ' +
+          'version',
       );
     const [sent] = (await records()).filter(({ state }) => state === 'sending');
     const current = sent?.key ?? ring.keys().sending;
@@ -170,8 +172,8 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
     if (late.length > 0 && !how.force)
       throw new AgentError(
         'conflict',
-        `not every member was seen with ${sending}: ${sentences(late)}; with force, whoever ` +
-          'missed it has to join anew',
+        `not every member was seen with ${sending}: ${sentences(late)}; with force, those ` +
+          'members must join again',
       );
     const after = await act({ type: 'network-key.retire', keep: sending, owner: how.owner });
     const dropped = keys.flatMap(({ fingerprint }) => (fingerprint === sending ? [] : fingerprint));
@@ -193,7 +195,7 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
     retire,
     round: () => {
       // With one key there is nothing to switch to, and nothing to ask the catalog for.
-      if (deciding || ring.told().accepts.length < 2 || !deps.mayDecide()) return;
+      if (deciding || ring.report().accepts.length < 2 || !deps.mayDecide()) return;
       deciding = true;
       decide()
         .catch((error: unknown) => deps.onFailure('the network key was not switched', error))

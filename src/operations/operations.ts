@@ -28,10 +28,21 @@ const proposeTimeoutMs: Ms = 10_000;
 const reconfigureTimeoutMs: Ms = 15_000;
 
 export interface OperationsDeps {
-  readonly node: Node;
+  readonly node: Pick<
+    Node,
+    | 'self'
+    | 'directory'
+    | 'leadership'
+    | 'replica'
+    | 'stores'
+    | 'mesh'
+    | 'peers'
+    | 'custody'
+    | 'certificate'
+  >;
   readonly config: Config;
   readonly clock: Clock;
-  readonly standing: MaintenanceState;
+  readonly maintenanceState: MaintenanceState;
   readonly replication: () => Replication;
   readonly leader: () => LeaderAnswer;
   /** As far as this node knows: it has neither failed nor stopped. */
@@ -58,13 +69,13 @@ const pauseState = ({ owner, reason, sinceMs, expiresAtMs }: Pause): PauseState 
 export function createOperations(
   deps: OperationsDeps,
 ): Omit<Operations, 'networkKeys'> & { handBack(): void } {
-  const { node, clock, standing } = deps;
+  const { node, clock, maintenanceState } = deps;
   const { directory, leadership, replica, self } = node;
   const switchover = createSwitchover(node);
   const accounts = createElectionAccounts({ node, events: deps.events });
   const safety = createSafety({
     node,
-    turn: async () => (await standing.read()).stopping,
+    reservation: async () => (await maintenanceState.read()).stopping,
     propose: (command, timeoutMs) =>
       replica.proposer.propose(command, { idempotency: null, timeoutMs }),
     leaseMs: deps.config.timing.leaseMs,
@@ -79,7 +90,7 @@ export function createOperations(
     deps.event(command.type, { ...command });
     // The local catalog is read next, so it must include this entry.
     await replica.read(proposeTimeoutMs);
-    standing.trigger();
+    maintenanceState.trigger();
   }
 
   function memberNamed(name: string | null): { name: string; peer: PeerId } {
@@ -89,13 +100,13 @@ export function createOperations(
     const { departed = [] } = directory.configuration();
     const gone = departed.findLast((one) => one.name === name);
     const how = gone?.how === 'left' ? 'has left' : 'was forgotten';
-    const text = gone ? `${name} ${how} and is no member` : `no member is called ${name}`;
+    const text = gone ? `${name} ${how} and is no longer a member` : `no member is called ${name}`;
     throw new AgentError('not-found', text);
   }
 
   async function drainState(name: string | null): Promise<DrainState> {
     const { name: known, peer } = memberNamed(name);
-    const { drains } = await standing.read();
+    const { drains } = await maintenanceState.read();
     const drain = drains.find((one) => one.peer === peer) ?? null;
     const { acting, leads, reasons, pinsAtRisk, allocated } = await safety.ask(peer);
     const reported = acting && !reasons.some(({ code }) => code === 'not-reported');
@@ -131,37 +142,37 @@ export function createOperations(
     return !isMember && whyGone(committed, peer) !== null;
   }
 
-  async function giveUpLead(): Promise<void> {
+  async function giveUpLeadership(): Promise<void> {
     if (leadership.view().leader !== self) return;
     const { moved, refused } = await switchover.run({ to: null, dryRun: false });
     if (!moved) throw new AgentError('conflict', `this node leads and stays: ${refused}`);
   }
 
   async function pausedNow(): Promise<PauseState | null> {
-    await standing.read();
-    const pause = standing.pause();
+    await maintenanceState.read();
+    const pause = maintenanceState.pause();
     return pause === null ? null : pauseState(pause);
   }
 
-  async function releaseTurn(version: number): Promise<void> {
+  async function releaseReservation(version: number): Promise<void> {
     const command = { type: 'stop.release', peer: self } as const;
     const key = `${command.type} ${self} ${version}`;
     const idempotency = { key, requestHash: hash('sha256', key, 'hex') };
     const options = { idempotency, timeoutMs: proposeTimeoutMs };
     const { ok } = await replica.proposer.propose(command, options);
     if (ok) deps.event(command.type, { ...command });
-    standing.trigger();
+    maintenanceState.trigger();
   }
 
-  const ownTurn = createStopReservation({
+  const ownReservation = createStopReservation({
     self,
     nowMs: () => clock.now().monoMs,
-    turn: async () => {
+    reservation: async () => {
       await replica.read(proposeTimeoutMs);
-      return (await standing.read()).stopping;
+      return (await maintenanceState.read()).stopping;
     },
-    release: releaseTurn,
-    onFailure: (error) => deps.onFailure('the turn to stop', error),
+    release: releaseReservation,
+    onFailure: (error) => deps.onFailure('the stop reservation', error),
   });
 
   /** By this node's own copy of the catalog. */
@@ -178,20 +189,20 @@ export function createOperations(
     // may stop alongside others, and without a leader.
     if (!votes && (await allocatedHere()) === 0 && !(await deps.replication().holdsCopies()))
       return { safe: own.length === 0, reserved: false, reasons: own };
-    const turnMs = votes && own.length === 0 ? reserveMs : null;
+    const reserveForMs = votes && own.length === 0 ? reserveMs : null;
     const found =
-      turnMs === null
+      reserveForMs === null
         ? await reasonsAgainst(safety, self)
-        : await ownTurn.take(turnMs, () => reasonsAgainst(safety, self, turnMs));
+        : await ownReservation.take(reserveForMs, () => reasonsAgainst(safety, self, reserveForMs));
     const reasons = [...own, ...found];
     const safe = reasons.length === 0;
-    return { safe, reserved: safe && turnMs !== null, reasons };
+    return { safe, reserved: safe && reserveForMs !== null, reasons };
   }
 
   return {
     ...accounts,
-    stay: ownTurn.giveBack,
-    handBack: ownTurn.seen,
+    stay: ownReservation.giveBack,
+    handBack: ownReservation.seen,
     safeToStop,
     drainState,
     paused: pausedNow,
@@ -219,7 +230,7 @@ export function createOperations(
       remove: createOwnRemoval(node, {
         reasons: (peer) => reasonsAgainst(safety, peer),
         isOut,
-        giveUpLead,
+        giveUpLeadership,
         remove: (peer, by) => remove(peer, 'left', by),
       }),
       onLeft: deps.onLeft,

@@ -19,16 +19,16 @@ import { type SafetyAnswer, safetyAnswerSchema, safetySchema } from '../wire/ope
 
 const askTimeoutMs: Ms = 2000;
 /** A reservation outlasts its duration by the time that a death may go unnoticed. */
-const turnGraceMs: Ms = 10_000;
+const reservationGraceMs: Ms = 10_000;
 const proposeTimeoutMs: Ms = 5000;
 
 export interface SafetyDeps {
-  readonly node: Node;
+  readonly node: Pick<Node, 'self' | 'directory' | 'leadership' | 'mesh' | 'replica' | 'peers'>;
   readonly leaseMs: Ms;
   readonly nowMs: () => Ms;
   readonly holding: (peer: PeerId) => Promise<StopImpact>;
   /** The stop reservation in the local catalog. */
-  readonly turn: () => Promise<StopReservationRow | null>;
+  readonly reservation: () => Promise<StopReservationRow | null>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
 }
 
@@ -39,10 +39,11 @@ export interface SafetyDeps {
 export function createReservationClock(nowMs: () => Ms, graceMs: Ms) {
   let seen = { version: 0, sinceMs: 0 };
   return {
-    inForce: (turn: StopReservationRow | null): StopReservationRow | null => {
-      if (turn === null) return null;
-      if (turn.version !== seen.version) seen = { version: turn.version, sinceMs: nowMs() };
-      return nowMs() - seen.sinceMs < turn.forMs + graceMs ? turn : null;
+    inForce: (reservation: StopReservationRow | null): StopReservationRow | null => {
+      if (reservation === null) return null;
+      if (reservation.version !== seen.version)
+        seen = { version: reservation.version, sinceMs: nowMs() };
+      return nowMs() - seen.sinceMs < reservation.forMs + graceMs ? reservation : null;
     },
   };
 }
@@ -67,21 +68,21 @@ export interface Safety {
 export function createSafety(deps: SafetyDeps): Safety {
   const { node, leaseMs, nowMs, holding } = deps;
   const { directory, leadership, mesh, replica, self } = node;
-  const turns = createReservationClock(nowMs, turnGraceMs);
+  const reservationClock = createReservationClock(nowMs, reservationGraceMs);
   const exclusive = createMutex();
 
   /** Another member's reservation as a reason not to stop, or null. */
   function taken(
-    turn: StopReservationRow | null,
+    reservation: StopReservationRow | null,
     peer: PeerId,
   ): SafetyAnswer['reasons'][number] | null {
-    if (turn === null || turn.peer === peer) return null;
-    const detail = `${directory.nameOf(turn.peer)} was told that it may stop and is not back yet`;
+    if (reservation === null || reservation.peer === peer) return null;
+    const detail = `${directory.nameOf(reservation.peer)} holds the stop reservation and is not back yet`;
     return { code: 'reserved', detail };
   }
 
   async function answer(peer: PeerId): Promise<SafetyAnswer> {
-    const reserved = taken(turns.inForce(await deps.turn()), peer);
+    const reserved = taken(reservationClock.inForce(await deps.reservation()), peer);
     const { held, allocated } = await holding(peer);
     const status = replica.status();
     const { term } = status;
@@ -102,7 +103,7 @@ export function createSafety(deps: SafetyDeps): Safety {
   }
 
   async function reserve(peer: PeerId, forMs: Ms): Promise<SafetyAnswer> {
-    const before = await deps.turn();
+    const before = await deps.reservation();
     const found = await answer(peer);
     if (!found.acting || found.reasons.length > 0) return found;
     // A non-voter may stop alongside others. It can't write, so it couldn't release a reservation.
@@ -126,7 +127,7 @@ export function createSafety(deps: SafetyDeps): Safety {
   node.peers.serve('safety', 'member', async (from, body) => {
     const { peer, reserveMs } = decodeNodeMessage('safety', safetySchema, body);
     if (reserveMs !== undefined && from !== peer)
-      throw new AgentError('forbidden', `${from} asks for the turn of ${peer}`);
+      throw new AgentError('forbidden', `${from} asks for the stop reservation of ${peer}`);
     return encodeNodeMessage(await decide(peer, reserveMs));
   });
 
@@ -137,8 +138,8 @@ export function createSafety(deps: SafetyDeps): Safety {
       if (leader === self) return decide(peer, reserveMs);
       const body = encodeNodeMessage({ peer, ...(reserveMs === undefined ? {} : { reserveMs }) });
       const timeoutMs = reserveMs === undefined ? askTimeoutMs : askTimeoutMs + proposeTimeoutMs;
-      const told = await mesh.request(leader, 'safety', body, { timeoutMs });
-      return decodeNodeMessage('safety answer', safetyAnswerSchema, told);
+      const reply = await mesh.request(leader, 'safety', body, { timeoutMs });
+      return decodeNodeMessage('safety answer', safetyAnswerSchema, reply);
     },
   };
 }
@@ -153,7 +154,9 @@ export async function reasonsAgainst(
     const { acting, reasons, reserved = false } = await safety.ask(peer, reserveMs);
     if (!acting) return [{ code: 'no-leader', detail: 'no leader acts now' }];
     if (reasons.length > 0 || reserveMs === undefined || reserved) return reasons;
-    return [{ code: 'not-reserved', detail: 'the leader is of a version that gives no turns' }];
+    return [
+      { code: 'not-reserved', detail: 'the leader runs a version without stop reservations' },
+    ];
   } catch (thrown) {
     const { code, message } = asAgentError(thrown);
     return [{ code: 'leader-unreachable', detail: `${code}: ${message}` }];

@@ -14,7 +14,7 @@ export interface StopReservationDeps {
   readonly self: PeerId;
   readonly nowMs: () => Ms;
   /** The current reservation, from a linearizable read. */
-  readonly turn: () => Promise<StopReservationRow | null>;
+  readonly reservation: () => Promise<StopReservationRow | null>;
   /**
    * Releases the reservation that this entry granted. It takes effect at most once, however often
    * it is sent. Resolves when the log has answered, and throws if the outcome is unknown.
@@ -46,10 +46,11 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
   }
 
   async function releaseOwn(): Promise<void> {
-    const turn = await deps.turn();
-    if (turn?.peer !== self) throw new AgentError('not-found', 'this node has no turn to stop');
+    const reservation = await deps.reservation();
+    if (reservation?.peer !== self)
+      throw new AgentError('not-found', 'this node holds no stop reservation');
     keptUntilMs = Number.NEGATIVE_INFINITY;
-    await release(turn.version);
+    await release(reservation.version);
   }
 
   /** Releases are serialized, because each depends on the `unsure` that the last one left. */
@@ -64,7 +65,7 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
       return [];
     } catch (thrown) {
       const { code, message } = asAgentError(thrown);
-      const detail = `an earlier turn is not given back yet: ${code}: ${message}`;
+      const detail = `an earlier stop reservation has not been released yet: ${code}: ${message}`;
       return [{ code: 'leader-unreachable', detail }];
     }
   }

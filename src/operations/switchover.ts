@@ -29,7 +29,9 @@ export interface Switchover {
   run(how: { to: string | null; dryRun: boolean }): Promise<Outcome>;
 }
 
-export function createSwitchover(node: Node): Switchover {
+export function createSwitchover(
+  node: Pick<Node, 'self' | 'directory' | 'leadership' | 'mesh' | 'replica' | 'peers'>,
+): Switchover {
   const { directory, leadership, mesh, replica, self } = node;
 
   const own = (): Electable => {
@@ -38,7 +40,7 @@ export function createSwitchover(node: Node): Switchover {
   };
   node.peers.serve('electable', 'member', () => encodeNodeMessage(own()));
 
-  async function wordOf(peer: PeerId): Promise<Electable> {
+  async function askElectable(peer: PeerId): Promise<Electable> {
     if (peer === self) return own();
     const nothing = new Uint8Array(0);
     const answer = await mesh.request(peer, 'electable', nothing, { timeoutMs: askTimeoutMs });
@@ -49,8 +51,8 @@ export function createSwitchover(node: Node): Switchover {
     if (!directory.configuration().voters.includes(peer))
       return ['not-a-voter', 'it is a standby and has no vote now'];
     try {
-      const { reason, leader: follows, behind } = await wordOf(peer);
-      if (reason !== null) return [reason, `it says of itself: ${reason}`];
+      const { reason, leader: follows, behind } = await askElectable(peer);
+      if (reason !== null) return [reason, `it reports: ${reason}`];
       if (follows !== leader)
         return ['another-leader', `it follows ${follows ? directory.nameOf(follows) : 'nobody'}`];
       if (behind > behindMax) return ['behind', `${behind} entries are not applied there yet`];
@@ -84,7 +86,7 @@ export function createSwitchover(node: Node): Switchover {
       const { leader } = leadership.view();
       const done = leader !== null && leader !== before && (wanted === null || leader === wanted);
       // Ask the new leader itself instead of trusting the local view.
-      if (done && (await wordOf(leader).catch(() => null))?.leader === leader) return leader;
+      if (done && (await askElectable(leader).catch(() => null))?.leader === leader) return leader;
       if (performance.now() >= endMs) return null;
       await pause(verifyEveryMs, signal);
     }
@@ -92,23 +94,23 @@ export function createSwitchover(node: Node): Switchover {
 
   /** Why the target can't become leader, as one sentence; null if it can. */
   function refusalOf(to: string | null, leader: PeerId, all: readonly Candidate[]): string | null {
-    const told = all.map(({ name, reason }) => `${name}: ${reason ?? 'electable'}`).join(', ');
+    const summary = all.map(({ name, reason }) => `${name}: ${reason ?? 'electable'}`).join(', ');
     if (to === null)
-      return all.some((one) => one.electable) ? null : `nobody else can lead now (${told})`;
+      return all.some((one) => one.electable) ? null : `nobody else can lead now (${summary})`;
     const member = directory.byName(to);
     if (member === null) throw new AgentError('not-found', `no member is called ${to}`);
     if (member.peerId === leader) return `${to} leads already`;
-    if (!member.leads) return `${to} can't take the lead: role (a ${member.role} never leads)`;
+    if (!member.leads) return `${to} can't become leader: role (a ${member.role} never leads)`;
     const found = all.find((one) => one.name === to);
     return found?.electable
       ? null
-      : `${to} can't take the lead: ${found?.reason} (${found?.detail})`;
+      : `${to} can't become leader: ${found?.reason} (${found?.detail})`;
   }
 
   /** Replaces the peer ids in a message of the consensus core with member names. */
   function named(text: string): string {
     const { members } = directory.configuration();
-    return members.reduce((told, { peerId, name }) => told.replaceAll(peerId, name), text);
+    return members.reduce((summary, { peerId, name }) => summary.replaceAll(peerId, name), text);
   }
 
   return {

@@ -196,11 +196,11 @@ async function* watch(entries: AsyncIterable<AddEntry>, seen: Seen): AsyncIterab
 
 async function* headOf(content: AsyncIterable<Uint8Array>, seen: Seen): AsyncIterable<Uint8Array> {
   for await (const chunk of content) {
-    const room = headBytesMax - seen.headBytes;
-    if (room > 0) {
+    const freeBytes = headBytesMax - seen.headBytes;
+    if (freeBytes > 0) {
       // Copy it, because the chunk's buffer is transferred to the engine's thread.
-      seen.head.push(chunk.slice(0, room));
-      seen.headBytes += Math.min(room, chunk.length);
+      seen.head.push(chunk.slice(0, freeBytes));
+      seen.headBytes += Math.min(freeBytes, chunk.length);
     }
     yield chunk;
   }

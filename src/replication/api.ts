@@ -16,7 +16,20 @@ import type { HeldPin } from './plan/safety.ts';
 import type { Task } from './tasks.ts';
 
 export interface ReplicationDeps {
-  readonly node: Node;
+  readonly node: Pick<
+    Node,
+    | 'self'
+    | 'mesh'
+    | 'replica'
+    | 'directory'
+    | 'leadership'
+    | 'stores'
+    | 'peers'
+    | 'trust'
+    | 'networkKeys'
+    | 'member'
+    | 'certificate'
+  >;
   readonly config: Config;
   readonly clock: Clock;
   readonly metrics: AgentMetrics;

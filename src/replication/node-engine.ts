@@ -14,8 +14,12 @@ function announceOf({ announce, content: { port } }: Config): string[] {
   return port === 0 ? [] : announce.map((address) => address.replace(/\/tcp\/\d+/, `/tcp/${port}`));
 }
 
+export interface NodeEngineDeps extends Pick<ReplicationDeps, 'config' | 'folder' | 'event'> {
+  readonly node: Pick<ReplicationDeps['node'], 'networkKeys'>;
+}
+
 export function createNodeEngine(
-  { node, config, folder, event }: ReplicationDeps,
+  { node, config, folder, event }: NodeEngineDeps,
   report: EngineDeps['report'],
 ): ContentEngine {
   for (const { detail, remedy } of contentWarnings(config))

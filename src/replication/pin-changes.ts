@@ -6,7 +6,7 @@ import type { CidText, LogIndex } from '../base/brand.ts';
 import type { PinChange } from '../catalog/query-pins.ts';
 
 export interface PinChanges {
-  /** Pins that were put, allocated anew or removed; each at least once after its last change. */
+  /** Pins that were put, reallocated or removed; each at least once after its last change. */
   next(limit: number): Promise<readonly CidText[]>;
   /** Whether more changes are waiting. */
   more(): boolean;

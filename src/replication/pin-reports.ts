@@ -77,8 +77,8 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
     const own = new Map((await deps.engine.pinsOf(cids)).map((status) => [status.cid, status]));
     const pins = cids.map((cid) => {
       const status = own.get(cid);
-      const told = { peerId: deps.self, verified: false, unasked: false, ageMs: 0 };
-      return { cid, copies: status === undefined ? [] : [{ ...told, status: { ...status } }] };
+      const copy = { peerId: deps.self, verified: false, unasked: false, ageMs: 0 };
+      return { cid, copies: status === undefined ? [] : [{ ...copy, status: { ...status } }] };
     });
     return { leads: false, gathering: false, pins };
   }

@@ -9,7 +9,7 @@ import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { createPrng } from '../base/prng.ts';
 import { isVoteless } from '../consensus/voter-liveness.ts';
-import type { Span } from '../content/api.ts';
+import type { ContentEngine, Span } from '../content/api.ts';
 import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
 import { createClusterClock } from '../node/replica/cluster-clock.ts';
@@ -26,7 +26,6 @@ import {
 } from '../wire/node-message.ts';
 import { createAdding, metadataFrom } from './add.ts';
 import type { Replication, ReplicationDeps } from './api.ts';
-import { exportBlocks } from './block-export.ts';
 import { createLeaderSummary } from './holder/leader-summary.ts';
 import { createPinTracker } from './holder/pin-tracker.ts';
 import { createReporter } from './holder/reporter.ts';
@@ -75,7 +74,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     isPinned: async (cid) => (await query('pins.get', { cid })) !== null,
     metadataOf: metadataFrom(query),
   });
-  const told = createLeaderSummary(nowMs, () => directory.configuration().members.length);
+  const leaderSummary = createLeaderSummary(nowMs, () => directory.configuration().members.length);
   let leadsSinceMs = nowMs();
   let usage: Report['usage'] | null = null;
   let starting: Promise<void> | null = null;
@@ -90,7 +89,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     adding,
     paused: deps.paused,
     caughtUp: () => replica.read(readIndexTimeoutMs),
-    onHeld: (copy) => reporter.tell(copy),
+    onHeld: (copy) => reporter.changed(copy),
     onForgotten: (cid, reason) => {
       reporter.gone(cid);
       deps.event('copy-forgotten', { cid, reason });
@@ -116,14 +115,14 @@ export function createReplication(deps: ReplicationDeps): Replication {
     orders,
     metrics,
     nowMs,
-    alive: () => alivePeers(driver.nodes()),
+    alive: () => alivePeers(reconciler.nodes()),
     actingTerm: () => replica.mayAct()?.term ?? null,
     onVerified: (cid) => onCopies([cid]),
-    onUnproved: (cid) => driver.touch([cid]),
+    onUnproved: (cid) => reconciler.touch([cid]),
     onFailed: (cid, peer, detail) =>
       deps.event('possession-failed', { cid, node: directory.nameOf(peer), detail }),
   });
-  const driver = createReconciler({
+  const reconciler = createReconciler({
     observed,
     challenges,
     budget: createRepairBudget(repairBudget),
@@ -153,7 +152,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       if (!leads()) return 0;
       // Elected, but an earlier promise has not expired. Check again soon.
       if (replica.mayAct() === null) setTimeout(planning.trigger, 50);
-      return driver.round();
+      return reconciler.round();
     },
     onFailure: (error) => deps.onFailure('a round of the plan failed', error),
   });
@@ -170,7 +169,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     observed,
     query,
     leads,
-    nodes: driver.nodes,
+    nodes: reconciler.nodes,
     leader: () => leadership.view().leader,
     nameOf: directory.nameOf,
     nowMs,
@@ -202,14 +201,14 @@ export function createReplication(deps: ReplicationDeps): Replication {
     },
     onAnswer: (answer) => {
       if (answer.leads) deps.health.flaps(answer.flapsForMs);
-      if (answer.summary !== null && !leads()) told.note(answer.summary);
+      if (answer.summary !== null && !leads()) leaderSummary.note(answer.summary);
       pinTracker.release(answer.released);
     },
     onFailure: deps.onFailure,
   });
 
   function onCopies(cids: readonly CidText[]): void {
-    driver.touch(cids);
+    reconciler.touch(cids);
     planning.trigger();
   }
 
@@ -218,12 +217,12 @@ export function createReplication(deps: ReplicationDeps): Replication {
     if (!leads())
       return { leads: false, resend: false, released: [], summary: null, flapsForMs: 0 };
     const { resend } = await reportHandler.take(from, report);
-    const released = [...driver.releasable(from)];
+    const released = [...reconciler.releasable(from)];
     const { flapsForMs } = deps.health.of(from);
-    return { leads: leads(), resend, released, summary: driver.summary(), flapsForMs };
+    return { leads: leads(), resend, released, summary: reconciler.summary(), flapsForMs };
   }
 
-  function tellProviders(): void {
+  function updateProviders(): void {
     engine.setProviders(directory.providers((peer) => node.trust.judge(peer).refusal === null));
   }
 
@@ -232,9 +231,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
     else {
       observed.clear();
       challenges.clear();
-      driver.reset();
+      reconciler.reset();
     }
-    told.note(null);
+    leaderSummary.note(null);
     // The previous leader's releases are not valid under the new one.
     pinTracker.release([]);
     reporter.leaderChanged();
@@ -260,10 +259,10 @@ export function createReplication(deps: ReplicationDeps): Replication {
     node.peers.serve('order', 'leads', (from, body) => orders.take(from, body));
     node.peers.serve('copies', 'member', (_from, body) => reports.onCopies(body));
     directory.onChange(() => {
-      tellProviders();
+      updateProviders();
       peerRows.trigger();
     });
-    tellProviders();
+    updateProviders();
     leadership.onChange(onLeader);
     reporter.start();
     pinTracker.start();
@@ -331,11 +330,24 @@ export function createReplication(deps: ReplicationDeps): Replication {
         term: () => replica.mayAct()?.term ?? null,
       }),
     summary: () => {
-      const summary = leads() ? driver.summary() : told.now();
+      const summary = leads() ? reconciler.summary() : leaderSummary.now();
       if (summary === null || usage === null) return null;
-      const checking = leads() ? driver.checking() : null;
+      const checking = leads() ? reconciler.checking() : null;
       const { bytesStored, bytesFree } = usage;
       return { ...summary, checking, bytesStored, bytesFree };
     },
   };
+}
+
+/** Exports the blocks of these pins as a CAR, for a backup. */
+function exportBlocks(
+  engine: ContentEngine,
+  cids: readonly CidText[],
+  timeoutMs: Ms,
+): AsyncIterable<Uint8Array> {
+  if (engine.exportCar !== undefined) return engine.exportCar(cids, { timeoutMs });
+  throw new AgentError(
+    'not-built',
+    `the engine ${engine.name} keeps its blocks itself: back them up with its own tools`,
+  );
 }

@@ -23,7 +23,7 @@ export function createTasks(wallMs: () => Ms): Tasks {
     if (task !== undefined) tasks.set(id, { ...task, ...change });
   };
 
-  function makeRoom(): void {
+  function evictEnded(): void {
     if (tasks.size < tasksMax) return;
     const ended = [...tasks.values()].find((task) => task.state !== 'running');
     if (ended !== undefined) tasks.delete(ended.id);
@@ -32,7 +32,7 @@ export function createTasks(wallMs: () => Ms): Tasks {
   return {
     list: () => [...tasks.values()],
     run: async ({ kind, bytesTotal }, work) => {
-      makeRoom();
+      evictEnded();
       const id = randomUUID();
       tasks.set(id, {
         id,

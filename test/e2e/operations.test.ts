@@ -64,7 +64,7 @@ test('of two nodes that ask at once for the turn to stop, one gets it; it is bac
   ]);
   const [other = ''] = names.filter((name) => name !== winner);
   const refused = await command(it, other, 'safe-to-stop');
-  expect(refused.err).toContain(`reserved: ${winner} was told that it may stop`);
+  expect(refused.err).toContain(`reserved: ${winner} holds the stop reservation`);
   expect((await ask(winner)).exit, 'asking again keeps the turn').toBe(0);
 
   // Whoever leads by then knows it, too.

@@ -223,7 +223,7 @@ test('the only master comes back though its log is damaged: its key makes anothe
   await it.leader();
   const forget = () => runCommand(it.program, ['forget', 'master-1', ...at(it, 'worker-1')]);
   const refused = await forget();
-  expect([refused.exit, refused.out]).toEqual([4, expect.stringContaining('the authority key')]);
+  expect([refused.exit, refused.out]).toEqual([4, expect.stringContaining('holder of the CA key')]);
 
   await it.signal('worker-1', 'SIGTERM');
   copyFileSync(key, pathOf(it.node('worker-1').data, 'authority.key'));

@@ -160,16 +160,16 @@ function namesAt(path: readonly PropertyKey[]): string {
 }
 
 function issueText(issue: z.core.$ZodIssue, origin: ReadonlyMap<string, string>): string {
-  const told = (path: readonly PropertyKey[], what: string): string => {
+  const describe = (path: readonly PropertyKey[], what: string): string => {
     const from = origin.get(String(path[0]));
     return `${path.join('.')}${from === undefined ? '' : ` (${from})`}: ${what}`;
   };
   if (issue.code === 'unrecognized_keys') {
     const what = `no such setting; there are ${namesAt(issue.path)}`;
-    return issue.keys.map((key) => told([...issue.path, key], what)).join('\n  ');
+    return issue.keys.map((key) => describe([...issue.path, key], what)).join('\n  ');
   }
   const got = JSON.stringify(issue.input)?.slice(0, gotCharactersMax);
-  return told(issue.path, `${issue.message}${got === undefined ? '' : `; got ${got}`}`);
+  return describe(issue.path, `${issue.message}${got === undefined ? '' : `; got ${got}`}`);
 }
 
 function freeze<T>(value: T): T {
@@ -246,9 +246,10 @@ function merge(sources: ConfigSources): Merged {
 export function uncertified(path: string): AgentError {
   return new AgentError(
     'role-not-certified',
-    `${path} holds no certificate. To join a cluster, run 'bellwether token create --role ROLE' ` +
-      "on one of its masters and 'bellwether join TOKEN' here; a new cluster is made by " +
-      "'bellwether init', or by agent --role master --start-cluster in an empty folder",
+    `${path} holds no certificate. To join a cluster, run 'bellwether token create ` +
+      "--role ROLE' on one of its masters and 'bellwether join TOKEN' here; to create a " +
+      "new cluster, run 'bellwether init', or agent --role master --start-cluster in an " +
+      'empty folder',
   );
 }
 

@@ -190,14 +190,15 @@ export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[]
     issues.push(`rank ${config.rank}: a ${config.role} never leads, so a rank has no meaning`);
   if (roleIsGiven && config.dialOutOnly && config.role !== 'leecher')
     issues.push(
-      `dialOutOnly: a ${config.role} may vote, and voters must be reachable; only a leecher may ` +
-        'listen nowhere',
+      `dialOutOnly: a ${config.role} may vote, and voters must be reachable; only a ` +
+        'leecher may run without listening',
     );
   if (config.dialOutOnly && config.announce.length > 0)
-    issues.push('dialOutOnly: a node that listens nowhere has nothing to announce');
+    issues.push('dialOutOnly: a node that does not listen has nothing to announce');
   if (config.startCluster && config.peers.length === 0 && config.role !== 'master')
     issues.push(
-      'startCluster: without peers it makes a new cluster, which only a master can; role is ' +
+      'startCluster: without peers it creates a new cluster, which only a master can do; ' +
+        'role is ' +
         config.role,
     );
   if (config.httpPort !== 0 && config.httpPort === config.meshPort)

@@ -24,20 +24,20 @@ function masterWarnings(members: readonly Member[]): Warning[] {
   if (members.length === 0) return [];
   const [master, ...others] = members.filter(({ role }) => role === 'master');
   const [leader, ...heirs] = members.filter(({ leads }) => leads);
-  const expiry = 'nobody is let in any more, and certificates end within 90 days';
+  const expiry = 'no new node can join, and certificates expire within 90 days';
   if (master === undefined)
     return [
       {
         code: 'no-master',
         detail: `there is no master: ${expiry}`,
-        remedy: 'docs/how-it-works.md, "The last master is gone for good"',
+        remedy: 'docs/recovery.md, "The last master is gone for good"',
       },
     ];
   if (others.length > 0) return [];
   const { name } = master;
   const remedy =
-    `add a second master: on ${name} token create --role master, on another machine join TOKEN; ` +
-    'or role set NAME master for a member';
+    `add a second master: run token create --role master on ${name} and join TOKEN on ` +
+    'another machine, or promote a member with role set NAME master';
   if (leader !== undefined && heirs.length === 0)
     return [
       { code: 'only-leader', detail: `if ${name} is lost for good, nobody can lead`, remedy },
@@ -51,8 +51,10 @@ export function contentWarnings({ announce, content, role }: Config): Warning[] 
   return [
     {
       code: 'content-not-announced',
-      detail: 'announce is set and content.port is not: from outside nobody reaches content here',
-      remedy: 'set content.port, let that port through as well, and start the agent anew',
+      detail:
+        'announce is set and content.port is not: outside peers cannot reach the content ' +
+        'on this node',
+      remedy: 'set content.port, open that port too, and restart the agent',
     },
   ];
 }
@@ -70,8 +72,10 @@ function zoneWarnings(
   return [
     {
       code: 'zone-not-certified',
-      detail: `it was started in zone ${zone}; what counts is its certificate: ${own.zone}`,
-      remedy: `${setting}, or take the zone out of the configuration`,
+      detail:
+        `this node was started in zone ${zone}, but the zone in its certificate applies: ` +
+        `${own.zone}`,
+      remedy: `${setting}, or remove the zone from the configuration`,
     },
   ];
 }
@@ -81,7 +85,7 @@ const voteWarnings = (undialable: readonly string[]): Warning[] =>
   undialable.slice(0, 1).map(() => ({
     code: 'not-dialable',
     detail: `${undialable.join(', ')}: no vote, since nobody can dial it`,
-    remedy: 'let its mesh port through (4101), or announce an address that others can dial',
+    remedy: 'open its mesh port (4101), or announce an address that others can dial',
   }));
 
 /**

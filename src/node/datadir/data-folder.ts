@@ -174,8 +174,8 @@ export function certifiedAs(path: string, clusterId: ClusterId): string | null {
 
 /** An older copy of a voter's folder lacks votes and writes that the voter has acknowledged. */
 const wayBack =
-  'forget it in the cluster, and join anew with a token and an empty folder; no older copy of ' +
-  'this one may be started';
+  'forget the node in the cluster, then join again with a token and an empty folder; ' +
+  'never start an older copy of this folder';
 
 /** Checks that the key, the log and `node.json` are consistent. */
 function checkTogether(folder: { path: string; logDir: string }, node: NodeFile | null): void {
@@ -187,7 +187,7 @@ function checkTogether(folder: { path: string; logDir: string }, node: NodeFile 
   if (node?.state === 'joining' && log)
     throw new AgentError('damaged', `${story}, but never joined; start with an empty folder`);
   if (node?.state === 'member' && !(key && log))
-    throw new AgentError('damaged', `${story}, and they live and die together: ${wayBack}`);
+    throw new AgentError('damaged', `${story}, but a member needs both: ${wayBack}`);
 }
 
 export function openDataFolder(path: string): DataFolder {

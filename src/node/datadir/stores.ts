@@ -49,9 +49,9 @@ export async function openStores(options: StoresOptions): Promise<Stores> {
     const data = dirname(options.catalogDir);
     throw new AgentError(
       'damaged',
-      `${thrown.message}. There are two ways out: \`bellwether repair --data ${data}\` mends ` +
-        'this node from its log or from the other members, `bellwether restore FILE --data ' +
-        'NEWFOLDER` makes a new cluster out of a backup',
+      `${thrown.message}. You have two options: \`bellwether repair --data ${data}\` ` +
+        'repairs this node from its log or from the other members, and `bellwether restore ' +
+        'FILE --data NEWFOLDER` creates a new cluster from a backup',
       { cause: thrown },
     );
   }

@@ -45,8 +45,8 @@ export function createAddressBook({ dir, own, onFailure }: AddressBookDeps): Add
     const book: Record<PeerId, readonly string[]> = {};
     for (const { peerId, addresses } of directory.meshPeers())
       if (addresses.length > 0) book[peerId] = addresses;
-    const places = [...own(), ...(last[directory.self] ?? [])];
-    book[directory.self] = [...new Set(places)].slice(0, addressesMax);
+    const ownAddresses = [...own(), ...(last[directory.self] ?? [])];
+    book[directory.self] = [...new Set(ownAddresses)].slice(0, addressesMax);
     const text = JSON.stringify(book);
     if (text === written) return;
     written = text;

@@ -33,7 +33,7 @@ export interface AdmissionDeps {
  * The peers to ask: the leader if it is known and linked, otherwise all linked peers, which forward
  * the request. In a large cluster a new node has few links, perhaps none to the leader.
  */
-function doorsOf({ mesh, leader: known }: AdmissionDeps): PeerId[] {
+function peersToAsk({ mesh, leader: known }: AdmissionDeps): PeerId[] {
   const leader = known();
   const linked = mesh
     .links()
@@ -54,7 +54,7 @@ function finalError(error: AgentError, data: string): AgentError {
   if (error.code !== 'forbidden' && error.code !== 'conflict') return error;
   const way = `bellwether repair --as-new-node --force --data ${data}`;
   const then = error.code === 'conflict' ? ', then join with a new token and another --name' : '';
-  const text = `${error.message}. To do so with its blocks, first: ${way}${then}`;
+  const text = `${error.message}. To do so and keep its blocks, first run: ${way}${then}`;
   return new AgentError(error.code, text, { cause: error });
 }
 
@@ -70,12 +70,12 @@ export async function askAdmission(
   const sinceMs = clock.now().monoMs;
   let last = 'no member is linked';
   while (!signal.aborted) {
-    for (const door of doorsOf(deps))
+    for (const peer of peersToAsk(deps))
       try {
         const certificate = trust.own().text; // changes when it is renewed
         const asked = { peerId: mesh.peerId, certificate, epoch, forwarded: false };
         const body = encodeNodeMessage(asked);
-        const answer = await mesh.request(door, 'admit', body, { timeoutMs: admitTimeoutMs });
+        const answer = await mesh.request(peer, 'admit', body, { timeoutMs: admitTimeoutMs });
         joinBlocker.over();
         return decodeNodeMessage('admitted', admittedSchema, answer).certificate;
       } catch (thrown) {

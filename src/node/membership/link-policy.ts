@@ -15,7 +15,7 @@ import type { Directory } from '../replica/peer-directory.ts';
 /** Up to this many eligible members form a full mesh. */
 const fullMeshMax = 16;
 /** Each such interval without a leader widens the search. */
-const lookFurtherMs: Ms = 5000;
+const widenEveryMs: Ms = 5000;
 /** The extra members after the first interval. The number doubles with each further one. */
 const furtherFirst = 4;
 
@@ -57,40 +57,40 @@ export function keepLinks(parts: {
 }): () => void {
   const { mesh, directory, leadership } = parts;
   let due = false;
-  let told = '';
+  let lastTargets = '';
   let pauses = 0;
   let timer: NodeJS.Timeout | null = null;
-  const tell = (): void => {
+  const update = (): void => {
     due = false;
     const targets = linkTargets(directory, leadership.view().leader, pauses);
     const text = JSON.stringify(targets);
-    if (text === told) return;
-    told = text;
+    if (text === lastTargets) return;
+    lastTargets = text;
     mesh.setPeers(targets);
   };
   const soon = (): void => {
     if (due) return;
     due = true;
-    setImmediate(tell);
+    setImmediate(update);
   };
   const end = (): void => {
     if (timer !== null) clearInterval(timer);
     timer = null;
     pauses = 0;
   };
-  const look = (): void => {
+  const watchLeader = (): void => {
     if (leadership.view().leader !== null) end();
     else
       timer ??= setInterval(() => {
         pauses += 1;
         soon();
-      }, lookFurtherMs).unref();
+      }, widenEveryMs).unref();
   };
   directory.onChange(soon);
   leadership.onChange(() => {
-    look();
+    watchLeader();
     soon();
   });
-  look();
+  watchLeader();
   return end;
 }

@@ -35,10 +35,10 @@ export async function findByMdns(deps: MdnsDeps, open = createMulticast): Promis
   const { mesh, directory, leadership, networkKeys, signal, onFailure } = deps;
   let asked = false;
 
-  function hear(packet: Buffer): void {
-    const word = decodeMdns(packet, networkKeys.keys().accepted);
-    if (word === null || word.from === mesh.peerId) return;
-    const { from, asks, addresses } = word;
+  function receive(packet: Buffer): void {
+    const message = decodeMdns(packet, networkKeys.keys().accepted);
+    if (message === null || message.from === mesh.peerId) return;
+    const { from, asks, addresses } = message;
     if (!directory.isMember(from)) return;
     asked ||= asks;
     if (mesh.links().some(({ peerId, connected }) => connected && peerId === from)) return;
@@ -49,27 +49,27 @@ export async function findByMdns(deps: MdnsDeps, open = createMulticast): Promis
     );
   }
 
-  function speak(asks: boolean): void {
-    const told = addressesForOthers(mesh.addresses().map(withoutPeer), networkInterfaces());
-    const word = { from: mesh.peerId, asks, addresses: told.slice(0, addressesMax) };
+  function announce(asks: boolean): void {
+    const reachable = addressesForOthers(mesh.addresses().map(withoutPeer), networkInterfaces());
+    const message = { from: mesh.peerId, asks, addresses: reachable.slice(0, addressesMax) };
     // A member that missed a key rotation has only the old key.
     for (const key of networkKeys.keys().accepted)
-      lan.send(encodeMdns(word, key, randomBytes(mdnsSaltBytes)));
+      lan.send(encodeMdns(message, key, randomBytes(mdnsSaltBytes)));
   }
 
-  const orTell = (work: () => void): void => {
+  const orReport = (work: () => void): void => {
     try {
       work();
     } catch (error) {
-      onFailure('members were not looked for by mDNS', error);
+      onFailure('the mDNS search for members failed', error);
     }
   };
-  const lan = open({ onPacket: (packet) => orTell(() => hear(packet)), onFailure });
+  const lan = open({ onPacket: (packet) => orReport(() => receive(packet)), onFailure });
   while (!signal.aborted) {
-    orTell(() => {
+    orReport(() => {
       lan.look(networkInterfaces());
       const asks = leadership.view().leader === null;
-      if (asks || asked) speak(asks);
+      if (asks || asked) announce(asks);
       asked = false;
     });
     await pause(roundMs, signal);

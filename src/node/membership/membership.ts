@@ -251,7 +251,7 @@ export function createMembership(deps: MembershipDeps): Membership {
       );
       await pause(retryMs, signal);
     }
-    throw new AgentError('stopped', 'stopped while looking for a cluster');
+    throw new AgentError('stopped', 'stopped while searching for a cluster');
   }
 
   return {

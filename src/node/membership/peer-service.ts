@@ -44,10 +44,10 @@ export interface PeerServiceDeps {
 /** Observes incoming traffic. It is called after the rest of the agent has handled it. */
 export interface PeerWatcher {
   /** Any message from this peer over its own link. */
-  onWord(peer: PeerId): void;
+  onMessage(peer: PeerId): void;
   onLink(peer: PeerId, open: boolean): void;
-  /** `saidMs`: when it was published, by this node's monotonic clock. It may have been relayed. */
-  onGossip(peer: PeerId, record: Gossip, saidMs: Ms): void;
+  /** `publishedMs`: when it was published, by this node's monotonic clock. It may have been relayed. */
+  onGossip(peer: PeerId, record: Gossip, publishedMs: Ms): void;
 }
 
 export interface PeerService extends RequestServer {
@@ -79,7 +79,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
   const answers = new Map<string, { need: Need; answer: RequestHandler }>();
   const greeted = new Map<PeerId, number>();
   let watcher: PeerWatcher | null = null;
-  const strangers = new Map<PeerId, number>();
+  const unauthenticated = new Map<PeerId, number>();
 
   function greet(peer: PeerId): void {
     const nowMs = clock.now().monoMs;
@@ -100,9 +100,9 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
   /** A link opens before the hellos are exchanged. Messages in between are dropped unreported. */
   function isFresh(peer: PeerId): boolean {
     const nowMs = clock.now().monoMs;
-    if (strangers.size > 1024) strangers.clear();
-    const sinceMs = strangers.get(peer) ?? nowMs;
-    strangers.set(peer, sinceMs);
+    if (unauthenticated.size > 1024) unauthenticated.clear();
+    const sinceMs = unauthenticated.get(peer) ?? nowMs;
+    unauthenticated.set(peer, sinceMs);
     return nowMs - sinceMs < introductionMs;
   }
 
@@ -139,7 +139,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
     const { role, leads } = certificate;
     const allowed = need === 'member' || (need === 'leads' ? leads : role === 'master');
     if (allowed) return;
-    const detail = `${certificate.name} is certified as ${role}: ${name} is not for it`;
+    const detail = `${certificate.name} is certified as ${role} and may not send ${name}`;
     refuse(from, name, 'role-not-certified', detail);
   }
 
@@ -155,7 +155,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
       if (lacking !== null) refuse(from, message.type, 'role-not-certified', lacking);
       deps.leadership()?.heard(from);
       deps.directory().heard(from, clock.now().monoMs);
-      watcher?.onWord(from);
+      watcher?.onMessage(from);
       deps.post({ type: 'message', from, certificate, message });
     } catch (thrown) {
       const { code, message } = asAgentError(thrown);
@@ -177,7 +177,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
       // old.
       else directory.wallTime(from, atMs, monoMs);
       if (record.type === 'health' && record.reasons.some(({ code }) => code === 'identity-clash'))
-        deps.clashes().noteWord(from, monoMs - ageMs);
+        deps.clashes().noteReport(from, monoMs - ageMs);
       watcher?.onGossip(from, record, monoMs - ageMs);
     } catch (thrown) {
       metrics.count('gossip_refused');
@@ -241,7 +241,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
         deps.post({ type: 'link', peer, change });
         if (change === 'opened') greet(peer);
         if (change !== 'redial-failed') watcher?.onLink(peer, change === 'opened');
-        if (change === 'closed') strangers.delete(peer);
+        if (change === 'closed') unauthenticated.delete(peer);
       },
       onRequest: async (from, name, body) => {
         const served = answers.get(name);
@@ -249,7 +249,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
           throw new AgentError('not-built', `this node answers no request ${name.slice(0, 64)}`);
         checkNeed(from, name, served.need);
         deps.directory().heard(from, clock.now().monoMs);
-        watcher?.onWord(from);
+        watcher?.onMessage(from);
         try {
           return await served.answer(from, body);
         } catch (thrown) {

@@ -31,7 +31,7 @@ export interface ProposalLimiter {
 interface Account {
   /** When the bucket is full again. */
   evenMs: Ms;
-  told: boolean;
+  reported: boolean;
 }
 
 export function createProposalLimiter({ clock, onHeldBack }: ProposalLimiterDeps): ProposalLimiter {
@@ -40,7 +40,7 @@ export function createProposalLimiter({ clock, onHeldBack }: ProposalLimiterDeps
   function accountOf(key: string, nowMs: Ms): Account {
     const known = accounts.get(key);
     const account =
-      known !== undefined && known.evenMs > nowMs ? known : { evenMs: nowMs, told: false };
+      known !== undefined && known.evenMs > nowMs ? known : { evenMs: nowMs, reported: false };
     accounts.delete(key);
     accounts.set(key, account);
     const [oldest] = accounts.keys();
@@ -56,8 +56,8 @@ export function createProposalLimiter({ clock, onHeldBack }: ProposalLimiterDeps
       account.evenMs += periodMs;
       return account;
     }
-    onHeldBack(peer, what, !account.told);
-    account.told = true;
+    onHeldBack(peer, what, !account.reported);
+    account.reported = true;
     return null;
   }
 
@@ -68,8 +68,8 @@ export function createProposalLimiter({ clock, onHeldBack }: ProposalLimiterDeps
       if (account === null)
         throw new AgentError(
           'overloaded',
-          `${what}: ${peer} has changed too much in too short a time: it gets ${atOnceMax} log ` +
-            `entries at once, then one every ${periodMs / 1000} s; try later`,
+          `${what}: ${peer} is changing too often: it is limited to ${atOnceMax} log entries ` +
+            `at once, then one every ${periodMs / 1000} s; try later`,
         );
       try {
         return await propose();

@@ -14,22 +14,22 @@ import type { Directory } from '../replica/peer-directory.ts';
 import type { Membership } from './membership.ts';
 
 /** Long enough for an election, if the members can reach each other. */
-const visitEveryMs: Ms = 5000;
-const visitTimeoutMs: Ms = 3000;
-/** A running node searches after this many checks without a leader, one every `visitEveryMs`. */
-const lostLooks = 6;
+const dialEveryMs: Ms = 5000;
+const dialTimeoutMs: Ms = 3000;
+/** A running node searches after this many checks without a leader, one every `dialEveryMs`. */
+const leaderlessChecks = 6;
 const refusedPauseMs: Ms = 30_000;
 /** Addresses dialled per round. The next round continues after them. */
-const visitsMax = 32;
+const dialsMax = 32;
 
 export interface SeedsDeps {
   readonly membership: Pick<Membership, 'findCluster'>;
   readonly leadership: Pick<Leadership, 'view' | 'onChange'>;
   readonly mesh: Pick<Mesh, 'addresses' | 'dial' | 'links'>;
-  readonly directory: Pick<Directory, 'factsOf'>;
+  readonly directory: Pick<Directory, 'infoOf'>;
   readonly peers: readonly string[];
   /** The members' former addresses, this node's included, without peer ids. */
-  readonly places: readonly string[];
+  readonly formerAddresses: readonly string[];
   /** Search from the start: the node was a member before and may have missed much. */
   readonly atOnce: boolean;
   readonly signal: AbortSignal;
@@ -48,16 +48,16 @@ export async function dialSeeds(deps: SeedsDeps): Promise<void> {
     if (signal.aborted) return;
     inside = new AbortController();
     if (leadership.view().leader !== null) continue;
-    const looking = AbortSignal.any([signal, inside.signal]);
-    await Promise.all([dialPeers(deps, looking), visitPlaces(deps, looking)]);
+    const searching = AbortSignal.any([signal, inside.signal]);
+    await Promise.all([dialPeers(deps, searching), dialFormerAddresses(deps, searching)]);
   }
 }
 
 /** Returns when no leader was known for longer than elections take. */
 async function leaderless({ leadership, signal }: SeedsDeps): Promise<void> {
-  for (let looks = 0; looks < lostLooks && !signal.aborted; ) {
-    await pause(visitEveryMs, signal);
-    looks = leadership.view().leader === null ? looks + 1 : 0;
+  for (let checks = 0; checks < leaderlessChecks && !signal.aborted; ) {
+    await pause(dialEveryMs, signal);
+    checks = leadership.view().leader === null ? checks + 1 : 0;
   }
 }
 
@@ -80,18 +80,18 @@ async function dialPeers(deps: SeedsDeps, signal: AbortSignal): Promise<void> {
  * dial with a peer id then fails, because another key answers. A dial without an id connects to
  * whoever is there, and both sides exchange their current addresses.
  */
-async function visitPlaces(deps: SeedsDeps, signal: AbortSignal): Promise<void> {
+async function dialFormerAddresses(deps: SeedsDeps, signal: AbortSignal): Promise<void> {
   const { mesh, directory } = deps;
-  const addressesOf = (peer: PeerId): readonly string[] => directory.factsOf(peer).addresses;
-  for (let from = 0; ; from += visitsMax) {
-    await pause(visitEveryMs, signal);
+  const addressesOf = (peer: PeerId): readonly string[] => directory.infoOf(peer).addresses;
+  for (let from = 0; ; from += dialsMax) {
+    await pause(dialEveryMs, signal);
     if (signal.aborted) return;
     const linked = mesh.links().filter(({ connected }) => connected);
     const known = [...mesh.addresses(), ...linked.flatMap(({ peerId }) => addressesOf(peerId))];
     const met = new Set(known.map(withoutPeer));
-    const left = deps.places.filter((place) => !met.has(place));
+    const left = deps.formerAddresses.filter((address) => !met.has(address));
     if (from >= left.length) from = 0;
-    for (const place of left.slice(from, from + visitsMax))
-      mesh.dial(place, { timeoutMs: visitTimeoutMs }).catch(() => undefined);
+    for (const address of left.slice(from, from + dialsMax))
+      mesh.dial(address, { timeoutMs: dialTimeoutMs }).catch(() => undefined);
   }
 }

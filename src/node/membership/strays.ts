@@ -33,14 +33,14 @@ export function createStrays(
 ): Strays {
   const seen = new Map<string, { readonly stray: Stray; readonly atMs: Ms }>();
 
-  function tellWay(name: string, epoch: EpochId): void {
+  function suggestRejoin(name: string, epoch: EpochId): void {
     const own = folder.node();
     if (own?.state !== 'member' || own.epochNumber !== 0 || own.pastEpochs.includes(epoch)) return;
     const text =
-      `${name} is in epoch ${epoch}, ${own.name} was told to join epoch ${own.epoch} and has met ` +
-      'nobody there. If that id was wrong, stop this agent and run `bellwether rejoin ' +
-      `--accept-epoch ${epoch} --data ${folder.path}\``;
-    onFailure('nobody is known in the epoch of this node', new AgentError('epoch-mismatch', text));
+      `${name} is in epoch ${epoch}, ${own.name} was set to rejoin epoch ${own.epoch} ` +
+      'and has found no member there. If that id was wrong, stop this agent and run ' +
+      `\`bellwether rejoin --accept-epoch ${epoch} --data ${folder.path}\``;
+    onFailure('no other member is known in this epoch', new AgentError('epoch-mismatch', text));
   }
 
   return {
@@ -49,7 +49,7 @@ export function createStrays(
       const { epoch, epochNumber, parentEpoch } = hello;
       seen.delete(peerId);
       if (epoch === null) return;
-      tellWay(name, epoch);
+      suggestRejoin(name, epoch);
       const oldest = seen.keys().next();
       if (seen.size >= straysMax && oldest.done === false) seen.delete(oldest.value);
       const stray = { name, epochId: epoch, epoch: epochNumber, parentEpochId: parentEpoch };

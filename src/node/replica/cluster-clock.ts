@@ -54,8 +54,8 @@ export function clusterWallMs(clock: Clock, directory: Times): Ms {
   if (Number.isFinite(halfMs)) return Math.round(Math.max(clock.wallMs(), halfMs));
   throw new AgentError(
     'unavailable',
-    'this node has not heard the clocks of most voters yet, so it sets no end of a pin; ' +
-      'try again in some seconds',
+    "this node does not know the clocks of most voters yet, so it cannot set a pin's " +
+      'expiry; try again in a few seconds',
   );
 }
 
@@ -67,17 +67,17 @@ export interface ClusterClockDeps {
 
 export function createClusterClock({ clock, directory, event }: ClusterClockDeps): () => Ms {
   let apartSinceMs: Ms | null = null;
-  let told = false;
+  let reported = false;
 
   function compare(aheadMs: Ms, nowMs: Ms): void {
     if (!Number.isFinite(aheadMs) || Math.abs(aheadMs) <= apartMsMax) {
       apartSinceMs = null;
-      told = false;
+      reported = false;
       return;
     }
     apartSinceMs ??= nowMs;
-    if (told || nowMs - apartSinceMs < apartForMs) return;
-    told = true;
+    if (reported || nowMs - apartSinceMs < apartForMs) return;
+    reported = true;
     const detail = 'the clocks of this leader and of most voters differ; pins expire late';
     event('clocks-apart', { aheadMs: Math.round(aheadMs), detail });
   }

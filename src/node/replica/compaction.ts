@@ -7,7 +7,7 @@ import type { LogIndex } from '../../base/brand.ts';
 import type { Event, Status } from '../../consensus/api.ts';
 import type { StorageQueues } from './storage-queues.ts';
 
-const lookMs = 5000;
+const checkMs = 5000;
 /** A log of this size is compacted after only `entriesMinLarge` entries. */
 const logBytesMax = 256 * 1024 * 1024;
 const entriesMinLarge = 100;
@@ -32,7 +32,7 @@ export function createCompaction(deps: CompactionDeps): Compaction {
   let running: Promise<void> | null = null;
   let lastIndex: LogIndex = 0;
 
-  async function look(): Promise<void> {
+  async function check(): Promise<void> {
     const { firstIndex, appliedIndex } = deps.status();
     const since = Math.max(lastIndex, firstIndex);
     const worth = deps.logBytes() > logBytesMax ? entriesMinLarge : deps.cutEntries;
@@ -46,12 +46,12 @@ export function createCompaction(deps: CompactionDeps): Compaction {
   return {
     start: () => {
       timer = setInterval(() => {
-        running ??= look()
+        running ??= check()
           .catch((error: unknown) => deps.onFailure('the log was not compacted', error))
           .finally(() => {
             running = null;
           });
-      }, lookMs);
+      }, checkMs);
     },
     stop: async () => {
       if (timer !== null) clearInterval(timer);

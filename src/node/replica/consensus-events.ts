@@ -30,49 +30,49 @@ export interface ConsensusEventSinkDeps {
  * thirty times a second for days.
  */
 function createRepeats(clock: Clock): (kind: readonly unknown[]) => boolean {
-  const told = new Map<string, { readonly count: number; readonly atMs: number }>();
+  const logged = new Map<string, { readonly count: number; readonly atMs: number }>();
   return (parts) => {
     const kind = JSON.stringify(parts);
     const atMs = clock.now().monoMs;
-    const last = told.get(kind);
+    const last = logged.get(kind);
     const count = last !== undefined && atMs - last.atMs < sameMs ? last.count : 0;
     if (count >= sameMax) return false;
-    if (told.size >= kindsMax) told.clear();
-    told.set(kind, { count: count + 1, atMs });
+    if (logged.size >= kindsMax) logged.clear();
+    logged.set(kind, { count: count + 1, atMs });
     return true;
   };
 }
 
 export function createConsensusEventSink(
   deps: ConsensusEventSinkDeps,
-): (fact: ConsensusEvent, directory: Directory) => void {
+): (event: ConsensusEvent, directory: Directory) => void {
   const { clock, metrics, events } = deps;
   const isNews = createRepeats(clock);
 
-  return (fact, directory) => {
+  return (event, directory) => {
     const nameOf = (peer: PeerId): string => directory.nameOf(peer);
     const refused = (peerId: PeerId, code: string, detail: string): void =>
       events.append('message-refused', { node: nameOf(peerId), peerId, code, detail });
-    switch (fact.type) {
+    switch (event.type) {
       case 'state-changed': {
         metrics.count('elections');
-        const leader = fact.leader === null ? null : nameOf(fact.leader);
-        const { state, term, reason } = fact;
+        const leader = event.leader === null ? null : nameOf(event.leader);
+        const { state, term, reason } = event;
         if (isNews([state, term, leader, reason]))
           events.append('state-changed', { state, term, leader, reason });
         return;
       }
       case 'acting-changed': {
-        const { acting, term, reason } = fact;
+        const { acting, term, reason } = event;
         // Processes of one machine share this clock, so their intervals can be compared.
-        const machineMs = machineMonoMs() - clock.now().monoMs + fact.atMs;
+        const machineMs = machineMonoMs() - clock.now().monoMs + event.atMs;
         events.append('acting-changed', { acting, term, reason, machineMs });
         return;
       }
       case 'configuration-changed': {
-        const { members, voters, outgoing } = fact.configuration;
+        const { members, voters, outgoing } = event.configuration;
         events.append('configuration-changed', {
-          index: fact.index,
+          index: event.index,
           members: members.map((member) => member.name),
           voters: voters.map(nameOf),
           outgoing: outgoing?.map(nameOf) ?? null,
@@ -80,27 +80,27 @@ export function createConsensusEventSink(
         return;
       }
       case 'refused-message':
-        refused(fact.from, fact.code, fact.detail);
+        refused(event.from, event.code, event.detail);
         return;
       case 'corruption':
-        events.append('corruption', { detail: fact.detail });
+        events.append('corruption', { detail: event.detail });
         return;
       case 'takeover':
-        events.append('takeover', { ...fact, from: nameOf(fact.from), to: nameOf(fact.to) });
+        events.append('takeover', { ...event, from: nameOf(event.from), to: nameOf(event.to) });
         return;
       case 'resigned': {
-        const { term, reason, to } = fact;
+        const { term, reason, to } = event;
         events.append('resigned', { term, reason, to: to === null ? null : nameOf(to) });
         return;
       }
       case 'degraded':
-        events.append('leader-degraded', { term: fact.term, reason: fact.reason });
+        events.append('leader-degraded', { term: event.term, reason: event.reason });
         return;
       case 'not-a-member':
-        refused(fact.from, fact.type, 'pull');
+        refused(event.from, event.type, 'pull');
         return;
       case 'ballot': {
-        const { ballot } = fact;
+        const { ballot } = event;
         const { won, term, kind, linksClosed, answers } = ballot;
         if (won || isNews(['ballot', term, kind, linksClosed, answers]))
           events.append('ballot', { ...ballot });

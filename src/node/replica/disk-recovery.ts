@@ -11,8 +11,8 @@ import { AgentError, systemCode } from '../../base/error.ts';
 import type { LogStore } from '../../store/api.ts';
 import { createDisk, diskFreeBytesMin, freeBytesOf } from '../../store/disk.ts';
 
-const lookMsMin: Ms = 5000;
-const lookMsMax: Ms = 60_000;
+const probeMsMin: Ms = 5000;
+const probeMsMax: Ms = 60_000;
 /** Backoff between restarts. A run that lasted for the maximum resets it. */
 const apartMsMin: Ms = 300_000;
 const apartMsMax: Ms = 3_600_000;
@@ -33,7 +33,7 @@ export const startsInRow = (before: number, ranMs: Ms): number =>
 
 export interface FailedStore {
   /** Failed probes since the store failed. */
-  readonly looks: number;
+  readonly probes: number;
   /** Consecutive restarts for this reason before this run. */
   readonly starts: number;
   /** Since the start of this run. */
@@ -41,8 +41,8 @@ export interface FailedStore {
 }
 
 /** The delay until the next probe. A successful probe leads to a restart. */
-export function nextProbeMs({ looks, starts, ranMs }: FailedStore): Ms {
-  const pauseMs = Math.min(lookMsMax, lookMsMin * 2 ** looks);
+export function nextProbeMs({ probes, starts, ranMs }: FailedStore): Ms {
+  const pauseMs = Math.min(probeMsMax, probeMsMin * 2 ** probes);
   const apartMs = starts === 0 ? 0 : Math.min(apartMsMax, apartMsMin * 2 ** (starts - 1));
   return Math.max(pauseMs, apartMs - ranMs);
 }
@@ -101,37 +101,37 @@ export function createRecoveryWatch(deps: DiskRecoveryDeps): RecoveryWatch {
   const probe = deps.takesWrites ?? takesWrites;
   const begunMs = performance.now();
   let timer: NodeJS.Timeout | null = null;
-  let looking: Promise<void> = Promise.resolve();
+  let probing: Promise<void> = Promise.resolve();
   let stopped = false;
 
-  async function look(from: DiskRecovery, starts: number, looks: number): Promise<void> {
+  async function check(from: DiskRecovery, starts: number, probes: number): Promise<void> {
     const isWell = await probe(deps.dir);
     // Checked after the probe, since removing a folder frees space. Undefined: the check failed.
     const lost = await log.lost().catch(() => undefined);
     if (typeof lost === 'string') {
       const text = `${lost} was removed or replaced; start the agent by hand`;
       deps.onFailure('the data folder is lost', new AgentError('damaged', text));
-    } else if (!isWell || lost === undefined) lookLater(from, starts, looks + 1);
+    } else if (!isWell || lost === undefined) checkLater(from, starts, probes + 1);
     else if (!stopped) from.startAnew(starts + 1);
   }
 
-  function lookLater(from: DiskRecovery, starts: number, looks: number): void {
+  function checkLater(from: DiskRecovery, starts: number, probes: number): void {
     if (stopped) return;
     const ranMs = performance.now() - begunMs;
     timer = setTimeout(() => {
-      looking = look(from, starts, looks);
-    }, nextProbeMs({ looks, starts, ranMs }));
+      probing = check(from, starts, probes);
+    }, nextProbeMs({ probes, starts, ranMs }));
   }
 
   return {
     failed: (error) => {
       if (offer === null || !mayPass(error)) return;
-      lookLater(offer, startsInRow(offer.starts, performance.now() - begunMs), 0);
+      checkLater(offer, startsInRow(offer.starts, performance.now() - begunMs), 0);
     },
     stop: async () => {
       stopped = true;
       if (timer !== null) clearTimeout(timer);
-      await looking;
+      await probing;
     },
   };
 }

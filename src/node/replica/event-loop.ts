@@ -31,7 +31,7 @@ export interface EventLoopDeps {
   readonly storage: StorageQueues;
   readonly metrics: AgentMetrics;
   readonly send: (to: PeerId, frame: Uint8Array) => boolean;
-  readonly onFact: (fact: ConsensusEvent) => void;
+  readonly onConsensusEvent: (event: ConsensusEvent) => void;
   readonly onOutcome: (ref: number, outcome: Outcome) => void;
   readonly onRead: (ref: number, outcome: ReadOutcome) => void;
   readonly onOrder: (ref: number, answer: { execute: boolean; fence: number }) => void;
@@ -57,7 +57,7 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
   const timings = createStageTimings(metrics);
   let queue: Event[] = [];
   let oldestPostedMs = 0;
-  let turn: NodeJS.Immediate | null = null;
+  let immediate: NodeJS.Immediate | null = null;
   let timer: NodeJS.Timeout | null = null;
   let timerAtMs = 0;
   /** A tick was due when the timer fired. */
@@ -72,7 +72,7 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
     }
     if (queue.length === 0) oldestPostedMs = performance.now();
     queue.push(event);
-    turn ??= setImmediate(consume);
+    immediate ??= setImmediate(consume);
   };
 
   storage.onPersisted((id, lastIndex) => {
@@ -92,14 +92,14 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
   function stop(): void {
     running = false;
     queue = [];
-    if (turn !== null) clearImmediate(turn);
+    if (immediate !== null) clearImmediate(immediate);
     if (timer !== null) clearTimeout(timer);
-    turn = null;
+    immediate = null;
     timer = null;
   }
 
   function consume(): void {
-    turn = null;
+    immediate = null;
     const events = queue;
     queue = [];
     try {
@@ -135,7 +135,7 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
       storage.persist(job);
     }
     // The writes have started by now, so slow listeners don't delay them.
-    for (const fact of ready.facts) deps.onFact(fact);
+    for (const event of ready.facts) deps.onConsensusEvent(event);
     const lastApply = ready.apply.at(-1);
     if (lastApply !== undefined) timings.committed(lastApply.index, nowMs);
     if (lastApply !== undefined || ready.applySoon) storage.apply(ready.apply, ready.applySoon);
@@ -167,7 +167,7 @@ export function createEventLoop(deps: EventLoopDeps): EventLoop {
   function wake(): void {
     timer = null;
     isDue = consensus.nextWakeMs() <= clock.now().monoMs;
-    if (isDue) turn ??= setImmediate(consume);
+    if (isDue) immediate ??= setImmediate(consume);
     else arm();
   }
 

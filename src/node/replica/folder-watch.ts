@@ -6,7 +6,7 @@
 import type { Ms } from '../../base/brand.ts';
 import type { StorageQueues } from './storage-queues.ts';
 
-const lookMs: Ms = 1000;
+const checkMs: Ms = 1000;
 
 export interface FolderWatch {
   start(): void;
@@ -14,26 +14,26 @@ export interface FolderWatch {
 }
 
 export function createFolderWatch(deps: {
-  readonly storage: Pick<StorageQueues, 'look'>;
+  readonly storage: Pick<StorageQueues, 'checkFolder'>;
   readonly onFailure: (text: string, error: unknown) => void;
 }): FolderWatch {
   let timer: NodeJS.Timeout | null = null;
-  let looking: Promise<void> | null = null;
-  const look = (): void => {
-    looking ??= deps.storage
-      .look()
-      .catch((error: unknown) => deps.onFailure('the log was not looked at', error))
+  let checking: Promise<void> | null = null;
+  const check = (): void => {
+    checking ??= deps.storage
+      .checkFolder()
+      .catch((error: unknown) => deps.onFailure('the log folder could not be checked', error))
       .finally(() => {
-        looking = null;
+        checking = null;
       });
   };
   return {
     start: () => {
-      timer = setInterval(look, lookMs);
+      timer = setInterval(check, checkMs);
     },
     stop: async () => {
       if (timer !== null) clearInterval(timer);
-      await looking;
+      await checking;
     },
   };
 }

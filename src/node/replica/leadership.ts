@@ -21,7 +21,7 @@ export interface LeaderView {
 
 export interface Leadership {
   view(): LeaderView;
-  fact(fact: ConsensusEvent): void;
+  apply(event: ConsensusEvent): void;
   /** A replica answered that this node is not a member, and no leader has been seen since. */
   denied(): boolean;
   /** A frame came from this peer. */
@@ -39,10 +39,10 @@ export function createLeadership(self: PeerId, clock: Clock): Leadership {
   return {
     view: () => view,
     denied: () => denied,
-    fact: (fact) => {
-      if (fact.type === 'not-a-member') denied = view.leader === null;
-      if (fact.type !== 'state-changed') return;
-      const { state, term, leader, reason } = fact;
+    apply: (event) => {
+      if (event.type === 'not-a-member') denied = view.leader === null;
+      if (event.type !== 'state-changed') return;
+      const { state, term, leader, reason } = event;
       if (leader !== null) denied = false;
       const same = leader !== null && leader === view.leader && term === view.term;
       if (view.leader === self && leader !== self) heardMs = clock.now().monoMs;

@@ -12,7 +12,7 @@ import type { MemberGossip } from '../../wire/gossip.ts';
 import type { Certificate } from '../../wire/member.ts';
 import type { Hello } from '../../wire/node-message.ts';
 
-const strangersMax = 256;
+const nonMembersMax = 256;
 /** Per node. A node's own report has the same limit. */
 const addressesMax = 16;
 /** Per content host, from all nodes that name it. A dial accepts at most 25. */
@@ -47,7 +47,7 @@ export interface Directory {
   isMember(peer: PeerId): boolean;
   /** The member record, or the certificate from a non-member's hello. */
   certificateOf(peer: PeerId): Certificate | null;
-  factsOf(peer: PeerId): NodeInfo;
+  infoOf(peer: PeerId): NodeInfo;
   nameOf(peer: PeerId): string;
   byName(name: string): Certificate | null;
   /** The members, this node included. Before there is a configuration, all known peers. */
@@ -93,14 +93,15 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
       heardMs: null,
       wallAheadMs: null,
     };
-    if (!members.has(peer)) dropStrangers();
+    if (!members.has(peer)) dropNonMembers();
     nodes.set(peer, fresh);
     return fresh;
   }
 
-  function dropStrangers(): void {
-    const strangers = [...nodes.keys()].filter((peer) => !members.has(peer));
-    for (const peer of strangers.slice(0, strangers.length - strangersMax + 1)) nodes.delete(peer);
+  function dropNonMembers(): void {
+    const nonMembers = [...nodes.keys()].filter((peer) => !members.has(peer));
+    for (const peer of nonMembers.slice(0, nonMembers.length - nonMembersMax + 1))
+      nodes.delete(peer);
   }
 
   const certificateOf = (peer: PeerId): Certificate | null =>
@@ -160,7 +161,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
     },
     isMember: (peer) => members.has(peer),
     certificateOf,
-    factsOf: (peer) => {
+    infoOf: (peer) => {
       const entry = nodes.get(peer);
       return {
         certificate: certificateOf(peer),

@@ -125,7 +125,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
     }
   }
 
-  const hasRoom = (of: Session): boolean => {
+  const hasFreeNumber = (of: Session): boolean => {
     const oldest: number | undefined = of.unfinished.values().next().value;
     return oldest === undefined || of.lastSeq + 1 - oldest < deps.windowMax;
   };
@@ -144,7 +144,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
     for (;;) {
       if (opened !== null && isForgotten(opened)) opened.expired = true;
       const current = opened?.expired === false ? opened : await session(deadlineMs);
-      if (blocked.length === 0 && hasRoom(current)) return take(current);
+      if (blocked.length === 0 && hasFreeNumber(current)) return take(current);
       if (blocked.length >= proposalsMax)
         throw new AgentError('overloaded', `${proposalsMax} commands wait already; try later`);
       const number = await new Promise<Numbered | null>((resolve) =>
@@ -152,7 +152,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
       );
       if (number !== null) return number;
       if (clock.now().monoMs >= deadlineMs)
-        throw new AgentError('overloaded', 'the command waited for its turn until its deadline');
+        throw new AgentError('overloaded', 'the command was still queued at its deadline');
     }
   }
 
@@ -163,7 +163,7 @@ export function createProposer(deps: ProposerDeps): Proposer {
       for (const { resolve } of blocked.splice(0)) resolve(null);
       return;
     }
-    while (blocked.length > 0 && hasRoom(from)) {
+    while (blocked.length > 0 && hasFreeNumber(from)) {
       const next = blocked.shift();
       next?.resolve(nowMs >= next.deadlineMs ? null : take(from));
     }
@@ -229,7 +229,7 @@ function resultOf(outcome: Outcome): CommandResult {
     case 'unknown':
       throw new AgentError(
         'outcome-unknown',
-        'no answer came: it may have been committed, or may yet be',
+        'no answer came: the command may have been committed, or may still be',
       );
   }
 }

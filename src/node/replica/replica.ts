@@ -42,7 +42,7 @@ import { createWaiters, type Waiters } from './waiters.ts';
 const readsMax = 16_384;
 const ordersMax = 1024;
 const changesMax = 256;
-const localFactsMs = 1000;
+const conditionsMs = 1000;
 /** After this many consecutive checks with an event-loop stall of a lease, the node is impaired. */
 const stallsMax = 3;
 /** For these reasons the consensus core accepts no more entries until a restart. */
@@ -61,7 +61,7 @@ export interface ReplicaDeps {
   readonly certificate: Certificate;
   readonly incomingDir: string;
   readonly storeReturn: DiskRecovery | null;
-  readonly onFact: (fact: ConsensusEvent) => void;
+  readonly onConsensusEvent: (event: ConsensusEvent) => void;
   /** The catalog has changed beyond the rows of the shared index. */
   readonly onChanged: () => void;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -88,7 +88,7 @@ export interface Replica {
   reconfigure(change: ConfigurationChange, timeoutMs: Ms): Promise<void>;
   transfer(to: PeerId | null, timeoutMs: Ms): Promise<void>;
   /** Sets the local conditions that affect leadership. Takes effect at once. */
-  setStanding(standing: MaintenanceFlags): void;
+  setMaintenanceFlags(flags: MaintenanceFlags): void;
   /** Where the election reads this node's score. */
   setHealth(score: () => number | null): void;
   /** Sets whether this node is unreachable, or not yet known to be reachable. */
@@ -112,7 +112,10 @@ const proposalRef = (ref: number): number => ref * 2;
 function mustApply(outcome: Outcome): void {
   if (outcome.type === 'refused') throw new AgentError(outcome.code, outcome.detail);
   if (outcome.type === 'unknown')
-    throw new AgentError('outcome-unknown', 'no answer came: it may have happened, or may yet');
+    throw new AgentError(
+      'outcome-unknown',
+      'no answer came: the change may have been committed, or may still be',
+    );
 }
 
 function makeConsensus(deps: ReplicaDeps): Consensus {
@@ -181,7 +184,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
     storage,
     metrics,
     send: (to, frame) => mesh.send(to, frame),
-    onFact: deps.onFact,
+    onConsensusEvent: deps.onConsensusEvent,
     onOutcome: (ref, outcome) =>
       ref % 2 === 0
         ? proposer.outcome(ref / 2, outcome)
@@ -193,7 +196,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
     onChanged: deps.onChanged,
     onStoreFailed: (detail, error) => {
       deps.onFailure('the store failed', new Error(detail));
-      returnWatch.failed(error);
+      recoveryWatch.failed(error);
     },
     onFatal: deps.onFatal,
   });
@@ -206,7 +209,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
     onFailure: deps.onFailure,
   });
   const folderWatch = createFolderWatch({ storage, onFailure: deps.onFailure });
-  const returnWatch = createRecoveryWatch({
+  const recoveryWatch = createRecoveryWatch({
     offer: deps.storeReturn,
     dir: deps.incomingDir,
     log: stores.log,
@@ -215,13 +218,13 @@ export function createReplica(deps: ReplicaDeps): Replica {
   const deadline = (timeoutMs: Ms): Ms => clock.now().monoMs + timeoutMs;
   let stalls = 0;
   let operation: MaintenanceFlags = { draining: false, paused: false, trouble: null };
-  let factsTimer: NodeJS.Timeout | null = null;
+  let conditionsTimer: NodeJS.Timeout | null = null;
 
   let health = (): number | null => null;
   let undialable = true;
   let loopLagMs: Ms = 0;
 
-  const tellFacts = (): void => {
+  const postConditions = (): void => {
     loopLagMs = metrics.recentLagMs();
     stalls = loopLagMs >= deps.config.timing.leaseMs ? stalls + 1 : 0;
     const storeWritable = storage.failure() === null;
@@ -251,14 +254,14 @@ export function createReplica(deps: ReplicaDeps): Replica {
     start: () => {
       loop.start();
       // Before the first message goes out: a node that may be undialable must get no vote.
-      tellFacts();
+      postConditions();
       compaction.start();
       folderWatch.start();
-      factsTimer = setInterval(tellFacts, localFactsMs);
+      conditionsTimer = setInterval(postConditions, conditionsMs);
     },
     stop: async () => {
-      if (factsTimer !== null) clearInterval(factsTimer);
-      await Promise.all([compaction.stop(), folderWatch.stop(), returnWatch.stop()]);
+      if (conditionsTimer !== null) clearInterval(conditionsTimer);
+      await Promise.all([compaction.stop(), folderWatch.stop(), recoveryWatch.stop()]);
       loop.stop();
       const stopped = new AgentError('stopped', 'the agent is stopping');
       proposer.stop(stopped);
@@ -297,12 +300,12 @@ export function createReplica(deps: ReplicaDeps): Replica {
     },
     setUndialable: (is) => {
       undialable = is;
-      tellFacts();
+      postConditions();
     },
     loopLagMs: () => loopLagMs,
-    setStanding: (next) => {
+    setMaintenanceFlags: (next) => {
       operation = next;
-      tellFacts();
+      postConditions();
     },
   };
 }

@@ -55,10 +55,10 @@ export function createOutgoing(deps: OutgoingDeps): Outgoing {
 
   async function dumpOne(): ReturnType<CatalogStore['snapshot']> {
     signal.throwIfAborted();
-    const facts = await catalog.snapshot();
+    const snapshot = await catalog.snapshot();
     // After an abort nobody waits for the file, so remove it here.
-    if (signal.aborted) await rm(facts.path, { force: true });
-    return facts;
+    if (signal.aborted) await rm(snapshot.path, { force: true });
+    return snapshot;
   }
 
   const isLinked = (peer: PeerId): boolean =>

@@ -43,7 +43,7 @@ export interface StorageQueues {
   checkpoint(): Promise<LogIndex | null>;
   compact(meta: SnapshotMeta): void;
   /** Fails the store if the log was removed or replaced below it. */
-  look(): Promise<void>;
+  checkFolder(): Promise<void>;
   onPersisted(listener: (id: number, lastIndex: LogIndex | null) => void): void;
   onApplied(listener: AppliedListener): void;
   onFailed(listener: (detail: string, error: AgentError) => void): void;
@@ -220,7 +220,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
           compacting = null;
         });
     },
-    look: async () => {
+    checkFolder: async () => {
       const path = failed === null ? await log.lost() : null;
       if (path === null) return;
       const text = `${path} was removed or replaced while the agent runs`;

@@ -44,8 +44,9 @@ export function createUnpinGuard(): Objection {
       return null;
     }
     const detail =
-      `${hour.removed} of ${hour.pins} pins were removed within the hour without a confirmation. ` +
-      'If more are meant to go, confirm each: pin rm --confirm-many, or ?confirmMany=true';
+      `${hour.removed} of ${hour.pins} pins were removed within the hour without a ` +
+      'confirmation. To remove more, confirm each: pin rm --confirm-many, or ' +
+      '?confirmMany=true';
     return { code: 'needs-confirmation', detail };
   };
 }

@@ -47,7 +47,7 @@ export interface EventLog {
 
 export function createEventLog(
   wallMs: () => number,
-  isTold = createEventThrottle(() => performance.now()),
+  isLogged = createEventThrottle(() => performance.now()),
 ): EventLog {
   let ring: AgentEvent[] = [];
   let store: Pick<EventStore, 'append' | 'nextSeq' | 'list'> | null = null;
@@ -58,7 +58,7 @@ export function createEventLog(
     return () => those.delete(listener);
   };
   const append: EventLog['append'] = (type, data) => {
-    if (!isTold(type, data)) return;
+    if (!isLogged(type, data)) return;
     const at = new Date(wallMs()).toISOString();
     const seq = (ring.at(-1)?.seq ?? 0) + 1;
     const event = typed(store?.append({ at, type, data }) ?? { seq, at, type, data });

@@ -10,7 +10,7 @@ import { createRepeatThrottle } from '../../base/repeat-throttle.ts';
 export interface FailureLogDeps {
   readonly clock: Clock;
   readonly count: () => void;
-  readonly tell: (what: string, failure: { code: string; detail: string }) => void;
+  readonly report: (what: string, failure: { code: string; detail: string }) => void;
 }
 
 export function createFailureLog(deps: FailureLogDeps): (text: string, thrown: unknown) => void {
@@ -19,6 +19,6 @@ export function createFailureLog(deps: FailureLogDeps): (text: string, thrown: u
     const { code, message } = asAgentError(thrown);
     deps.count();
     if (isDue(`${text} ${code}`, deps.clock.now().monoMs))
-      deps.tell(text, { code, detail: message });
+      deps.report(text, { code, detail: message });
   };
 }

@@ -35,7 +35,7 @@ const counters = {
   snapshots_sent: 'Catalog snapshots streamed to others',
   snapshots_received: 'Catalog snapshots received whole',
   snapshots_failed: 'Snapshot streams that failed or did not verify',
-  compactions: 'Times the log was cut at its beginning',
+  compactions: 'Log compactions',
   orders_executed: 'Orders of a leader executed here',
   orders_refused: 'Orders refused by the fence',
   challenges_passed: 'Copies that proved possession to this leader',

@@ -49,13 +49,13 @@ function wayOut({ path }: DataFolder, file: NodeFile): string {
   const left = isMember && file.left === true;
   const repair = `bellwether repair --as-new-node ${left ? '' : '--force '}--data ${path}`;
   const elsewhere =
-    'take an empty folder: --data FOLDER' +
+    'use an empty folder: --data FOLDER' +
     (isMember ? `, or keep its blocks: first ${repair}` : '');
   if (left) return `it has left its cluster. To join one, ${elsewhere}`;
   if (file.state === 'founding' || (isMember && file.bootstrap))
     return (
-      'it made a cluster of its own here (`init`, which only the first machine of a cluster ' +
-      `runs). To join another cluster, ${elsewhere}`
+      'it created its own cluster here (`init`, which only the first machine of a ' +
+      `cluster runs). To join another cluster, ${elsewhere}`
     );
   return `start it with: bellwether agent. To join another cluster, ${elsewhere}`;
 }
@@ -157,7 +157,7 @@ export async function bootstrapMembers(
 ): Promise<void> {
   const [first, ...others] = plans;
   if (first === undefined || first.role !== 'master')
-    throw new AgentError('bad-request', 'a flock begins with a master');
+    throw new AgentError('bad-request', 'the first node of a cluster must be a master');
   const common = { zone: 'default', rank: 0, workersMayLead: true };
   const folder = openDataFolder(first.data);
   try {

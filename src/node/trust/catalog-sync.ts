@@ -24,26 +24,26 @@ export interface CatalogSync {
 
 export interface CatalogSyncDeps {
   readonly appliedIndex: () => LogIndex;
-  readonly look: () => Promise<void>;
+  readonly sync: () => Promise<void>;
   readonly onFailure: (error: unknown) => void;
 }
 
 export function createCatalogSync(deps: CatalogSyncDeps): CatalogSync {
   /** The applied index of the last successful sync. */
-  let lookedTo: LogIndex = 0;
+  let syncedTo: LogIndex = 0;
   const exclusive = createMutex();
 
-  async function look(): Promise<void> {
+  async function sync(): Promise<void> {
     const index = deps.appliedIndex();
     // The catalog is empty, and a query would only start a reader thread.
     if (index === 0) return;
-    await deps.look();
-    lookedTo = index;
+    await deps.sync();
+    syncedTo = index;
   }
 
   /** Syncs are serialized, so they take effect in log order. */
   function now(): Promise<void> {
-    return exclusive(look);
+    return exclusive(sync);
   }
 
   const rounds = createReconcileLoop({
@@ -52,7 +52,7 @@ export function createCatalogSync(deps: CatalogSyncDeps): CatalogSync {
     apartMs,
     onFailure: deps.onFailure,
     run: async () => {
-      if (deps.appliedIndex() !== lookedTo) await now();
+      if (deps.appliedIndex() !== syncedTo) await now();
       return 0;
     },
   });

@@ -73,7 +73,7 @@ function parsed<T>(path: string, schema: z.ZodType<T>, text: string): T {
   try {
     return schema.parse(JSON.parse(text));
   } catch (cause) {
-    throw new AgentError('damaged', `${path} has not the expected fields`, { cause });
+    throw new AgentError('damaged', `${path} does not have the expected fields`, { cause });
   }
 }
 

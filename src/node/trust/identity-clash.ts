@@ -38,7 +38,7 @@ export function readClashMark(dir: string): ClashMark | null {
   try {
     return markSchema.parse(JSON.parse(text));
   } catch (cause) {
-    throw new AgentError('damaged', `${path} has not the expected fields`, { cause });
+    throw new AgentError('damaged', `${path} does not have the expected fields`, { cause });
   }
 }
 
@@ -57,9 +57,9 @@ export interface IdentityClashMonitor {
   /** Whether this node has a recent proof that the peer's key runs twice. */
   clashes(peer: PeerId): boolean;
   /** Records that the peer itself reports a clash of its key. */
-  noteWord(peer: PeerId, saidMs: Ms): void;
+  noteReport(peer: PeerId, publishedMs: Ms): void;
   /** Whether it did so recently. The other machine may publish later and not know of it yet. */
-  saidSo(peer: PeerId): boolean;
+  isReported(peer: PeerId): boolean;
   /** Keys that are known to run twice now. */
   count(): number;
   /** Calls `stop` once when this node must stop voting; at once if that is already so. */
@@ -85,7 +85,7 @@ interface Seen {
 export function createIdentityClashMonitor(deps: IdentityClashMonitorDeps): IdentityClashMonitor {
   const { clock } = deps;
   const others = new Map<PeerId, Seen>();
-  const words = new Map<PeerId, Ms>();
+  const reports = new Map<PeerId, Ms>();
   const mark = readClashMark(deps.dir);
   let own: Seen | null = mark && { since: mark.at, address: mark.address, provedMs: 0 };
   let stopped = mark !== null;
@@ -129,9 +129,9 @@ export function createIdentityClashMonitor(deps: IdentityClashMonitorDeps): Iden
     deps.event('identity-clash', { own: false, name: deps.nameOf(peer), peer, addresses });
   }
 
-  function noteWord(peer: PeerId, saidMs: Ms): void {
-    for (const [one, atMs] of words) if (!isRecent(atMs)) words.delete(one);
-    if (words.has(peer) || words.size < othersMax) words.set(peer, saidMs);
+  function noteReport(peer: PeerId, publishedMs: Ms): void {
+    for (const [one, atMs] of reports) if (!isRecent(atMs)) reports.delete(one);
+    if (reports.has(peer) || reports.size < othersMax) reports.set(peer, publishedMs);
   }
 
   const ownNow = (): Seen | null => (own !== null && (stopped || isFresh(own)) ? own : null);
@@ -146,8 +146,8 @@ export function createIdentityClashMonitor(deps: IdentityClashMonitorDeps): Iden
       const seen = others.get(peer);
       return seen !== undefined && isFresh(seen);
     },
-    noteWord,
-    saidSo: (peer) => isRecent(words.get(peer) ?? Number.NEGATIVE_INFINITY),
+    noteReport,
+    isReported: (peer) => isRecent(reports.get(peer) ?? Number.NEGATIVE_INFINITY),
     count: () => [...others.values()].filter(isFresh).length + (ownNow() === null ? 0 : 1),
     onStopVoting: (act) => {
       stopVoting = act;

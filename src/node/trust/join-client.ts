@@ -51,7 +51,7 @@ export interface JoinOptions {
 }
 
 /** The mesh handlers during a join. They answer only `hello`, without a certificate. */
-function visitor(hello: () => Hello): MeshHandlers {
+function joinHandlers(hello: () => Hello): MeshHandlers {
   return {
     knows: () => true,
     onFrame: () => undefined,
@@ -93,50 +93,50 @@ interface JoinSession {
   readonly wallMs: () => Ms;
 }
 
-async function claimsIn(door: JoinSession, peer: PeerId, text: string): Promise<Claims> {
-  const claims = decodeClaims((await door.verifier.verify('certificate', text)).payload);
-  const { clusterId } = door.token;
-  const refusal = refusalOf(claims, { peer, clusterId, wallMs: door.wallMs(), floor: 1 });
+async function claimsIn(session: JoinSession, peer: PeerId, text: string): Promise<Claims> {
+  const claims = decodeClaims((await session.verifier.verify('certificate', text)).payload);
+  const { clusterId } = session.token;
+  const refusal = refusalOf(claims, { peer, clusterId, wallMs: session.wallMs(), floor: 1 });
   if (refusal !== null) throw new AgentError(refusal.code, refusal.detail);
   return claims;
 }
 
 /** Extends trust from the token's CA key to the successors that the chain proves. */
-async function believe(door: JoinSession, chain: readonly string[]): Promise<void> {
-  const { clusterId, authority } = door.token;
+async function followChain(session: JoinSession, chain: readonly string[]): Promise<void> {
+  const { clusterId, authority } = session.token;
   const { links, retired } = await followOffer(clusterId, [authority], chain);
   if (retired.has(authority))
     throw new AgentError(
       'token-wrong',
-      `the join token names the authority ${kidOf(authority)}, which was retired; make another ` +
-        'token with: token create --role ROLE',
+      `the join token names the CA key ${kidOf(authority)}, which was retired; make ` +
+        'another token with: token create --role ROLE',
     );
-  door.verifier = await createVerifier([authority, ...links.map(({ to }) => to)]);
+  session.verifier = await createVerifier([authority, ...links.map(({ to }) => to)]);
 }
 
 /** Connects to a master of the token's cluster. Throws for any other peer. */
-async function dialMaster(door: JoinSession, address: string): Promise<PeerId> {
-  const { mesh, token } = door;
+async function dialMaster(session: JoinSession, address: string): Promise<PeerId> {
+  const { mesh, token } = session;
   const peer = await mesh.dial(address, { timeoutMs: dialTimeoutMs });
   const body = encodeNodeMessage(helloOf(token.clusterId));
   const answer = await mesh.request(peer, 'hello', body, { timeoutMs: askTimeoutMs });
   const { certificate, chain = [] } = decodeNodeMessage('hello', helloSchema, answer);
-  await believe(door, chain);
+  await followChain(session, chain);
   if (certificate === null)
     throw new AgentError('certificate-missing', `${address} shows no certificate`);
-  const { role, name } = await claimsIn(door, peer, certificate);
+  const { role, name } = await claimsIn(session, peer, certificate);
   if (role === 'master') return peer;
-  throw new AgentError('role-not-certified', `${name} at ${address} is a ${role}, no master`);
+  throw new AgentError('role-not-certified', `${name} at ${address} is a ${role}, not a master`);
 }
 
-async function enrol(door: JoinSession, wish: JoinOptions): Promise<Enrolled> {
-  const { id, secret } = door.token;
-  const body = encodeEnrolment({ id, secret, ...wish });
+async function enrol(session: JoinSession, options: JoinOptions): Promise<Enrolled> {
+  const { id, secret } = session.token;
+  const body = encodeEnrolment({ id, secret, ...options });
   const failures: AgentError[] = [];
-  for (const address of door.token.addresses)
+  for (const address of session.token.addresses)
     try {
-      const master = await dialMaster(door, address);
-      const answer = await door.mesh.request(master, 'enrol', body, { timeoutMs: askTimeoutMs });
+      const master = await dialMaster(session, address);
+      const answer = await session.mesh.request(master, 'enrol', body, { timeoutMs: askTimeoutMs });
       return decodeNodeMessage('enrolled', enrolledSchema, answer);
     } catch (thrown) {
       const error = asAgentError(thrown);
@@ -145,24 +145,24 @@ async function enrol(door: JoinSession, wish: JoinOptions): Promise<Enrolled> {
       failures.push(error);
     }
   // Prefer an error that the user can act on to an unreachable address.
-  const told = failures.find(({ code }) => code !== 'unavailable') ?? failures[0];
-  throw told ?? new AgentError('unavailable', 'the join token names no address');
+  const failure = failures.find(({ code }) => code !== 'unavailable') ?? failures[0];
+  throw failure ?? new AgentError('unavailable', 'the join token names no address');
 }
 
 /** Makes the folder a certified member of the token's cluster. */
 export async function joinCluster(
   folder: DataFolder,
   text: string,
-  wish: JoinOptions,
+  options: JoinOptions,
   clock: Clock,
 ): Promise<Joined> {
   const token = decodeJoinToken(text);
-  const begun = { version: 1, state: 'joining', name: wish.name, zone: wish.zone } as const;
+  const begun = { version: 1, state: 'joining', name: options.name, zone: options.zone } as const;
   const peerId = await makeIdentity(folder, begun);
   const networkKey = parseNetworkKey(token.networkKey);
   const mesh = await createMesh(
     {
-      handlers: visitor(() => helloOf(token.clusterId)),
+      handlers: joinHandlers(() => helloOf(token.clusterId)),
       clock,
       prng: createPrng(randomInt(2 ** 48 - 1)),
     },
@@ -171,10 +171,10 @@ export async function joinCluster(
   await mesh.start();
   try {
     const verifier = await createVerifier([token.authority]);
-    const door: JoinSession = { mesh, token, verifier, wallMs: () => clock.wallMs() };
-    const enrolled = await enrol(door, wish);
+    const session: JoinSession = { mesh, token, verifier, wallMs: () => clock.wallMs() };
+    const enrolled = await enrol(session, options);
     const { certificate, authority, peers } = enrolled;
-    const { name, role, zone } = await claimsIn(door, peerId, certificate);
+    const { name, role, zone } = await claimsIn(session, peerId, certificate);
     const { clusterId } = token;
     await writeDurably(join(folder.path, networkKeyFile), networkKey);
     await folder.writeNode({ version: 1, state: 'enrolled', name, clusterId, peers });

@@ -47,11 +47,11 @@ export interface KeysReport {
 
 export interface KeyRing {
   keys(): NetworkKeys;
-  told(): KeysReport;
+  report(): KeysReport;
   /** Called, and awaited, before a change is reported. */
   onChange(listener: (keys: NetworkKeys) => Promise<void> | void): void;
   /** Called once a change is in force. */
-  onTold(listener: () => void): void;
+  onReport(listener: () => void): void;
   /** Adopts the log's keys. Resolves once they are durable and in force. Calls are serialized. */
   adopt(records: readonly NetworkKeyRecord[], epoch: string): Promise<void>;
 }
@@ -68,7 +68,7 @@ function readRing(path: string): Ring | null {
   const damaged = (cause?: unknown): AgentError =>
     new AgentError(
       'damaged',
-      `${path} is not what was written there: remove it, and ${networkKeyFile} beside it counts`,
+      `${path} is damaged: remove it to fall back to the ${networkKeyFile} beside it`,
       { cause },
     );
   let value: unknown;
@@ -88,9 +88,9 @@ function refuseStale(ring: Ring, file: string, text: string): void {
   if (ring.accepted.includes(sending)) return;
   throw new AgentError(
     'bad-request',
-    `networkKeyFile: ${file} holds the key ${networkKeyFingerprint(sending)}; the network key ` +
-      `was rotated and is ${networkKeyFingerprint(ring.sending)} now (${ringFile} in the data ` +
-      'folder): take networkKeyFile out of the configuration',
+    `networkKeyFile: ${file} holds the key ${networkKeyFingerprint(sending)}; the ` +
+      `network key was rotated and is ${networkKeyFingerprint(ring.sending)} now ` +
+      `(${ringFile} in the data folder): remove networkKeyFile from the configuration`,
   );
 }
 
@@ -105,23 +105,23 @@ async function open({ dir, file }: KeySource): Promise<{ ring: Ring | null; keys
 
 /** The folder's sending key as the text of a swarm key file; null if there is none yet. */
 export async function sendingKeyText({ dir, file }: KeySource): Promise<string | null> {
-  const places = [join(dir, ringFile), file ?? join(dir, networkKeyFile)];
-  if (!places.some((path) => existsSync(path))) return null;
+  const paths = [join(dir, ringFile), file ?? join(dir, networkKeyFile)];
+  if (!paths.some((path) => existsSync(path))) return null;
   return swarmKeyText((await open({ dir, file })).keys.sending);
 }
 
-export async function openKeyRing(place: KeySource): Promise<KeyRing> {
-  const { dir, file } = place;
-  let { ring, keys } = await open(place);
+export async function openKeyRing(source: KeySource): Promise<KeyRing> {
+  const { dir, file } = source;
+  let { ring, keys } = await open(source);
   const listeners: ((keys: NetworkKeys) => Promise<void> | void)[] = [];
-  const hearers: (() => void)[] = [];
+  const reportListeners: (() => void)[] = [];
   const exclusive = createMutex();
-  const toldOf = ({ sending, accepted }: NetworkKeys): KeysReport => ({
+  const reportOf = ({ sending, accepted }: NetworkKeys): KeysReport => ({
     accepts: accepted.map(networkKeyFingerprint),
     sends: networkKeyFingerprint(sending),
     file,
   });
-  let told = toldOf(keys);
+  let report = reportOf(keys);
 
   /** Writes the copy for daemons and operators. A crash before this leaves it one key behind. */
   async function copyOut(): Promise<void> {
@@ -130,12 +130,12 @@ export async function openKeyRing(place: KeySource): Promise<KeyRing> {
   }
 
   /** Reports a change. If the copy can't be written, the next catalog sync retries. */
-  async function tell(): Promise<void> {
-    const now = toldOf(keys);
-    if (JSON.stringify(now) === JSON.stringify(told)) return;
+  async function publishReport(): Promise<void> {
+    const now = reportOf(keys);
+    if (JSON.stringify(now) === JSON.stringify(report)) return;
     await copyOut();
-    told = now;
-    for (const hear of hearers) hear();
+    report = now;
+    for (const listener of reportListeners) listener();
   }
 
   async function change(records: readonly NetworkKeyRecord[], epoch: string): Promise<void> {
@@ -148,22 +148,22 @@ export async function openKeyRing(place: KeySource): Promise<KeyRing> {
     if (ring === null && !records.some(counts)) return;
     // After a crash the catalog may be behind the keys that this folder already holds.
     const known = ring?.epoch === epoch ? ring.index : -1;
-    if (newest.atIndex <= known) return tell();
+    if (newest.atIndex <= known) return publishReport();
     const accepted = records.map(({ key }) => key);
     const next: Ring = { version: 1, epoch, index: newest.atIndex, sending: sending.key, accepted };
     await writeDurably(join(dir, ringFile), `${JSON.stringify(next)}\n`);
     ring = next;
     keys = { sending: next.sending, accepted: next.accepted };
     for (const listener of listeners) await listener(keys);
-    await tell();
+    await publishReport();
   }
 
   await copyOut();
   return {
     keys: () => keys,
-    told: () => told,
+    report: () => report,
     onChange: (listener) => void listeners.push(listener),
-    onTold: (listener) => void hearers.push(listener),
+    onReport: (listener) => void reportListeners.push(listener),
     adopt: (records, epoch) => exclusive(() => change(records, epoch)),
   };
 }

@@ -32,7 +32,7 @@ export interface RefusalLog {
 
 const details: Readonly<Record<RefusalCode, string>> = {
   'handshake-failed': 'it did not finish the handshake: another network key, or far too slow',
-  'not-a-member': 'no certified member says that this content host is its own',
+  'not-a-member': 'no certified member claims this content host',
   'token-refused': 'it came with a wrong, used or expired join token',
   'turned-away': 'it showed no certificate in time, or held too many connections',
 };
@@ -67,13 +67,13 @@ export function createRefusalLog(deps: {
 export function engineEvents(
   refusalLog: RefusalLog,
   event: EmitEvent,
-): (told: EngineEvent) => void {
-  return (told) => {
-    if (told.type === 'content-stranger') {
-      refusalLog.refused({ host: 'content', ...told.last }, told.count);
+): (engineEvent: EngineEvent) => void {
+  return (engineEvent) => {
+    if (engineEvent.type === 'content-stranger') {
+      refusalLog.refused({ host: 'content', ...engineEvent.last }, engineEvent.count);
       return;
     }
-    const { type, ...data } = told;
+    const { type, ...data } = engineEvent;
     event(type, data);
   };
 }

@@ -88,7 +88,7 @@ export async function createVerifier(trusted: readonly string[]): Promise<Verifi
           ({ kid }) => {
             const known = keys.get(kid ?? '');
             if (known !== undefined) return known.key;
-            throw wrong('is signed by an authority that this node does not know');
+            throw wrong('is signed by a CA that this node does not know');
           },
           { algorithms: [algorithm] },
         );

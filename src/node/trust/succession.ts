@@ -93,7 +93,7 @@ export interface Followed extends LoggedAuthority {
 
 interface Signed {
   readonly by: string;
-  readonly said: Statement;
+  readonly claims: Statement;
 }
 
 /** Reads the issuer without verifying. A restored log holds statements of the old cluster. */
@@ -134,17 +134,17 @@ export function createFollower(clusterId: ClusterId, root: string): Follower {
     const known = state.keys.map(({ x }) => x);
     if (kind === 'succession') {
       const link = await readSuccession(clusterId, known, statement);
-      return { by: link.from, said: { ...link, kind } };
+      return { by: link.from, claims: { ...link, kind } };
     }
     const { payload, by } = await (await createVerifier(known)).verify(kind, statement);
     if (kind === 'retirement')
-      return { by, said: { ...decodeStatement(kind, retirementSchema, payload), kind } };
-    return { by, said: { ...decodeStatement(kind, revocationSchema, payload), kind } };
+      return { by, claims: { ...decodeStatement(kind, retirementSchema, payload), kind } };
+    return { by, claims: { ...decodeStatement(kind, revocationSchema, payload), kind } };
   }
 
   async function take(one: LoggedStatement): Promise<void> {
-    const { by, said } = await read(one);
-    state = afterStatement(state, said, { by, clusterId, atIndex: one.atIndex });
+    const { by, claims } = await read(one);
+    state = afterStatement(state, claims, { by, clusterId, atIndex: one.atIndex });
     if (one.kind !== 'revocation') chain.push(one.statement);
   }
 

@@ -21,7 +21,7 @@ const triesMax = 3;
 export interface BackupDeps {
   /** The content side, once it is there. */
   readonly blocks: () => Pick<Replication, 'blocks'>;
-  readonly node: () => Node;
+  readonly node: () => Pick<Node, 'replica' | 'stores' | 'member' | 'certificate'>;
   readonly clock: Clock;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -39,7 +39,7 @@ async function caughtUp(deps: BackupDeps): Promise<boolean> {
   }
 }
 
-async function snapshotOf(node: Node) {
+async function snapshotOf(node: Pick<Node, 'stores' | 'replica'>) {
   for (let tries = 1; ; tries++) {
     const snapshot = await node.stores.catalog.snapshot();
     const meta = node.replica.snapshotMeta(snapshot.index);
@@ -53,7 +53,7 @@ async function snapshotOf(node: Node) {
 const pageLimit = 500;
 
 /** Every pin of the cluster. */
-export async function pinsOf(node: Node): Promise<PinRecord[]> {
+export async function pinsOf(node: Pick<Node, 'stores'>): Promise<PinRecord[]> {
   const pins: PinRecord[] = [];
   let after: string | null = null;
   do {

@@ -23,13 +23,17 @@ export interface EpochOrder extends ForcedEpoch {
 }
 
 export interface RecoveryDeps extends BackupDeps {
+  readonly node: () => Pick<
+    Node,
+    'self' | 'replica' | 'stores' | 'directory' | 'member' | 'certificate' | 'greet'
+  >;
   readonly view: () => { whyMute(peer: PeerId): string | null };
   /** Null where nobody could start the agent again. */
   readonly onNewEpoch: ((order: EpochOrder) => void) | null;
 }
 
 /** Returns null if the peer answers as a member of this epoch, otherwise the error. */
-async function silence(node: Node, peer: PeerId): Promise<string | null> {
+async function silence(node: Pick<Node, 'self' | 'greet'>, peer: PeerId): Promise<string | null> {
   if (peer === node.self) return null;
   const late = new AgentError('timeout', `no answer within ${askTimeoutMs} ms`);
   let timer: NodeJS.Timeout | null = null;
@@ -47,7 +51,7 @@ async function silence(node: Node, peer: PeerId): Promise<string | null> {
 }
 
 /** Pins none of whose allocations is on a member that answers. */
-async function pinsOnlyOn(node: Node, lost: ReadonlySet<PeerId>) {
+async function pinsOnlyOn(node: Pick<Node, 'stores'>, lost: ReadonlySet<PeerId>) {
   const only = (await pinsOf(node)).filter(
     ({ allocation: { peers } }) => peers.length > 0 && peers.every((peer) => lost.has(peer)),
   );
@@ -59,8 +63,8 @@ async function pinsOnlyOn(node: Node, lost: ReadonlySet<PeerId>) {
 }
 
 const warnings = [
-  'Writes that were acknowledged by the lost voters and did not reach this node are lost: do ' +
-    'this on the survivor whose log has the highest last index.',
+  'Writes that the lost voters acknowledged and that did not reach this node are ' +
+    'lost: run this on the survivor whose log has the highest last index.',
   'If the other voters are not lost but only cut off from here, they go on without this node: ' +
     'then there are two clusters that both act, each in its epoch, and they never merge by ' +
     'themselves. Make sure that the others are down, and stay down until they rejoin.',
@@ -77,8 +81,9 @@ async function pauseWarnings({ node, clock }: RecoveryDeps): Promise<string[]> {
   const why = reason === '' ? '' : ` (${reason})`;
   const until = expiresAtMs === null ? '' : ` until ${new Date(expiresAtMs).toISOString()}`;
   return [
-    `${owner} paused the cluster${why}${until}, and the pause goes on in the new epoch: while it ` +
-      'lasts, whoever rejoins gets neither a vote nor copies. `bellwether resume` ends it.',
+    `${owner} paused the cluster${why}${until}, and the pause continues in the new ` +
+      'epoch: while it lasts, a node that rejoins gets neither a vote nor copies. ' +
+      '`bellwether resume` ends it.',
   ];
 }
 
@@ -97,8 +102,8 @@ async function makePlan(deps: RecoveryDeps): Promise<RecoveryPlan> {
   await Promise.all([...all].map(async (peer) => errors.set(peer, await silence(node, peer))));
   const answers = (peer: PeerId): boolean => errors.get(peer) === null;
   const hindrance = (peer: PeerId): string | null => {
-    const word = answers(peer) ? deps.view().whyMute(peer) : null;
-    return word === null ? (errors.get(peer) ?? null) : `can't vote: ${word}`;
+    const muteReason = answers(peer) ? deps.view().whyMute(peer) : null;
+    return muteReason === null ? (errors.get(peer) ?? null) : `can't vote: ${muteReason}`;
   };
   const lost = new Set([...all].filter((peer) => !answers(peer)));
   const voting = new Set([...voters, ...(outgoing ?? [])]);
@@ -142,19 +147,20 @@ async function force(deps: RecoveryDeps, oldEpoch: number): Promise<ForcedEpoch>
   const { votes, leads, role, name } = node.certificate();
   if (!votes || !leads)
     throw new AgentError('forbidden', `${name} is a ${role}: recover on a master or worker`);
-  const word = deps.view().whyMute(node.self);
-  if (word !== null && word !== copied)
+  const muteReason = deps.view().whyMute(node.self);
+  if (muteReason !== null && muteReason !== copied)
     throw new AgentError(
       'conflict',
-      `${name} can't vote itself (${word}): recover on another voter, or mend this one first`,
+      `${name} can't vote itself (${muteReason}): recover on another voter, or repair ` +
+        'this one first',
     );
   const plan = await makePlan(deps);
   const deciding = plan.voters.filter((voter) => voter.error === null).map((voter) => voter.name);
   if (plan.quorum)
     throw new AgentError(
       'conflict',
-      `${deciding.join(', ')} answer, a majority of the voters: they can decide, nothing is to ` +
-        'be recovered',
+      `${deciding.join(', ')} answer, a majority of the voters: the cluster has a quorum ` +
+        'and needs no recovery',
     );
   const forced = {
     epoch: epochNumber + 1,

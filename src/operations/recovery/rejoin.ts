@@ -33,7 +33,7 @@ export async function rejoinEpoch(options: {
     throw new AgentError(
       'bad-request',
       `--accept-epoch: got '${epoch}'. It takes the 32 hex digits of an epoch id; ` +
-        '`status` of a member of that epoch tells it',
+        '`status` on a member of that epoch shows it',
     );
   const folder = openStopped(options.data);
   try {
@@ -42,7 +42,7 @@ export async function rejoinEpoch(options: {
       throw new AgentError(
         'bad-request',
         `--accept-epoch: ${epoch} is the id of the cluster. It takes that of an epoch: ` +
-          '`status` of a member of that epoch tells both',
+          '`status` on a member of that epoch shows both',
       );
     if (member.epoch === epoch)
       throw new AgentError('conflict', `${member.name} is in epoch ${epoch} already`);

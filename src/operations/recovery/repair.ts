@@ -116,9 +116,9 @@ function giveUpKey(folder: DataFolder, options: RepairOptions, damage: string): 
   if (options.asNewNode) return becomeNew(folder, options, damage);
   throw new AgentError(
     'damaged',
-    `${damage}. The log holds this node's vote, so ${name} can't come back under its key. ` +
-      'With --as-new-node key, log and catalog are archived and the blocks kept; then forget ' +
-      `${name} in the cluster and let it join anew`,
+    `${damage}. The log holds this node's vote, so ${name} can't come back under its ` +
+      'key. With --as-new-node key, log and catalog are archived and the blocks kept; ' +
+      `then forget ${name} in the cluster and join it again`,
   );
 }
 
@@ -203,9 +203,9 @@ async function checkCatalog(
   if (from === null)
     throw new AgentError(
       'damaged',
-      `${damage}. The log was cut after entry ${log.startIndex()}, so the catalog can't be made ` +
-        'from it alone: take a backup from another member (`bellwether backup FILE --url URL`) ' +
-        'and give it with --from FILE',
+      `${damage}. The log was cut after entry ${log.startIndex()}, so the catalog can't ` +
+        'be rebuilt from it alone: take a backup from another member (`bellwether backup ' +
+        'FILE --url URL`) and give it with --from FILE',
     );
   await prepareFromBackup(folder, log, from);
   return { damage, done: 'catalog-from-backup' };
@@ -216,9 +216,9 @@ function nextOf({ name, left }: MemberFile, { asNewNode }: RepairOptions): strin
   const start = `start the agent of ${name}`;
   if (!asNewNode) return start;
   return (
-    `${start}. It keeps its key: --as-new-node is for a damaged log, and for a node that has ` +
-    'left its cluster (`leave`) or was not let in after a `rejoin`. To take its blocks into ' +
-    'another cluster, repeat this with --force as well'
+    `${start}. It keeps its key: --as-new-node is for a damaged log, and for a node ` +
+    'that has left its cluster (`leave`) or was not admitted after a `rejoin`. To take ' +
+    'its blocks into another cluster, repeat this with --force as well'
   );
 }
 

@@ -32,7 +32,7 @@ import { createRestartLock } from './restart-lock.ts';
 import { createRollingRestart } from './rolling-restart.ts';
 
 const roundMs: Ms = 2000;
-const lookAgainMs: Ms = 250;
+const pollMs: Ms = 250;
 const askMsMax: Ms = 3000;
 /** How long a daemon that starts for the first time waits for the daemons of the other leaders. */
 const othersMsMax: Ms = 8000;
@@ -42,10 +42,15 @@ const lostMsMax: Ms = 15_000;
 
 const kinds = ['ipfs_cluster_service', 'ipfs_cluster_follow'] as const;
 
+export type FederationNode = Pick<
+  Node,
+  'self' | 'stores' | 'directory' | 'replica' | 'peers' | 'leadership' | 'mesh'
+>;
+
 export interface FederationDeps {
   readonly config: Config;
   readonly dataFolder: string;
-  readonly node: () => Node | null;
+  readonly node: () => FederationNode | null;
   readonly daemons: () => Daemons;
   readonly templateUrl: () => string;
   readonly nowMs: () => Ms;
@@ -61,9 +66,9 @@ export interface AgentFederation extends Federation {
   record(): FederationRecord | null;
 }
 
-type Told = Pick<FederationPeer, 'kind' | 'peerId' | 'addresses'>;
+type ReportedDaemon = Pick<FederationPeer, 'kind' | 'peerId' | 'addresses'>;
 
-const sameDaemon = (a: Told, b: Told): boolean =>
+const sameDaemon = (a: ReportedDaemon, b: ReportedDaemon): boolean =>
   a.kind === b.kind &&
   a.peerId === b.peerId &&
   JSON.stringify(a.addresses) === JSON.stringify(b.addresses);
@@ -75,7 +80,7 @@ const withPort = (address: string, port: number): string | null => {
 };
 
 /** Where the others reach this machine, on another port. */
-function addressesOf(node: Node, port: number): string[] {
+function addressesOf(node: Pick<Node, 'mesh'>, port: number): string[] {
   const found = node.mesh.addresses().flatMap((address) => withPort(address, port) ?? []);
   return [...new Set(found)].slice(0, 16).sort();
 }
@@ -86,14 +91,14 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   let record: FederationRecord | null = null;
   let own: ClusterDaemon | null = null;
   let stopped = false;
-  const turns = createRestartLock(deps.node, deps.nowMs);
-  const renewal = createRollingRestart({
+  const lock = createRestartLock(deps.node, deps.nowMs);
+  const rollingRestart = createRollingRestart({
     ...deps,
-    turns,
+    lock,
     coolDownMs: deps.config.daemons.coolDownMs,
   });
 
-  const joined = (): Node => {
+  const joined = (): FederationNode => {
     const node = deps.node();
     if (node === null) throw new AgentError('unavailable', 'the agent has not joined');
     return node;
@@ -125,7 +130,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     const { replica, directory, peers } = joined();
     if (replica.mayAct() === null) return false;
     if (!directory.isMember(from))
-      throw new AgentError('forbidden', `${from} is no member, so it has no cluster daemon`);
+      throw new AgentError('forbidden', `${from} is not a member, so it has no cluster daemon`);
     const issue = daemonIssue(daemon);
     if (issue !== null) throw new AgentError('bad-request', issue);
     const { kind, peerId, addresses } = daemon;
@@ -149,8 +154,8 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   }
 
   /** A machine's addresses may change while its daemon runs, also for an adopted daemon. */
-  function lookAtOwn(): void {
-    for (const kind of kinds.filter(speaks)) {
+  function refreshOwn(): void {
+    for (const kind of kinds.filter(isListed)) {
       const daemon = runningOf(kind);
       if (daemon === null) continue;
       const addresses = addressesOf(joined(), daemon.ports.cluster ?? 0);
@@ -159,8 +164,8 @@ export function createFederation(deps: FederationDeps): AgentFederation {
   }
 
   /** Reports this node's daemon to the leader, unless the catalog is up to date. */
-  async function tell(): Promise<void> {
-    lookAtOwn();
+  async function reportOwn(): Promise<void> {
+    refreshOwn();
     const { self, leadership, mesh } = joined();
     const { leader } = leadership.view();
     const row = rowOf(self);
@@ -206,10 +211,14 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     const peers = String(facts.cluster_peers ?? '').split(' ');
     const apart = leader !== null && !peers.includes(leader);
     const moved = launched.addresses !== wanted.addresses && apart;
-    const trust = renewal.lasted(`${type} trust`, launched.trusted !== wanted.trusted, settleMs);
-    const address = renewal.lasted(`${type} address`, moved, lostMsMax);
-    if (trust) renewal.want(type, 'the trusted peers have changed');
-    else if (address) renewal.want(type, 'the peers have other addresses');
+    const trust = rollingRestart.lasted(
+      `${type} trust`,
+      launched.trusted !== wanted.trusted,
+      settleMs,
+    );
+    const address = rollingRestart.lasted(`${type} address`, moved, lostMsMax);
+    if (trust) rollingRestart.want(type, 'the trusted peers have changed');
+    else if (address) rollingRestart.want(type, 'the peers have other addresses');
   }
 
   const rounds = createReconcileLoop({
@@ -218,15 +227,15 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     apartMs: 200,
     run: async () => {
       if (deps.node() === null) return 0;
-      renewal.look();
+      rollingRestart.check();
       const begunMs = deps.nowMs();
       const now = await read();
       const tookMs = deps.nowMs() - begunMs;
-      await tell().catch(unlessHeldBack);
+      await reportOwn().catch(unlessHeldBack);
       await found(now);
       const view = viewOf(now);
       if (view !== null && !stopped) for (const type of kinds) refresh(type, view);
-      if (!stopped) await renewal.takeTurn();
+      if (!stopped) await rollingRestart.restartDue();
       return tookMs;
     },
     onFailure: (error) => deps.onFailure('a round of the ipfs-cluster federation failed', error),
@@ -245,7 +254,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
    * service. If each reported itself, trust would change at every start and restart all daemons. A
    * follower dials out, so no peer needs to know of it.
    */
-  const speaks = (kind: FederationPeer['kind']): boolean =>
+  const isListed = (kind: FederationPeer['kind']): boolean =>
     kind === 'ipfs_cluster_service' ||
     deps.daemons().one('ipfs_cluster_service').view().mode !== 'managed';
 
@@ -258,12 +267,13 @@ export function createFederation(deps: FederationDeps): AgentFederation {
       signal.throwIfAborted();
       const node = deps.node();
       if (node !== null) {
-        if (speaks(kind)) own = { kind, peerId, addresses: addressesOf(node, port) };
+        if (isListed(kind)) own = { kind, peerId, addresses: addressesOf(node, port) };
         const now = await read();
         const row = rowOf(node.self);
         const view = viewOf(now);
-        const isTold = !speaks(kind) || (own !== null && row !== undefined && sameDaemon(row, own));
-        if (isTold && view !== null) {
+        const isReported =
+          !isListed(kind) || (own !== null && row !== undefined && sameDaemon(row, own));
+        if (isReported && view !== null) {
           othersUntilMs ??= deps.nowMs() + (row === undefined ? othersMsMax : 0);
           if (deps.nowMs() >= othersUntilMs || othersThere(now)) {
             await notes.write(kind, launchOf(view, peerId));
@@ -275,7 +285,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
           rounds.trigger();
         }
       }
-      await wait(lookAgainMs, undefined, { signal });
+      await wait(pollMs, undefined, { signal });
     }
   }
 
@@ -294,7 +304,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
         return encodeNodeMessage({ leads: await take(from, daemon) });
       });
       pinsets.serve();
-      turns.serve();
+      lock.serve();
       rounds.start();
     },
     stop: () => {

@@ -63,7 +63,7 @@ export function createMirrorCapacity(deps: MirrorCapacityDeps) {
 
   return {
     /** Refreshes the local free space before a round. Kubo may have a disk of its own. */
-    look: async (self: PeerId): Promise<void> => {
+    refresh: async (self: PeerId): Promise<void> => {
       for (const [cid, { untilMs }] of underWay) if (untilMs <= deps.nowMs()) forget(cid);
       const { folder } = deps.daemons().one('ipfs').view();
       own = { node: self, bytesFree: folder === null ? null : await freeBytesOf(folder) };

@@ -33,17 +33,19 @@ const changeMsMax: Ms = 30_000;
 const importSilentMsMax: Ms = 600_000;
 const broughtMax = 10_000;
 
+export type MirrorNode = Pick<Node, 'self' | 'stores' | 'directory' | 'replica'>;
+
 /** The service to change, and the node whose catalog and right to act justify the changes. */
 export interface Target {
   readonly client: DaemonClient;
-  readonly node: Node;
+  readonly node: MirrorNode;
 }
 
 export interface MirrorChangesDeps {
   readonly daemons: () => Daemons;
   readonly record: () => FederationRecord | null;
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
-  readonly room: Pick<MirrorCapacity, 'lacking'>;
+  readonly capacity: Pick<MirrorCapacity, 'lacking'>;
   readonly wallMs: () => Ms;
   readonly event: EmitEvent;
 }
@@ -54,31 +56,34 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   const ask = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
     withDeadline(changeMsMax, 'ipfs-cluster', work, stop);
 
-  async function isPaused({ stores }: Node): Promise<boolean> {
+  async function isPaused({ stores }: Pick<Node, 'stores'>): Promise<boolean> {
     const { value } = await stores.catalog.query('operations', {});
     const { pause } = value as OperationRecords;
     return pause !== null && !isOver(pause.expiresAtMs, deps.wallMs());
   }
 
-  const mayChange = async (node: Node): Promise<boolean> =>
+  const mayChange = async (node: Pick<Node, 'stores' | 'replica'>): Promise<boolean> =>
     !(await isPaused(node)) && !stop.aborted && node.replica.mayAct() !== null;
 
-  const look = ({ client }: Target, cid: string): Promise<ClusterAllocation | null> =>
+  const readPin = ({ client }: Target, cid: string): Promise<ClusterAllocation | null> =>
     ask((signal) => allocation(client, cid, signal));
 
   async function post(to: Target, wanted: Wanted): Promise<boolean> {
     const { client, node } = to;
-    const now = await look(to, wanted.cid);
+    const now = await readPin(to, wanted.cid);
     if ((now !== null && !isOurs(now)) || !(await mayChange(node))) return false;
     await ask((signal) => pin(client, wanted, signal));
     return true;
   }
 
-  const tell = ({ cid, min, peers }: Wanted): void =>
+  const emitPinned = ({ cid, min, peers }: Wanted): void =>
     deps.event('cluster-pin', { cid, min, peers });
 
   /** The pin as the catalog has it now; null if it should no longer be mirrored. */
-  async function newest({ stores, directory }: Node, cid: string): Promise<Wanted | null> {
+  async function newest(
+    { stores, directory }: Pick<Node, 'stores' | 'directory'>,
+    cid: string,
+  ): Promise<Wanted | null> {
     const { value } = await stores.catalog.query('pins.get', { cid });
     const record = deps.record();
     if (value === null || record === null) return null;
@@ -111,7 +116,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
   /** Adds a pin that ipfs-cluster lacks, after importing its blocks into the local kubo. */
   async function add(to: Target, cid: CidText): Promise<void> {
     // It may have been added after the list was read.
-    if ((await look(to, cid)) !== null) return;
+    if ((await readPin(to, cid)) !== null) return;
     const kubo = kuboNow();
     if (kubo !== null) await bring(kubo, cid);
     // Read the pin again, because the import may have taken hours.
@@ -124,7 +129,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
       return post(to, { ...wanted, min: 1 });
     });
     brought.delete(cid);
-    if (isDone) tell(wanted);
+    if (isDone) emitPinned(wanted);
   }
 
   /** Changes the peers or the replication factor of one of the mirror's pins. */
@@ -136,7 +141,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
       // Briefly pin it everywhere, so that no peer drops it before its successor is named.
       await post(to, { ...wanted, min: -1, max: -1, peers: [] });
     }
-    if (await post(to, wanted)) tell(wanted);
+    if (await post(to, wanted)) emitPinned(wanted);
   }
 
   /** Unpins only a pin that the mirror created and that has a tombstone. Returns whether it did. */
@@ -144,7 +149,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     const { client, node } = to;
     const { value } = await node.stores.catalog.query('tombstones.get', { cid });
     if (value === null) return false;
-    const now = await look(to, cid);
+    const now = await readPin(to, cid);
     if (now === null || !isOurs(now) || !(await mayChange(node))) return false;
     await ask((signal) => unpin(client, cid, signal));
     deps.event('cluster-unpin', { cid });
@@ -160,7 +165,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     const wanted = await newest(node, cid);
     if (kubo === null || wanted === null || !(await mayChange(node))) return;
     if (await ask((signal) => hasBlock(kubo, cid, signal))) return;
-    if (deps.room.lacking(wanted, [node.self]) !== null) return;
+    if (deps.capacity.lacking(wanted, [node.self]) !== null) return;
     await fill(kubo, cid);
     if (!(await mayChange(node))) return;
     await ask((signal) => recover(client, cid, signal));

@@ -10,12 +10,16 @@ import type { FederationRecord } from '../../catalog/query-federation.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { allocations, type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
-import type { Node } from '../../node/node.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import { createImportQueue } from './import-queue.ts';
 import { createMirrorCapacity, type MirrorCapacityDeps } from './mirror-capacity.ts';
-import { createMirrorChanges, type MirrorChangesDeps, type Target } from './mirror-changes.ts';
+import {
+  createMirrorChanges,
+  type MirrorChangesDeps,
+  type MirrorNode,
+  type Target,
+} from './mirror-changes.ts';
 import { matches, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
 import { createReimports } from './reimport.ts';
 
@@ -27,8 +31,8 @@ const pageLimit = 500;
 const againMs: Ms = 8000;
 const triedMax = 10_000;
 
-export interface MirrorDeps extends Omit<MirrorChangesDeps, 'room'>, MirrorCapacityDeps {
-  readonly node: () => Node | null;
+export interface MirrorDeps extends Omit<MirrorChangesDeps, 'capacity'>, MirrorCapacityDeps {
+  readonly node: () => MirrorNode | null;
   readonly hold: (pins: readonly ClusterAllocation[]) => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -55,20 +59,20 @@ export function createMirror(deps: MirrorDeps): Mirror {
   let state: MirrorState = off;
   let service: { readonly url: string; readonly client: DaemonClient } | null = null;
   let tried = new Map<string, Ms>();
-  let toldCode: string | null = null;
+  let reportedCode: string | null = null;
   /** The last CID that was moved, when the moves take several rounds. */
   let movedTo = '';
   const aborter = new AbortController();
   const stop = aborter.signal;
-  const room = createMirrorCapacity(deps);
-  const change = createMirrorChanges({ ...deps, room }, stop);
+  const capacity = createMirrorCapacity(deps);
+  const change = createMirrorChanges({ ...deps, capacity }, stop);
   const importQueue = createImportQueue();
-  const tell = (text: string) => (error: unknown) => {
+  const reportFailure = (text: string) => (error: unknown) => {
     if (!stop.aborted) deps.onFailure(text, error);
   };
   const reimports = createReimports(change, {
     nowMs: deps.nowMs,
-    onFailure: tell('blocks for a peer of ipfs-cluster were not brought anew'),
+    onFailure: reportFailure('blocks for an ipfs-cluster peer were not imported again'),
   });
 
   function clientFor(url: string): DaemonClient {
@@ -81,7 +85,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     return service.client;
   }
 
-  async function* desired(node: Node, record: FederationRecord): AsyncGenerator<Wanted> {
+  async function* desired(node: MirrorNode, record: FederationRecord): AsyncGenerator<Wanted> {
     let after: string | null = null;
     do {
       const { value } = await node.stores.catalog.query('pins.list', { after, limit: pageLimit });
@@ -100,16 +104,20 @@ export function createMirror(deps: MirrorDeps): Mirror {
   async function put(to: Target, wanted: Wanted, known?: ClusterAllocation): Promise<void> {
     if (tried.size >= triedMax) tried = new Map();
     tried.set(wanted.cid, deps.nowMs());
-    const told = (work: Promise<void>): Promise<void> =>
+    const finish = (work: Promise<void>): Promise<void> =>
       work
-        .catch(tell('a pin did not get into ipfs-cluster'))
-        .finally(() => room.arrived(wanted.cid));
-    if (known !== undefined) await told(change.move(to, wanted, known));
-    else await importQueue.begin(wanted.cid, () => told(change.add(to, wanted.cid)));
+        .catch(reportFailure('a pin did not get into ipfs-cluster'))
+        .finally(() => capacity.arrived(wanted.cid));
+    if (known !== undefined) await finish(change.move(to, wanted, known));
+    else await importQueue.begin(wanted.cid, () => finish(change.add(to, wanted.cid)));
     stop.throwIfAborted();
   }
 
-  async function mirror(node: Node, record: FederationRecord, url: string): Promise<MirrorState> {
+  async function mirror(
+    node: MirrorNode,
+    record: FederationRecord,
+    url: string,
+  ): Promise<MirrorState> {
     const client = clientFor(url);
     const to = { client, node };
     const list = (signal: AbortSignal) => allocations(client, signal);
@@ -120,7 +128,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const there = new Map(have.map((one) => [one.cid, one]));
     const leftover = new Set(have.filter(isOurs).map(({ cid }) => cid));
     const full = new Set<PeerId>();
-    await room.look(node.self);
+    await capacity.refresh(node.self);
     let pins = 0;
     let queued = 0;
     let changes = 0;
@@ -130,7 +138,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
       const known = there.get(wanted.cid);
       if (known !== undefined && (!isOurs(known) || matches(known, wanted))) continue;
       const takers = takersOf(wanted, record, known, node.self);
-      const lacking = room.lacking(wanted, takers);
+      const lacking = capacity.lacking(wanted, takers);
       if (known === undefined || lacking !== null) queued += 1;
       if (lacking !== null) {
         full.add(lacking);
@@ -140,7 +148,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
       if (known === undefined ? !importQueue.isDue(wanted.cid) : wanted.cid <= movedTo) continue;
       if (known !== undefined) movedTo = wanted.cid;
       changes += 1;
-      room.begin(wanted, takers);
+      capacity.begin(wanted, takers);
       await put(to, wanted, known);
     }
     importQueue.passed(changes < most);
@@ -158,7 +166,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     reimports.trigger(to);
     if (full.size > 0) {
       const names = [...full].map((peer) => node.directory.nameOf(peer)).join(', ');
-      const detail = `no room for a second copy on ${names}`;
+      const detail = `not enough free space for a second copy on ${names}`;
       return { state: 'queued', code: 'no-room', detail, pins, queued };
     }
     return { state: 'mirroring', code: null, detail: null, pins, queued };
@@ -198,8 +206,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
     run: async () => {
       const begunMs = deps.nowMs();
       state = await next();
-      if (state.code !== toldCode && !stop.aborted) {
-        toldCode = state.code;
+      if (state.code !== reportedCode && !stop.aborted) {
+        reportedCode = state.code;
         const { code, detail, queued } = state;
         deps.event(code === null ? 'mirror-recovered' : 'mirror-waits', { code, detail, queued });
       }

@@ -18,7 +18,7 @@ const askMsMax: Ms = 3000;
 const pagesMax = 1000;
 
 export interface PinsetsDeps {
-  readonly node: () => Node | null;
+  readonly node: () => Pick<Node, 'self' | 'replica' | 'leadership' | 'mesh' | 'peers'> | null;
 }
 
 const unknown: PinsetAnswer = { known: false, cids: [], next: null };
@@ -67,7 +67,12 @@ export function createPinsets(deps: PinsetsDeps) {
     return null;
   }
 
-  async function fromLeader(node: Node, leader: string, peerId: string, after: string | null) {
+  async function fromLeader(
+    node: Pick<Node, 'mesh'>,
+    leader: string,
+    peerId: string,
+    after: string | null,
+  ) {
     const body = encodeNodeMessage({ peerId, after });
     const answered = await node.mesh.request(leader, 'pinset', body, { timeoutMs: askMsMax });
     return decodeNodeMessage('pinset answer', pinsetAnswerSchema, answered);

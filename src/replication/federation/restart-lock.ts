@@ -41,12 +41,15 @@ export function createLockKeeper(nowMs: () => Ms) {
 
 export interface RestartLock {
   /** Reports this node's step to the leader. Returns whether this node holds the lock. */
-  tell(step: RestartStep): Promise<boolean>;
+  report(step: RestartStep): Promise<boolean>;
   /** Answers the other members while this node leads. */
   serve(): void;
 }
 
-export function createRestartLock(node: () => Node | null, nowMs: () => Ms): RestartLock {
+export function createRestartLock(
+  node: () => Pick<Node, 'self' | 'replica' | 'leadership' | 'mesh' | 'peers'> | null,
+  nowMs: () => Ms,
+): RestartLock {
   const keeper = createLockKeeper(nowMs);
 
   function judge(peer: PeerId, step: RestartStep): boolean {
@@ -54,7 +57,11 @@ export function createRestartLock(node: () => Node | null, nowMs: () => Ms): Res
     return right !== null && keeper(peer, step, right.term);
   }
 
-  async function askLeader({ mesh }: Node, leader: PeerId, step: RestartStep): Promise<boolean> {
+  async function askLeader(
+    { mesh }: Pick<Node, 'mesh'>,
+    leader: PeerId,
+    step: RestartStep,
+  ): Promise<boolean> {
     const body = encodeNodeMessage({ step });
     try {
       const answer = await mesh.request(leader, request, body, { timeoutMs: askMsMax });
@@ -67,7 +74,7 @@ export function createRestartLock(node: () => Node | null, nowMs: () => Ms): Res
   }
 
   return {
-    tell: async (step) => {
+    report: async (step) => {
       const own = node();
       const leader = own?.leadership.view().leader ?? null;
       if (own === null || leader === null) return false;

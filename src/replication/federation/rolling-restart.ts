@@ -20,11 +20,11 @@ const restartMsMax: Ms = 60_000;
 /** Longer than a daemon that was just started takes to find what it needs. */
 const outdatedMsMax: Ms = 10_000;
 /** A daemon that does not come back blocks the other machines for at most this long. */
-const turnMsMax: Ms = 300_000;
+const lockMsMax: Ms = 300_000;
 
 export interface RollingRestartDeps {
   readonly daemons: () => Pick<Daemons, 'one' | 'views'>;
-  readonly turns: Pick<RestartLock, 'tell'>;
+  readonly lock: Pick<RestartLock, 'report'>;
   readonly nowMs: () => Ms;
   /** If a restart did not help, the daemon is not restarted for that reason again this soon. */
   readonly coolDownMs: Ms;
@@ -38,9 +38,9 @@ export interface RollingRestart {
   /** Requests a restart for when this machine has the lock. Repeat it in every round. */
   want(type: DaemonType, reason: string): void;
   /** Checks for daemons whose probe reports that only a restart helps. */
-  look(): void;
+  check(): void;
   /** Restarts the requested daemons if this machine gets the lock. */
-  takeTurn(): Promise<void>;
+  restartDue(): Promise<void>;
 }
 
 export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
@@ -51,7 +51,7 @@ export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
   const renewedMs = new Map<DaemonType, Ms>();
   const wanted = new Map<DaemonType, string>();
   /** Since when this machine holds the lock, and what it restarted; null if it does not. */
-  let turn: { readonly sinceMs: Ms; readonly types: Set<DaemonType> } | null = null;
+  let lockHeld: { readonly sinceMs: Ms; readonly types: Set<DaemonType> } | null = null;
 
   function lasted(what: string, is: boolean, forMs: Ms): boolean {
     if (!is) {
@@ -77,7 +77,7 @@ export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
       .daemons()
       .one(type)
       .ask('restart', { force: true, timeoutMs: restartMsMax })
-      .catch((error: unknown) => deps.onFailure(`${type} was not started again`, error))
+      .catch((error: unknown) => deps.onFailure(`${type} was not restarted`, error))
       .finally(() => restarting.delete(type));
   }
 
@@ -93,8 +93,8 @@ export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
   }
 
   /** Whether all restarted daemons run again, or the time is up. */
-  function isDone({ sinceMs: fromMs, types }: NonNullable<typeof turn>): boolean {
-    if (deps.nowMs() - fromMs >= turnMsMax) return true;
+  function isDone({ sinceMs: fromMs, types }: NonNullable<typeof lockHeld>): boolean {
+    if (deps.nowMs() - fromMs >= lockMsMax) return true;
     const isBack = (type: DaemonType): boolean => {
       const { state, desired } = deps.daemons().one(type).view();
       return !restarting.has(type) && (state === 'running' || desired === 'stopped');
@@ -102,29 +102,29 @@ export function createRollingRestart(deps: RollingRestartDeps): RollingRestart {
     return [...types].every(isBack);
   }
 
-  async function takeTurn(): Promise<void> {
+  async function restartDue(): Promise<void> {
     const due = [...wanted].filter(([type]) => mayRenew(type));
     wanted.clear();
-    if (turn !== null && due.length === 0 && isDone(turn)) {
-      turn = null;
-      await deps.turns.tell('done');
+    if (lockHeld !== null && due.length === 0 && isDone(lockHeld)) {
+      lockHeld = null;
+      await deps.lock.report('done');
       return;
     }
-    if (turn === null && due.length === 0) return;
-    const isOurs = await deps.turns.tell(turn === null ? 'wanted' : 'begun');
+    if (lockHeld === null && due.length === 0) return;
+    const isOurs = await deps.lock.report(lockHeld === null ? 'wanted' : 'begun');
     if (!isOurs) return;
-    turn ??= { sinceMs: deps.nowMs(), types: new Set() };
+    lockHeld ??= { sinceMs: deps.nowMs(), types: new Set() };
     for (const [type, reason] of due) {
-      turn.types.add(type);
+      lockHeld.types.add(type);
       renew(type, reason);
     }
   }
 
   return {
     lasted,
-    takeTurn,
+    restartDue,
     want: (type, reason) => wanted.set(type, reason),
-    look: () => {
+    check: () => {
       for (const view of deps.daemons().views()) consider(view);
     },
   };

@@ -13,13 +13,13 @@ export interface LeaderSummary {
 }
 
 export function createLeaderSummary(nowMs: () => Ms, members: () => number): LeaderSummary {
-  let told: Summary | null = null;
-  let toldMs: Ms = 0;
+  let cached: Summary | null = null;
+  let cachedMs: Ms = 0;
   return {
     note: (summary) => {
-      told = summary;
-      toldMs = nowMs();
+      cached = summary;
+      cachedMs = nowMs();
     },
-    now: () => (nowMs() - toldMs < reportLastsMs(members()) ? told : null),
+    now: () => (nowMs() - cachedMs < reportLastsMs(members()) ? cached : null),
   };
 }

@@ -31,7 +31,7 @@ const collectAfterMs = 30_000;
 const collectEveryMs = 86_400_000;
 const pageLimit = 1000;
 /** The most suspect copies that one round checks. */
-const looksMax = 5000;
+const checksMax = 5000;
 
 export interface PinTrackerDeps {
   readonly self: PeerId;
@@ -85,7 +85,7 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
     gatherMs: 20,
     apartMs: 200,
     run: reconcile,
-    onFailure: (error) => deps.onFailure('holdings were not reconciled', error),
+    onFailure: (error) => deps.onFailure('the local copies were not reconciled', error),
   });
 
   /** Compares the next page of allocations with the local copies, and returns the differences. */
@@ -120,7 +120,7 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
   }
 
   /** Fetches missing copies, and returns those that may be unneeded. */
-  async function look(cids: readonly CidText[]): Promise<CidText[]> {
+  async function check(cids: readonly CidText[]): Promise<CidText[]> {
     const needless: CidText[] = [];
     const answer = (await deps.query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
     const held = new Map((await engine.pinsOf(cids)).map((copy) => [copy.cid, copy]));
@@ -188,14 +188,14 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
   async function reconcile(): Promise<Ms> {
     const begunMs = performance.now();
     isCurrent = false;
-    if (open.size < looksMax) {
+    if (open.size < checksMax) {
       for (const cid of await changes.next(pageLimit)) open.add(cid);
       for (const cid of await walk()) open.add(cid);
     }
-    const cids = [...open].slice(0, looksMax);
+    const cids = [...open].slice(0, checksMax);
     const needless: CidText[] = [];
     for (let at = 0; at < cids.length; at += pageLimit)
-      needless.push(...(await look(cids.slice(at, at + pageLimit))));
+      needless.push(...(await check(cids.slice(at, at + pageLimit))));
     for (const cid of needless) {
       await forget(cid);
       open.delete(cid);
@@ -259,7 +259,7 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
     },
     trigger: rounds.trigger,
     release: (cids) => {
-      if (open.size < looksMax) for (const cid of cids) if (!released.has(cid)) open.add(cid);
+      if (open.size < checksMax) for (const cid of cids) if (!released.has(cid)) open.add(cid);
       released = new Set(cids);
       if (cids.length > 0) rounds.trigger();
     },

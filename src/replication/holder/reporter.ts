@@ -34,15 +34,15 @@ export interface Reporter {
   start(): void;
   stop(): Promise<void>;
   leaderChanged(): void;
-  tell(copy: PinStatus): void;
+  changed(copy: PinStatus): void;
   gone(cid: CidText): void;
 }
 
 export function createReporter(deps: ReporterDeps): Reporter {
   const { engine } = deps;
-  const changed = new Map<CidText, PinStatus | null>();
+  const pending = new Map<CidText, PinStatus | null>();
   let seq = 0;
-  let toldTo: PeerId | null = null;
+  let reportedTo: PeerId | null = null;
   let timer: NodeJS.Timeout | null = null;
   let timerAtMs = 0;
   let sending: Promise<void> | null = null;
@@ -58,10 +58,10 @@ export function createReporter(deps: ReporterDeps): Reporter {
       timer = null;
       sending ??= send()
         .then(() =>
-          changed.size > 0 && toldTo !== null ? gatherMs : reportPeriodMs(deps.members()),
+          pending.size > 0 && reportedTo !== null ? gatherMs : reportPeriodMs(deps.members()),
         )
         .catch((error: unknown) => {
-          toldTo = null;
+          reportedTo = null;
           deps.onFailure('the report did not reach the leader', error);
           return retryMs;
         })
@@ -88,7 +88,7 @@ export function createReporter(deps: ReporterDeps): Reporter {
   }
 
   async function sendAll(leader: PeerId): Promise<void> {
-    changed.clear();
+    pending.clear();
     let after: CidText | null = null;
     let more = true;
     while (more) {
@@ -101,18 +101,18 @@ export function createReporter(deps: ReporterDeps): Reporter {
       if (!answer.leads) throw new AgentError('not-leader', `${leader} does not lead any more`);
       if (answer.resend) return;
     }
-    toldTo = leader;
+    reportedTo = leader;
   }
 
   async function sendChanges(leader: PeerId): Promise<void> {
-    const batch = [...changed].slice(0, reportPinsMax);
-    for (const [cid] of batch) changed.delete(cid);
+    const batch = [...pending].slice(0, reportPinsMax);
+    for (const [cid] of batch) pending.delete(cid);
     const pins = batch.flatMap(([, status]) => (status === null ? [] : [status]));
     const gone = batch.flatMap(([cid, status]) => (status === null ? [cid] : []));
     const answer = await deps.deliver(leader, await part(pins, gone, false, false));
     deps.onAnswer(answer);
     if (!answer.leads || answer.resend) {
-      toldTo = null;
+      reportedTo = null;
       if (answer.resend) arm(gatherMs);
     }
   }
@@ -120,23 +120,23 @@ export function createReporter(deps: ReporterDeps): Reporter {
   async function send(): Promise<void> {
     const leader = deps.leader();
     if (leader === null) {
-      toldTo = null;
+      reportedTo = null;
       return;
     }
-    if (leader !== toldTo) await sendAll(leader);
+    if (leader !== reportedTo) await sendAll(leader);
     else await sendChanges(leader);
   }
 
-  function tell(copy: PinStatus): void {
-    changed.set(copy.cid, copy);
+  function changed(copy: PinStatus): void {
+    pending.set(copy.cid, copy);
     arm(gatherMs);
   }
 
   return {
-    tell,
+    changed,
     start: () => {
       running = true;
-      engine.onPinChange(tell);
+      engine.onPinChange(changed);
       arm(0);
     },
     stop: async () => {
@@ -146,7 +146,7 @@ export function createReporter(deps: ReporterDeps): Reporter {
     },
     leaderChanged: () => arm(gatherMs + firstReportMs(deps.members(), Math.random())),
     gone: (cid) => {
-      changed.set(cid, null);
+      pending.set(cid, null);
       arm(gatherMs);
     },
   };

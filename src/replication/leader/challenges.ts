@@ -16,7 +16,7 @@ const parallelMax = 4;
 const queueMax = 10_000;
 
 /** These errors reveal nothing about the challenged block. */
-const saysNothing = new Set<ErrorCode>([
+const inconclusive = new Set<ErrorCode>([
   'timeout',
   'unavailable',
   'overloaded',
@@ -103,7 +103,7 @@ export function createChallenges(deps: ChallengesDeps): Challenges {
       prove(peer, challenge).catch(asAgentError),
       prove(other, challenge).catch(asAgentError),
     ]);
-    if (own instanceof AgentError && saysNothing.has(own.code)) throw own;
+    if (own instanceof AgentError && inconclusive.has(own.code)) throw own;
     if (typeof its !== 'string' || own !== its) await reread(cid, peer);
     passed(cid, peer, term);
   }

@@ -67,7 +67,7 @@ interface KeptNode extends ObservedNode {
   readonly pins: Map<CidText, Copy>;
   readonly totals: CopyTotals;
   /** Copies that the running full report has not repeated yet; null if none is running. */
-  untold: Set<CidText> | null;
+  unreported: Set<CidText> | null;
 }
 
 export interface Observed {
@@ -94,7 +94,7 @@ function begin(from: PeerId, report: Report): KeptNode {
     peerId: from,
     incarnation: report.incarnation,
     complete: false,
-    untold: null,
+    unreported: null,
     seq: report.seq,
     reportedMs: 0,
     steadySinceMs: 0,
@@ -157,7 +157,7 @@ export function createObserved(lastsMs = (): Ms => Number.POSITIVE_INFINITY): Ob
       const node = sameProcess ? known : begin(from, report);
       nodes.set(from, node);
       // A repeated full report removes nothing until its last part has arrived.
-      if (report.full) node.untold = new Set(node.pins.keys());
+      if (report.full) node.unreported = new Set(node.pins.keys());
       node.seq = report.seq;
       if (!sameProcess || nowMs - node.reportedMs > lastsMs()) node.steadySinceMs = nowMs;
       node.reportedMs = nowMs;
@@ -165,18 +165,18 @@ export function createObserved(lastsMs = (): Ms => Number.POSITIVE_INFINITY): Ob
       node.usage = report.usage;
       const changed = new Set<CidText>();
       for (const status of report.pins) {
-        const again = node.untold?.delete(status.cid) ?? false;
+        const again = node.unreported?.delete(status.cid) ?? false;
         if (!again || node.pins.get(status.cid)?.status.state !== status.state)
           changed.add(status.cid);
         take(node, status, nowMs);
       }
-      const gone = [...report.gone, ...(report.more ? [] : (node.untold ?? []))];
+      const gone = [...report.gone, ...(report.more ? [] : (node.unreported ?? []))];
       for (const cid of gone) {
         drop(node, cid);
         changed.add(cid);
       }
       if (!report.more) {
-        node.untold = null;
+        node.unreported = null;
         node.complete = true;
       }
       return { resend: false, changed: [...changed] };

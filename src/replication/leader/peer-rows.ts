@@ -49,8 +49,8 @@ export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
     after = page.next;
   } while (after !== null);
   const readMs = performance.now() - begunMs;
-  const facts = members.flatMap((member) => factsOf(directory, member.peerId));
-  for (const command of planPeerLists({ rows, facts, members: ids })) {
+  const details = members.flatMap((member) => detailsOf(directory, member.peerId));
+  for (const command of planPeerLists({ rows, facts: details, members: ids })) {
     if (deps.mayAct() === null) break;
     // A member that keeps changing is rate-limited and gets its newest row in a later round.
     if (command.type === 'index.put' && !peers.pace.take(command.key, 'peer_lists')) continue;
@@ -60,8 +60,8 @@ export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
 }
 
 /** A member's details; empty until it has reported them. */
-function factsOf(directory: Directory, peer: PeerId): PeerDetails[] {
-  const { certificate, addresses, statusUrl, version, content } = directory.factsOf(peer);
+function detailsOf(directory: Directory, peer: PeerId): PeerDetails[] {
+  const { certificate, addresses, statusUrl, version, content } = directory.infoOf(peer);
   if (certificate === null || version === null || addresses.length === 0) return [];
   return [
     {

@@ -38,7 +38,7 @@ export interface PlanScope {
 }
 
 /** A fingerprint of the node properties that decide which copies count and who gets new ones. */
-const standingOfNodes = (nodes: readonly NodeView[], repairGraceMs: Ms): string =>
+const fingerprintOf = (nodes: readonly NodeView[], repairGraceMs: Ms): string =>
   nodes
     .map(({ peer, role, state, draining, flapping, goneForMs }) =>
       [peer, role, state, draining, flapping, (goneForMs ?? 0) >= repairGraceMs].join(),
@@ -62,7 +62,7 @@ export function createPlanScope(deps: {
     touched.clear();
     missed = false;
     changes.skip();
-    seenNodes = standingOfNodes(nodes, deps.repairGraceMs);
+    seenNodes = fingerprintOf(nodes, deps.repairGraceMs);
     dueMs = -Infinity; // until this scan finishes
     let after: string | null = null;
     do {
@@ -100,7 +100,7 @@ export function createPlanScope(deps: {
       few ||
       missed ||
       deps.nowMs() >= dueMs ||
-      standingOfNodes(nodes, deps.repairGraceMs) !== seenNodes,
+      fingerprintOf(nodes, deps.repairGraceMs) !== seenNodes,
     all,
     finished: ({ pins, more, tookMs }) => {
       few = pins <= fewPins;

@@ -93,11 +93,11 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
   const { observed, metrics } = deps;
   const rules = { ...planRules, repairGraceMs: deps.repairGraceMs };
   const scope = createPlanScope(deps);
-  const places = createUnderReplicatedSet();
+  const underReplicated = createUnderReplicatedSet();
   const surplus = createSurplus();
   let summary: Summary | null = null;
   let plannedTerm: Term | null = null;
-  let shortfallsTold = '';
+  let shortfallsReported = '';
 
   function copiesOf(cid: CidText, term: number, nowMs: Ms): CopyView[] {
     return observed.copiesOf(cid).map(({ peer, copy }) => ({
@@ -138,28 +138,28 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
       prng: deps.prng,
       rules,
     });
-    let room = true;
+    let fits = true;
     for await (const { pins, gone } of pages) {
-      for (const standing of round.page(pins)) {
-        places.note(standing.pin.cid, replicationStateOf(standing));
-        room = surplus.note(standing, alive) && room;
+      for (const states of round.page(pins)) {
+        underReplicated.note(states.pin.cid, replicationStateOf(states));
+        fits = surplus.note(states, alive) && fits;
       }
       for (const cid of gone) {
-        places.note(cid, null);
+        underReplicated.note(cid, null);
         surplus.forget(cid);
       }
       await besides();
     }
     const made = round.finish();
     deps.budget.spend(made.repairBytes, nowMs);
-    return { ...made, more: made.more || !room };
+    return { ...made, more: made.more || !fits };
   }
 
   async function planAll(right: ActingRight): Promise<Plan> {
     const begunMs = performance.now();
     let besidesAtMs = begunMs + besidesMs;
     let besidesTookMs = 0;
-    places.begin();
+    underReplicated.begin();
     const made = await plan(right, scope.all(nodesNow()), async () => {
       const nowMs = performance.now();
       if (nowMs < besidesAtMs) return;
@@ -167,10 +167,10 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
       besidesTookMs += performance.now() - nowMs;
       besidesAtMs = performance.now() + besidesMs;
     });
-    places.end();
+    underReplicated.end();
     const tookMs = performance.now() - begunMs - besidesTookMs;
     scope.finished({ pins: made.totals.pins, more: made.more, tookMs });
-    tellShortfalls(made);
+    reportShortfalls(made);
     return made;
   }
 
@@ -189,7 +189,7 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
     );
     return {
       pins: counts.pins ?? 0,
-      underReplicated: places.counts().short,
+      underReplicated: underReplicated.counts().short,
       overReplicated: counts.pins_above_max ?? 0,
       fetching: totals.reduce((sum, { fetching }) => sum + fetching, 0),
       failed: totals.reduce((sum, one) => sum + one.failed, 0),
@@ -250,13 +250,13 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
   /**
    * Emits an event when the short pins or their reasons change. Free space always does, so skip it.
    */
-  function tellShortfalls({ shortfalls }: Plan): void {
+  function reportShortfalls({ shortfalls }: Plan): void {
     const first = shortfalls.slice(0, shortfallsMax).map((one) => {
       return { ...one, excluded: one.excluded.slice(0, shortfallsMax) };
     });
     const text = JSON.stringify(first, (key, value) => (key === 'bytesFree' ? undefined : value));
-    if (text === shortfallsTold) return;
-    shortfallsTold = text;
+    if (text === shortfallsReported) return;
+    shortfallsReported = text;
     if (shortfalls.length > 0) deps.event('copies-short', { pins: shortfalls.length, first });
   }
 
@@ -283,7 +283,7 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
     },
     touch: scope.touch,
     summary: () => summary,
-    checking: () => places.counts().checking,
+    checking: () => underReplicated.counts().checking,
     nodes: nodesNow,
     releasable: (peer) => {
       const right = deps.mayAct();
@@ -295,10 +295,10 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
     reset: () => {
       summary = null;
       scope.reset();
-      places.begin();
-      places.end();
+      underReplicated.begin();
+      underReplicated.end();
       surplus.clear();
-      shortfallsTold = '';
+      shortfallsReported = '';
     },
   };
 }

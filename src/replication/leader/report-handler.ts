@@ -12,7 +12,7 @@ import type { Challenges } from './challenges.ts';
 import type { Observed } from './observed.ts';
 
 /** The limit, per node, on copies that belong to no pin. */
-const strangersMax = 20_000;
+const unpinnedMax = 20_000;
 const pageLimit = 1000;
 
 export interface ReportHandlerDeps {
@@ -34,11 +34,11 @@ export interface ReportHandler {
 export function createReportHandler(deps: ReportHandlerDeps): ReportHandler {
   const { observed, query } = deps;
 
-  async function forgetStrangers(peer: PeerId): Promise<void> {
+  async function forgetUnpinned(peer: PeerId): Promise<void> {
     const node = observed.node(peer);
-    if (node === null || node.pins.size <= strangersMax) return;
+    if (node === null || node.pins.size <= unpinnedMax) return;
     const { counts } = (await query('stats', {})) as CatalogStats;
-    const most = (counts.pins ?? 0) + strangersMax;
+    const most = (counts.pins ?? 0) + unpinnedMax;
     const all = [...node.pins.keys()];
     for (let at = 0; at < all.length && node.pins.size > most; at += pageLimit) {
       const cids = all.slice(at, at + pageLimit);
@@ -57,7 +57,7 @@ export function createReportHandler(deps: ReportHandlerDeps): ReportHandler {
           deps.challenges.ask(cid, from);
       }
       if (changed.length > 0) deps.onCopies(changed);
-      await forgetStrangers(from);
+      await forgetUnpinned(from);
       return { resend };
     },
   };

@@ -12,7 +12,7 @@ import type { CopyView } from '../plan/observed.ts';
 
 export interface Surplus {
   /** Updates this pin's surplus copies. Returns false if a per-node limit left some out. */
-  note(standing: Pick<CopyStates, 'pin' | 'reports'>, alive: ReadonlySet<PeerId>): boolean;
+  note(states: Pick<CopyStates, 'pin' | 'reports'>, alive: ReadonlySet<PeerId>): boolean;
   forget(cid: CidText): void;
   /** What this peer may drop now. */
   of(
@@ -45,14 +45,14 @@ export function createSurplus(): Surplus {
       const { peers } = pin.allocation;
       const strays = reports.filter(({ peer }) => alive.has(peer) && !peers.includes(peer));
       if (strays.length === 0 || !isPlaced(pin, reports, alive)) return true;
-      let room = true;
+      let fits = true;
       for (const { peer } of strays) {
         const pins = held.get(peer) ?? new Map<CidText, PinRecord>();
         held.set(peer, pins);
         if (pins.size < reportPinsMax) pins.set(pin.cid, pin);
-        else room = false;
+        else fits = false;
       }
-      return room;
+      return fits;
     },
     forget,
     of: (peer, copiesOf, alive) =>

@@ -7,7 +7,7 @@ import type { ReplicationState } from '../plan/copy-state.ts';
 
 export interface UnderReplicatedSet {
   /** null: the pin no longer exists. */
-  note(cid: CidText, place: ReplicationState | null): void;
+  note(cid: CidText, state: ReplicationState | null): void;
   /** Begins a full scan. At `end`, its results replace everything noted before. */
   begin(): void;
   end(): void;
@@ -20,22 +20,22 @@ class Unplaced {
 }
 
 export function createUnderReplicatedSet(): UnderReplicatedSet {
-  let told = new Unplaced();
+  let current = new Unplaced();
   let next: Unplaced | null = null;
   return {
-    note: (cid, place) => {
-      for (const unplaced of next === null ? [told] : [told, next])
+    note: (cid, state) => {
+      for (const unplaced of next === null ? [current] : [current, next])
         for (const one of ['checking', 'short'] as const)
-          if (place === one) unplaced[one].add(cid);
+          if (state === one) unplaced[one].add(cid);
           else unplaced[one].delete(cid);
     },
     begin: () => {
       next = new Unplaced();
     },
     end: () => {
-      told = next ?? told;
+      current = next ?? current;
       next = null;
     },
-    counts: () => ({ checking: told.checking.size, short: told.short.size }),
+    counts: () => ({ checking: current.checking.size, short: current.short.size }),
   };
 }

@@ -22,7 +22,7 @@ function sourcesOf(now: { known: boolean; lost?: string; more?: number }) {
       consensus: { ...log, configuration, cannotLeadReason: null, progress: [] },
       directory: { self: 'a', configuration: () => configuration, nameOf: (id: string) => id },
       healthOf: (id: string) => ({ state: stateOf(id), record: null }),
-      clashes: { own: () => null, clashes: () => false, saidSo: () => false },
+      clashes: { own: () => null, clashes: () => false, isReported: () => false },
       strays: [],
       trust: { judge: () => ({ refusal: null }) },
     }),

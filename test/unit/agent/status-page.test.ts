@@ -6,14 +6,14 @@ import type { Certificate } from '../../../src/wire/member.ts';
 test('two machines with one key raise the alarm, whichever of them spoke last', () => {
   let [newest, said]: [string[], boolean] = [[], false];
   const input = {
-    directory: { self: 'me', factsOf: () => ({}), configuration: () => ({ members: [] }) },
+    directory: { self: 'me', infoOf: () => ({}), configuration: () => ({ members: [] }) },
     healthOf: () => ({
       state: 'alive',
       lastSeenMs: 0,
       recordAgeMs: 0,
       record: { reasons: newest.map((code) => ({ code })) },
     }),
-    clashes: { own: () => null, clashes: () => false, saidSo: () => said },
+    clashes: { own: () => null, clashes: () => false, isReported: () => said },
     draining: new Set(),
   } as unknown as StatusInput;
   const alarms = () => memberRow(input, { peerId: 'p', name: 'p' } as Certificate).alarms;

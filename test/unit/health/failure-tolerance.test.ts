@@ -2,11 +2,17 @@
 import { expect, test } from 'vitest';
 import { canVote, failureTolerance, type Voter } from '../../../src/health/failure-tolerance.ts';
 
-const sound: Voter = { state: 'alive', says: [null], alarms: [], strayed: false, refusal: null };
+const sound: Voter = {
+  state: 'alive',
+  reported: [null],
+  alarms: [],
+  strayed: false,
+  refusal: null,
+};
 
 test('who is alive and can not vote does not count', () => {
   expect(canVote(sound)).toBe(true);
-  expect(canVote({ ...sound, says: ['draining', 'disk-low'] })).toBe(true);
+  expect(canVote({ ...sound, reported: ['draining', 'disk-low'] })).toBe(true);
   expect(canVote({ ...sound, refusal: 'certificate-missing' })).toBe(true);
   const out: Partial<Voter>[] = [
     { state: 'suspect' },
@@ -15,7 +21,7 @@ test('who is alive and can not vote does not count', () => {
     { strayed: true },
     { refusal: 'certificate-revoked' },
     { refusal: 'certificate-expired' },
-    ...['corrupt', 'store-failed', 'store-not-writable'].map((word) => ({ says: [word] })),
+    ...['corrupt', 'store-failed', 'store-not-writable'].map((word) => ({ reported: [word] })),
   ];
   for (const change of out) expect(canVote({ ...sound, ...change })).toBe(false);
 });

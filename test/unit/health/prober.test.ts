@@ -45,7 +45,7 @@ function setUp(
     },
     clock: { now: () => ({ monoMs: nowMs(), skippedMs: 0 }), wallMs: Date.now },
     detector,
-    onSay: () => undefined,
+    onPublish: () => undefined,
     onChanged: () => undefined,
   });
   prober.start();
@@ -74,7 +74,7 @@ test('words that never end put off no look that is due', () => {
 
 test('an input of its own leads to a look by timer, not in the midst of reading sockets', () => {
   const { prober, steps } = setUp(1000);
-  prober.turn();
+  prober.wake();
   expect(steps).toHaveLength(1);
   vi.advanceTimersByTime(1);
   expect(steps).toHaveLength(2);

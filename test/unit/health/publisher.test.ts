@@ -11,7 +11,7 @@ function build(members = 5, doubt = 0) {
     nowMs: () => Date.now(),
     members: () => members,
     doubt: () => doubt,
-    say: async (again) => void words.push({ atMs: Date.now() - startMs, again }),
+    publish: async (again) => void words.push({ atMs: Date.now() - startMs, again }),
     onFailure: (error) => {
       throw error;
     },

@@ -59,7 +59,7 @@ async function comeBack(authority: AuthorityPair): Promise<string[]> {
     trust,
     credentials,
     peers: { serve: nothing },
-    networkKeys: { onTold: nothing },
+    networkKeys: { onReport: nothing },
     mesh: {
       peerId: 'w3',
       links: () => [{ peerId: 'm4', connected: true }],

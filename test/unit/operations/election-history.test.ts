@@ -3,13 +3,14 @@ import { expect, test } from 'vitest';
 import type { Node } from '../../../src/node/node.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
 import { ballotsIn, createElectionAccounts } from '../../../src/operations/election-history.ts';
+import { ballotSchema } from '../../../src/wire/ballot-record.ts';
 import { ballotsMax } from '../../../src/wire/operation-message.ts';
 
 const ballot = (term: number, startedMs: number): AgentEvent => ({
   seq: startedMs,
   at: '2026-01-01T00:00:00.000Z',
   type: 'ballot',
-  data: {
+  data: ballotSchema.parse({
     term,
     epoch: 'e',
     candidate: 'a',
@@ -25,7 +26,7 @@ const ballot = (term: number, startedMs: number): AgentEvent => ({
     voters: ['a', 'b'],
     outgoing: null,
     answers: [],
-  },
+  }),
 });
 
 test('only ballots of that term, oldest first', () => {
@@ -42,7 +43,7 @@ test('of a term that was fought over for long, the last attempts', () => {
 });
 
 test('what can not be read is left out', () => {
-  const damaged = { ...ballot(3, 1), data: { term: 3, candidate: 7 } } as AgentEvent;
+  const damaged = { ...ballot(3, 1), data: { term: 3, candidate: 7 } } as unknown as AgentEvent;
   expect(ballotsIn([damaged, ballot(3, 2)], 3).map(({ startedMs }) => startedMs)).toEqual([2]);
 });
 

@@ -43,7 +43,7 @@ test('who would be missed stays, and so does the last that has the authority key
   await expect(leave()).rejects.toThrow('would be missed (because of pins)');
   state.codes = ['quorum'];
   state.whyKeyKept = 'no other master has the key';
-  await expect(leave()).rejects.toThrow('no other master has the key: see to it');
+  await expect(leave()).rejects.toThrow('no other master has the key: start another master');
   // Whoever repeats it with force was told all that is lost.
   state.codes = ['pins'];
   await expect(leave()).rejects.toThrow(/because of pins.*no other master.*with force$/);
@@ -110,7 +110,7 @@ function asking(votes: boolean) {
   const leave = createOwnRemoval(node, {
     reasons: async () => state.reasons.map((code) => ({ code, detail: `because of ${code}` })),
     isOut: () => false,
-    giveUpLead: async () => {
+    giveUpLeadership: async () => {
       done.push('hands over');
       state.leader = 'm2';
     },

@@ -16,11 +16,11 @@ function bench() {
     query: async () => state.records,
     wallMs: () => state.wallMs,
     trouble: async () => null,
-    tell: (next) => {
+    onFlags: (next) => {
       told.push(next);
       for (const resolve of waiting.splice(0)) resolve();
     },
-    onOwnTurn: () => {
+    onOwnReservation: () => {
       state.ownTurns += 1;
     },
     onRound: () => {

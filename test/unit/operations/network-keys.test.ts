@@ -38,12 +38,12 @@ function setUp() {
     ring: {
       keys: () => only,
       // As the ring has it once it took over what the catalog says.
-      told: () => {
+      report: () => {
         const known = world.records.map(({ fingerprint }) => fingerprint);
         return { accepts: known.length === 0 ? [pa] : known, sends: pa, file: null };
       },
       onChange: () => undefined,
-      onTold: () => undefined,
+      onReport: () => undefined,
       adopt: async () => undefined,
     },
     members: () => Object.keys(world.said).map((name) => ({ name, peerId: name })),
@@ -88,7 +88,7 @@ test('rotate is refused where somebody could not follow, and names them', async 
   world.said = { m: onA, w: { ...onA, file: '/etc/w.key' } };
   await expect(keys.rotate('ann')).rejects.toThrow('networkKeyFile is configured (w: /etc/w.key)');
   world.said = { m: onA, old: undefined };
-  await expect(keys.rotate('ann')).rejects.toThrow('old has not said which keys it accepts');
+  await expect(keys.rotate('ann')).rejects.toThrow('old has not reported which keys it accepts');
   world.said = { m: onA, w: onA };
   world.records = [row(b, 'added'), row(a, 'sending')];
   await expect(keys.rotate('ann')).rejects.toThrow(`${pb} was added and is not sent yet`);

@@ -100,7 +100,7 @@ test('what relies on a draining node is unknown without a leader or a report', a
     node,
     config: { timing: { leaseMs: 1000 } },
     clock: { now: () => ({ monoMs: 0, skippedMs: 0 }) },
-    standing: { read: async () => ({ drains, stopping: null }) },
+    maintenanceState: { read: async () => ({ drains, stopping: null }) },
     replication: () => ({ holding: async () => ({ held, allocated: 4 }) }),
   } as unknown as OperationsDeps);
   const unknown = { draining: true, drained: false, pinsAtRisk: null };
@@ -143,7 +143,7 @@ function leaderOfThree() {
     config: { timing: { leaseMs: 1000 } },
     event: () => undefined,
     clock: { now: () => ({ monoMs: 0, skippedMs: 0 }), wallMs: () => 0 },
-    standing: { read: async () => ({ drains: [], stopping: null }) },
+    maintenanceState: { read: async () => ({ drains: [], stopping: null }) },
     replication: () => ({
       holding: async (peer: string) => ({
         held: [{ cid: 'a', min: 2, provedElsewhere: copies(peer) }],

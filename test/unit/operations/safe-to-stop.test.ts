@@ -62,7 +62,7 @@ function leader({ voters, progress }: Cluster = { voters: ['m1'], progress: [] }
     node: node as unknown as Node,
     leaseMs: 1000,
     nowMs: () => 0,
-    turn: async () => null,
+    reservation: async () => null,
     holding: async () => ({ held: [], allocated: 0 }),
     propose: async (command) => {
       proposed.push('peer' in command ? String(command.peer) : '');

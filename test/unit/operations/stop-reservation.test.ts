@@ -9,7 +9,7 @@ const no = [{ code: 'quorum', detail: 'no' }];
 function bench() {
   const state = {
     nowMs: 1000,
-    turn: null as StopReservationRow | null,
+    reservation: null as StopReservationRow | null,
     released: [] as number[],
     failures: 0,
     answers: true,
@@ -17,18 +17,18 @@ function bench() {
   const own = createStopReservation({
     self: 'me',
     nowMs: () => state.nowMs,
-    turn: async () => state.turn,
+    reservation: async () => state.reservation,
     release: async (version) => {
       state.released.push(version);
       if (!state.answers) throw new AgentError('outcome-unknown', 'no answer');
-      if (state.turn?.version === version) state.turn = null;
+      if (state.reservation?.version === version) state.reservation = null;
     },
     onFailure: () => {
       state.failures += 1;
     },
   });
   const granted = (version: number) => async () => {
-    state.turn = { peer: 'me', version, forMs: 5000 };
+    state.reservation = { peer: 'me', version, forMs: 5000 };
     return [];
   };
   const settled = () => new Promise((resolve) => setImmediate(resolve));
@@ -37,7 +37,7 @@ function bench() {
 
 test('a turn of an earlier run is over once this node runs again', async () => {
   const { state, own, settled } = bench();
-  state.turn = { peer: 'me', version: 7, forMs: 5000 };
+  state.reservation = { peer: 'me', version: 7, forMs: 5000 };
   own.seen();
   own.seen();
   await settled();
@@ -73,16 +73,16 @@ test('a turn that was granted although the answer was lost is given back', async
 
 test('no new turn is asked for before the end of a release is known', async () => {
   const { state, own, granted } = bench();
-  state.turn = { peer: 'me', version: 7, forMs: 5000 };
+  state.reservation = { peer: 'me', version: 7, forMs: 5000 };
   state.answers = false;
   await expect(own.giveBack()).rejects.toMatchObject({ code: 'outcome-unknown' });
   expect(await own.take(5000, granted(9))).toMatchObject([{ code: 'leader-unreachable' }]);
-  expect(state.turn).toMatchObject({ version: 7 });
+  expect(state.reservation).toMatchObject({ version: 7 });
   state.answers = true;
   expect(await own.take(5000, granted(9))).toEqual([]);
   expect(state.released).toEqual([7, 7, 7]);
-  expect(state.turn).toMatchObject({ version: 9 });
+  expect(state.reservation).toMatchObject({ version: 9 });
   await own.giveBack();
   await expect(own.giveBack()).rejects.toMatchObject({ code: 'not-found' });
-  expect(state).toMatchObject({ turn: null, failures: 0 });
+  expect(state).toMatchObject({ reservation: null, failures: 0 });
 });

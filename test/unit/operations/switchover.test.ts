@@ -49,5 +49,5 @@ test.each([
   };
   const outcome = await switchoverOf(word, transfer).run({ to: 'bea', dryRun: false });
   expect(outcome.candidates).toMatchObject([{ name: 'bea', electable: false, reason }]);
-  expect(outcome.refused).toContain(`bea can't take the lead: ${reason}`);
+  expect(outcome.refused).toContain(`bea can't become leader: ${reason}`);
 });

@@ -4,8 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { type Config, loadConfig } from '../../../src/node/config/config.ts';
-import type { ReplicationDeps } from '../../../src/replication/api.ts';
-import { createNodeEngine } from '../../../src/replication/node-engine.ts';
+import { createNodeEngine, type NodeEngineDeps } from '../../../src/replication/node-engine.ts';
 import { freePorts } from '../../e2e/ports.ts';
 
 /** An engine as the configuration wants it, with these settings of content. */
@@ -19,7 +18,7 @@ async function openEngine(content: Partial<Config['content']>, events: string[] 
       config: { ...config, content: { ...config.content, ...content } },
       folder: { contentDir: join(dir, 'content'), catalogDir: dir },
       event: (type: string) => events.push(type),
-    } as unknown as ReplicationDeps,
+    } as unknown as NodeEngineDeps,
     () => undefined,
   );
   onTestFinished(async () => {

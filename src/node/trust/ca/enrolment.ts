@@ -46,7 +46,7 @@ import type { TokenCheck } from './token-check.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
 const addressesMax = 8;
-const peersToldMax = 64;
+const peersSentMax = 64;
 
 export interface EnrolmentDeps {
   readonly trust: Verifier;
@@ -64,7 +64,7 @@ export interface EnrolmentDeps {
   };
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
   readonly reconfigure: (change: ConfigurationChange, timeoutMs: Ms) => Promise<void>;
-  readonly handOver: () => Promise<void>;
+  readonly transferLeadership: () => Promise<void>;
   readonly tokens: () => Promise<readonly TokenRecord[]>;
   readonly issued: () => Promise<IssuedCertificates>;
   /** Resolves once the verifier reflects every write acknowledged before the call. */
@@ -96,18 +96,18 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     if (trust.own().member.role === 'master')
       throw new AgentError(
         'unavailable',
-        'this master has not got the secret of the newest authority yet; it asks the others for ' +
+        'this master does not hold the current CA key yet; it asks the other masters for ' +
           'it every few seconds',
       );
     // List names: most HTTP APIs listen on loopback only, all at the same URL.
-    const places = masters().map(({ name, peerId }) => {
-      const { statusUrl } = directory.factsOf(peerId);
+    const hosts = masters().map(({ name, peerId }) => {
+      const { statusUrl } = directory.infoOf(peerId);
       return statusUrl === null ? name : `${name} (${statusUrl} there)`;
     });
     throw new AgentError(
       'role-not-certified',
-      `this node is a ${trust.own().member.role}: only masters hold the authority key; run ` +
-        `it on ${places.join(' or ') || 'a master'}`,
+      `this node is a ${trust.own().member.role}: only masters hold the CA key; run it ` +
+        `on ${hosts.join(' or ') || 'a master'}`,
     );
   }
 
@@ -122,7 +122,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
       .configuration()
       .members.filter((member) => role === null || member.role === role)
       .flatMap(({ peerId }) =>
-        peerId === directory.self ? deps.addresses() : directory.factsOf(peerId).addresses,
+        peerId === directory.self ? deps.addresses() : directory.infoOf(peerId).addresses,
       );
 
   async function createToken(asked: {
@@ -137,7 +137,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     if (name !== null) names.refuseTaken(name, null);
     const addresses = dialable([...deps.addresses(), ...addressesOf('master')]);
     if (addresses.length === 0)
-      throw new AgentError('unavailable', 'this node listens nowhere that others could dial');
+      throw new AgentError('unavailable', 'this node has no address that others could dial');
     const id = randomBytes(8).toString('hex');
     const secret = randomBytes(16).toString('hex');
     const grant: Grant = { v: 1, iss: trust.clusterId, id, hash: hashOf(secret), role, name, zone };
@@ -190,7 +190,8 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     if (grant.id !== asked.id || grant.hash !== secretHash)
       throw new AgentError('token-wrong', 'the join token is not what was signed');
     const name = grant.name ?? asked.name;
-    if (name === null) throw new AgentError('bad-request', 'name: the token leaves it to you');
+    if (name === null)
+      throw new AgentError('bad-request', 'name: the token assigns none, so you must give one');
     names.refuseTaken(name, from);
     const { role } = grant;
     const zone = grant.zone ?? asked.zone ?? 'default';
@@ -203,7 +204,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
       certificate,
       ...keysOf(trust.authorities.credentials()),
       authority: newest.role === 'master' ? pair : null,
-      peers: dialable([...deps.addresses(), ...addressesOf(null)]).slice(0, peersToldMax),
+      peers: dialable([...deps.addresses(), ...addressesOf(null)]).slice(0, peersSentMax),
     });
   }
 
@@ -231,7 +232,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     const { name } = examined.claims;
     const record = directory.configuration().members.find(({ peerId }) => peerId === from);
     if (record === undefined)
-      throw new AgentError('forbidden', `${name} is no member any more; it joins anew`);
+      throw new AgentError('forbidden', `${name} is no longer a member and must join again`);
     const claims = nextClaims(examined, record, trust.issued(from)?.claims.gen ?? 1);
     const next = await issue(renewed(claims, clock.wallMs()));
     deps.event('certificate-renewed', { name, peer: from });
@@ -265,7 +266,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     issued: deps.issued,
     propose: deps.propose,
     reconfigure: deps.reconfigure,
-    handOver: deps.handOver,
+    transferLeadership: deps.transferLeadership,
     members: () => directory.configuration().members,
     custody: deps.keyStore,
     event: deps.event,

@@ -122,12 +122,15 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
       }
     }
     const why = [...whys].slice(0, whysMax).join('; ') || 'this node knows none';
-    throw new AgentError('unavailable', `no other master has shown the authority key: ${why}`);
+    throw new AgentError(
+      'unavailable',
+      `no other master has proved that it holds the CA key: ${why}`,
+    );
   }
 
   function mustBeNewest(x: string): void {
     if (x !== trust.authorities.signer())
-      throw new AgentError('conflict', `it has the authority ${kidOf(x)}`);
+      throw new AgentError('conflict', `it holds another CA key, ${kidOf(x)}`);
   }
 
   const ask = (): Promise<AuthorityPair> =>
@@ -150,8 +153,8 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
       return null;
     } catch (thrown) {
       return (
-        'it may be the last that has the authority key, without which nobody can let anybody in ' +
-        `or certify anybody (${asAgentError(thrown).message})`
+        'it may be the last holder of the CA key, without which no node can join or renew ' +
+        `its certificate (${asAgentError(thrown).message})`
       );
     }
   }
@@ -176,8 +179,8 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
       if (why !== null)
         throw new AgentError(
           'conflict',
-          `this node is a ${role} now and keeps its authority key all the same: ${why}; if no ` +
-            `master comes back, make one of it again: role set ${name} master`,
+          `this node is a ${role} now but keeps the CA key: ${why}; if no master comes back, ` +
+            `promote it again: role set ${name} master`,
         );
       [secret, next] = [null, []];
       await rm(path, { force: true });
@@ -207,13 +210,13 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
   function mustHave(): AuthorityPair {
     const pair = current();
     if (pair !== null) return pair;
-    throw new AgentError('unavailable', 'this node has not the secret of the newest authority');
+    throw new AgentError('unavailable', 'this node does not hold the current CA key');
   }
 
   async function vouch(): Promise<Uint8Array> {
     const pair = mustHave();
     if (!keepsIt()) {
-      const why = 'it is about to give the key up itself: ask again once that is over';
+      const why = 'it is about to give up the key itself: try again afterwards';
       throw new AgentError('conflict', why);
     }
     return encodeEnrolment({ x: pair.x, proof: await prove(pair, trust.clusterId) });
@@ -234,7 +237,7 @@ export function createCaKeyStore(deps: CaKeyStoreDeps): CaKeyStore {
     answer: (peer) => {
       // The peer's certificate is not enough: it may be the old one of a former member.
       if (deps.masters().includes(peer)) return encodeEnrolment(mustHave());
-      throw new AgentError('role-not-certified', `by the log ${peer} is no master`);
+      throw new AgentError('role-not-certified', `the log does not list ${peer} as a master`);
     },
     vouch,
     whyKept,

@@ -33,8 +33,9 @@ export function createNameReservations({
       if (isOther && whyGone(directory.configuration(), joining.peer) === null)
         throw new AgentError(
           'conflict',
-          `the name ${name} was given to another machine that joins now (key ${joining.peer}); ` +
-            'choose another name (--name), or wait a minute if that one gave up',
+          `the name ${name} was given to another machine that is joining now (key ` +
+            `${joining.peer}); choose another name (--name), or wait a minute if that one gave ` +
+            'up',
         );
       const namesake = directory.byName(name);
       if (namesake === null || namesake.peerId === peer) return;

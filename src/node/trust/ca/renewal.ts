@@ -18,12 +18,12 @@ import { kidOf } from '../signatures.ts';
 import type { Verifier } from '../verifier.ts';
 import type { CaKeyStore } from './key-store.ts';
 
-const lookMs: Ms = 10 * 60_000;
+const checkMs: Ms = 10 * 60_000;
 /**
  * A certificate that stays not yet valid for this long (two checks) has wrong dates. Before that,
  * the local clock may be at fault: a machine can boot in the past and be corrected a minute later.
  */
-const earlyMsMax: Ms = 0.9 * lookMs;
+const earlyMsMax: Ms = 0.9 * checkMs;
 /** The retry delay after a failure, or after an answer signed by a former CA key. */
 const againMs: Ms = 5000;
 const askTimeoutMs: Ms = 10_000;
@@ -87,7 +87,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
     const wrong = refusalOf(decodeClaims(payload), { ...question, wallMs: clock.wallMs() });
     if (wrong !== null) throw new AgentError(wrong.code, wrong.detail);
     if (authorities.place(by) < authorities.place(before))
-      throw new AgentError('unavailable', `it was signed by an older authority, ${kidOf(by)}`);
+      throw new AgentError('unavailable', `it was signed by an older CA key, ${kidOf(by)}`);
     return { text, by };
   }
 
@@ -146,12 +146,12 @@ export function createRenewal(deps: RenewalDeps): Renewal {
 
   /** Backs off while no reachable master can issue what this node needs. */
   function pauseMs(): Ms {
-    const ms = isDue() ? behindMs : lookMs;
-    behindMs = isDue() ? Math.min(2 * behindMs, lookMs) : againMs;
+    const ms = isDue() ? behindMs : checkMs;
+    behindMs = isDue() ? Math.min(2 * behindMs, checkMs) : againMs;
     return ms;
   }
 
-  function look(): void {
+  function check(): void {
     timer = null;
     work = round()
       .then(pauseMs, (error: unknown) => {
@@ -160,7 +160,7 @@ export function createRenewal(deps: RenewalDeps): Renewal {
         return asAgentError(error).code === clocksDiffer ? pauseMs() : againMs;
       })
       .then((inMs) => {
-        if (!stopped) timer = setTimeout(look, again ? 0 : inMs);
+        if (!stopped) timer = setTimeout(check, again ? 0 : inMs);
         again = false;
       });
   }
@@ -171,12 +171,12 @@ export function createRenewal(deps: RenewalDeps): Renewal {
     if (timer === null) again = true;
     else {
       clearTimeout(timer);
-      timer = setTimeout(look, inMs);
+      timer = setTimeout(check, inMs);
     }
   }
 
   return {
-    start: look,
+    start: check,
     trigger,
     stop: async () => {
       stopped = true;

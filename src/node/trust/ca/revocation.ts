@@ -19,7 +19,7 @@ import type { Verifier } from '../verifier.ts';
 
 const reconfigureTimeoutMs: Ms = 10_000;
 /** The most keys that the error for an ambiguous name lists. */
-const toldMax = 8;
+const listedMax = 8;
 
 export interface RevokeDeps {
   readonly trust: Pick<Verifier, 'clusterId' | 'isRevoked'>;
@@ -71,9 +71,9 @@ export function createRevoke(deps: RevokeDeps) {
       ? named
       : named.filter(({ peerId }) => !trust.isRevoked(peerId));
     if (meant.length > 1) {
-      const told = meant.slice(0, toldMax).map(({ peerId, what }) => `${peerId} (${what})`);
-      const text = `${meant.length} keys have or had the name ${asked}: ${told.join(', ')}`;
-      throw new AgentError('conflict', `${text}; give the one that is meant instead of the name`);
+      const listed = meant.slice(0, listedMax).map(({ peerId, what }) => `${peerId} (${what})`);
+      const text = `${meant.length} keys have or had the name ${asked}: ${listed.join(', ')}`;
+      throw new AgentError('conflict', `${text}; give the peer id instead of the name`);
     }
     const found = meant[0] ?? named[0];
     if (found !== undefined) return found;
@@ -112,12 +112,15 @@ export function createRevoke(deps: RevokeDeps) {
     if (peerId === directory.self)
       throw new AgentError('conflict', `${name} is this node: revoke it on another master`);
     if (peerId === deps.leader())
-      throw new AgentError('conflict', `${name} leads: hand the lead over first (switchover)`);
+      throw new AgentError(
+        'conflict',
+        `${name} is the leader: transfer leadership first (switchover)`,
+      );
     try {
       await end(pair, key, reason);
     } catch (thrown) {
       const { code, message } = asAgentError(thrown);
-      const text = `${name} may be forgotten, but its key still counts: repeat revoke ${peerId}`;
+      const text = `${name} may be forgotten, but its key is still accepted: repeat revoke ${peerId}`;
       throw new AgentError(code, `${text} (${message})`, { cause: thrown });
     }
     deps.event('certificate-revoked', { name, peer: peerId, reason });

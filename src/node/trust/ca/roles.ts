@@ -44,7 +44,7 @@ export interface RolesDeps {
   readonly issued: () => Promise<IssuedCertificates>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
   readonly reconfigure: (change: ConfigurationChange, timeoutMs: Ms) => Promise<void>;
-  readonly handOver: () => Promise<void>;
+  readonly transferLeadership: () => Promise<void>;
   readonly custody: CaKeyHolders;
   readonly event: EmitEvent;
 }
@@ -100,7 +100,7 @@ export function createRoles(deps: RolesDeps): Roles {
     if (next.role === 'master' || next.peerId === self) return;
     if (deps.members().some(({ peerId, role }) => peerId === self && role === 'master')) return;
     await record(member);
-    const why = `${name}, which was to certify it, is no master any more`;
+    const why = `${name}, which was to certify it, is no longer a master`;
     throw new AgentError('conflict', `${member.name} stays a ${member.role}: ${why}`);
   }
 
@@ -114,14 +114,14 @@ export function createRoles(deps: RolesDeps): Roles {
   }
 
   /** A leader that loses the right to lead transfers leadership before anything changes. */
-  async function freeOfLead(next: Certificate): Promise<boolean> {
+  async function transferIfNeeded(next: Certificate): Promise<boolean> {
     if (deps.leader() !== next.peerId || next.leads) return false;
     try {
-      await deps.handOver();
+      await deps.transferLeadership();
       return true;
     } catch (thrown) {
       const { code, message } = asAgentError(thrown);
-      const detail = `${next.name} leads and could not hand the lead over: ${message}`;
+      const detail = `${next.name} is the leader and could not transfer leadership: ${message}`;
       throw new AgentError(code, detail, { cause: thrown });
     }
   }
@@ -147,7 +147,7 @@ export function createRoles(deps: RolesDeps): Roles {
       if (why === null) return await change(member, next);
       throw new AgentError(
         'conflict',
-        `${member.name} stays a master: ${why}; see to it that another one runs, or make one: ` +
+        `${member.name} stays a master: ${why}; start another master, or promote a member: ` +
           'role set NAME master',
       );
     } finally {
@@ -160,7 +160,7 @@ export function createRoles(deps: RolesDeps): Roles {
     const steps = [() => record(next), () => certifyAs(member, next)];
     if (next.votes && !member.votes) steps.reverse();
     const changed = !(isSame(member, next) && (await isCertified(next)));
-    const handedOver = changed && (await freeOfLead(next));
+    const handedOver = changed && (await transferIfNeeded(next));
     if (changed) for (const step of steps) await step();
     if (changed) deps.event('role-set', { name, peer: peerId, role, was: member.role, zone });
     return { name, peerId, role, was: member.role, zone, changed, handedOver };

@@ -108,7 +108,7 @@ export function createRotation(deps: RotationDeps): Rotation {
       if (error !== null && linked.has(peerId))
         throw new AgentError(
           error.code,
-          `nothing was changed: ${name} did not take the new secret: ${error.message}`,
+          `nothing was changed: ${name} did not accept the new CA key: ${error.message}`,
           { cause: error },
         );
       (error === null ? held : waiting).push(name);
@@ -116,9 +116,9 @@ export function createRotation(deps: RotationDeps): Rotation {
     if (held.length === 1 && waiting.length > 0)
       throw new AgentError(
         'conflict',
-        'nothing was changed: this master alone would have the new key, without which nobody is ' +
-          `let in; start another master first (${waiting.join(', ')}), or forget those that are ` +
-          'gone for good',
+        'nothing was changed: only this master would hold the new CA key, without which no ' +
+          `node can join; start another master first (${waiting.join(', ')}), or forget ` +
+          'those that are gone for good',
       );
     return { held, waiting };
   }
@@ -129,8 +129,8 @@ export function createRotation(deps: RotationDeps): Rotation {
     if (keys.credentials().trusted.length >= trustedMax)
       throw new AgentError(
         'conflict',
-        `${trustedMax} authorities count at the same time; end the former ones first: authority ` +
-          'retire',
+        `${trustedMax} CA keys are accepted already; retire the former ones first: ` +
+          'authority retire',
       );
     const to = await generateAuthority();
     await deps.keyStore.hold(to);
@@ -144,7 +144,7 @@ export function createRotation(deps: RotationDeps): Rotation {
     if (!keys.followed()?.keys.some(({ x }) => x === to.x))
       throw new AgentError(
         'conflict',
-        `another master was first: the authority is ${kidOf(keys.signer())} now`,
+        `another master rotated first: the CA key is ${kidOf(keys.signer())} now`,
       );
     await deps.keyStore.settle();
     const [fingerprint, was] = [kidOf(to.x), kidOf(from.x)];
@@ -159,8 +159,7 @@ export function createRotation(deps: RotationDeps): Rotation {
     if (former.length === 0)
       throw new AgentError(
         'conflict',
-        `${kidOf(by.x)} is the only authority that counts; another one is made by: authority ` +
-          'rotate',
+        `${kidOf(by.x)} is the only accepted CA key; create another with: authority rotate`,
       );
     const behind = authorities().members.filter(({ followed }) => !followed);
     const names = behind.map(({ name }) => name);
@@ -175,7 +174,7 @@ export function createRotation(deps: RotationDeps): Rotation {
     await deps.catchUp();
     const retired = former.filter((x) => keys.refusal(x) !== null).map(kidOf);
     if (retired.length < former.length)
-      throw new AgentError('conflict', 'the authority changed meanwhile; look at: authority ls');
+      throw new AgentError('conflict', 'the CA key changed meanwhile; check: authority ls');
     deps.event('authority-retired', { authority: kidOf(by.x), retired });
     return { fingerprint: kidOf(by.x), retired, behind: names };
   }

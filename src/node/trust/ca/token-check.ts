@@ -42,19 +42,19 @@ export interface TokenCheckDeps {
 export function createTokenCheck(deps: TokenCheckDeps): TokenCheck {
   const { clock } = deps;
   const wrong = new Map<string, { count: number; readonly sinceMs: Ms }>();
-  const placeOf = (peer: PeerId): string => withoutPort(deps.addressOf(peer) ?? peer);
+  const sourceOf = (peer: PeerId): string => withoutPort(deps.addressOf(peer) ?? peer);
 
-  function wrongOf(place: string): number {
-    const known = wrong.get(place);
+  function wrongOf(source: string): number {
+    const known = wrong.get(source);
     if (known === undefined) return 0;
     if (clock.now().monoMs - known.sinceMs < crowdMs) return known.count;
-    wrong.delete(place);
+    wrong.delete(source);
     return 0;
   }
 
   return {
     check: async (use) => {
-      const crowded = wrongOf(placeOf(use.peer)) >= wrongMax;
+      const crowded = wrongOf(sourceOf(use.peer)) >= wrongMax;
       // The leader's clock decides, which may be behind this one.
       const atMs = clock.wallMs() - (crowded ? 0 : clockToleranceMs);
       let refusal = await deps.refusal({ ...use, atMs });
@@ -74,10 +74,10 @@ export function createTokenCheck(deps: TokenCheckDeps): TokenCheck {
         address: address ?? peer,
         peer,
       });
-      const place = placeOf(peer);
-      const count = wrongOf(place) + 1;
-      if (!wrong.has(place) && wrong.size >= addressesMax) wrong.clear();
-      wrong.set(place, { count, sinceMs: wrong.get(place)?.sinceMs ?? clock.now().monoMs });
+      const source = sourceOf(peer);
+      const count = wrongOf(source) + 1;
+      if (!wrong.has(source) && wrong.size >= addressesMax) wrong.clear();
+      wrong.set(source, { count, sinceMs: wrong.get(source)?.sinceMs ?? clock.now().monoMs });
     },
   };
 }

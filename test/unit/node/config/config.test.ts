@@ -181,7 +181,7 @@ describe('mistakes', () => {
     [{ role: 'leecher', rank: 1 }, /rank 1: a leecher never leads/],
     [{ role: 'witness', rank: 1 }, /rank 1: a witness never leads/],
     [{ role: 'worker', dialOutOnly: true }, /dialOutOnly: a worker may vote/],
-    [{ role: 'worker', startCluster: true }, /only a master can; role is worker/],
+    [{ role: 'worker', startCluster: true }, /only a master can do; role is worker/],
   ])('settings that disagree on who may lead are refused: %o', (flags, expected) => {
     expect(issuesOf(() => load(flags))).toMatch(expected);
   });

@@ -39,7 +39,7 @@ test('the warning names the machine, and what to do', () => {
     'a',
   );
   expect(warning?.detail).toBe('if m1 is lost for good, nobody can lead');
-  expect(warning?.remedy).toContain('add a second master: on m1 token create --role master');
+  expect(warning?.remedy).toContain('add a second master: run token create --role master on m1');
 });
 
 test.each([

@@ -144,7 +144,9 @@ describe('data folder', () => {
     const error = refusal(() => openDataFolder(dir));
     expect(error.code).toBe('damaged');
     // An old copy would vote again, and lack what it has acknowledged.
-    expect(error.message).toMatch(/forget it in the cluster, and join anew .* no older copy/);
+    expect(error.message).toMatch(
+      /forget the node in the cluster, then join again .* never start an older copy/,
+    );
     // The lock is free again.
     expect(refusal(() => openDataFolder(dir)).code).toBe('damaged');
   });

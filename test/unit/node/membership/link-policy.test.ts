@@ -63,10 +63,10 @@ test('it looks further while no leader is known, and no more once there is one',
     vi.advanceTimersByTime(60_000);
     expect(votersIn(told)).toHaveLength(40);
     const fact = { type: 'state-changed', state: 'learner', term: 1, reason: 'heard' } as const;
-    leadership.fact({ ...fact, leader: 'w7' });
+    leadership.apply({ ...fact, leader: 'w7' });
     vi.advanceTimersByTime(60_000);
     expect(votersIn(told)).toEqual(['w1', 'w2', 'w3', 'w7']);
-    leadership.fact({ ...fact, leader: null });
+    leadership.apply({ ...fact, leader: null });
     vi.advanceTimersByTime(1000);
     expect(votersIn(told)).toEqual(['w1', 'w2', 'w3']);
     end();

@@ -78,7 +78,7 @@ function join(self: string, host: number, { leader, linked, key = newKey }: How 
     },
     open,
   );
-  return { work, view, said, failures, knows: (of: string) => directory.factsOf(of).addresses };
+  return { work, view, said, failures, knows: (of: string) => directory.infoOf(of).addresses };
 }
 
 test('two that know no leader tell each other where they are, and nothing of loopback', async () => {

@@ -121,8 +121,8 @@ describe('hello', () => {
     expect(answer.certificate).toMatch(/^eyJ/);
     expect(answer.clusterId).toBe(clusterId);
     expect(directory.certificateOf('new')?.name).toBe('new');
-    expect(directory.factsOf('new')).toMatchObject({ statusUrl: 'http://x', version: '1' });
-    expect(directory.factsOf('third').addresses).toEqual(['/ip4/9.9.9.9/tcp/9']);
+    expect(directory.infoOf('new')).toMatchObject({ statusUrl: 'http://x', version: '1' });
+    expect(directory.infoOf('third').addresses).toEqual(['/ip4/9.9.9.9/tcp/9']);
   });
 
   test('who was in another epoch is back with its first hello from this one', async () => {
@@ -325,7 +325,9 @@ test('who was forgotten hears how its blocks come back', async () => {
   });
   await expect(membership.join(AbortSignal.timeout(5000))).rejects.toMatchObject({
     code: 'forbidden',
-    message: expect.stringContaining('anew. To do so with its blocks, first: bellwether repair'),
+    message: expect.stringContaining(
+      '. To do so and keep its blocks, first run: bellwether repair',
+    ),
   });
 });
 

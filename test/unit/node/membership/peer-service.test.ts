@@ -95,7 +95,7 @@ async function setUp(roles: Readonly<Record<string, Role>>) {
     clashes: () =>
       ({
         clashes: (peer: string) => clashing.has(peer),
-        noteWord: (...said: unknown[]) => clashWords.push(said),
+        noteReport: (...said: unknown[]) => clashWords.push(said),
       }) as unknown as IdentityClashMonitor,
     refusalLog: {
       refused: (one: ConnectionRefusal) => refusalLog.push(one),
@@ -238,7 +238,7 @@ test('what was relayed is as old as it is, even where its speaker’s clock is w
   const minuteMs = 60_000;
   const saidMs: number[] = [];
   service.watch({
-    onWord: () => undefined,
+    onMessage: () => undefined,
     onLink: () => undefined,
     onGossip: (_peer, _record, ms) => saidMs.push(ms),
   });

@@ -26,7 +26,7 @@ function setUp(places: readonly string[] = []) {
   const work = dialSeeds({
     leadership,
     directory,
-    places,
+    formerAddresses: places,
     mesh: {
       addresses: () => [`${at(2)}/p2p/me`],
       links: () => [{ ...link, peerId: 'linked', connected: true, wanted: true, oneSided: false }],
@@ -49,7 +49,7 @@ function setUp(places: readonly string[] = []) {
     onFailure: (text) => failures.push(text),
   });
   const hear = (leader: string | null) =>
-    leadership.fact({ type: 'state-changed', state: 'follower', term: 2, leader, reason: 'test' });
+    leadership.apply({ type: 'state-changed', state: 'follower', term: 2, leader, reason: 'test' });
   return {
     work,
     stop,

@@ -46,14 +46,14 @@ test.each([
 });
 
 test('looks are ever further apart, and so are new starts that did not help', () => {
-  const looks = [0, 1, 2, 3, 4, 50].map((n) => nextProbeMs({ looks: n, starts: 0, ranMs: 0 }));
+  const looks = [0, 1, 2, 3, 4, 50].map((n) => nextProbeMs({ probes: n, starts: 0, ranMs: 0 }));
   expect(looks).toEqual([5000, 10_000, 20_000, 40_000, minute, minute]);
   // The store fails again a minute after such a start.
   const after = [1, 2, 3, 4, 5, 50].map((starts) =>
-    nextProbeMs({ looks: 0, starts, ranMs: minute }),
+    nextProbeMs({ probes: 0, starts, ranMs: minute }),
   );
   expect(after.map((ms) => ms / minute)).toEqual([4, 9, 19, 39, 59, 59]);
-  expect(nextProbeMs({ looks: 0, starts: 1, ranMs: 6 * minute })).toBe(5000);
+  expect(nextProbeMs({ probes: 0, starts: 1, ranMs: 6 * minute })).toBe(5000);
   // One that wrote for an hour did help.
   expect([59 * minute, 60 * minute].map((ranMs) => startsInRow(3, ranMs))).toEqual([3, 0]);
 });
@@ -90,12 +90,12 @@ function setUp(starts = 0) {
       return disk.isWell;
     },
   });
-  return { watch, disk, told, looks: () => looks };
+  return { watch, disk, told, probes: () => looks };
 }
 const full = new AgentError('disk-full', 'no room');
 
 test('a disk that has room again is followed by one new start', async () => {
-  const { watch, disk, told, looks } = setUp();
+  const { watch, disk, told, probes: looks } = setUp();
   await vi.advanceTimersByTimeAsync(10 * minute);
   expect(looks()).toBe(0);
   watch.failed(full);
@@ -132,5 +132,5 @@ test('damage, a folder that was replaced, and an agent that stops are never foll
   replaced.disk.lost = null;
   await vi.advanceTimersByTimeAsync(60 * minute);
   expect([damaged.told, stopped.told]).toEqual([[], []]);
-  expect([replaced.told, replaced.looks()]).toEqual([['the data folder is lost'], 1]);
+  expect([replaced.told, replaced.probes()]).toEqual([['the data folder is lost'], 1]);
 });

@@ -62,7 +62,7 @@ function setUp(
     storage,
     metrics,
     send: (to) => told.push(`send ${to}`) > 0,
-    onFact: (fact) => told.push(`fact ${fact.type}`),
+    onConsensusEvent: (fact) => told.push(`fact ${fact.type}`),
     onOutcome: (ref) => told.push(`outcome ${ref}`),
     onRead: (ref) => told.push(`read ${ref}`),
     onOrder: (ref) => told.push(`order ${ref}`),

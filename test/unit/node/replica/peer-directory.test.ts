@@ -42,7 +42,7 @@ test('where a member was found is tried first, until it says itself where it is'
     directory.gossip('w1', { ...record('w1', 'worker', []), addresses }, 0);
   said(before);
   directory.foundAt('w1', ['/ip4/10.0.1.1/tcp/1', '/ip4/10.0.0.3/tcp/1']);
-  const { addresses } = directory.factsOf('w1');
+  const { addresses } = directory.infoOf('w1');
   expect(addresses.slice(0, 3)).toEqual([
     '/ip4/10.0.1.1/tcp/1',
     '/ip4/10.0.0.3/tcp/1',
@@ -51,5 +51,5 @@ test('where a member was found is tried first, until it says itself where it is'
   // A hello carries no more of one member.
   expect(addresses).toHaveLength(16);
   said(['/ip4/10.0.1.1/tcp/1']);
-  expect(directory.factsOf('w1').addresses).toEqual(['/ip4/10.0.1.1/tcp/1']);
+  expect(directory.infoOf('w1').addresses).toEqual(['/ip4/10.0.1.1/tcp/1']);
 });

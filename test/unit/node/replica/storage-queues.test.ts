@@ -236,7 +236,7 @@ describe('storage queues', () => {
     test('and never if the store fails meanwhile, which holds up no end', async () => {
       const { queues, happened, lose } = await gathering();
       lose('/data/log/segment');
-      await queues.look();
+      await queues.checkFolder();
       expect(vi.getTimerCount()).toBe(0);
       expect(happened).toHaveLength(1);
       await queues.idle();
@@ -281,13 +281,13 @@ describe('storage queues', () => {
 
   test('a log that was removed below the agent ends all confirmations', async () => {
     const { queues, happened, finish, lose } = setUp();
-    await queues.look();
+    await queues.checkFolder();
     queues.persist(job(1, 1));
     await finish();
     queues.persist(job(2, 2));
     lose('/data/log/segment');
-    await queues.look();
-    await queues.look();
+    await queues.checkFolder();
+    await queues.checkFolder();
     await finish();
     queues.persist(job(3, 3));
     expect(happened.slice(2)).toEqual([

@@ -12,7 +12,7 @@ function setUp() {
     count: () => {
       count += 1;
     },
-    tell: () => told.push(monoMs / 1000),
+    report: () => told.push(monoMs / 1000),
   });
   /** Fails every second for so long. */
   const failFor = (seconds: number): void => {

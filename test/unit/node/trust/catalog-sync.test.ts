@@ -13,7 +13,7 @@ function bench() {
   const state = { applied: 0, fails: false, looks: 0, failures: 0 };
   const looks = createCatalogSync({
     appliedIndex: () => state.applied,
-    look: async () => {
+    sync: async () => {
       state.looks += 1;
       if (state.fails) throw new Error('no reader');
     },

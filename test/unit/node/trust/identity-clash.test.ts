@@ -114,13 +114,13 @@ test('a clash of others is an event and an alarm while it lasts; the memory is b
 
 test('what a peer said of its key holds for a while, whatever is said with that key next', () => {
   const { watch, events, pass } = setUp(true);
-  watch.noteWord('p', 1000);
+  watch.noteReport('p', 1000);
   pass(29_999);
-  expect([watch.saidSo('p'), watch.saidSo('q')]).toEqual([true, false]);
+  expect([watch.isReported('p'), watch.isReported('q')]).toEqual([true, false]);
   pass(1);
-  expect(watch.saidSo('p')).toBe(false);
+  expect(watch.isReported('p')).toBe(false);
   // It is no proof: its frames are taken in, and no event tells of it.
-  watch.noteWord('p', 31_000);
+  watch.noteReport('p', 31_000);
   expect([watch.clashes('p'), watch.count(), events]).toEqual([false, 0, []]);
 });
 

@@ -50,7 +50,7 @@ test('a folder that holds a node is not joined with, nor started where that is n
         ({ message }: Error) => message,
       );
     const founded = await bootstrapCluster(folder, { ...wish, workersMayLead: true }, Date.now());
-    expect(await refusal()).toMatch(/holds the node m2 already; it made a cluster of its own/);
+    expect(await refusal()).toMatch(/holds the node m2 already; it created its own cluster/);
     expect(await refusal()).not.toContain('bellwether agent');
     const member: MemberFile = {
       version: 1,
@@ -65,7 +65,7 @@ test('a folder that holds a node is not joined with, nor started where that is n
       bootstrap: true,
     };
     await folder.writeNode(member);
-    expect(await refusal()).toContain('it made a cluster of its own');
+    expect(await refusal()).toContain('it created its own cluster');
     expect(await refusal()).toContain(`repair --as-new-node --force --data ${path}`);
     await folder.writeNode({ ...member, left: true });
     expect(await refusal()).toContain(`repair --as-new-node --data ${path}`);

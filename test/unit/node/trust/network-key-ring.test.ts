@@ -44,9 +44,9 @@ test('each step is on disk and in force before it is told, and survives a restar
   ring.onChange(async (keys) => {
     expect(JSON.parse(readFileSync(join(dir, 'network-keys.json'), 'utf8'))).toMatchObject(keys);
     expect(ring.keys()).toEqual(keys);
-    told.push(['in force', ring.told().accepts.length]);
+    told.push(['in force', ring.report().accepts.length]);
   });
-  ring.onTold(() => told.push(['told', ring.told().accepts.length]));
+  ring.onReport(() => told.push(['told', ring.report().accepts.length]));
   await ring.adopt([], 'e');
   expect(existsSync(join(dir, 'network-keys.json'))).toBe(false);
   await ring.adopt(added, 'e');
@@ -61,7 +61,7 @@ test('each step is on disk and in force before it is told, and survives a restar
   await ring.adopt(retired, 'e');
   const again = await openKeyRing(place);
   expect(again.keys()).toEqual({ sending: b, accepted: [b] });
-  expect(again.told()).toEqual({ sends: printOf(b), accepts: [printOf(b)], file: null });
+  expect(again.report()).toEqual({ sends: printOf(b), accepts: [printOf(b)], file: null });
 });
 
 test('a catalog that is behind takes nothing back; that of another epoch rules', async () => {
@@ -106,7 +106,7 @@ test('a configured file that the rotation left behind is named; damage is, too',
   writeFileSync(file, a);
   const place = { dir, file };
   const ring = await openKeyRing(place);
-  expect(ring.told().file).toBe(file);
+  expect(ring.report().file).toBe(file);
   await ring.adopt(switched, 'e');
   expect((await openKeyRing(place)).keys().sending).toBe(b);
   await ring.adopt(retired, 'e');

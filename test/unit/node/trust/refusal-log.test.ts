@@ -28,7 +28,7 @@ test('every refusal counts; an event tells the first of its kind and address', (
     ...stranger,
     address: '/ip4/192.0.2.1/tcp/5003',
     at: '1970-01-01T00:00:00.000Z',
-    detail: 'no certified member says that this content host is its own',
+    detail: 'no certified member claims this content host',
   });
   monoMs = 60_000;
   refusalLog.refused(from('/ip4/192.0.2.1/tcp/5004'));

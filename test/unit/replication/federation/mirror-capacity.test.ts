@@ -18,7 +18,7 @@ const pin = (cid: string) => ({ cid, bytes: 2 * gigabyte });
 
 test('who has too little is named, and who has told nothing holds up nobody', async () => {
   const { room } = open({ a: 9 * gigabyte, b: 3 * gigabyte });
-  await room.look('a');
+  await room.refresh('a');
   expect(room.lacking(pin('x'), ['a', 'unknown'])).toBeNull();
   expect(room.lacking(pin('x'), ['a', 'b'])).toBe('b');
 });
@@ -26,10 +26,10 @@ test('who has too little is named, and who has told nothing holds up nobody', as
 test('what is under way takes its room until it is there', async () => {
   const { room, time } = open({ a: 4 * gigabyte, b: 4 * gigabyte });
   const lacking = async (cid: string) => {
-    await room.look('a');
+    await room.refresh('a');
     return [room.lacking(pin(cid), ['a']), room.lacking(pin(cid), ['b'])];
   };
-  await room.look('a');
+  await room.refresh('a');
   room.begin(pin('x'), ['a', 'b']);
   time.ms = 3_600_000;
   expect([await lacking('x'), await lacking('y')]).toEqual([
@@ -53,7 +53,7 @@ test("of this node the disk counts that its kubo's folder is on", async () => {
     [import.meta.dirname, 'a'],
   ] as const) {
     const { room } = open({ a: 2e18 }, folder);
-    await room.look('a');
+    await room.refresh('a');
     expect(room.lacking(much, ['a'])).toBe(lacking);
   }
 });

@@ -230,7 +230,7 @@ test('a pin without room for a second copy waits', async () => {
     .toEqual({
       state: 'queued',
       code: 'no-room',
-      detail: 'no room for a second copy on a',
+      detail: 'not enough free space for a second copy on a',
       pins: 1,
       queued: 1,
     });

@@ -7,7 +7,7 @@ import { createRollingRestart } from '../../../../src/replication/federation/rol
 const outdated = { code: 'outdated', text: 'another kubo' };
 const everywhere = { code: 'outdated-everywhere', text: 'another key' };
 
-type Report = Parameters<typeof createRollingRestart>[0]['turns']['tell'];
+type Report = Parameters<typeof createRollingRestart>[0]['lock']['report'];
 
 /** One machine with a kubo that needs `startMs` to come back, which then has no problem any more. */
 function machine(nowMs: () => number, tell: Report, startMs = 0) {
@@ -34,15 +34,15 @@ function machine(nowMs: () => number, tell: Report, startMs = 0) {
       >,
     nowMs,
     coolDownMs: 60_000,
-    turns: { tell },
+    lock: { report: tell },
     event: () => undefined,
     onFailure: (text, error) => {
       throw new Error(text, { cause: error });
     },
   });
   const round = async (): Promise<void> => {
-    renewal.look();
-    await renewal.takeTurn();
+    renewal.check();
+    await renewal.restartDue();
     await new Promise(setImmediate);
   };
   return { kubo, restarts, state, round };

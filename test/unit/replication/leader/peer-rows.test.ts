@@ -29,7 +29,7 @@ const nodeOf = (
   ({
     directory: {
       configuration: () => ({ members: members.map((peerId) => ({ peerId })) }),
-      factsOf,
+      infoOf: factsOf,
     },
     peers: { pace },
   }) as unknown as Node;

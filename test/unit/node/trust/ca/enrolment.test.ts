@@ -141,7 +141,7 @@ test('who is no master names those that are: their ports have the same address e
     peers: { serve: () => undefined } as unknown as PeerService,
     directory: {
       configuration: () => ({ members }),
-      factsOf: (peer: string) => ({ statusUrl: peer === 'm1' ? statusUrl : null }),
+      infoOf: (peer: string) => ({ statusUrl: peer === 'm1' ? statusUrl : null }),
     } as unknown as Directory,
   } as Partial<EnrolmentDeps> as EnrolmentDeps);
   const asked = face.createToken({ role: 'worker', name: null, zone: null, ttlMs: 1000 });

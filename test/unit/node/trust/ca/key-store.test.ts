@@ -75,7 +75,7 @@ test('a master asks until one gives what signs; a key of somebody else is not ta
   answers.set('m1', stranger).set('m2', { ...pair, d: stranger.d });
   await expect(keyStore.settle()).rejects.toMatchObject({ code: 'unavailable' });
   expect([keyStore.secret(), (await readCredentials(dir))?.secret]).toEqual([null, null]);
-  expect(() => keyStore.answer('m1')).toThrow('not the secret');
+  expect(() => keyStore.answer('m1')).toThrow('does not hold the current CA key');
   // Nothing is lost with a node that has none.
   expect(await keyStore.whyKept()).toBeNull();
   answers.set('m3', pair);
@@ -86,7 +86,7 @@ test('a master asks until one gives what signs; a key of somebody else is not ta
 
 test('the secret is given to masters of the log alone, whatever their certificate says', async () => {
   const keyStore = await (await setUp('master', pair)).open();
-  expect(() => keyStore.answer('forgotten')).toThrow('by the log forgotten is no master');
+  expect(() => keyStore.answer('forgotten')).toThrow('the log does not list forgotten as a master');
   expect(keyStore.answer('m2')).toEqual(encodeEnrolment(pair));
 });
 
@@ -141,7 +141,7 @@ test('whoever is no master has none, of a successor neither, once a master shows
   // Whoever made a worker of it has left, or was made one by it at the same time.
   await expect(keyStore.settle()).rejects.toThrow('role set self master');
   expect(await readCredentials(dir)).toMatchObject({ secret: pair, next: [next] });
-  await expect(keyStore.vouch()).rejects.toThrow('about to give the key up');
+  await expect(keyStore.vouch()).rejects.toThrow('about to give up the key');
   answers.set('m1', pair);
   await keyStore.settle();
   expect(keyStore.secret()).toBeNull();
@@ -155,7 +155,7 @@ test('a master may give its key up once another one shows that it has the same',
   // Members by the records, all of them: away, without the key yet, and with an older one.
   expect(await keyStore.whyKept()).toContain('m3 is away');
   answers.set('m2', stranger);
-  expect(await keyStore.whyKept()).toContain('the last that has the authority key');
+  expect(await keyStore.whyKept()).toContain('the last holder of the CA key');
   answers.set('m3', pair);
   expect(await keyStore.whyKept()).toBeNull();
   expect(keyStore.secret()).toEqual(pair);
@@ -182,7 +182,7 @@ test('of two masters that leave at the same time neither counts on the other', a
   const stays = m1.part();
   m2.part();
   const whys = await Promise.all([m1.whyKept(), m2.whyKept()]);
-  expect(whys).toEqual(Array(2).fill(expect.stringContaining('ask again once that')));
+  expect(whys).toEqual(Array(2).fill(expect.stringContaining('try again afterwards')));
   // It hands the secret to a master that lacks it all the same.
   expect(m1.answer('m2')).toEqual(encodeEnrolment(pair));
   stays();
@@ -194,12 +194,12 @@ test('a member that is gone takes the key along unless a master that stays has i
   const keyStore = await worker.open();
   expect(await keyStore.whyLost('w1')).toBeNull();
   worker.answers.set('m1', pair).set('m2', stranger);
-  expect(await keyStore.whyLost('m1')).toMatch(/the last that has the authority key.*m3 is away/);
+  expect(await keyStore.whyLost('m1')).toMatch(/the last holder of the CA key.*m3 is away/);
   expect(await keyStore.whyLost('m2')).toBeNull();
   const master = await (await setUp('master', pair)).open();
   expect(await master.whyLost('m1')).toBeNull();
   master.part();
-  expect(await master.whyLost('m1')).toContain('the last that has the authority key');
+  expect(await master.whyLost('m1')).toContain('the last holder of the CA key');
 });
 
 test('two parts that are not one key are refused', async () => {

@@ -25,7 +25,7 @@ test('of two machines with one host name that join at once the second is told be
   names.promise('debian', 'p2');
   expect([refusal('debian', 'p2'), refusal('debian', 'p3')]).toEqual([
     '',
-    expect.stringContaining('another machine that joins now (key p2)'),
+    expect.stringContaining('another machine that is joining now (key p2)'),
   ]);
   departed.push({ peerId: 'p2' });
   expect(refusal('debian', 'p3')).toBe('');

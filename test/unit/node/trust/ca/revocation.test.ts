@@ -100,7 +100,7 @@ test('a key that still counts is told, however far it came', async () => {
   const { revoke, state } = setUp();
   state.failures.revoke = new AgentError('no-quorum', 'too few answer');
   await expect(revoke('w1', '')).rejects.toThrow(
-    'w1 may be forgotten, but its key still counts: repeat revoke p1 (too few answer)',
+    'w1 may be forgotten, but its key is still accepted: repeat revoke p1 (too few answer)',
   );
 });
 

@@ -68,7 +68,7 @@ async function setUp(roles: Readonly<Record<string, Role>>) {
       if (state.demoted)
         members = members.map((one) => (one.name === 'm' ? member('m', role) : one));
     },
-    handOver: async () => {
+    transferLeadership: async () => {
       if (state.fail === 'hand-over') throw new AgentError('conflict', 'nobody can');
       state.steps.push('hand over');
       state.leader = 'n';
