@@ -63,7 +63,7 @@ function bundle(dir) {
   return join(dir, 'scale-agents.mjs');
 }
 
-/** Two masters, two workers of five, and of a larger flock two fifths workers; the rest leechers. */
+/** Two masters, two workers of five, and of a larger cluster two fifths workers, the rest leechers. */
 function rolesOf(count) {
   const workers = Math.floor((count * 2) / 5);
   return Array.from({ length: count }, (_, i) =>

@@ -121,9 +121,9 @@ export const operationBugs: readonly PlantedBug[] = [
     ],
   },
   {
-    name: 'old-papers-lead',
+    name: 'old-certificate-leads',
     what: 'a node whose record may not lead campaigns until its certificate says so too',
-    directed: 'a leecher with old papers does not campaign',
+    directed: 'a leecher with an old certificate does not campaign',
     edits: [
       {
         file: 'consensus/state.ts',

@@ -78,6 +78,6 @@ function leaderStays(seed: number): boolean {
 
 export const roleScenarios: readonly Scenario[] = [
   { name: 'a leecher by change of role is no voter', play: leecherInPlace },
-  { name: 'a leecher with old papers does not campaign', play: leecherWithOldCertificate },
+  { name: 'a leecher with an old certificate does not campaign', play: leecherWithOldCertificate },
   { name: 'a leader gives itself no role that never leads', play: leaderStays },
 ];
