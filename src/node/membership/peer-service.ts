@@ -46,7 +46,7 @@ export interface PeerWatcher {
   /** Any message from this peer over its own link. */
   onMessage(peer: PeerId): void;
   onLink(peer: PeerId, open: boolean): void;
-  /** `publishedMs`: when it was published, by this node's monotonic clock. It may have been relayed. */
+  /** `publishedMs`: by this node's monotonic clock. The record may have been relayed. */
   onGossip(peer: PeerId, record: Gossip, publishedMs: Ms): void;
 }
 

@@ -34,7 +34,7 @@ export interface ForcedEpoch {
 export interface Recovery {
   /**
    * Streams a backup of the cluster as this node has it. `withBlocks` adds the pins' blocks, as far
-   * as any member has them.
+   * as the members have them.
    */
   backup(withBlocks: boolean): Promise<AsyncIterable<Uint8Array>>;
   /** Contacts every old voter again. */

@@ -120,7 +120,8 @@ export function createRevoke(deps: RevokeDeps) {
       await end(pair, key, reason);
     } catch (thrown) {
       const { code, message } = asAgentError(thrown);
-      const text = `${name} may be forgotten, but its key is still accepted: repeat revoke ${peerId}`;
+      const text =
+        `${name} may be forgotten, but its key is still accepted: ` + `repeat revoke ${peerId}`;
       throw new AgentError(code, `${text} (${message})`, { cause: thrown });
     }
     deps.event('certificate-revoked', { name, peer: peerId, reason });
