@@ -1,4 +1,4 @@
-// A planned hand-over as a caller sees it: the longest time without an acknowledgement while writes
+// A planned transfer as a caller sees it: the longest time without an acknowledgement while writes
 // flow. The leader is asked to give the lead to another voter, or ended by SIGTERM; the same for all
 // systems, alternating. The same time without either shows what of a gap is the machine's own.
 import { setTimeout as wait } from 'node:timers/promises';
@@ -14,13 +14,13 @@ const warmWrites = 20;
 /** `watchedMs`: how long after `act`, which for a transfer ends when another one leads. */
 const kinds = {
   transfer: {
-    what: 'of a hand-over by transfer',
+    what: 'of a requested transfer',
     act: (system, old) => system.handOver(old),
     watchedMs: 500,
   },
-  calm: { what: 'without a hand-over', act: () => undefined, watchedMs: 500 },
+  calm: { what: 'without a leadership transfer', act: () => undefined, watchedMs: 500 },
   SIGTERM: {
-    what: 'of a hand-over by SIGTERM',
+    what: 'of a leadership transfer by SIGTERM',
     act: (system, old) => system.signal(old, 'SIGTERM'),
     watchedMs: 2500,
   },

@@ -16,7 +16,7 @@ import type { LocalNode } from './local-cluster.ts';
 import { pinOf, until } from './wait.ts';
 
 /** A folder with at most this many entries gets one pin per entry. */
-const partsMax = 32;
+const partsMax = 16;
 
 export interface Part {
   readonly path: string;

@@ -78,7 +78,7 @@ function checkDisk(folder: string, bytes: number): void {
   if (bavail * bsize < wanted)
     throw new ExitError(
       'failure',
-      `not enough free space in ${folder}: ${sizeOf(wanted)} wanted, ${sizeOf(bavail * bsize)} free`,
+      `not enough space in ${folder}: ${sizeOf(wanted)} wanted, ${sizeOf(bavail * bsize)} free`,
     );
 }
 

@@ -160,7 +160,7 @@ function memberRoutes(agent: Agent): Route[] {
       query: z.strictObject({ force: z.stringbool().default(false), owner }),
       answers: {
         200: { description: 'Forgotten', schema: done.extend({ peerId: z.string() }) },
-        409: { description: 'It is alive, this node, or the last that has the authority key' },
+        409: { description: 'It is alive, this node, or the last that has the CA key' },
         503: { description: 'No quorum for the change of voters; nothing changed' },
       },
       handle: async ({ params, query }) => {

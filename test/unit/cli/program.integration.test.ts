@@ -456,7 +456,7 @@ test('pins: who pins what somebody else pinned for a while hears that it ends', 
   const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
   await run(['pin', 'add', cid, '--expire-in', '30d']);
   expect((await run(['pin', 'add', cid])).out).toMatch(
-    /^pinned .*\nit ends \d{4}-.*Z and is removed then; with --expire-in never it stays\n/,
+    /^pinned .*\nthe pin expires at \d{4}-.*Z; use --expire-in never to keep it\n/,
   );
   const { out } = await run(['pin', 'add', cid, '--json']);
   expect(JSON.parse(out)).toMatchObject({ version: 3, expiresAt: expect.any(String), verified: 0 });

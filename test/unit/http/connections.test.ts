@@ -63,7 +63,7 @@ test('who has closed its side follows no events', async () => {
 
 const close = 'Connection: close';
 test.each<[string, number, string, string]>([
-  ['no HTTP', 400, 'hello\r\n\r\n', 'no HTTP request'],
+  ['no HTTP', 400, 'hello\r\n\r\n', 'not an HTTP request'],
   ['an unknown method', 400, head('FOO /status HTTP/1.1'), 'method'],
   ['long headers', 413, head('GET / HTTP/1.1', `X: ${'x'.repeat(20_000)}`), '16384 bytes'],
   ['a path that is badly escaped', 400, head('GET /v1/pins/%zz HTTP/1.1', close), '%zz'],
@@ -118,10 +118,10 @@ test('a body that drips is ended, a stream may take its time', async () => {
   });
   while (vi.getTimerCount() < 2) await new Promise(setImmediate);
   vi.advanceTimersByTime(60_000);
-  expect(await slow).toMatch(/^HTTP\/1\.1 400 [\s\S]*not whole after 60 s/);
+  expect(await slow).toMatch(/^HTTP\/1\.1 400 [\s\S]*incomplete after 60 s/);
   expect([over, agent.proposals]).toEqual([false, []]);
   await opened[0]?.close();
-  expect(await stream).not.toContain('not whole');
+  expect(await stream).not.toContain('incomplete');
 });
 
 test('what still comes after the answer to an upload is read for a minute, no longer', async () => {

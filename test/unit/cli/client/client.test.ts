@@ -49,7 +49,7 @@ describe('an agent that says nothing any more', () => {
     const client = await clientOf(createTcp(), short);
     await expect(client.call('GET', '/status')).rejects.toMatchObject({
       exit: 'no agent',
-      message: expect.stringMatching(/answered nothing for .* s: .* hangs or is stopped/),
+      message: expect.stringMatching(/answered nothing for .* s: .* hangs or is suspended/),
     });
   });
 
@@ -61,7 +61,7 @@ describe('an agent that says nothing any more', () => {
     const client = await clientOf(slowBut(never, count), short);
     await expect(client.write('PUT', '/v1/index/x/y', { json: {} })).rejects.toMatchObject({
       code: 'outcome-unknown',
-      message: expect.stringContaining('may still happen'),
+      message: expect.stringContaining('may still take effect'),
     });
     expect(writes).toBeLessThan(2); // 0: a busy machine had not even read it by then
   });

@@ -36,7 +36,7 @@ test('ls shows the keys, and who has not followed', async () => {
   expect(code).toBe(0);
   expect(out).toMatch(new RegExp(`${a} +accepted\n${b} +signing\n`));
   expect(out).toMatch(new RegExp(`master-1 +master +${a} +no\n`));
-  expect(out).not.toContain('count for nothing');
+  expect(out).not.toContain('are ignored');
   expect(JSON.parse((await run(['ls', '--json'])).out)).toMatchObject({ statementsIgnored: 0 });
 });
 
@@ -52,6 +52,6 @@ test('retire is refused with the names, and done by force', async () => {
   const { code, out } = await run(['retire', '--force']);
   expect([code, out]).toEqual([
     0,
-    `${a} counts no more, ${b} does\nto ask for a certificate: master-1\n`,
+    `${a} is retired; ${b} is the CA key\nto ask for a certificate: master-1\n`,
   ]);
 });

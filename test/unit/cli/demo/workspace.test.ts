@@ -53,9 +53,7 @@ test('a place has ten different ports, five certified folders and the timing; it
 test('without room on the disk it says how much is wanted, and leaves nothing', async () => {
   const before = readdirSync(tmpdir()).filter((name) => name.startsWith('bellwether-demo-'));
   const wish = { keep: null, bytes: 1e18, usualPorts: false, daemons: false };
-  await expect(prepareWorkspace(wish)).rejects.toThrow(
-    /not enough free space in .*3000.0 PB wanted/,
-  );
+  await expect(prepareWorkspace(wish)).rejects.toThrow(/not enough space in .*3000.0 PB wanted/);
   const after = readdirSync(tmpdir()).filter((name) => name.startsWith('bellwether-demo-'));
   expect(after.filter((name) => !before.includes(name))).toEqual([]);
 });

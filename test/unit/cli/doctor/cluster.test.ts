@@ -69,7 +69,7 @@ test('what ends a degraded mode depends on its reason', () => {
     findingsOf({ ...fine, mode: 'degraded', degradedReason }, [], 0)[1]?.remedy;
   expect(remedyOf('no-quorum')).toContain('bring back members');
   // Other members can do nothing about it.
-  expect(remedyOf('store-failed')).toContain('free room on the disk');
+  expect(remedyOf('store-failed')).toContain('free 80 MiB on the disk');
   expect(remedyOf('version')).toContain('newer program');
 });
 
