@@ -134,7 +134,7 @@ test('a folder in use, one without a certificate, a role that is not certified',
   const flags = ['agent', '--role', 'master', '--data', folder('w-role'), ...free];
   const raised = await runCommand(cluster.program, flags);
   expect(raised.exit).toBe(6);
-  expect(raised.err).toMatch(/w-role is certified as worker, the configuration says master/);
+  expect(raised.err).toMatch(/w-role is certified as worker, but the configuration says master/);
 });
 
 test('a revoked member is out: refused by the others, and told so itself', async () => {

@@ -144,7 +144,7 @@ describe('commands that look', () => {
     for (const flags of [[], ['--dry-run']]) {
       const still = await run(['switchover', '--to', 'master-2', ...flags]);
       expect(still.code).toBe(4);
-      expect(still.err).toMatch(/did not move: nobody else can lead now\n[\s\S]*draining/);
+      expect(still.err).toMatch(/was not transferred: nobody else can lead now\n[\s\S]*draining/);
     }
   });
 });
@@ -341,7 +341,7 @@ describe('content', () => {
     expect((await run(['get', cid, '-o', back])).code).toBe(0);
     expect(readFileSync(back).equals(readFileSync(file))).toBe(true);
     const again = await run(['get', cid, '-o', back]);
-    expect([again.code, again.err]).toEqual([1, expect.stringContaining('is there already')]);
+    expect([again.code, again.err]).toEqual([1, expect.stringContaining('already exists')]);
   });
 
   test('add --wait goes on while the node has an older pin, none yet, or no answer', async () => {
