@@ -54,6 +54,8 @@ const daemonSchema = z.strictObject({
   network: z.enum(['public', 'local']).optional(),
   /** kubo: connects only to peers that have the cluster's network key. @default false */
   privateNetwork: z.boolean().optional(),
+  /** lotus: a chain snapshot (path or URL) that is imported once, before the first start. */
+  snapshot: z.string().min(1).max(4096).optional(),
   /** Whether it is restarted when it fails. @default true; `daemon heal` changes it */
   autoHeal: z.boolean().optional(),
   /** ipfs_cluster_follow: a foreign cluster to follow. @default the agents' own federation */
@@ -104,6 +106,8 @@ export function daemonIssues(type: string, options: DaemonOptions): string[] {
     );
   if (options.privateNetwork !== undefined && type !== 'ipfs')
     issues.push(`${at}.privateNetwork: only ipfs (kubo) takes the network key`);
+  if (options.snapshot !== undefined && type !== 'lotus')
+    issues.push(`${at}.snapshot: only lotus imports a chain snapshot`);
   if (options.follow !== undefined) {
     if (type !== 'ipfs_cluster_follow')
       issues.push(`${at}.follow: only ipfs_cluster_follow can follow a foreign cluster`);
