@@ -5,6 +5,7 @@
  */
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Fetch } from '../wire/consensus-message.ts';
+import { staleMs } from './freshness.ts';
 import { appendBytesMax, appendEntriesMax } from './progress.ts';
 import { isMember } from './quorum.ts';
 import type { RaftState } from './state.ts';
@@ -22,6 +23,7 @@ export interface Asked {
 
 export interface Parked {
   readonly message: Fetch;
+  readonly arrivedMs: Ms;
   readonly untilMs: Ms;
 }
 
@@ -43,28 +45,37 @@ export function answerAsked(core: RaftState): void {
 
 function answerPuller(core: RaftState, from: PeerId, message: Fetch): void {
   if (core.commit > message.commit || core.learner.parked.size >= parkedMax) {
-    answerLearner(core, from, message);
+    answerLearner(core, from, message, core.now.monoMs);
     return;
   }
   const untilMs = core.now.monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
-  core.learner.parked.set(from, { message, untilMs });
+  core.learner.parked.set(from, { message, arrivedMs: core.now.monoMs, untilMs });
 }
 
-function answerLearner(core: RaftState, from: PeerId, message: Fetch): void {
+function answerLearner(core: RaftState, from: PeerId, message: Fetch, arrivedMs: Ms): void {
   const { log } = core;
+  const ageMs = staleMs(core, core.now);
+  const commitAfterMs = ageMs === null ? null : core.now.monoMs - ageMs - arrivedMs;
   const prevIndex = message.commit;
   const prevTerm = log.termAt(prevIndex);
   const prevHash = log.hashAt(prevIndex);
   if (prevTerm === null || prevHash === null) {
     const code = prevIndex < log.base.index ? 'compacted' : 'behind';
-    replyTo(core, from, message, { ...nothing(core), code });
+    replyTo(core, from, message, { ...nothing(core), code, commitAfterMs });
     return;
   }
   const entries =
     core.commit > prevIndex
       ? log.slice(prevIndex + 1, core.commit, appendEntriesMax, appendBytesMax)
       : [];
-  replyTo(core, from, message, { code: 'ok', prevIndex, prevTerm, prevHash, entries });
+  replyTo(core, from, message, {
+    code: 'ok',
+    prevIndex,
+    prevTerm,
+    prevHash,
+    entries,
+    commitAfterMs,
+  });
 }
 
 /** Answers parked requests when there are new entries or their wait has expired. */
@@ -73,10 +84,10 @@ export function releaseParked(core: RaftState): void {
   if (learner.parked.size === 0) return;
   const news = core.commit > learner.parkedCommit;
   learner.parkedCommit = core.commit;
-  for (const [from, { message, untilMs }] of learner.parked) {
+  for (const [from, { message, arrivedMs, untilMs }] of learner.parked) {
     const due = core.now.monoMs >= untilMs || (news && core.commit > message.commit);
     if (!due) continue;
     learner.parked.delete(from);
-    answerLearner(core, from, message);
+    answerLearner(core, from, message, arrivedMs);
   }
 }

@@ -13,7 +13,7 @@ import { saveHardState } from './advance-vote.ts';
 import { onConfigurationChanged } from './conf-change.ts';
 import { becomeFollower, endCampaign, setState } from './election.ts';
 import { onLeaderKnown } from './forward.ts';
-import { noteCommit } from './freshness.ts';
+import { clockOf, dateHeartbeat, noteCommit } from './freshness.ts';
 import { unfitReason } from './leader-fitness.ts';
 import { isVoter } from './quorum.ts';
 import { stalledMs } from './resignation.ts';
@@ -62,8 +62,7 @@ export function onHeartbeat(core: RaftState, from: PeerId, message: Heartbeat): 
     saveHardState(core, { leaseMsLongest: leaseMs });
   if (message.serving) core.election.mayVeto = true;
   core.learner.direct = message.direct;
-  // A new leader learns what was committed before it with its own first entry.
-  noteCommit(core, message.commit, message.serving ? core.now : null);
+  noteCommit(core, message.commit, dateHeartbeat(core.now, message));
   if (message.direct) core.learner.directMs = monoMs;
   advanceCommit(core, Math.min(message.commit, core.matched));
   replyToHeartbeat(core, from, message.round);
@@ -83,6 +82,7 @@ function replyToHeartbeat(core: RaftState, to: PeerId, round: number): void {
     applied: core.applied,
     cannotLead: cannotLead(core) ?? unfitReason(core),
     stalled: stalledMs(core) > core.options.timing.electionMsMin,
+    clockMs: clockOf(core.now),
   });
 }
 

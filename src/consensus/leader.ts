@@ -12,7 +12,7 @@ import { driveChanges, onOwnCommit } from './conf-change.ts';
 import { becomeFollower, setState } from './election.ts';
 import { advanceCommit } from './follower.ts';
 import { abandonOwn, onLeaderKnown } from './forward.ts';
-import { wholeAt } from './freshness.ts';
+import { commitAtFor, wholeAt } from './freshness.ts';
 import { type LeaderState, Rounds, regularDueMs } from './leader-state.ts';
 import {
   firstProgress,
@@ -130,7 +130,10 @@ export function beat(core: RaftState, lead: LeaderState): void {
 /** The peer may have restarted: it is no longer steady, and must prepare for a transfer again. */
 export function noteRestart(lead: LeaderState, peer: PeerId): void {
   const progress = lead.progress.get(peer);
-  if (progress) progress.steadySinceMs = null;
+  if (progress) {
+    progress.steadySinceMs = null;
+    progress.clock = null;
+  }
   if (lead.transfer?.to === peer) lead.transfer.prepared = false;
 }
 
@@ -157,6 +160,7 @@ export function heartbeatTo(core: RaftState, lead: LeaderState, to: PeerId, dire
     serving: lead.committedOwn,
     rttMs: lead.progress.get(to)?.rttMs ?? null,
     rank: rankOfPeer(core, core.id),
+    commitAtMs: commitAtFor(core, lead.progress.get(to)),
     ...(transfer?.to === to && !transfer.prepared ? { prepare: true } : {}),
   });
 }
@@ -181,6 +185,7 @@ export function onHeartbeatReply(core: RaftState, from: PeerId, message: Heartbe
   // Silence breaks steadiness, even if the peer was fit before and after it.
   if (nowMs - progress.lastAckMs > core.options.timing.electionMsMin) progress.steadySinceMs = null;
   noteAnswer(progress, message, nowMs);
+  if (message.clockMs !== undefined) progress.clock = { peerMs: message.clockMs, arrivedMs: nowMs };
   acknowledge(core, lead, progress, message.match);
   noteSteady(progress, core.commit, core.now.monoMs);
   onLost(core, lead, progress, message.received);

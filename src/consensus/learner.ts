@@ -29,7 +29,7 @@ export interface LearnerState {
   awaited: { readonly index: LogIndex; readonly asOf: Now } | null;
   source: PeerId | null;
   /** The request under way. */
-  request: { id: number; sentMs: Ms } | null;
+  request: { id: number; sent: Now } | null;
   /** Requests to linked sources that timed out; each doubles the next timeout. */
   vain: number;
   /** Consecutive requests that brought no entries although more exist. */
@@ -163,7 +163,7 @@ function pull(core: RaftState): void {
   if (!source) return;
   core.election.fetchId += 1;
   learner.fruitless += 1;
-  learner.request = { id: core.election.fetchId, sentMs: now.monoMs };
+  learner.request = { id: core.election.fetchId, sent: { ...now } };
   send(core, source, {
     type: 'fetch',
     ...header(core),
@@ -188,7 +188,7 @@ export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply)
     if (message.code === 'ok') learn(core, message);
     return;
   }
-  const waitedMs = core.now.monoMs - request.sentMs;
+  const waitedMs = core.now.monoMs - request.sent.monoMs;
   if (vain > 0 && waitedMs < answerMsMax(core, vain - 1)) learner.vain = vain - 1;
   learner.request = null;
   if (message.code === 'not-member') core.out.facts.push({ type: 'not-a-member', from });
@@ -196,12 +196,8 @@ export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply)
     learner.nextMs = core.now.monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
     return;
   }
-  const { monoMs, skippedMs } = core.now;
-  // The request was parked for at most this long; the remaining time was transit.
-  const wayMs = Math.max(0, waitedMs - parkHeartbeats * core.options.timing.heartbeatMs);
-  const asOf = { monoMs: monoMs - wayMs - (message.silentMs ?? 0), skippedMs };
-  // A restarted source that knows no leader measures `silentMs` from its own start.
-  noteCommit(core, message.commit, message.leader === null ? null : asOf);
+  const { monoMs } = core.now;
+  noteCommit(core, message.commit, dateReply(core, request.sent, message));
   if (message.code === 'compacted') {
     noteLeaderHint(core, message);
     learner.nextMs = core.now.monoMs + 20 * core.options.timing.heartbeatMs;
@@ -218,6 +214,19 @@ export function onFetchReply(core: RaftState, from: PeerId, message: FetchReply)
   // Keep a source that has new entries; otherwise try another, which may know more.
   if (message.entries.length === 0) learner.source = chooseSource(core) ?? learner.source;
   pull(core);
+}
+
+/** When a reply's commit index was current, on this node's clock; null if unknown. */
+function dateReply(core: RaftState, sent: Now, message: FetchReply): Now | null {
+  const { commitAfterMs, silentMs = 0, leader } = message;
+  const { monoMs, skippedMs } = core.now;
+  if (commitAfterMs === null) return null;
+  if (commitAfterMs !== undefined)
+    return { monoMs: Math.min(monoMs, sent.monoMs + commitAfterMs), skippedMs: sent.skippedMs };
+  // An older version. Without a leader it measures `silentMs` from its own start.
+  if (leader === null) return null;
+  const parkedUntilMs = sent.monoMs + parkHeartbeats * core.options.timing.heartbeatMs;
+  return { monoMs: Math.min(monoMs, parkedUntilMs) - silentMs, skippedMs };
 }
 
 /** Appends the new part of a page of committed entries. Returns false if it does not fit. */

@@ -35,6 +35,8 @@ export interface Progress {
   commitDueMs: Ms | null;
   /** Newest heartbeat round of this term that the peer acknowledged. */
   ackedRound: number;
+  /** The peer's clock in its last heartbeat reply, and when that reply arrived here. */
+  clock: { readonly peerMs: Ms; readonly arrivedMs: Ms } | null;
   lastAckMs: Ms;
   rttMs: Ms | null;
   cannotLead: string | null;
@@ -58,6 +60,7 @@ export function createProgress(peer: PeerId, lastIndex: LogIndex, nowMs: Ms): Pr
     sentCommit: 0,
     commitDueMs: null,
     ackedRound: 0,
+    clock: null,
     lastAckMs: nowMs,
     rttMs: null,
     cannotLead: 'unheard',

@@ -82,7 +82,10 @@ export function answerSuffix(core: RaftState, from: PeerId, message: Fetch): voi
   });
 }
 
-type Found = Pick<FetchReply, 'code' | 'prevIndex' | 'prevTerm' | 'prevHash' | 'entries'>;
+type Found = Pick<
+  FetchReply,
+  'commitAfterMs' | 'code' | 'prevIndex' | 'prevTerm' | 'prevHash' | 'entries'
+>;
 
 /** An answer without entries. */
 export const nothing = (core: RaftState): Omit<Found, 'code'> => ({

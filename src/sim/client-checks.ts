@@ -4,6 +4,7 @@
  * - A node acknowledges a write only after its own catalog has applied it, and returns that result.
  * - A write takes effect between its start and its answer.
  * - A linearizable read sees every write that was acknowledged before it began.
+ * - A replica does not claim to be newer than the first acknowledged write that it lacks.
  */
 import type { LogIndex, Ms } from '../base/brand.ts';
 import type { Outcome, ReadOutcome } from '../consensus/api.ts';
@@ -35,6 +36,7 @@ export interface ClientChecks {
   onReply(node: SimNode, reply: ProposeReply): void;
   onOutcome(node: SimNode, ref: number, outcome: Outcome): void;
   onRead(node: SimNode, ref: number, outcome: ReadOutcome): void;
+  afterStep(node: SimNode): void;
   /** The process ended: its callers see their connections close. */
   onEnd(node: SimNode): void;
   proposals(): number;
@@ -52,6 +54,9 @@ export interface ClientCheckDeps {
 export const requestMs: Ms = 2000;
 const outcomeMsMax: Ms = requestMs * 1.06 + 500;
 
+/** Clocks run at different rates, so a measured age may fall short by this share and time. */
+const ageError = { share: 0.1, ms: 50 };
+
 /** One read in this many is checked against a real catalog. */
 const readsPerCheck = 31;
 
@@ -60,6 +65,8 @@ export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
   const requests = new Map<number, Request>();
   /** Entries that a leader answered for to a node that forwarded the request. */
   const vouched = new Set<LogIndex>();
+  /** When the highest acknowledged index rose, oldest first. */
+  const acks: { readonly index: LogIndex; readonly atMs: Ms }[] = [];
   let refs = 0;
   let proposals = 0;
   let acknowledged = 0;
@@ -104,9 +111,28 @@ export function createClientChecks(deps: ClientCheckDeps): ClientChecks {
     // The requesting node may not know yet of the term in which the entry was committed.
     log.onAcknowledged(index, Math.max(node.term(), outcome.term));
     acknowledged += 1;
+    if (index > (acks.at(-1)?.index ?? 0)) acks.push({ index, atMs: queue.nowMs() });
+  }
+
+  function checkStaleness(node: SimNode): void {
+    const core = node.core();
+    if (core === null) return;
+    const applied = node.catalog.appliedIndex();
+    const missing = acks[acks.findLastIndex(({ index }) => index <= applied) + 1];
+    if (missing === undefined) return;
+    const ageMs = queue.nowMs() - missing.atMs;
+    if (ageMs <= ageError.ms) return;
+    const claimedMs = core.staleMs(node.now()) ?? Number.POSITIVE_INFINITY;
+    if (claimedMs < ageMs * (1 - ageError.share) - ageError.ms)
+      fail(
+        'staleness',
+        `${node.id} claims an age of ${Math.round(claimedMs)} ms, but lacks entry ` +
+          `${missing.index}, acknowledged ${Math.round(ageMs)} ms ago`,
+      );
   }
 
   return {
+    afterStep: checkStaleness,
     open: (request) => {
       refs += 1;
       const ref = refs;

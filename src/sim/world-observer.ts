@@ -109,7 +109,10 @@ export function createWorldObserver(deps: WorldObserverDeps): WorldObserver {
       trace.line(queue.nowMs(), () => `${node.id} <- ${describeEvent(event)}`);
       for (const listener of listeners) listener(node, event);
     },
-    afterStep: (node) => leadership.afterStep(node),
+    afterStep: (node) => {
+      leadership.afterStep(node);
+      clients.afterStep(node);
+    },
     onSend: (node, to, message) => {
       trace.mix(message.term, node.number, numberOf(message.type));
       trace.line(queue.nowMs(), () => `${node.id} -> ${to} ${describeMessage(message)}`);

@@ -101,6 +101,11 @@ export interface Heartbeat extends Header {
   readonly rank: number;
   /** Leadership is about to be transferred to the receiver, which now collects advance votes. */
   readonly prepare?: boolean | undefined;
+  /**
+   * When `commit` was the cluster's commit index, on the receiver's `clockMs`; null if unknown.
+   * Older versions omit it.
+   */
+  readonly commitAtMs?: Ms | null | undefined;
 }
 
 export interface HeartbeatReply extends Header {
@@ -115,6 +120,8 @@ export interface HeartbeatReply extends Header {
   readonly cannotLead: string | null;
   /** Its fsync or apply completes nothing while work waits. */
   readonly stalled: boolean;
+  /** The sender's clock, by which the leader dates its commit index. Older versions omit it. */
+  readonly clockMs?: Ms | undefined;
 }
 
 export interface Append extends Header {
@@ -194,6 +201,11 @@ export interface FetchReply extends Header {
   readonly leader: PeerId | null;
   /** How long ago the sender last heard from that leader; older versions omit it. */
   readonly silentMs?: Ms | undefined;
+  /**
+   * When `commit` was the cluster's commit index, counted from the arrival of the request; negative
+   * if earlier, null if unknown. Older versions omit it.
+   */
+  readonly commitAfterMs?: Ms | null | undefined;
 }
 
 export interface SnapshotRequest extends Header {

@@ -76,6 +76,7 @@ const replication = [
     rttMs: ms.nullable(),
     rank,
     prepare: z.boolean().optional(),
+    commitAtMs: z.number().nullable().optional(),
   }),
   z.looseObject({
     type: z.literal('heartbeat-reply'),
@@ -86,6 +87,7 @@ const replication = [
     applied: index,
     cannotLead: text.nullable(),
     stalled: z.boolean(),
+    clockMs: z.number().optional(),
   }),
   z.looseObject({
     type: z.literal('append'),
@@ -164,6 +166,7 @@ const fetching = [
     commit: index,
     leader: peerId.nullable(),
     silentMs: z.number().min(0).optional(),
+    commitAfterMs: z.number().nullable().optional(),
   }),
   z.looseObject({ type: z.literal('snapshot-request'), ...head, id }),
 ] as const;

@@ -8,6 +8,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Prng } from '../../src/base/prng.ts';
 import { type ChaosNode, type Cluster, machineMs } from './cluster.ts';
 import { createHistory, type Invocation, type Operation } from './history.ts';
+import { type LocalRead, watchStaleness } from './staleness.ts';
 
 export type Plant = 'stale-read' | 'lost-write' | null;
 
@@ -30,6 +31,8 @@ interface Reply {
 export interface Clients {
   stop(): Promise<void>;
   history(): readonly Invocation[];
+  /** Filled when the clients have stopped. */
+  localReads(): readonly LocalRead[];
   /** Lies recorded so far. */
   lies(): number;
   /** Answers by what they said. */
@@ -160,13 +163,22 @@ export function createClients({ cluster, prng, plant, focus }: ClientDeps): Clie
   const lanes = Array.from({ length: clientsMax }, (_, i) =>
     client(`client-${i + 1}`, i === 0 ? plant : null),
   );
+  const readLocally = (node: ChaosNode) => async () =>
+    fetch(`${node.url}/v1/index/knowledge_graph/${keys[0]}`, {
+      headers: { authorization: `Bearer ${cluster.token(node)}` },
+      signal: AbortSignal.timeout(answerMsMax),
+    });
+  const readers = new Map(cluster.nodes.map((node) => [node.name, readLocally(node)]));
+  const stopWatching = watchStaleness(readers, machineMs);
+  let localReads: readonly LocalRead[] = [];
   return {
+    localReads: () => localReads,
     counts,
     history: history.all,
     lies: () => lied,
     stop: async () => {
       running = false;
-      await Promise.all(lanes);
+      [localReads] = await Promise.all([stopWatching(), ...lanes]);
     },
   };
 }

@@ -16,6 +16,7 @@ import { type ChaosNode, type Cluster, createCluster } from './cluster.ts';
 import { type Directed, episode, type Scene } from './faults.ts';
 import { judgeHistory } from './linearizability.ts';
 import { createNetwork } from './network.ts';
+import { understated } from './staleness.ts';
 
 export interface Round {
   readonly dir: string;
@@ -182,6 +183,8 @@ function judge({ cluster, clients, findings, settledAtMs }: Judged) {
   for (const order of staleOrders(logged.orders))
     findings.push(`an order of an old fence was executed: ${JSON.stringify(order)}`);
   findings.push(...cluster.surprises, ...logged.fatal);
+  for (const read of understated(clients.localReads(), clients.history()).slice(0, 3))
+    findings.push(`staleMs was too low: ${JSON.stringify(read)}`);
   const verdict = judgeHistory(clients.history());
   if (verdict.type !== 'linearizable') findings.push(JSON.stringify(verdict));
   return {

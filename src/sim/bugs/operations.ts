@@ -20,6 +20,17 @@ export const operationBugs: readonly PlantedBug[] = [
     ],
   },
   {
+    name: 'heartbeat-dated-by-arrival',
+    what: 'a heartbeat that was delayed makes the replica look current',
+    edits: [
+      {
+        file: 'consensus/freshness.ts',
+        find: '  if (!serving || commitAtMs === null) return null;',
+        replace: '  return serving ? now : null;',
+      },
+    ],
+  },
+  {
     name: 'pause-forgets-voters',
     what: 'the rule changes voters while the cluster is paused',
     directed: 'a standby waits for the end of a pause',

@@ -13,8 +13,8 @@ test('a follower whose disk takes nothing any more grows old although it hears t
   const cluster = formed({ a: 'master', b: 'worker', c: 'worker', d: 'leecher' });
   cluster.step(cluster.node('c'), { type: 'store-failed', detail: 'no room' });
   cluster.run(1000);
-  // Nothing was written: it lacks nothing.
-  expect(ageOf(cluster, 'c')).toBeLessThan(200);
+  // Nothing was written: it is current as of the last round that a majority answered.
+  expect(ageOf(cluster, 'c')).toBeLessThan(250);
   cluster.propose('a', 'x');
   cluster.run(20_000);
   expect(cluster.status('c').leader).toBe('a');
@@ -64,4 +64,24 @@ test('the way of an answer over a slow line counts', () => {
   }
   expect(Math.min(...ages)).toBeGreaterThan(4900);
   expect(Math.max(...ages)).toBeLessThan(20_000);
+});
+
+test('heartbeats that waited in a stalled connection do not make a replica look new', () => {
+  const cluster = formed({ a: 'master', b: 'worker', c: 'worker' });
+  cluster.delaying.set('stall', (from, to) => (from === 'a' && to === 'c' ? 5000 : 0));
+  cluster.cut('b', 'c');
+  cluster.run(6000);
+  for (let i = 0; i < 20; i += 1) {
+    cluster.run(100);
+    expect(ageOf(cluster, 'c')).toBeGreaterThan(5000);
+  }
+});
+
+test('a follower of a leader without a majority grows old', () => {
+  const cluster = formed({ a: 'master', b: 'master', c: 'master', d: 'master', e: 'master' });
+  const leader = cluster.leader()?.id ?? '';
+  const [follower = '', ...others] = ['a', 'b', 'c', 'd', 'e'].filter((id) => id !== leader);
+  for (const other of others) for (const id of [leader, follower]) cluster.cut(id, other);
+  cluster.run(350);
+  expect(ageOf(cluster, follower)).toBeGreaterThanOrEqual(350);
 });
