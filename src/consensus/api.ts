@@ -18,6 +18,7 @@ import type { Message } from '../wire/consensus-message.ts';
 import type { Entry } from '../wire/entry.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { ConsensusEvent, NodeState } from './event.ts';
+import type { LinkChange } from './links.ts';
 
 export type { Configuration, ConfigurationChange } from '../wire/configuration.ts';
 export type { Ballot, ConsensusEvent, NodeState } from './event.ts';
@@ -89,7 +90,7 @@ export type Event =
   | {
       readonly type: 'link';
       readonly peer: PeerId;
-      readonly change: 'opened' | 'closed' | 'redial-failed';
+      readonly change: LinkChange;
     }
   | { readonly type: 'persisted'; readonly id: number }
   /** A persist job or apply failed permanently (disk); the node stops leading and voting. */

@@ -51,7 +51,8 @@ export interface MeshHandlers {
   knows(peer: PeerId): boolean;
   /** One frame of a peer's consensus stream; in order per connection. */
   onFrame(from: PeerId, frame: Uint8Array): void;
-  onLink(peer: PeerId, change: 'opened' | 'closed' | 'redial-failed'): void;
+  /** `listening`: the peer's port accepted TCP after the link closed, and a redial is under way. */
+  onLink(peer: PeerId, change: 'opened' | 'closed' | 'listening' | 'redial-failed'): void;
   /** Answers a request; a thrown AgentError travels back with its code. */
   onRequest(from: PeerId, name: string, body: Uint8Array): Promise<Uint8Array>;
   /** A byte stream that a peer opened under `name`: read `source`, the header comes first. */

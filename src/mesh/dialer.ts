@@ -95,10 +95,13 @@ export async function dialAddress(host: Host, address: string, timeoutMs: Ms): P
 }
 
 /**
- * Whether all these addresses refuse TCP connections, which shows that the process is gone. This
- * takes a millisecond, while each libp2p dial takes several.
+ * Whether a peer's port is open. `refused` on all addresses shows that the process is gone, and
+ * `accepted` on one that it runs. This takes a millisecond, while each libp2p dial takes several.
  */
-export async function allRefuse(addresses: readonly string[], timeoutMs: Ms): Promise<boolean> {
+export async function probePorts(
+  addresses: readonly string[],
+  timeoutMs: Ms,
+): Promise<'accepted' | 'refused' | 'unknown'> {
   const targets = addresses.flatMap((address) => {
     try {
       return [multiaddr(address)];
@@ -107,10 +110,17 @@ export async function allRefuse(addresses: readonly string[], timeoutMs: Ms): Pr
       return [];
     }
   });
-  const answers = await Promise.all(
-    targets.map((target) => probeTcp(target, timeoutMs, 'connect')),
+  const probes = targets.map((target) => probeTcp(target, timeoutMs, 'connect'));
+  const all = Promise.all(probes);
+  // One silent address must not delay the answer of another.
+  const first = probes.map((probe) =>
+    probe.then((answer) => (answer === 'taken' ? [answer] : all)),
   );
-  return answers.length > 0 && answers.every((answer) => answer === 'refused');
+  const answers = await Promise.race([...first, all]);
+  if (answers.includes('taken')) return 'accepted';
+  return answers.length > 0 && answers.every((answer) => answer === 'refused')
+    ? 'refused'
+    : 'unknown';
 }
 
 /**

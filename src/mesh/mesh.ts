@@ -10,7 +10,7 @@ import type { Prng } from '../base/prng.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
 import type { Mesh, MeshHandlers, MeshPeer } from './api.ts';
 import { sendBytes } from './byte-stream.ts';
-import { allRefuse, awayFrom, dialAddress, dialPeer, reachesPeer } from './dialer.ts';
+import { awayFrom, dialAddress, dialPeer, probePorts, reachesPeer } from './dialer.ts';
 import { createGossiper } from './gossip.ts';
 import { healMesh } from './heal.ts';
 import { createHost, type Host } from './host.ts';
@@ -193,7 +193,11 @@ export async function createMesh(deps: MeshDeps, options: MeshOptions): Promise<
   async function dial(peer: PeerId, urgent: boolean): Promise<void> {
     const addresses = awayFrom(host, peers.get(peer)?.addresses ?? []);
     try {
-      if (urgent && (await allRefuse(addresses, tcpProbeTimeoutMs))) return;
+      if (urgent) {
+        const probes = await probePorts(addresses, tcpProbeTimeoutMs);
+        if (probes === 'refused') return;
+        if (probes === 'accepted') handlers.onLink(peer, 'listening');
+      }
       await dialPeer(host, peer, addresses);
     } catch (error) {
       // Whether it failed is decided by whether there is a connection now, not by the error.

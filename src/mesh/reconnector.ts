@@ -7,14 +7,17 @@
 
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
-import { refill } from '../base/token-bucket.ts';
+import { refill, type TokenBucket } from '../base/token-bucket.ts';
 
 /** Two immediate redials after a close, the second of them this much after the first failed. */
 const fastRedials = 2;
 const backoffMsMin = 100;
 const backoffMsMax = 5000;
-/** A link that closes younger than this is flapping and gets no immediate redials. */
+/** A link that closes younger than this is flapping: it gets few immediate redials. */
 const steadyMs = 1000;
+/** Such closes that still get them: this many at once, then one for each `msPerFlap`. */
+const flapsBurstMax = 5;
+const msPerFlap: Ms = 500;
 /** A first dial waits for the other side if its id is the smaller one: one connection, not two. */
 const courtesyMs = 250;
 /** For all dials that are not the immediate redials after a close. */
@@ -55,6 +58,7 @@ interface Target {
   openedMs: Ms | null;
   /** Immediate redials left. */
   fast: number;
+  readonly flaps: TokenBucket;
 }
 
 /** The wait before dial number `failures` + 1: doubling, capped, spread by half. */
@@ -126,7 +130,15 @@ export function createReconnector(deps: ReconnectorDeps): Reconnector {
       for (const peer of wanted) {
         if (targets.has(peer)) continue;
         const openedMs = deps.connected(peer) ? deps.monoMs() : null;
-        const target: Target = { timer: null, dialing: false, failures: 0, openedMs, fast: 0 };
+        const flaps = { left: flapsBurstMax, countedMs: deps.monoMs() };
+        const target: Target = {
+          timer: null,
+          dialing: false,
+          failures: 0,
+          openedMs,
+          fast: 0,
+          flaps,
+        };
         targets.set(peer, target);
         if (openedMs === null) schedule(peer, target, deps.self < peer ? 0 : courtesyMs);
       }
@@ -149,7 +161,9 @@ export function createReconnector(deps: ReconnectorDeps): Reconnector {
       if (!target || stopped) return;
       const steady = target.openedMs !== null && deps.monoMs() - target.openedMs >= steadyMs;
       target.openedMs = null;
-      if (steady) {
+      refill(target.flaps, flapsBurstMax, msPerFlap, deps.monoMs());
+      if (steady || target.flaps.left >= 1) {
+        if (!steady) target.flaps.left -= 1;
         target.failures = 0;
         target.fast = fastRedials;
         attempt(peer, target);

@@ -240,7 +240,7 @@ export function createPeerService(deps: PeerServiceDeps): PeerService {
       onLink: (peer, change) => {
         deps.post({ type: 'link', peer, change });
         if (change === 'opened') greet(peer);
-        if (change !== 'redial-failed') watcher?.onLink(peer, change === 'opened');
+        if (change === 'opened' || change === 'closed') watcher?.onLink(peer, change === 'opened');
         if (change === 'closed') unauthenticated.delete(peer);
       },
       onRequest: async (from, name, body) => {

@@ -125,3 +125,16 @@ test('who belongs elsewhere may have come over when its link opens again', () =>
   onLinkChange(links, 'a', 'opened', 20);
   expect(links.get('a')?.apart).toBe(false);
 });
+
+test('while the peer listens, only failed redials make its link gone', () => {
+  const links: Links = new Map();
+  for (const change of ['opened', 'closed', 'listening'] as const)
+    onLinkChange(links, 'a', change, 0);
+  expect(isGone(links, 'a', 1, 5000)).toBe(false);
+  onLinkChange(links, 'a', 'redial-failed', 1);
+  onLinkChange(links, 'a', 'redial-failed', 2);
+  expect(isGone(links, 'a', 1, 2)).toBe(true);
+  onLinkChange(links, 'a', 'opened', 3);
+  onLinkChange(links, 'a', 'closed', 4);
+  expect(isGone(links, 'a', 1, 54)).toBe(true);
+});

@@ -18,6 +18,8 @@ export const clock: Clock = {
 export interface Received {
   readonly frames: { from: PeerId; frame: Uint8Array }[];
   readonly links: { peer: PeerId; change: string; atMs: number }[];
+  /** Peers whose port accepted a connection after their link had closed. */
+  readonly listening: PeerId[];
   readonly gossip: { from: PeerId; topic: string; body: Uint8Array }[];
   readonly clashes: Clash[];
   /** Addresses whose handshake failed. */
@@ -49,11 +51,21 @@ export function createCluster(): Cluster {
   return {
     folder,
     async node(overrides = {}, options = {}) {
-      const heard: Received = { frames: [], links: [], gossip: [], clashes: [], failed: [] };
+      const heard: Received = {
+        frames: [],
+        links: [],
+        listening: [],
+        gossip: [],
+        clashes: [],
+        failed: [],
+      };
       const handlers: MeshHandlers = {
         knows: () => true,
         onFrame: (from, frame) => heard.frames.push({ from, frame }),
-        onLink: (peer, change) => heard.links.push({ peer, change, atMs: performance.now() }),
+        onLink: (peer, change) =>
+          change === 'listening'
+            ? heard.listening.push(peer)
+            : heard.links.push({ peer, change, atMs: performance.now() }),
         onRequest: async (_from, _name, body) => body,
         onStream: async () => undefined,
         mayGossip: async () => true,

@@ -1,7 +1,7 @@
 /** What a knock on a TCP port tells: taken, refused, or nothing. */
 import { createServer, type Server } from 'node:net';
 import { expect, test } from 'vitest';
-import { allRefuse } from '../../../src/mesh/dialer.ts';
+import { probePorts } from '../../../src/mesh/dialer.ts';
 
 const waitMs = 2000;
 
@@ -21,9 +21,9 @@ test('a port that nobody listens on refuses, one that somebody listens on does n
   const alive = await listening();
   const dead = await listening();
   await dead.close();
-  expect(await allRefuse([dead.address], waitMs)).toBe(true);
-  expect(await allRefuse([alive.address], waitMs)).toBe(false);
-  expect(await allRefuse([dead.address, alive.address], waitMs)).toBe(false);
+  expect(await probePorts([dead.address], waitMs)).toBe('refused');
+  expect(await probePorts([alive.address], waitMs)).toBe('accepted');
+  expect(await probePorts([dead.address, alive.address], waitMs)).toBe('accepted');
   await alive.close();
 });
 
@@ -32,5 +32,5 @@ test.each([
   ['an address that does not parse', ['nonsense']],
   ['an address without TCP', ['/ip4/127.0.0.1/udp/4001']],
 ])('%s is no refusal', async (_name, addresses) => {
-  expect(await allRefuse(addresses, waitMs)).toBe(false);
+  expect(await probePorts(addresses, waitMs)).toBe('unknown');
 });

@@ -63,7 +63,22 @@ describe('after a steady link closes', () => {
   });
 });
 
-test('a flapping link gets no immediate redials', async () => {
+test('a link that is reset every half second is redialled at once each time', async () => {
+  const { connected, dials, reconnector } = build();
+  connected.add('b');
+  reconnector.setTargets(['b']);
+  for (let i = 0; i < 20; i++) {
+    connected.add('b');
+    reconnector.opened('b');
+    await vi.advanceTimersByTimeAsync(500);
+    const before = dials.length;
+    connected.delete('b');
+    reconnector.closed('b');
+    expect(dials.length).toBe(before + 1);
+  }
+});
+
+test('a link that flaps all the time gets only a few immediate redials', async () => {
   const { connected, dials, reconnector } = build();
   reconnector.setTargets(['b']);
   for (let i = 0; i < 50; i++) {
@@ -74,7 +89,8 @@ test('a flapping link gets no immediate redials', async () => {
     reconnector.closed('b');
     await vi.advanceTimersByTimeAsync(5);
   }
-  expect(dials.length).toBeLessThan(3);
+  // Five at once and one more in half a second, with two dials each.
+  expect(dials.length).toBeLessThanOrEqual(12);
 });
 
 test('50 dead addresses cost at most 240 dials in the first minute and 130 in later ones', async () => {

@@ -41,10 +41,11 @@ test('a reset of a healthy link is closed and opened again, without a failed red
   const throughProxy = { ...peerOf(b), addresses: [await proxied(b)] };
   a.mesh.setPeers([peerOf(a), throughProxy]);
   b.mesh.setPeers([peerOf(b), { ...peerOf(a), addresses: [] }]);
-  await until(() => a.mesh.links()[0]?.connected === true);
-  const steadyFrom = performance.now() + 1100;
-  await until(() => performance.now() > steadyFrom);
+  await until(() => [a, b].every(({ links }) => links.at(-1)?.change === 'opened'));
+  // Only now, so that the first connection went through the proxy.
+  b.mesh.setPeers([peerOf(b), peerOf(a)]);
   a.links.length = 0;
+  a.listening.length = 0;
   b.links.length = 0;
   const tornMs = performance.now();
   for (const socket of sockets) socket.resetAndDestroy();
@@ -52,6 +53,7 @@ test('a reset of a healthy link is closed and opened again, without a failed red
   console.info(`back after ${Math.round(performance.now() - tornMs)} ms`);
   expect(a.links.map(({ change }) => change)).toEqual(['closed', 'opened']);
   expect(b.links.map(({ change }) => change)).toEqual(['closed', 'opened']);
+  expect(a.listening).toEqual([b.mesh.peerId]);
   for (const [from, to] of [
     [a, b],
     [b, a],
