@@ -85,6 +85,9 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
 
   const { storeReturn = null } = options;
   const event = events.append;
+  events.onEvent(({ type }) => {
+    if (type === 'damage-repaired') metrics.count('damage_repaired');
+  });
   const onFailure = createFailureLog({
     clock,
     count: () => metrics.count('failures'),
@@ -196,6 +199,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       replication: () => replication?.summary() ?? null,
       daemons: daemons.views,
       federation: daemons.page,
+      events: events.newest,
       holdsContent: () => (replication?.provider() ?? null) !== null,
       maintenanceState: () => maintenance?.maintenanceState ?? null,
     });

@@ -12,13 +12,16 @@ import { warningsOf } from '../node/config/warnings.ts';
 import type { Node } from '../node/node.ts';
 import { clusterWallMs } from '../node/replica/cluster-clock.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
+import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import type { Readiness } from './api.ts';
 import { reportClusterMetrics } from './cluster-metrics.ts';
 import type { FederationPage } from './daemon-services.ts';
+import { incidentWarnings } from './incident-warnings.ts';
 import { type Mode, modeOf, standsStill } from './mode.ts';
+import { createStatusCache } from './status-cache.ts';
 import type { MemberDetail, StatusPage } from './status-document.ts';
 import {
   leaderRow,
@@ -50,6 +53,7 @@ export interface NodeViewDeps {
   readonly daemons: () => readonly DaemonView[];
   readonly maintenanceState: () => MaintenanceState | null;
   readonly federation: () => FederationPage | null;
+  readonly events: () => readonly AgentEvent[];
 }
 
 export interface NodeView {
@@ -158,7 +162,10 @@ export function createNodeView(
       ...voting(),
       mode: mode(),
       refusalLog: node.refusalLog,
-      warnings: warningsOf(deps.config, members, zoneAtStart, undialable),
+      warnings: [
+        ...warningsOf(deps.config, members, zoneAtStart, undialable),
+        ...incidentWarnings(deps.events(), deps.clock.wallMs()),
+      ],
       view: leadership.view(),
       addresses: node.mesh.addresses(),
       statusUrl: deps.statusUrl(),
@@ -185,7 +192,12 @@ export function createNodeView(
       if (now.degradedReason === 'no-quorum') unmet.push('quorum');
       return { ready: unmet.length === 0, unmet, ...now };
     },
-    status: async () => statusPage(await input()),
+    status: createStatusCache({
+      monoMs: () => deps.clock.now().monoMs,
+      appliedIndex: () => stores.catalog.appliedIndex(),
+      election: () => replica.status(),
+      build: async () => statusPage(await input()),
+    }),
     healMesh: deps.health.healMesh,
     clusterWallMs: () => clusterWallMs(deps.clock, directory),
     whyMute: (peer) => whyMute(voting(), peer),

@@ -86,7 +86,10 @@ function alarmsOf(input: VotingInput, peer: PeerId): string[] {
   const reported =
     clashes.isReported(peer) || healthCodesOf(input, peer).includes('identity-clash');
   const own = peer === directory.self && clashes.own() !== null;
-  return reported || own || clashes.clashes(peer) ? ['identity-clash'] : [];
+  return [
+    ...(reported || own || clashes.clashes(peer) ? ['identity-clash'] : []),
+    ...(healthCodesOf(input, peer).includes('corrupt') ? ['corrupt'] : []),
+  ];
 }
 
 /** One row of `members`. */

@@ -34,6 +34,8 @@ export type ConsensusEvent =
       readonly code: string;
       readonly detail: string;
     }
+  /** A peer lacks a committed entry that it had acknowledged as durable. */
+  | { readonly type: 'log-went-backwards'; readonly peer: PeerId; readonly lost: LogIndex }
   | { readonly type: 'corruption'; readonly detail: string }
   | {
       readonly type: 'takeover';

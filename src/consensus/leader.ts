@@ -213,7 +213,12 @@ export function onAppendReply(core: RaftState, from: PeerId, message: AppendRepl
     acknowledge(core, lead, progress, message.match);
     // Only a rejection of the latest attempt matters; older ones are superseded.
     if (message.refused >= progress.next) return;
-    if (message.refused <= progress.match && !takeBack(progress, message)) return;
+    if (message.refused <= progress.match) {
+      if (!takeBack(progress, message)) return;
+      // No election replaces a committed entry, so the peer runs from an old copy of its disk.
+      if (message.refused <= core.commit)
+        core.out.facts.push({ type: 'log-went-backwards', peer: from, lost: message.refused });
+    }
     toProbe(progress, Math.min(message.hint, message.refused - 1) + 1);
     return;
   }

@@ -122,6 +122,7 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
         contentUp: !settled || deps.contentUp(),
         leaderKnown: !settled || node.leadership.view().leader !== null,
         identityClash: node.clashes.own() !== null,
+        corrupt: replica.status().cannotLeadReason === 'corrupt',
       }),
       ...(resources === null ? [] : [machineComponent(resources)]),
       ...(settled ? [meshComponent(meshStats())] : []),

@@ -16,6 +16,7 @@ import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
 import { openApiOf } from './openapi.ts';
 import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
+import { createReadGate } from './read-gate.ts';
 import { type Route, route } from './route.ts';
 import { createAuthorityRoutes } from './routes/authority.ts';
 import { createContentRoutes } from './routes/content.ts';
@@ -150,6 +151,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
   const { host, names, openProbes = false, version, onBug } = options;
   const metrics = createHttpMetrics();
   const access = createAccess({ host, names, token: agent.token, openProbes });
+  const gate = createReadGate();
   const routes = routesOf(agent, metrics, version);
   const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
     const problem = problemOf(thrown);
@@ -212,7 +214,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
         access.check(request, write);
         if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
         refuseByType(request, each, streams);
-        inRequestOrder(request, reply, write, done);
+        inRequestOrder(request, reply, write, write ? done : () => gate(done));
       },
       onResponse: (_request, reply, done) => {
         observe(reply.statusCode, reply.elapsedTime / 1000);

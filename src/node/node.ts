@@ -172,6 +172,8 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
     });
     closers.push({ name: 'stores', close: () => stores.close() });
     for (const note of stores.log.report.notes) deps.event('log-note', { note });
+    for (const detail of stores.log.report.damage)
+      deps.event('damage-repaired', { what: 'log', detail });
     if (plan.type !== 'restart') await folder.writeNode(member);
     return { member, stores };
   }

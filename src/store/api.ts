@@ -16,6 +16,8 @@ export interface OpenReport {
   /** True if one copy of the hard state was repaired from the other. */
   readonly hardStateMended: boolean;
   readonly notes: readonly string[];
+  /** The notes that report a missing or corrupt file, which may mean a failing disk. */
+  readonly damage: readonly string[];
 }
 
 export interface LogStore {

@@ -188,10 +188,11 @@ async function openLocked(
   if (marked.note !== null && log.end.seq > 0) notes.push(marked.note);
   notes.push(...hard.notes, ...start.notes, ...log.notes);
   const { tornBytes, tornEntries } = log;
+  const damage = notes.filter((note) => / is (damaged|missing)$/.test(note));
   const hardStateMended = hard.notes.length > 0;
   let restored = { hardState: stored.hardState, snapshot: log.snapshot, entries: log.entries };
   return {
-    report: { tornBytes, tornEntries, hardStateMended, notes },
+    report: { tornBytes, tornEntries, hardStateMended, notes, damage },
     get restored() {
       return restored;
     },

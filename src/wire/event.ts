@@ -20,6 +20,8 @@ type AgentEvents = {
   failure: { what: string; code: string; detail: string };
   /** Not stored: sent first to a client that asks for events beyond the end of the history. */
   'history-restarted': { after: number };
+  /** Stored data was damaged, and was restored from another copy or made anew. */
+  'damage-repaired': { what: 'log' | 'block' | 'host-key'; detail: string };
   'log-note': { note: string };
   'event-store-note': { note: string };
 };
@@ -38,6 +40,7 @@ type ConsensusEvents = {
   resigned: { term: Term; reason: string; to: string | null };
   'leader-degraded': { term: Term; reason: string | null };
   corruption: Detail;
+  'log-went-backwards': Member & { lost: LogIndex };
   'clocks-apart': { aheadMs: Ms; detail: string };
 };
 

@@ -45,6 +45,8 @@ function renderFact(fact: ConsensusEvent): string | null {
       return `refuses ${fact.detail} of ${fact.from}: ${fact.code}`;
     case 'corruption':
       return `corruption: ${fact.detail}`;
+    case 'log-went-backwards':
+      return `${fact.peer} lost entry ${fact.lost}`;
     case 'resigned':
       return `resigns to ${fact.to ?? 'whoever is elected'}: ${fact.reason}`;
     case 'degraded':

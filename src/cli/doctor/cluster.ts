@@ -57,6 +57,10 @@ const problem = (what: string, detail: string, remedy: string): Finding => ({
   remedy,
 });
 
+const corruptRemedy =
+  'stop its agent and save its data folder first: it may be the only one with the right data, if ' +
+  'another node was started from an old copy. Then see "A node is corrupt" in docs/recovery.md';
+
 function membersFindings({ members }: Page): Finding[] {
   const away = members
     .filter(({ state }) => state === 'failed' || state === 'suspect')
@@ -88,7 +92,10 @@ function membersFindings({ members }: Page): Finding[] {
           'dial (announce); a leecher may be dialOutOnly',
       ),
     );
-  return [...away, ...twice, ...hidden];
+  const corrupt = members
+    .filter(({ alarms = [] }) => alarms.includes('corrupt'))
+    .map(({ name }) => problem(`log of ${name}`, "it contradicts the leader's", corruptRemedy));
+  return [...away, ...twice, ...corrupt, ...hidden];
 }
 
 function refusedFindings({ trust }: Page, wallMs: number): Finding[] {
@@ -123,9 +130,7 @@ const remedies: Readonly<Record<string, string>> = {
   'store-failed':
     "the agent's log says what could not be written: free 80 MiB on the disk or repair it, " +
     'and the agent restarts itself; if its data folder was removed, start it by hand',
-  corrupt:
-    "its log contradicts a leader's: stop it, forget it on another member, and let it join with " +
-    'a new token and a new data folder',
+  corrupt: corruptRemedy,
   'identity-clash': 'see the identity below',
   version: 'the others run a newer program: install it here and restart the agent',
 };

@@ -17,6 +17,8 @@ export interface AgentStats {
   readonly leaderKnown: boolean;
   /** Another machine runs with this node's key. */
   readonly identityClash: boolean;
+  /** This node's log contradicts a leader's. */
+  readonly corrupt?: boolean;
 }
 
 export function agentComponent(stats: AgentStats): Component {
@@ -25,6 +27,7 @@ export function agentComponent(stats: AgentStats): Component {
     findings.push({ code: 'store-not-writable', detail: 'the log or catalog cannot be written' });
   if (stats.identityClash)
     findings.push({ code: 'identity-clash', detail: "another machine runs with this node's key" });
+  if (stats.corrupt) findings.push({ code: 'corrupt', detail: "its log contradicts the leader's" });
   const lag = `the event loop was ${Math.round(stats.loopLagMs)} ms late (99th percentile)`;
   if (stats.loopLagMs >= lagStalledMs) findings.push({ code: 'event-loop-stalled', detail: lag });
   else if (stats.loopLagMs >= lagSlowMs) findings.push({ code: 'event-loop-slow', detail: lag });

@@ -7,6 +7,8 @@ import type { Config } from './config.ts';
 
 export interface Warning {
   readonly code:
+    | 'log-went-backwards'
+    | 'damage-repaired'
     | 'only-leader'
     | 'only-master'
     | 'no-master'

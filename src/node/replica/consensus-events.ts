@@ -82,6 +82,11 @@ export function createConsensusEventSink(
       case 'refused-message':
         refused(event.from, event.code, event.detail);
         return;
+      case 'log-went-backwards': {
+        const { peer, lost } = event;
+        events.append('log-went-backwards', { name: nameOf(peer), peer, lost });
+        return;
+      }
       case 'corruption':
         events.append('corruption', { detail: event.detail });
         return;

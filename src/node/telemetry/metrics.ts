@@ -26,6 +26,7 @@ export interface AgentMetrics {
 
 const counters = {
   frames_undecodable: 'Frames of peers that did not decode',
+  damage_repaired: 'Damaged files and blocks that were found and replaced',
   frames_dropped: 'Frames that could not be queued for a peer',
   frames_sent: 'Consensus frames sent',
   frames_received: 'Consensus frames received',

@@ -1,0 +1,31 @@
+/**
+ * Turns recent events about damaged or lost data into warnings of the status page. The agent
+ * recovers from these by itself, so an operator would otherwise not notice a failing disk.
+ */
+import type { Ms } from '../base/brand.ts';
+import type { Warning } from '../node/config/warnings.ts';
+import type { AgentEvent } from '../node/telemetry/event-log.ts';
+
+const shownMs: Ms = 24 * 3_600_000;
+
+export function incidentWarnings(events: readonly AgentEvent[], wallMs: Ms): Warning[] {
+  /** By subject, so that only the newest event of each is shown. */
+  const warnings = new Map<string, Warning>();
+  for (const { type, data, at } of events) {
+    if (type !== 'log-went-backwards' && type !== 'damage-repaired') continue;
+    if (wallMs - Date.parse(at) >= shownMs) continue;
+    if (type === 'damage-repaired')
+      warnings.set(data.what, {
+        code: type,
+        detail: `damaged data was found at ${at}: ${data.detail}`,
+        remedy: "it is repaired automatically; check this machine's disk",
+      });
+    else
+      warnings.set(data.peer, {
+        code: type,
+        detail: `at ${at}, ${data.name} had lost log entry ${data.lost}, which it had acknowledged`,
+        remedy: 'never start an agent from an old copy of its data folder; see docs/recovery.md',
+      });
+  }
+  return [...warnings.values()];
+}
