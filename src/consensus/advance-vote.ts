@@ -9,6 +9,8 @@
  * candidate. It does not compare logs: the leader's TimeoutNow guarantees that the target holds the
  * whole log of that term.
  */
+
+import { assert } from '../base/assert.ts';
 import type { PeerId, Term } from '../base/brand.ts';
 import type { Release } from '../wire/consensus-message.ts';
 import type { HardState } from './api.ts';
@@ -30,8 +32,13 @@ export const releaseOf = (leader: PeerId, term: Term): Release => ({ leader, ter
 
 /** Updates and persists the hard state, including any advance vote. Returns the persist job. */
 export function saveHardState(core: RaftState, change: Partial<HardState>): number {
-  core.hard = { ...core.hard, ...change };
+  const before = core.hard;
+  core.hard = { ...before, ...change };
   const { hard, advanceVote } = core;
+  assert(hard.term >= before.term, 'the term never falls');
+  const keepsVote = before.vote === null || hard.vote === before.vote;
+  assert(hard.term > before.term || keepsVote, 'a node votes once in a term');
+  assert(hard.fence >= before.fence, 'the fence never falls');
   return core.out.saveHardState(advanceVote ? withAdvanceVote(hard, advanceVote) : hard);
 }
 
@@ -86,6 +93,7 @@ export function enterTerm(
   term: Term,
   { vote, settled }: { vote: PeerId | null; settled: boolean },
 ): number {
+  assert(term > core.hard.term, 'a term is entered once');
   const { advanceVote } = core;
   core.advanceVote = null;
   if (advanceVote?.term !== term) return saveHardState(core, { term, vote });

@@ -364,6 +364,7 @@ function takeApply(core: RaftState): readonly Entry[] {
   const to = Math.min(core.commit, core.log.durable, core.log.understood);
   if (core.installing || core.applying >= to) return nothingToApply;
   if (core.applying - core.applied >= applyingMax) return nothingToApply;
+  assert(core.applied <= core.applying, 'only entries that were handed out are applied');
   const from = core.applying + 1;
   const entries = core.log.slice(from, to, applyBatchMax, applyBatchBytesMax);
   for (const entry of entries) if (entry.kind === 'empty') noteOpening(core, entry);

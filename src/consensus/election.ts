@@ -5,6 +5,8 @@
  * candidate retries soon, with an outdated log it fetches the suffix from the refuser, and
  * otherwise it waits for the timeout.
  */
+
+import { assert } from '../base/assert.ts';
 import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { PreVoteReply, Release, VoteReply } from '../wire/consensus-message.ts';
 import {
@@ -71,6 +73,7 @@ export function becomeFollower(
   leader: PeerId | null,
   reason: string,
 ): void {
+  assert(term >= core.hard.term, 'a node never follows an earlier term');
   const newTerm = term > core.hard.term;
   if (core.lead) releaseLeaderState(core);
   if (newTerm) enterTerm(core, term, { vote: null, settled: leader !== null });

@@ -3,6 +3,8 @@
  * carry entries. An acknowledgement is sent only when what it confirms is durable. A lease longer
  * than any earlier one is persisted before it is acknowledged.
  */
+
+import { assert } from '../base/assert.ts';
 import type { LogIndex, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { decodeConfiguration } from '../wire/configuration.ts';
@@ -88,6 +90,7 @@ function replyToHeartbeat(core: RaftState, to: PeerId, round: number): void {
 
 export function advanceCommit(core: RaftState, index: LogIndex): void {
   if (index <= core.commit) return;
+  assert(index <= core.log.lastIndex, 'the commit index lies within the log');
   core.commit = index;
   // What is committed is in the log of every later leader.
   core.matched = Math.max(core.matched, index);
@@ -239,6 +242,7 @@ function addEntries(
   if (keep < log.lastIndex) {
     if (keep < core.commit)
       return corrupt(core, `entry ${keep + 1} is committed here and differs from the leader's`);
+    assert(!core.lead, 'a leader never truncates its log');
     log.cutBackTo(keep);
     core.matched = Math.min(core.matched, keep);
     out.cutBackTo(keep, core.now.monoMs);

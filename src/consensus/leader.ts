@@ -39,6 +39,9 @@ const standbyHeartbeats = 3;
 
 /** Makes the winner of a real vote the leader. It acts once its voters' promises have expired. */
 export function becomeLeader(core: RaftState, campaign: Campaign): void {
+  assert(!core.lead, 'a term is won once');
+  assert(campaign.term === core.hard.term, 'a campaign wins its own term');
+  assert(core.hard.vote === core.id, 'a leader has voted for itself');
   const nowMs = core.now.monoMs;
   const byTransfer = campaign.release !== null;
   const byTakeover = byTransfer && core.challenge.won;
@@ -255,6 +258,7 @@ export function advanceAsLeader(core: RaftState, lead: LeaderState): void {
     const size = (core.log.get(i)?.data.length ?? 0) + 64;
     if (i >= lead.termStart) lead.uncommittedBytes -= size;
   }
+  assert(index >= lead.termStart, 'a leader counts replicas only for its own entries');
   advanceCommit(core, index);
   lead.dirty = true;
   if (!lead.committedOwn) {

@@ -3,6 +3,8 @@
  * a later heartbeat round has confirmed that it still leads. It must first have committed an entry
  * of its own term. The requesting node answers its caller once it has applied up to that index.
  */
+
+import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Prng } from '../base/prng.ts';
 import type { Read, ReadReply } from '../wire/consensus-message.ts';
@@ -132,6 +134,7 @@ function startRound(core: RaftState, lead: LeaderState): void {
     beat(core, lead);
     for (const read of lead.reads) {
       if (read.round !== null) continue;
+      assert(core.commit >= lead.termStart, 'a read sees all entries of earlier terms');
       read.round = lead.round;
       read.index = core.commit;
     }

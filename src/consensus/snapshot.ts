@@ -3,6 +3,8 @@
  * nothing is applied before that step is done; the log is cut only up to what is known to be
  * fsynced, and keeps a tail for slow followers.
  */
+
+import { assert } from '../base/assert.ts';
 import type { LogIndex, PeerId } from '../base/brand.ts';
 import { stateVersionOf } from '../wire/configuration.ts';
 import type { SnapshotRequest } from '../wire/consensus-message.ts';
@@ -104,6 +106,7 @@ export function onCompact(core: RaftState, index: LogIndex): void {
   const full = core.log.bytes > limits.trailingBytesMax;
   if (cut - core.log.base.index < worth && !full) return;
   if (cut <= core.log.base.index) return;
+  assert(cut <= core.commit, 'only committed entries are compacted');
   core.log.compactTo(cut);
   core.out.compactTo = cut;
 }
