@@ -29,3 +29,13 @@ export function incidentWarnings(events: readonly AgentEvent[], wallMs: Ms): War
   }
   return [...warnings.values()];
 }
+
+/** For a node that is no longer a member: the warning that the others refuse it as revoked. */
+export function revokedWarnings(events: readonly AgentEvent[]): Warning[] {
+  const refused = events.some(
+    ({ type, data }) => type === 'hello-failed' && data.code === 'certificate-revoked',
+  );
+  const detail = "this node's certificate was revoked, and the members refuse it";
+  const remedy = 'see "Rejoin with a new key" in docs/recovery.md';
+  return refused ? [{ code: 'revoked', detail, remedy }] : [];
+}

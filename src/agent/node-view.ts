@@ -19,7 +19,7 @@ import type { ReplicationSummary } from '../replication/api.ts';
 import type { Readiness } from './api.ts';
 import { reportClusterMetrics } from './cluster-metrics.ts';
 import type { FederationPage } from './daemon-services.ts';
-import { incidentWarnings } from './incident-warnings.ts';
+import { incidentWarnings, revokedWarnings } from './incident-warnings.ts';
 import { type Mode, modeOf, standsStill } from './mode.ts';
 import { createStatusCache } from './status-cache.ts';
 import type { MemberDetail, StatusPage } from './status-document.ts';
@@ -165,6 +165,7 @@ export function createNodeView(
       warnings: [
         ...warningsOf(deps.config, members, zoneAtStart, undialable),
         ...incidentWarnings(deps.events(), deps.clock.wallMs()),
+        ...(directory.isMember(node.self) ? [] : revokedWarnings(deps.events())),
       ],
       view: leadership.view(),
       addresses: node.mesh.addresses(),

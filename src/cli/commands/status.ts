@@ -132,7 +132,8 @@ function statusText(page: Page): string {
     const { pins, underReplicated, fetching, failed, bytesStored, bytesFree } = replication;
     const checking = replication.checking ? `, still to be checked ${replication.checking}` : '';
     const short = `under-replicated ${underReplicated}${checking}`;
-    lines.push(['pins', `${pins}, ${short}, fetching ${fetching}, failed ${failed}`]);
+    lines.push(['pins', `${pins}, ${short}`]);
+    lines.push(['copies', `fetching ${fetching}, failed ${failed}`]);
     lines.push(['store', `${sizeOf(bytesStored)}, free ${sizeOf(bytesFree)}`]);
   }
   const told = lines.map(([name, text]) => `${name.padEnd(9)} ${text}\n`).join('');

@@ -130,6 +130,9 @@ const remedies: Readonly<Record<string, string>> = {
   'store-failed':
     "the agent's log says what could not be written: free 80 MiB on the disk or repair it, " +
     'and the agent restarts itself; if its data folder was removed, start it by hand',
+  'not-joined':
+    'if this node was a member, it was revoked or forgotten: see "Rejoin with a new key" in ' +
+    'docs/recovery.md. A new node waits until a member answers',
   corrupt: corruptRemedy,
   'identity-clash': 'see the identity below',
   version: 'the others run a newer program: install it here and restart the agent',

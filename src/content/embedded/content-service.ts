@@ -30,7 +30,7 @@ import {
   readFile,
 } from './unixfs-read.ts';
 import { createVerifiedBlocks } from './verified-blocks.ts';
-import type { EmbeddedOptions } from './worker-protocol.ts';
+import type { Damage, EmbeddedOptions } from './worker-protocol.ts';
 
 /** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
 const stallMsDefault = 120_000;
@@ -72,6 +72,7 @@ export interface ServiceDeps extends StorageDeps {
   readonly onRefused: (refused: RefusedPeer) => void;
   /** Reports how many block files a new or outdated table did not list. */
   readonly onFound: (blocks: number) => void;
+  readonly onDamage: (damage: Damage) => void;
   /** Reports that this host's addresses changed. */
   readonly onMoved: (provider: Provider) => void;
 }
@@ -90,7 +91,9 @@ export async function openContentService(
   const host = await createContentHost(
     { store, onRefused: deps.onRefused },
     {
-      privateKey: await openHostKey(options.dir),
+      privateKey: await openHostKey(options.dir, (detail) =>
+        deps.onDamage({ what: 'host-key', detail }),
+      ),
       listen: options.listen,
       announce: options.announce ?? [],
       networkKeys: () => keys,
@@ -100,7 +103,8 @@ export async function openContentService(
     deps.onPinChange(status);
     runner.kick(); // it is due again
   };
-  const sound = createVerifiedBlocks({ table, store, onLost });
+  const onDamage = (detail: string): void => deps.onDamage({ what: 'block', detail });
+  const sound = createVerifiedBlocks({ table, store, onLost, onDamage });
   const exchange = createBlockExchange({ host, monoMs, random: Math.random });
   const runner = createPinRunner(
     {

@@ -198,6 +198,7 @@ async function run(): Promise<void> {
         onPinChange,
         onRefused,
         onFound: (blocks) => post({ type: 'found', blocks }),
+        onDamage: (damage) => post({ type: 'damage', damage }),
         onMoved: (provider) => post({ type: 'moved', provider }),
       },
       workerData as EmbeddedOptions,

@@ -18,6 +18,7 @@ import { cidText, parseCid } from '../cid-text.ts';
 import type { RefusedPeer } from './content-host.ts';
 import { spawnContentWorker } from './content-thread.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
+import type { Damage } from './worker-protocol.ts';
 import {
   type Call,
   type EmbeddedOptions,
@@ -37,6 +38,7 @@ export type EngineEvent =
   | { readonly type: 'content-died'; readonly error: string; readonly restartInMs: Ms }
   | { readonly type: 'content-refused'; readonly error: string }
   | { readonly type: 'content-stranger'; readonly count: number; readonly last: RefusedPeer }
+  | { readonly type: 'content-damage'; readonly damage: Damage }
   | { readonly type: 'content-found'; readonly blocks: number }
   | { readonly type: 'content-restarted' | 'content-moved'; readonly provider: Provider };
 
@@ -102,6 +104,8 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       deps.report({ ...message, type: 'content-stranger' });
     } else if (message.type === 'found') {
       deps.report({ ...message, type: 'content-found' });
+    } else if (message.type === 'damage') {
+      deps.report({ ...message, type: 'content-damage' });
     } else if (message.type === 'moved') {
       provider = message.provider;
       deps.report({ ...message, type: 'content-moved' });

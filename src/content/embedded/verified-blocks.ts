@@ -28,6 +28,8 @@ export interface VerifiedBlocksDeps {
   readonly store: BlockStore;
   /** A pin lost a block and is queued again. */
   readonly onLost: (status: PinStatus) => void;
+  /** A stored block turned out to be corrupt, unreadable or gone. */
+  readonly onDamage?: (detail: string) => void;
 }
 
 interface Defect {
@@ -45,7 +47,8 @@ function defectOf(thrown: unknown): Defect | null {
     : null;
 }
 
-export function createVerifiedBlocks({ table, store, onLost }: VerifiedBlocksDeps): VerifiedBlocks {
+export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
+  const { table, store, onLost } = deps;
   const losing = new Map<BlockKey, Promise<Uint8Array | string>>();
 
   async function see(key: BlockKey): Promise<Uint8Array | Defect> {
@@ -65,6 +68,7 @@ export function createVerifiedBlocks({ table, store, onLost }: VerifiedBlocksDep
   async function lose(key: BlockKey): Promise<Uint8Array | string> {
     const seen = await see(key);
     if (seen instanceof Uint8Array) return seen;
+    if (store.has(key)) deps.onDamage?.(`block ${key} ${seen.why}`);
     if (seen.isProved) await store.forget(key);
     const why = `damaged: block ${key} ${seen.why}`;
     for (const row of table.requeueUsers(key, Date.now(), why)) onLost(statusOf(row));

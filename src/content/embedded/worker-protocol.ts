@@ -83,6 +83,12 @@ export interface ErrorData {
   readonly message: string;
 }
 
+/** Stored data that was found damaged, and is fetched or made anew. */
+export interface Damage {
+  readonly what: 'block' | 'host-key';
+  readonly detail: string;
+}
+
 export type FromWorker =
   | { readonly type: 'ready'; readonly provider: Provider }
   | { readonly type: 'refused'; readonly error: ErrorData }
@@ -94,6 +100,7 @@ export type FromWorker =
   | { readonly type: 'strangers'; readonly count: number; readonly last: RefusedPeer }
   /** The block table was lost or outdated, and this many block files were re-indexed. */
   | { readonly type: 'found'; readonly blocks: number }
+  | { readonly type: 'damage'; readonly damage: Damage }
   | { readonly type: 'pins'; readonly statuses: readonly PinStatus[] };
 
 export function errorData(thrown: unknown): ErrorData {

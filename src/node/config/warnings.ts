@@ -9,6 +9,7 @@ export interface Warning {
   readonly code:
     | 'log-went-backwards'
     | 'damage-repaired'
+    | 'revoked'
     | 'only-leader'
     | 'only-master'
     | 'no-master'

@@ -73,6 +73,10 @@ export function engineEvents(
       refusalLog.refused({ host: 'content', ...engineEvent.last }, engineEvent.count);
       return;
     }
+    if (engineEvent.type === 'content-damage') {
+      event('damage-repaired', engineEvent.damage);
+      return;
+    }
     const { type, ...data } = engineEvent;
     event(type, data);
   };

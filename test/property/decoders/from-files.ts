@@ -105,6 +105,9 @@ export function openFileDecoders(): { readonly decoders: Decoders; remove(): voi
     };
   }
 
+  const refuse = (detail: string): never => {
+    throw new AgentError('damaged', detail);
+  };
   const directory = { hint: () => undefined, onChange: () => undefined };
   /** It tells all mistakes at once: only here may a refusal be long. */
   function config(data: string, file: string | null): unknown {
@@ -147,7 +150,7 @@ export function openFileDecoders(): { readonly decoders: Decoders; remove(): voi
       readKeyRing: inFile('network-keys.json', (dir) => sendingKeyText({ dir, file: null })),
       loadNetworkKey: inFile('network.key', (_, path) => loadNetworkKey(path, { create: false })),
       loadIdentity: inFile('identity.key', (dir) => loadIdentity(dir, { create: false })),
-      openHostKey: inFile('host.key', openHostKey),
+      openHostKey: inFile('host.key', (dir) => openHostKey(dir, refuse)),
       readProcessNote: inFile('process.json', readNote),
       readKuboConfig: inFile('config', readKuboConfig),
       readClusterIdentity: inFile('identity.json', identityIn),

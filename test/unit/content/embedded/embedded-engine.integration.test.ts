@@ -275,6 +275,17 @@ describe('damage', () => {
     await expect(target.engine.verify(item.cid)).rejects.toMatchObject({ code: 'damaged' });
     await mended;
     expect(await target.engine.verify(item.cid)).toMatchObject({ blocks: item.blocks });
+    expect(target.damage).toMatchObject([{ what: 'block' }]);
+  });
+
+  test('a truncated host key is reported and replaced, and the content stays', async () => {
+    const first = await place.openHere('a');
+    const item = await first.engine.add(oneFile(2), noProgress);
+    await first.stop();
+    truncateSync(join(first.dir, 'host.key'), 10);
+    const second = await place.openHere('a');
+    expect(second.damage).toMatchObject([{ what: 'host-key' }]);
+    expect(await second.engine.verify(item.cid)).toMatchObject({ blocks: item.blocks });
   });
 
   test('a damaged block is never read out: it comes from a provider, or nothing does', async () => {

@@ -17,7 +17,7 @@ import {
   createEmbeddedEngine,
   type EngineEvent,
 } from '../../../../src/content/embedded/embedded-engine.ts';
-import type { EmbeddedOptions } from '../../../../src/content/embedded/worker-protocol.ts';
+import type { Damage, EmbeddedOptions } from '../../../../src/content/embedded/worker-protocol.ts';
 
 export interface Open {
   readonly engine: ContentEngine;
@@ -31,6 +31,7 @@ export interface OpenHere extends Open {
   readonly refused: readonly RefusedPeer[];
   /** Blocks that were found under a new table. */
   readonly found: readonly number[];
+  readonly damage: readonly Damage[];
   /** Each time that its addresses changed. */
   readonly moved: readonly Provider[];
 }
@@ -147,10 +148,12 @@ export async function createEnginePlace(): Promise<EngineFixture> {
     const refused: RefusedPeer[] = [];
     const found: number[] = [];
     const moved: Provider[] = [];
+    const damage: Damage[] = [];
     const told = {
       onPinChange,
       onRefused: (one: RefusedPeer) => refused.push(one),
       onFound: (blocks: number) => found.push(blocks),
+      onDamage: (one: Damage) => damage.push(one),
       onMoved: (provider: Provider) => moved.push(provider),
     };
     const deps = diskFree === undefined ? told : { ...told, diskFree };
@@ -159,7 +162,7 @@ export async function createEnginePlace(): Promise<EngineFixture> {
       if (opened.delete(made)) await service.stop();
     };
     const engine = engineOf(service, listeners);
-    const made: OpenHere = { engine, dir, refused, found, moved, stop };
+    const made: OpenHere = { engine, dir, refused, found, damage, moved, stop };
     opened.add(made);
     return made;
   }
