@@ -135,6 +135,7 @@ export type StatusPage = Mode & {
   /** The number of rows in each index. */
   readonly index: Readonly<Record<string, number>>;
   readonly federation: FederationPage | null;
+  readonly publishesContent: boolean;
   readonly daemons: Readonly<Record<string, DaemonRow>>;
   readonly health: {
     readonly state: MemberHealth['health'];

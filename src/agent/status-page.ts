@@ -201,6 +201,11 @@ const daemonRow = (view: DaemonView, score: number | null): DaemonRow => ({
   cooldownMsRemaining: view.cooldownMsRemaining,
 });
 
+/** Whether a managed ipfs-cluster daemon stores mirrored pins in a kubo on the public network. */
+export const publishesContent = (daemons: readonly DaemonView[]): boolean =>
+  daemons.some(({ type, finding }) => type === 'ipfs' && finding?.facts.network === 'public') &&
+  daemons.some(({ type, mode }) => type.startsWith('ipfs_cluster_') && mode === 'managed');
+
 /** This node's certificate, and the peers that it refused because of theirs. */
 function trustPart(input: StatusInput): TrustSection {
   const { trust, clashes, refusalLog, consensus } = input;
@@ -289,6 +294,7 @@ export function statusPage(input: StatusInput): StatusPage {
     replication: input.replication,
     index: input.index,
     federation: input.federation,
+    publishesContent: publishesContent(input.daemons),
     daemons: Object.fromEntries(
       input.daemons.map((one) => [one.type, daemonRow(one, scores.get(one.type) ?? null)]),
     ),

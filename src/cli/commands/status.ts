@@ -62,6 +62,7 @@ interface Page {
     readonly reason: string;
     readonly until: string | null;
   } | null;
+  readonly publishesContent?: boolean;
   readonly log: { readonly commitIndex: number; readonly appliedIndex: number };
   readonly replication: {
     readonly pins: number;
@@ -136,6 +137,8 @@ function statusText(page: Page): string {
     lines.push(['copies', `fetching ${fetching}, failed ${failed}`]);
     lines.push(['store', `${sizeOf(bytesStored)}, free ${sizeOf(bytesFree)}`]);
   }
+  if (page.publishesContent)
+    lines.push(['public', "mirrored pins reach this node's kubo, which serves them to anybody"]);
   const told = lines.map(([name, text]) => `${name.padEnd(9)} ${text}\n`).join('');
   return `${told}\n${membersTable(page.members, election.leader?.name ?? null)}`;
 }

@@ -101,6 +101,7 @@ test('writes, reads, status and events of one node; all of it survives a restart
       'health',
       'mcp',
       'paused',
+      'publishesContent',
     ].sort(),
   );
   expect(page).toMatchObject({

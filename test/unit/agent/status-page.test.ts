@@ -1,6 +1,7 @@
 /** The alarms of a member, as every page shows them. */
 import { expect, test } from 'vitest';
-import { memberRow, type StatusInput } from '../../../src/agent/status-page.ts';
+import { memberRow, publishesContent, type StatusInput } from '../../../src/agent/status-page.ts';
+import type { DaemonView } from '../../../src/daemons/api.ts';
 import type { Certificate } from '../../../src/wire/member.ts';
 
 test('two machines with one key raise the alarm, whichever of them spoke last', () => {
@@ -23,4 +24,16 @@ test('two machines with one key raise the alarm, whichever of them spoke last', 
   // The other machine has just started and knows of nothing yet.
   [newest, said] = [['no-leader'], true];
   expect(alarms()).toEqual(['identity-clash']);
+});
+
+test.each([
+  ['public', 'managed', true],
+  ['private', 'managed', false],
+  ['public', 'external', false],
+])('a %s kubo beside a %s ipfs-cluster publishes content: %s', (network, mode, expected) => {
+  const daemons = [
+    { type: 'ipfs', mode: 'managed', finding: { facts: { network } } },
+    { type: 'ipfs_cluster_follow', mode, finding: null },
+  ] as unknown as DaemonView[];
+  expect(publishesContent(daemons)).toBe(expected);
 });
