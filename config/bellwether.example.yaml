@@ -75,9 +75,11 @@ daemons:
   #     initUrl: https://cluster.example.org/service.json # or use bootstrapPeers alone
   #     bootstrapPeers: [ "10.0.0.7:9096" ] # multiaddr or host:port; /p2p/PEERID is optional
   #     secretFile: /etc/theirs.secret      # 64 hex digits; only without initUrl
-  # lotus: # Lotus or Forest, whichever is found first
+  # lotus: # Lotus or Forest; see docs/filecoin.md
   #   mode: managed
+  #   snapshot: /srv/snapshots/latest.car.zst # path or URL, imported once; without it Forest downloads one
   #   ports: { rpc: 1234, p2p: 1347, health: 2346, metrics: 6116 }
+  #   settings: { lite: false } # flags without their dashes, and variables in capitals
   # ipfs:
   #   mode: external
   #   url: https://kubo.example:5001

@@ -7,6 +7,7 @@ import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
+import { filecoinStopMs } from '../daemons/timeouts.ts';
 import { writeDurablySync } from '../system/durable-file.ts';
 import { type RunResult, tryRun } from '../system/run.ts';
 import { ExitError, exitCodes } from './exit-code.ts';
@@ -85,7 +86,7 @@ ExecStart=${command}
 ${variables.join('')}Restart=on-failure
 RestartSec=2
 RestartPreventExitStatus=${finalExits.join(' ')}
-TimeoutStopSec=20
+TimeoutStopSec=${filecoinStopMs / 1000 + 20}
 KillMode=process
 OOMPolicy=continue
 

@@ -11,6 +11,12 @@ import { CauseError } from './cause.ts';
 
 type Env = Readonly<Record<string, string | undefined>>;
 
+/** Implemented by an adapter whose programs can't share a folder. */
+export interface BinaryChoice {
+  /** Names of the programs that the folder belongs to; null if it holds no node. */
+  binariesFor?(folder: string): readonly string[] | null;
+}
+
 function isProgram(path: string): boolean {
   try {
     accessSync(path, constants.X_OK);

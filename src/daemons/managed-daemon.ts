@@ -16,6 +16,7 @@ import type {
   DaemonView,
   Endpoint,
 } from './api.ts';
+import type { BinaryChoice } from './binaries.ts';
 import { failureOf } from './cause.ts';
 import { createDaemonContext, homeOf } from './daemon-context.ts';
 import { exitReason, howOf } from './exit-reason.ts';
@@ -34,7 +35,7 @@ import type {
 } from './supervise/api.ts';
 import { createSupervisor } from './supervise/supervisor.ts';
 import { createSupervisionFile } from './supervision-file.ts';
-import { timeoutsOf } from './timeouts.ts';
+import { timeoutsOf, unansweredStopMs } from './timeouts.ts';
 import { socketExists, viewOf } from './view.ts';
 import { createWatchers } from './watchers.ts';
 
@@ -42,13 +43,13 @@ const tickMs = 200;
 /** A starting daemon is probed more often, so that readiness is reported promptly. */
 const startingCheckMs = 250;
 const shutdownAskMs = 1500;
-/** A stopping agent waits this long. A slower daemon finishes exiting on its own. */
-const stopMsMax = 10_500;
+/** A stopping agent waits this much longer than the daemon's time from SIGTERM to SIGKILL. */
+const stopExtraMs = 4500;
 const tailLines = 40;
 const adoptRetryMs = 1000;
 
 export interface ManagedDeps {
-  readonly adapter: DaemonAdapter;
+  readonly adapter: DaemonAdapter & BinaryChoice;
   readonly options: DaemonOptions;
   /** Holds process records, output and, by default, the daemon's own folder. */
   readonly runFolder: string;
@@ -73,7 +74,7 @@ export interface ManagedDaemon extends Daemon {
 export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   const { adapter, options, runFolder, clock, policy } = deps;
   const { type, title } = adapter;
-  const { stopMs } = timeoutsOf(adapter);
+  const { stopMs, signalEveryMs } = timeoutsOf(adapter);
   const file = createSupervisionFile(runFolder, options.autoHeal ?? true, clock, (detail) =>
     deps.emit('daemon-not-stored', { daemon: type, detail }),
   );
@@ -128,7 +129,9 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
   async function start(): Promise<void> {
     outputFrom = (await output.tail(1)).cursor;
     oomBefore = oomKills();
-    const started = await startProcess(deps, aborter.signal);
+    const binaries = adapter.binariesFor?.(homeOf(options, runFolder)) ?? adapter.binaries;
+    const parts = { ...deps, adapter: { ...adapter, binaries } };
+    const started = await startProcess(parts, aborter.signal);
     context = started.context;
     unenforced = started.unenforced;
     for (const note of started.notes)
@@ -182,7 +185,11 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       });
     }
     // An unresponsive daemon rarely exits gracefully, so it gets less time.
-    await ending.end(silent ? stopMs / 4 : stopMs);
+    const graceMs = silent ? stopMs / 4 : stopMs;
+    // An adopted process may have answered an earlier agent.
+    const neverAnswered = finding === null && !supervisor.view(nowMs()).adopted;
+    const limitMs = neverAnswered ? unansweredStopMs : graceMs;
+    await ending.end(Math.min(graceMs, limitMs), signalEveryMs);
   }
 
   function checkDependencies(): void {
@@ -260,7 +267,7 @@ export function createManagedDaemon(deps: ManagedDeps): ManagedDaemon {
       if (!leave) post({ type: 'shutdown' });
       // Abort a start that still waits for other nodes, so that it does not delay the stop.
       aborter.abort();
-      if (!leave) await watchers.until(({ state }) => state === 'stopped', stopMsMax);
+      if (!leave) await watchers.until(({ state }) => state === 'stopped', stopMs + stopExtraMs);
       if (timer !== null) clearInterval(timer);
       prober.forget();
       await file.written();

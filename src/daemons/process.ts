@@ -58,8 +58,10 @@ export interface DaemonProcess {
    * Each process gets one SIGTERM, because kubo exits immediately on a second. If the group leader
    * handles the signal, only the leader gets it, since a script forwards it. Members that remain
    * after `graceMs` are then signalled directly and get a little more time.
+   *
+   * `signalEveryMs` repeats the signal, because Lotus discards it while it starts.
    */
-  end(graceMs: Ms): Promise<void>;
+  end(graceMs: Ms, signalEveryMs?: Ms | null): Promise<void>;
 }
 
 export interface LaunchOptions {
@@ -127,12 +129,17 @@ function handle(pid: number, made: Omit<DaemonProcess, 'pid' | 'end'>): DaemonPr
   let ending: Promise<void> | null = null;
   const isThere = async (): Promise<boolean> => made.alive() || (await outlives(pid));
 
-  async function endGroup(graceMs: Ms): Promise<void> {
+  async function endGroup(graceMs: Ms, signalEveryMs: Ms | null): Promise<void> {
     // Check just before signalling that this is still our process group.
     if (!(await isThere())) return;
     const passesOn = atSigterm(pid) === 'handles';
-    signalTo(passesOn ? pid : -pid, 'SIGTERM');
-    if (await goneWithin(isThere, graceMs)) return;
+    const endMs = performance.now() + graceMs;
+    do {
+      signalTo(passesOn ? pid : -pid, 'SIGTERM');
+      const leftMs = endMs - performance.now();
+      if (await goneWithin(isThere, Math.min(leftMs, signalEveryMs ?? leftMs))) return;
+    } while (signalEveryMs !== null && performance.now() < endMs && made.alive());
+    if (await goneWithin(isThere, endMs - performance.now())) return;
     const unsignalled = passesOn ? await listenersOf(pid) : [];
     for (const listener of unsignalled) signalTo(listener, 'SIGTERM');
     if (unsignalled.length > 0 && (await goneWithin(isThere, Math.min(graceMs, unsignalledMsMax))))
@@ -145,8 +152,8 @@ function handle(pid: number, made: Omit<DaemonProcess, 'pid' | 'end'>): DaemonPr
   return {
     ...made,
     pid,
-    end: (graceMs) => {
-      ending ??= endGroup(graceMs).finally(() => {
+    end: (graceMs, signalEveryMs = null) => {
+      ending ??= endGroup(graceMs, signalEveryMs).finally(() => {
         ending = null;
       });
       return ending;

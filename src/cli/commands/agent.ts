@@ -8,6 +8,7 @@ import { isatty } from 'node:tty';
 import { setFlagsFromString } from 'node:v8';
 import type { Command } from 'commander';
 import { asAgentError } from '../../base/error.ts';
+import { filecoinStopMs } from '../../daemons/timeouts.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
@@ -20,7 +21,8 @@ import { agentArguments, checkService, installService, isStartedAgain } from '..
 import { statusUrlOf } from '../status-url.ts';
 
 /** A stop that hangs must not keep a service manager waiting for ever. */
-const stopMsMax = 15_000;
+const stopMsMaxOf = ({ daemons }: Config): number =>
+  15_000 + (daemons.lotus?.mode === 'managed' ? filecoinStopMs : 0);
 
 type Options = Readonly<Record<string, unknown>>;
 
@@ -180,6 +182,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
     }),
   );
   const end: End & { thrown?: Error } = await Promise.race([ended, started]);
+  const stopMsMax = stopMsMaxOf(config);
   const hangs = setTimeout(() => {
     io.err(`bellwether: the stop took more than ${stopMsMax / 1000} s; ending\n`);
     process.exit(exitCodes.failure);

@@ -32,6 +32,10 @@ const syncSchema = z.object({
 });
 const nodeStatusSchema = z.object({ SyncStatus: z.object({ Behind: z.number() }) });
 const forestSyncSchema = z.object({ status: z.string().max(64) });
+const snapshotSchema = z.union([
+  z.object({ InProgress: z.object({ message: z.string().max(500) }) }),
+  z.string().max(64),
+]);
 const peersSchema = z.array(z.object({ ID: z.string() })).nullable();
 const listenSchema = z.object({ ID: z.string(), Addrs: z.array(z.string()).nullable() });
 const bandwidthSchema = z.object({ TotalIn: z.number(), TotalOut: z.number() });
@@ -101,7 +105,13 @@ export async function takeLotusStock(rpc: LotusRpc): Promise<LotusStock> {
 
 export interface LotusProbe {
   readonly sync: SyncView;
-  readonly height: number;
+  /** null: the node did not report its head. */
+  readonly height: number | null;
+  /** Why it did not, in the node's words. */
+  readonly headError: string | null;
+  readonly forestStatus: string | null;
+  /** Forest's progress message while it downloads a snapshot. */
+  readonly download: string | null;
   readonly peers: number | null;
   readonly bytesIn: number | null;
   readonly bytesOut: number | null;
@@ -109,19 +119,25 @@ export interface LotusProbe {
 
 export async function probeLotus(
   rpc: LotusRpc,
-  { blockDelayS, nowS }: { blockDelayS: number; nowS: number },
+  { blockDelayS, nodeType, nowS }: Pick<LotusStock, 'blockDelayS' | 'nodeType'> & { nowS: number },
 ): Promise<LotusProbe> {
-  const [headAnswer, sync, node, forest, peers, bandwidth] = await Promise.all([
+  // Lotus logs an error for every unknown method.
+  const askForest = async <T>(method: string, schema: z.ZodType<T>): Promise<T | null> =>
+    nodeType === 'forest' ? resultOf(await rpc.ask(method, [], schema)) : null;
+  const [headAnswer, sync, node, forest, snapshot, peers, bandwidth] = await Promise.all([
     rpc.need('Filecoin.ChainHead', [], headSchema.nullable()),
     rpc.ask('Filecoin.SyncState', [], syncSchema),
     rpc.ask('Filecoin.NodeStatus', [false], nodeStatusSchema),
-    rpc.ask('Forest.SyncStatus', [], forestSyncSchema),
+    askForest('Forest.SyncStatus', forestSyncSchema),
+    askForest('Forest.SyncSnapshotProgress', snapshotSchema),
     rpc.ask('Filecoin.NetPeers', [], peersSchema),
     rpc.ask('Filecoin.NetBandwidthStats', [], bandwidthSchema),
   ]);
   const head = resultOf(headAnswer);
   const timestampS = head?.Blocks?.[0]?.Timestamp;
   const syncs = resultOf(sync);
+  const forestStatus = forest?.status ?? null;
+  const download = typeof snapshot === 'string' ? null : (snapshot?.InProgress.message ?? null);
   return {
     sync: syncViewOf({
       head: head === null || timestampS === undefined ? null : { height: head.Height, timestampS },
@@ -133,12 +149,16 @@ export async function probeLotus(
               height: Height,
               targetHeight: Target?.Height ?? null,
             })),
-      forestStatus: resultOf(forest)?.status ?? null,
+      forestStatus,
+      download,
       behind: resultOf(node)?.SyncStatus.Behind ?? null,
       blockDelayS,
       nowS,
     }),
-    height: head?.Height ?? 0,
+    height: head?.Height ?? null,
+    headError: headAnswer.type === 'refused' ? headAnswer.text : null,
+    forestStatus,
+    download,
     peers: peers.type === 'value' ? (peers.value?.length ?? 0) : null,
     bytesIn: resultOf(bandwidth)?.TotalIn ?? null,
     bytesOut: resultOf(bandwidth)?.TotalOut ?? null,
@@ -151,12 +171,25 @@ function balanceOf(wallets: readonly Wallet[] | null): string {
   return shown?.balance ?? 'no wallet';
 }
 
+function whyBehind({ download, height }: LotusProbe, { nodeType }: LotusStock): string {
+  if (download !== null) return `; it is downloading a snapshot: ${download}`;
+  if (nodeType === 'forest' || height !== 0) return '';
+  return '; it is at genesis and needs a snapshot (daemons.lotus.snapshot, if it is managed)';
+}
+
 export function lotusFinding(probe: LotusProbe, stock: LotusStock, apiAddress: string): Finding {
-  const { sync, height, peers } = probe;
+  const { sync, peers, headError } = probe;
+  const height = probe.height ?? 0;
   const problems: { code: string; text: string }[] = [];
   if (peers === 0) problems.push({ code: 'no-peers', text: 'it has no peers' });
-  if (sync.status === 'syncing')
-    problems.push({ code: 'behind', text: `its head is ${sync.epochsBehind} epochs behind` });
+  if (sync.status === 'checking') {
+    const why = headError === null ? '' : `: ${headError}`;
+    problems.push({ code: 'check-failed', text: `it does not report its chain head${why}` });
+  }
+  if (sync.status === 'syncing') {
+    const text = `its head is ${sync.epochsBehind} epochs behind${whyBehind(probe, stock)}`;
+    problems.push({ code: 'behind', text });
+  }
   if (sync.status === 'error') problems.push({ code: 'check-failed', text: 'its sync failed' });
   if (stock.unauthorized !== null)
     problems.push({ code: 'unauthorized', text: stock.unauthorized });

@@ -27,6 +27,8 @@ export interface SyncProbe {
   readonly activeSyncs: readonly ActiveSync[] | null;
   /** Forest's sync status; null: not reported. */
   readonly forestStatus: string | null;
+  /** Forest's progress message while it downloads a snapshot; its head stands still meanwhile. */
+  readonly download: string | null;
   /** Epochs behind by the node's own count; null: unknown. */
   readonly behind: number | null;
   readonly blockDelayS: number;
@@ -43,7 +45,7 @@ export interface SyncView {
 }
 
 export function syncViewOf(probe: SyncProbe): SyncView {
-  const { head, forestStatus } = probe;
+  const { head, forestStatus, download } = probe;
   if (head === null)
     return {
       status: 'checking',
@@ -63,9 +65,10 @@ export function syncViewOf(probe: SyncProbe): SyncView {
     forestStatus === 'Error' ||
     (working.length === 0 && (probe.activeSyncs?.at(-1)?.stage ?? 0) === stageErrored);
   const loads =
-    !there && (far.length > 0 || forestStatus === 'Initializing' || forestStatus === 'Syncing');
+    download !== null ||
+    (!there && (far.length > 0 || forestStatus === 'Initializing' || forestStatus === 'Syncing'));
   const status = there && far.length === 0 ? 'synced' : failed ? 'error' : 'syncing';
-  const steps = far.map(({ stage, height }) => `${stage}:${height}`).join(' ');
+  const steps = download ?? far.map(({ stage, height }) => `${stage}:${height}`).join(' ');
   return {
     status,
     phase: loads ? 'downloading' : 'following',

@@ -68,6 +68,8 @@ export const fromDaemons: Decoders = {
   clusterPins: answered(() => cluster.ownPins(client, 'own', signal)),
   clusterAllocations: answered(() => cluster.allocations(client, signal)),
   clusterMetrics: answered(() => cluster.pingingPeers(client, signal)),
-  lotusHead: answered(() => probeLotus(rpc, { blockDelayS: 30, nowS: 1_800_000_000 })),
+  lotusHead: answered(() =>
+    probeLotus(rpc, { blockDelayS: 30, nodeType: 'forest', nowS: 1_800_000_000 }),
+  ),
   lotusStock: answered(() => takeLotusStock(rpc)),
 };

@@ -135,3 +135,7 @@ test('the end of the agent, or of one daemon for want of memory, takes no other 
   expect(lineOf(lines, 'KillMode')).toBe('process');
   expect(lineOf(lines, 'OOMPolicy')).toBe('continue');
 });
+
+test('systemd waits longer than a Filecoin node may take to stop', () => {
+  expect(Number(lineOf(unitOf({}), 'TimeoutStopSec'))).toBeGreaterThan(315);
+});

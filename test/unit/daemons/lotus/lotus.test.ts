@@ -304,6 +304,48 @@ test('what a real Forest answered offline is told as it is: behind, and without 
   expect(scoreAfter([[finding, 0]])).toBe(60);
 });
 
+test.each([
+  [{ error: { code: 1, message: 'gateway refused' } }, 'chain head: gateway refused'],
+  [{ result: null }, 'chain head'],
+  [missing, 'chain head'],
+])('a node that does not report its head has a problem: %j', async (head, text) => {
+  const finding = await (await startNode(lotusMethods(), { 'Filecoin.ChainHead': head })).look();
+  expect(finding.problems).toEqual([
+    { code: 'check-failed', text: `it does not report its ${text}` },
+  ]);
+  expect(scoreAfter([[finding, 0]])).toBe(70);
+});
+
+test('a Lotus at genesis names the snapshot setting', async () => {
+  const node = await startNode(lotusMethods(), { 'Filecoin.ChainHead': headAt(0, 90_000) });
+  const { problems } = await node.look();
+  expect(problems.at(-1)?.text).toContain('daemons.lotus.snapshot');
+});
+
+test("Lotus is not asked Forest's methods", async () => {
+  const node = await startNode(lotusMethods(), synced);
+  await node.look();
+  expect(node.server.asked).toContain('Filecoin.ChainHead');
+  expect(node.server.asked.filter((method) => method.startsWith('Forest.'))).toEqual([]);
+});
+
+test("Forest's snapshot download is a stall only if it stands still", async () => {
+  const node = await startNode(forestMethods(), { 'Filecoin.ChainHead': headAt(0, 90_000) });
+  const lookAt = (message: string): Promise<Finding> => {
+    node.server.methods.set('Forest.SyncSnapshotProgress', { result: { InProgress: { message } } });
+    return node.look();
+  };
+  const [first, later] = [await lookAt('1 GiB / 80 GiB'), await lookAt('9 GiB / 80 GiB')];
+  expect(later.problems.at(-1)?.text).toContain('downloading a snapshot: 9 GiB / 80 GiB');
+  const after = (finding: Finding): number =>
+    scoreAfter([
+      [first, 0],
+      [finding, 301_000],
+    ]);
+  expect(after(later)).toBe(60);
+  expect(after(first)).toBeLessThan(60);
+});
+
 test('whose command line it is', () => {
   const { matches } = createLotus();
   expect(matches(['/usr/bin/lotus', 'daemon', '--api', '1234'])).toBe(true);

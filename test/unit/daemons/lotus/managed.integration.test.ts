@@ -1,0 +1,88 @@
+/** A managed Filecoin node from its first start to its stop, with a stand-in for Lotus. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { createPrng } from '../../../../src/base/prng.ts';
+import { policyOf } from '../../../../src/daemons/local-daemons.ts';
+import { createLotus } from '../../../../src/daemons/lotus/lotus.ts';
+import { createManagedDaemon, type ManagedDaemon } from '../../../../src/daemons/managed-daemon.ts';
+import type { DaemonOptions } from '../../../../src/daemons/options.ts';
+import { timeoutsOf } from '../../../../src/daemons/timeouts.ts';
+import { readStored } from '../../../../src/system/stored-file.ts';
+import { createSystemClock } from '../../../../src/system/system-clock.ts';
+
+let root: string;
+let home: string;
+let daemon: ManagedDaemon;
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'bellwether-lotus-'));
+  home = join(root, 'home');
+  for (const folder of ['home/keystore', 'installed', 'path'])
+    mkdirSync(join(root, folder), { recursive: true });
+  const standIn = `exec '${process.execPath}' '${join(import.meta.dirname, 'stand-in.ts')}' "$@"`;
+  writeFileSync(join(root, 'path/lotus'), `#!/bin/sh\n${standIn}\n`, { mode: 0o755 });
+  // The install folder comes before PATH, but the repo is Lotus's.
+  writeFileSync(join(root, 'installed/forest'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+  vi.stubEnv('BELLWETHER_DAEMONS_DIR', join(root, 'installed'));
+  vi.stubEnv('PATH', `${join(root, 'path')}:${process.env.PATH}`);
+});
+afterEach(async () => {
+  await daemon.stop({ leave: false });
+  vi.unstubAllEnvs();
+  rmSync(root, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
+});
+
+async function start(settings: DaemonOptions['settings'] = {}): Promise<void> {
+  const adapter = createLotus();
+  const timing = { coolDownMs: 60_000, unresponsiveMs: 10_000, checkMs: 100 };
+  daemon = createManagedDaemon({
+    adapter,
+    options: { snapshot: 'https://snapshots.example/latest', settings },
+    runFolder: root,
+    policy: policyOf(timing, timeoutsOf(adapter)),
+    checkMs: timing.checkMs,
+    clock: createSystemClock(),
+    prng: createPrng(1),
+    endpointOf: () => null,
+    peerIdOf: () => null,
+    missing: () => null,
+    claimed: () => false,
+    emit: () => undefined,
+    onFailure: (text) => expect.fail(text),
+  });
+  await daemon.start();
+}
+
+const steps = (): string[] => (readStored(join(home, 'steps')) ?? '').trim().split('\n');
+
+async function startImport(): Promise<void> {
+  writeFileSync(join(home, 'hold'), '');
+  await start();
+  await expect.poll(steps).toEqual(['import']);
+}
+
+test('it imports once, keeps its chain and stays up', async () => {
+  await start({ 'remove-existing-chain': false, 'halt-after-import': true });
+  await expect.poll(() => daemon.view().state).toBe('running');
+  const again = await daemon.ask('restart', { force: false, timeoutMs: 50_000 });
+  expect(again).toMatchObject({ state: 'running', failures: 0, binary: join(root, 'path/lotus') });
+  expect(steps()).toEqual(['import', 'closed']);
+});
+
+test('a SIGTERM that it discards while it starts is repeated', async () => {
+  await startImport();
+  const stopped = daemon.stop({ leave: false });
+  await expect.poll(steps).toContain('signal discarded');
+  rmSync(join(home, 'hold'));
+  await stopped;
+  expect([daemon.view().state, steps().at(-1)]).toEqual(['stopped', 'closed']);
+});
+
+test('one that never answered is killed long before its five minutes are over', async () => {
+  await startImport();
+  await daemon.stop({ leave: false });
+  expect(daemon.view()).toMatchObject({ state: 'stopped', pid: null });
+  expect(steps()).not.toContain('closed');
+});
