@@ -8,15 +8,19 @@ import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
 import { filecoinStopMs } from '../daemons/timeouts.ts';
+import type { Config } from '../node/config/config.ts';
 import { writeDurablySync } from '../system/durable-file.ts';
 import { type RunResult, tryRun } from '../system/run.ts';
 import { ExitError, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { packagedNode } from './node-version.ts';
 import { programText } from './program-name.ts';
+import { checkUser, type ServiceUser } from './service-user.ts';
 
 export interface Service {
   readonly name: string;
+  /** The user that runs the agent and its daemons. @default root */
+  readonly user?: string | undefined;
   /** Options of `agent`, by their camelCase names; `data` is among them. */
   readonly options: Readonly<Record<string, unknown>>;
   /** The command's environment; the agent's variables in it are copied into the unit. */
@@ -73,6 +77,7 @@ export function unitText(service: Service, program: readonly string[]): string {
   const variables = Object.entries(service.env)
     .filter(([name, value]) => name.startsWith('BELLWETHER_') && value && !notPassedOn.has(name))
     .map(([name, value]) => `Environment=${unitArgument(`${name}=${textOf(name, value)}`)}\n`);
+  const user = service.user === undefined ? '' : `User=${service.user}\n`;
   // The daemons are in the unit's control group and outlive an agent that dies: systemd ends the
   // agent alone, and leaves a daemon that ran out of memory to it.
   return `[Unit]
@@ -83,7 +88,7 @@ RequiresMountsFor=${unitArgument(realPathOf(String(service.options.data)))}
 
 [Service]
 ExecStart=${command}
-${variables.join('')}Restart=on-failure
+${user}${variables.join('')}Restart=on-failure
 RestartSec=2
 RestartPreventExitStatus=${finalExits.join(' ')}
 TimeoutStopSec=${filecoinStopMs / 1000 + 20}
@@ -109,6 +114,28 @@ export function checkService(command: 'agent' | 'join', { running, units } = sys
   } catch (thrown) {
     throw refused(`${errorText(thrown)}; run it as root`);
   }
+}
+
+/** Prefers the packaged Node: one that was installed by hand may move with its next update. */
+const programOf = (): string[] => [packagedNode() ?? process.execPath, process.argv[1] ?? ''];
+
+export interface ServiceFlags {
+  readonly service?: boolean;
+  readonly user?: string;
+  readonly config?: string;
+}
+
+/** Checks `--service` and `--user`, and returns that user. Changes nothing. */
+export async function checkServiceFlags(
+  command: 'agent' | 'join',
+  { service, user, config: file }: ServiceFlags,
+  { data, networkKeyFile }: Config,
+): Promise<ServiceUser | null> {
+  if (service === true) checkService(command);
+  if (user === undefined) return null;
+  if (service !== true) throw new ExitError('usage', '--user is only for --service');
+  const files = [...programOf(), file, networkKeyFile].flatMap((path) => path ?? []);
+  return checkUser(user, { data, files: files.map((path) => resolve(path)) });
 }
 
 /** The parts of systemd that the installation uses. */
@@ -149,10 +176,8 @@ export async function installService(
   const isActive = async (): Promise<boolean> =>
     (await systemd.control(['is-active', '--quiet', unit])).status === 0;
   const ranBefore = await isActive();
-  // Prefer the packaged Node: one that was installed by hand may move with its next update.
-  const program = [packagedNode() ?? process.execPath, process.argv[1] ?? ''];
   try {
-    writeDurablySync(path, unitText(service, program), 0o644);
+    writeDurablySync(path, unitText(service, programOf()), 0o644);
   } catch (cause) {
     const why = errorText(cause);
     throw new ExitError(

@@ -3,9 +3,10 @@
  * scripts/install-daemons fills, then PATH. BELLWETHER_DAEMONS_DIR replaces that folder, and
  * BELLWETHER_DAEMONS selects another install cache.
  */
-import { accessSync, constants, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { systemCode } from '../base/error.ts';
 import { CauseError } from './cause.ts';
 
@@ -27,13 +28,31 @@ function isProgram(path: string): boolean {
   }
 }
 
-export function binaryFolders(env: Env): string[] {
-  const cache = env.XDG_CACHE_HOME || join(homedir(), '.cache');
-  const root = env.BELLWETHER_DAEMONS || join(cache, 'bellwether/daemons');
-  const installed = join(root, 'current');
-  const own = env.BELLWETHER_DAEMONS_DIR ? [env.BELLWETHER_DAEMONS_DIR] : [installed];
-  return [...own, ...(env.PATH ?? '').split(delimiter).filter((folder) => folder !== '')];
+/** A file that is shipped beside the bundle or the sources; null if this installation lacks it. */
+export function shippedFile(name: string): string | null {
+  const root = import.meta.url.endsWith('.ts') ? '../../' : '../';
+  const path = fileURLToPath(new URL(root + name, import.meta.url));
+  return existsSync(path) ? path : null;
 }
+
+/** How to get a daemon's program, from any folder. The container image has no installer. */
+export function installAdvice(...flags: readonly string[]): string {
+  const script = shippedFile('scripts/install-daemons');
+  if (script === null) return 'install a current release on PATH';
+  const quoted = /^[\w@+./-]+$/.test(script) ? script : `'${script.replaceAll("'", "'\\''")}'`;
+  return ['run', quoted, ...flags].join(' ');
+}
+
+function installFolder(env: Env): string {
+  if (env.BELLWETHER_DAEMONS_DIR) return env.BELLWETHER_DAEMONS_DIR;
+  if (env.BELLWETHER_DAEMONS) return join(env.BELLWETHER_DAEMONS, 'current');
+  return join(env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'bellwether/daemons/current');
+}
+
+const binaryFolders = (env: Env): string[] => [
+  installFolder(env),
+  ...(env.PATH ?? '').split(delimiter).filter((folder) => folder !== ''),
+];
 
 /** A program of the system; null: not on PATH. */
 export function findOnPath(name: string, env: Env): string | null {
@@ -49,8 +68,14 @@ export function findBinary(names: readonly string[], named: string | undefined, 
   }
   for (const folder of binaryFolders(env))
     for (const name of names) if (isProgram(join(folder, name))) return join(folder, name);
+  // The installer builds Forest, but not Lotus.
+  const advice = names.includes('forest')
+    ? installAdvice('--filecoin')
+    : names.includes('lotus')
+      ? 'the folder holds a Lotus repo, so install Lotus'
+      : installAdvice();
   throw new CauseError(
     'binary-missing',
-    `no ${names.join(' or ')} in the install folder or on PATH; run scripts/install-daemons`,
+    `no ${names.join(' or ')} in the install folder or on PATH; ${advice}`,
   );
 }

@@ -17,7 +17,13 @@ import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
-import { agentArguments, checkService, installService, isStartedAgain } from '../service-unit.ts';
+import {
+  agentArguments,
+  checkServiceFlags,
+  installService,
+  isStartedAgain,
+  type ServiceFlags,
+} from '../service-unit.ts';
 import { statusUrlOf } from '../status-url.ts';
 
 /** A stop that hangs must not keep a service manager waiting for ever. */
@@ -135,16 +141,19 @@ function configOf({ config: file, parentPipe: _, ...flags }: Options, { env }: I
 }
 
 /** Validates the options now, so that errors appear here and not in the service's log. */
-async function installAgent(options: Options, io: Io): Promise<number> {
-  const { data, nodeId, startCluster } = configOf(options, io);
+async function installAgent(given: ServiceFlags & Options, io: Io): Promise<number> {
+  const { service: _, user, ...options } = given;
+  const config = configOf(options, io);
+  const { data, nodeId, startCluster } = config;
   if (startCluster)
     throw new ExitError(
       'usage',
       'a service would make a new cluster whenever its folder is empty: make one by `init`, then ' +
         'start its agent with --service and without --start-cluster',
     );
-  checkService('agent');
-  await installService({ name: nodeId, options: { ...options, data, nodeId }, env: io.env }, io);
+  await checkServiceFlags('agent', given, config);
+  const agent = { ...options, data, nodeId };
+  await installService({ name: nodeId, user, options: agent, env: io.env }, io);
   return exitCodes.ok;
 }
 
@@ -203,6 +212,8 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
 /** The options that both `agent` and `join` take. */
 export function withAgentOptions(command: Command): Command {
   return command
+    .option('--service', 'install and start a systemd service instead of running in the foreground')
+    .option('--user <name>', 'with --service: the user that runs it (default: root)')
     .option('--zone <zone>', 'failure zone, used to spread copies')
     .option('--config <file>', 'YAML configuration file')
     .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
@@ -232,13 +243,10 @@ export function addAgentCommand(program: Command, io: Io, exit: Run): void {
     .option('--role <role>', 'must match the role in the certificate (default: that role)')
     .option('--node-id <name>', 'name of this node (default: the one in its certificate)')
     .option('--network-key-file <file>', 'the key of the private network')
-    .option('--start-cluster', 'as a master with an empty data folder, create a new cluster first')
-    .option(
-      '--service',
-      'install and start a systemd service instead of running in the foreground',
-    );
-  withAgentOptions(command).action(async ({ service, ...options }: Record<string, unknown>) => {
-    const run = async () => (service === true ? installAgent(options, io) : runAgent(options, io));
+    .option('--start-cluster', 'as a master with an empty data folder, create a new cluster first');
+  withAgentOptions(command).action(async (options: ServiceFlags & Options) => {
+    const isService = options.service === true || options.user !== undefined;
+    const run = async () => (isService ? installAgent(options, io) : runAgent(options, io));
     const code = await run().catch((thrown) => reportError(thrown, io, false));
     exit(code);
     // Library threads and sockets may linger; all data has been written.

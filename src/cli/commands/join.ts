@@ -3,6 +3,8 @@
  * first master of a new cluster, `join` by a token. `join` then runs the agent, in the foreground
  * or as a service.
  */
+import { existsSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
+import { dirname } from 'node:path';
 import type { Command } from 'commander';
 import { AgentError } from '../../base/error.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
@@ -12,8 +14,10 @@ import { reportError } from '../connection.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
-import { checkService, installService } from '../service-unit.ts';
+import { checkServiceFlags, installService, type ServiceFlags } from '../service-unit.ts';
+import { giveFolder } from '../service-user.ts';
 import { runAgent, withAgentOptions } from './agent.ts';
+import { checkListeners, checkNetworkKeyFile } from './join-checks.ts';
 
 interface FolderOptions {
   readonly data?: string;
@@ -50,10 +54,8 @@ async function init(options: FolderOptions, io: Io): Promise<number> {
   }
 }
 
-interface JoinOptions extends FolderOptions {
+interface JoinOptions extends FolderOptions, ServiceFlags {
   readonly start: boolean;
-  readonly service?: boolean;
-  readonly config?: string;
 }
 
 interface Start {
@@ -91,19 +93,37 @@ async function startFor(
   );
 }
 
+/** The folder and those of its parents that do not exist yet, innermost first. */
+const missingOf = (path: string): string[] =>
+  existsSync(path) ? [] : [path, ...missingOf(dirname(path))];
+
+/** Removes a new data folder, and its new parents unless something else uses them by now. */
+function removeMade([data, ...parents]: readonly string[]): void {
+  if (data !== undefined) rmSync(data, { recursive: true });
+  for (const parent of parents) if (readdirSync(parent).length === 0) rmdirSync(parent);
+}
+
 async function joinBy(token: string, config: Config, json: boolean, io: Io): Promise<string> {
   const { data, nodeId, zone, rank } = config;
   const { openDataFolder } = await import('../../node/datadir/data-folder.ts');
   const { joinCluster } = await import('../../node/trust/join-client.ts');
   const { createSystemClock } = await import('../../system/system-clock.ts');
+  const made = missingOf(data);
   const folder = openDataFolder(data);
+  // Only the key that used a token may present it again.
+  let keepsKey = folder.node() !== null;
   try {
     const wish = { name: nodeId, zone, rank };
-    const joined = await joinCluster(folder, token, wish, createSystemClock());
+    const joined = await joinCluster(folder, token, wish, createSystemClock(), () => {
+      keepsKey = true;
+    });
     const { name, role, zone: certified, clusterId } = joined;
     if (json) io.out(`${JSON.stringify({ ok: true, ...joined, data })}\n`);
     else io.out(`${name} is certified as ${role} of cluster ${clusterId}, zone ${certified}\n`);
     return name;
+  } catch (thrown) {
+    if (!keepsKey) removeMade(made);
+    throw thrown;
   } finally {
     folder.release();
   }
@@ -120,21 +140,26 @@ function reportJoined(name: string, token: string, config: Config, json: boolean
 
 type AgentOptions = Readonly<Record<string, unknown>>;
 
-async function joinAndStart(
+export async function joinAndStart(
   token: string,
   options: JoinOptions & AgentOptions,
   io: Io,
 ): Promise<number> {
-  const { start, service, json = false, name: wanted, ...rest } = options;
+  const { start, service, user, json = false, name: wanted, ...rest } = options;
   const { config, joined } = await startFor(token, wanted, rest, io);
   const { data } = config;
-  if (service === true) checkService('join');
+  const owner = await checkServiceFlags('join', options, config);
+  if (joined === null) {
+    checkNetworkKeyFile(config, decodeJoinToken(token).networkKey);
+    if (start || service === true) await checkListeners(config);
+  }
   if (joined !== null) reportJoined(joined, token, config, json, io);
   // From here on the certificate's name overrides the environment and the config file.
   const nodeId = joined ?? (await joinBy(token, config, json, io));
   const agent = { ...rest, data, nodeId };
   if (service === true) {
-    await installService({ name: nodeId, options: agent, env: io.env }, io);
+    if (owner !== null) await giveFolder(owner, data);
+    await installService({ name: nodeId, user, options: agent, env: io.env }, io);
     return exitCodes.ok;
   }
   if (start) return runAgent(agent, io);
@@ -163,7 +188,6 @@ export function addJoinCommands(program: Command, io: Io, exit: Run): void {
     .description('join a cluster with a token from `token create`, then run the agent')
     .option('--name <name>', 'name of this node, if the token leaves it open')
     .option('--no-start', 'only join; start later with: bellwether agent')
-    .option('--service', 'install and start a systemd service instead of running in the foreground')
     .option('--json', 'print the result as JSON');
   withAgentOptions(command).action(
     (token: string, options: JoinOptions & Readonly<Record<string, unknown>>) =>

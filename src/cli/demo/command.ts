@@ -1,5 +1,6 @@
 /** The `demo` command. It runs five agents on this machine, until Ctrl-C or through a script. */
 import type { Command } from 'commander';
+import { shippedFile } from '../../daemons/binaries.ts';
 import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
@@ -18,14 +19,14 @@ export function addDemoCommand(program: Command, io: Io, exit: Run): void {
   program
     .command('demo')
     .description('run five agents on this machine: two masters, two workers, one leecher')
-    .option('--files <path>', 'file or folder to replicate', 'docs')
+    .option('--files <path>', 'file or folder to replicate (default: the manual)')
     .option('--daemons', 'run real kubo and ipfs-cluster on every node')
     .option('--keep <folder>', 'keep the data there for the next start')
     .option('--script <name>', "run the 'failover' or 'daemons' script, then exit")
     .option('--json', 'print one JSON object as the last line of standard output')
     .action(async (given: Record<string, string | boolean | undefined>) => {
       const options: DemoOptions = {
-        files: String(given.files),
+        files: String(given.files ?? shippedFile('docs') ?? 'docs'),
         keep: typeof given.keep === 'string' ? given.keep : null,
         json: given.json === true,
         daemons: given.daemons === true,

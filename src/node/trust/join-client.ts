@@ -91,6 +91,7 @@ interface JoinSession {
   /** Accepts the token's CA key and its proven successors. */
   verifier: Verifier;
   readonly wallMs: () => Ms;
+  readonly onMaybeUsed: () => void;
 }
 
 async function claimsIn(session: JoinSession, peer: PeerId, text: string): Promise<Claims> {
@@ -129,6 +130,20 @@ async function dialMaster(session: JoinSession, address: string): Promise<PeerId
   throw new AgentError('role-not-certified', `${name} at ${address} is a ${role}, not a master`);
 }
 
+/** After these refusals, no key is bound to a usable token. `conflict`: the name is in use. */
+const beforeUse: readonly string[] = ['token-wrong', 'token-used', 'token-expired', 'conflict'];
+
+async function presentToken(session: JoinSession, master: PeerId, body: Uint8Array) {
+  try {
+    const answer = await session.mesh.request(master, 'enrol', body, { timeoutMs: askTimeoutMs });
+    session.onMaybeUsed();
+    return answer;
+  } catch (thrown) {
+    if (!beforeUse.includes(asAgentError(thrown).code)) session.onMaybeUsed();
+    throw thrown;
+  }
+}
+
 async function enrol(session: JoinSession, options: JoinOptions): Promise<Enrolled> {
   const { id, secret } = session.token;
   const body = encodeEnrolment({ id, secret, ...options });
@@ -136,7 +151,7 @@ async function enrol(session: JoinSession, options: JoinOptions): Promise<Enroll
   for (const address of session.token.addresses)
     try {
       const master = await dialMaster(session, address);
-      const answer = await session.mesh.request(master, 'enrol', body, { timeoutMs: askTimeoutMs });
+      const answer = await presentToken(session, master, body);
       return decodeNodeMessage('enrolled', enrolledSchema, answer);
     } catch (thrown) {
       const error = asAgentError(thrown);
@@ -149,12 +164,16 @@ async function enrol(session: JoinSession, options: JoinOptions): Promise<Enroll
   throw failure ?? new AgentError('unavailable', 'the join token names no address');
 }
 
-/** Makes the folder a certified member of the token's cluster. */
+/**
+ * Makes the folder a certified member of the token's cluster. `onMaybeUsed` is called once a master
+ * may have bound the token to the folder's key.
+ */
 export async function joinCluster(
   folder: DataFolder,
   text: string,
   options: JoinOptions,
   clock: Clock,
+  onMaybeUsed: () => void = () => undefined,
 ): Promise<Joined> {
   const token = decodeJoinToken(text);
   const begun = { version: 1, state: 'joining', name: options.name, zone: options.zone } as const;
@@ -171,7 +190,8 @@ export async function joinCluster(
   await mesh.start();
   try {
     const verifier = await createVerifier([token.authority]);
-    const session: JoinSession = { mesh, token, verifier, wallMs: () => clock.wallMs() };
+    const wallMs = (): Ms => clock.wallMs();
+    const session: JoinSession = { mesh, token, verifier, wallMs, onMaybeUsed };
     const enrolled = await enrol(session, options);
     const { certificate, authority, peers } = enrolled;
     const { name, role, zone } = await claimsIn(session, peerId, certificate);

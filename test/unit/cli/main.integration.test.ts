@@ -147,6 +147,12 @@ test('the first master becomes a service, too, where that can be', () => {
   expect(stdout).toMatch(`${unit} runs `);
   const command = `ExecStart=${process.execPath} ${program} ${agent.join(' ')} --node-id m1\n`;
   expect(readFileSync(join(dir, unit), 'utf8')).toContain(command);
+  writeFileSync(join(dir, 'getent'), `#!/bin/sh\necho ipfs:x:${process.getuid?.()}:7::\n`, {
+    mode: 0o755,
+  });
+  writeFileSync(join(dir, 'setpriv'), '#!/bin/sh\n', { mode: 0o755 });
+  expect(run(systemdIn(dir), ...agent, '--service', '--user', 'ipfs').status).toBe(0);
+  expect(readFileSync(join(dir, unit), 'utf8')).toContain(`${command}User=ipfs\n`);
   rmSync(dir, { recursive: true, force: true });
 });
 

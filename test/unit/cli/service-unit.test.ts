@@ -136,6 +136,11 @@ test('the end of the agent, or of one daemon for want of memory, takes no other 
   expect(lineOf(lines, 'OOMPolicy')).toBe('continue');
 });
 
+test('the service runs as the given user, and otherwise as root', () => {
+  expect(lineOf(unitOf({ user: 'ipfs' }), 'User')).toBe('ipfs');
+  expect(lineOf(unitOf({}), 'User')).toBeUndefined();
+});
+
 test('systemd waits longer than a Filecoin node may take to stop', () => {
   expect(Number(lineOf(unitOf({}), 'TimeoutStopSec'))).toBeGreaterThan(315);
 });
