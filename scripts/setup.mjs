@@ -9,6 +9,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -24,6 +25,15 @@ if (major < 20) {
   console.error(`bellwether needs Node 20 or newer; this is ${process.version}`);
   process.exit(1);
 }
+
+/** Under `npm pack` or `npm install -g`, the set-up's npm must not inherit that command's mode. */
+const ownInstall = {
+  npm_config_global: 'false',
+  npm_config_location: 'project',
+  npm_config_dry_run: 'false',
+  // Read by prepare.mjs.
+  BELLWETHER_SETTING_UP: realpathSync(root),
+};
 
 const stopSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
@@ -46,7 +56,7 @@ async function run(command, args) {
   const child = spawn(command, args, {
     cwd: root,
     stdio: ['ignore', 2, 2],
-    env: { ...process.env, PATH: path },
+    env: { ...process.env, ...ownInstall, PATH: path },
   });
   const code = await once(child, 'exit').then(
     ([status]) => status ?? 1,

@@ -9,8 +9,10 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -156,4 +158,50 @@ test('start and test say what to do where npm has left their set-up out', () => 
       expect.stringMatching(/not set up.*: node scripts\/setup\.mjs --build\n$/),
     ]);
   }
+});
+
+/** Runs `prepare` as npm does, with an npm that runs it again and a build that only logs. */
+function prepare(env: Record<string, string> = {}): void {
+  const script = join(root, 'scripts/prepare.mjs');
+  const npm = `#!/bin/sh
+echo "$1 global=$npm_config_global" >>npm.log
+mkdir -p node_modules/.bin
+ln -sf '${process.execPath}' node_modules/.bin/node
+'${process.execPath}' '${script}'
+`;
+  writeFileSync(join(root, 'bin/npm'), npm);
+  const build = `import fs from 'node:fs';
+    fs.appendFileSync('npm.log', 'build\\n');
+    fs.cpSync('npm.log', 'dist/bellwether.mjs');`;
+  if (npmLog().length === 0) writeFileSync(join(root, 'scripts/build.mjs'), build);
+  const { status, stderr } = spawnSync(process.execPath, [script], {
+    env: { ...process.env, ...env, PATH: `${join(root, 'bin')}:${process.env.PATH}` },
+    encoding: 'utf8',
+    timeout: 50_000,
+  });
+  expect(status, stderr).toBe(0);
+}
+
+test('prepare installs into the checkout and builds, once', () => {
+  prepare({ npm_config_global: 'true' });
+  prepare();
+  expect(npmLog()).toEqual(['install global=false', 'build']);
+});
+
+test('the link that npm makes in a global install from git becomes a folder again', () => {
+  const packages = { '': {}, 'node_modules/node': {}, 'node_modules/tool': { dev: true } };
+  writeFileSync(join(root, 'package-lock.json'), JSON.stringify({ name: 'it', packages }));
+  const installed = join(root, 'prefix/lib/node_modules/it');
+  for (const folder of ['prefix/lib/node_modules', 'node_modules/node/node_modules'])
+    mkdirSync(join(root, folder), { recursive: true });
+  symlinkSync(root, installed);
+  const global = { npm_config_global_prefix: join(root, 'prefix') };
+  // The link of `npm link` stays.
+  prepare(global);
+  expect(readdirSync(installed)).toContain('scripts');
+  prepare({ ...global, _PACOTE_NO_PREPARE_: 'git+file:///it' });
+  expect(readdirSync(installed, { recursive: true })).toEqual([
+    'node_modules',
+    'node_modules/node',
+  ]);
 });

@@ -101,7 +101,7 @@ if (fits) {
 } else {
   process.stderr.write(
     `bellwether: it needs ${nodesWanted}; this is ${process.version}, and the package 'node' is ` +
-      'not installed beside it: npm install\n',
+      'not installed beside it: repeat the npm install, with --ignore-scripts=false\n',
   );
   process.exitCode = 1;
 }

@@ -1,8 +1,8 @@
 /** The program's name as it appears in suggested commands. */
 import { relative } from 'node:path';
 
-/** `node PATH` if it was started by its file, as from a checkout; otherwise `bellwether`. */
+/** `node PATH` if it is not on the user's PATH, as in a checkout or under npx; else its name. */
 export function programText(script = process.argv[1] ?? '', folder = process.cwd()): string {
   const path = relative(folder, script);
-  return path.endsWith('.mjs') || path.endsWith('.ts') ? `node ${path}` : 'bellwether';
+  return /\.(mjs|ts)$|\/node_modules\/\.bin\//.test(script) ? `node ${path}` : 'bellwether';
 }

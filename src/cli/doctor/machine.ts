@@ -6,7 +6,7 @@ import { statfs } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
 import { type DaemonType, daemonTypes } from '../../daemons/api.ts';
-import { findBinary } from '../../daemons/binaries.ts';
+import { findBinary, installAdvice, shippedFile } from '../../daemons/binaries.ts';
 import { holderOf, type Protocol } from '../../daemons/proc.ts';
 import { run } from '../../system/run.ts';
 
@@ -55,20 +55,33 @@ export const usualPorts: readonly UsualPort[] = [
 export type Listening = Readonly<Record<Protocol, ReadonlySet<number>>>;
 type Env = Readonly<Record<string, string | undefined>>;
 
+function isDivergingCluster(type: DaemonType, version: string): boolean {
+  const number = /\d+\.\d+\.\d+/.exec(version)?.[0];
+  if (!type.startsWith('ipfs_cluster') || number === undefined) return false;
+  return number.localeCompare('1.1.2', 'en', { numeric: true }) < 0;
+}
+
 async function programFinding(type: DaemonType, env: Env): Promise<Finding> {
   const what = `program ${programs[type].join(' or ')}`;
   let path: string;
   try {
     path = findBinary(programs[type], undefined, env);
   } catch (thrown) {
-    const install = `scripts/install-daemons${type === 'lotus' ? ' --filecoin' : ''}`;
-    const remedy = `${install} gets it; nothing to do where this node shall not run it`;
+    const install = type === 'lotus' ? installAdvice('--filecoin') : installAdvice();
+    const remedy = `${install}; nothing to do where this node shall not run it`;
     return { state: 'missing', what, detail: asAgentError(thrown).message, remedy };
   }
   try {
     const stdout = await run(path, ['--version'], { timeoutMs: versionMsMax });
     const version = stdout.trim().split('\n')[0] ?? '';
-    return { state: 'ok', what, detail: `${path}: ${version}`, remedy: null };
+    const detail = `${path}: ${version}`;
+    if (!isDivergingCluster(type, version)) return { state: 'ok', what, detail, remedy: null };
+    return {
+      state: 'problem',
+      what,
+      detail: `${detail}; before 1.1.2, pinsets can diverge when a pin is removed and added again`,
+      remedy: `${installAdvice('--no-path')}, then restart the daemon`,
+    };
   } catch (thrown) {
     const detail = errorText(thrown);
     return { state: 'problem', what, detail, remedy: 'reinstall it, or remove it from PATH' };
@@ -133,8 +146,13 @@ export async function checkMachine(options: {
 }): Promise<Finding[]> {
   const { env, folder, listening } = options;
   const node = process.versions.node;
+  // Other remedies refer to its pages.
+  const manual = shippedFile('docs');
   return Promise.all([
     { state: 'ok', what: 'Node', detail: node, remedy: null } as const,
+    ...(manual === null
+      ? []
+      : [{ state: 'ok', what: 'manual', detail: manual, remedy: null } as const]),
     freeSpaceFinding(folder),
     ...daemonTypes.map((type) => programFinding(type, env)),
     ...usualPorts.map((port) => portFinding(port, listening)),

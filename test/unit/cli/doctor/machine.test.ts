@@ -42,6 +42,29 @@ test('programs with their versions, missing ones with what gets them, broken one
   expect(about('lotus')?.remedy).toContain('--filecoin');
 });
 
+test('the installer is named by a path that works from any folder', async () => {
+  const script = join(import.meta.dirname, '../../../../scripts/install-daemons');
+  const missing = (await look()).filter(({ state }) => state === 'missing');
+  expect(missing).toHaveLength(4);
+  for (const { detail, remedy } of missing)
+    expect([detail, remedy]).toEqual([
+      expect.stringContaining(script),
+      expect.stringContaining(script),
+    ]);
+});
+
+test.each([
+  ['1.0.8', 'problem'],
+  ['1.1.1+git1234', 'problem'],
+  ['1.1.2', 'ok'],
+  ['1.1.10', 'ok'],
+])('ipfs-cluster %s: %s', async (version, state) => {
+  const names = ['ipfs-cluster-service', 'ipfs-cluster-follow'];
+  for (const name of names) program(name, `echo "${name} version ${version}"`);
+  const found = (await look()).filter(({ what }) => what.startsWith('program ipfs-cluster'));
+  expect(found.map((finding) => finding.state)).toEqual([state, state]);
+});
+
 test('a port that listens is seen, and one that was closed is not', async (context) => {
   needs('/proc', context);
   const { port } = server.address() as { port: number };
