@@ -18,6 +18,15 @@ export interface Span {
   readonly length: number;
 }
 
+/** An entry of a folder, with its path from the listed folder. A file lists itself as ''. */
+export interface Listing {
+  readonly path: string;
+  readonly type: 'file' | 'directory';
+  readonly bytes: number;
+  /** A file's own CID, if `cat` takes it. Reading by CID saves resolving the path again. */
+  readonly cid?: CidText | undefined;
+}
+
 export interface AddedItem {
   readonly cid: CidText;
   /** Bytes of the file, or of all files below the directory. */
@@ -78,11 +87,7 @@ export interface ContentEngine {
   /** The whole DAG as a CAR stream, for another engine; fetches what is missing, as `cat` does. */
   car(cid: CidText, options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
   /** Lists the tree below `path` in order. Use `cat` to read the files. */
-  ls(
-    cid: CidText,
-    path: string,
-    options: { timeoutMs: Ms },
-  ): Promise<{ path: string; type: 'file' | 'directory'; bytes: number }[]>;
+  ls(cid: CidText, path: string, options: { timeoutMs: Ms }): Promise<Listing[]>;
   /**
    * Streams the blocks of these pins as one CAR, including pins that are removed meanwhile. Fetches
    * missing blocks as `cat` does. The CAR lists every root, even one whose DAG is incomplete, so

@@ -1,7 +1,6 @@
 /**
  * Validates the paths that callers add or read. A bad path is refused before any of its bytes are
- * stored, and the error names the field, the path and the rule. A name may not end with a
- * backslash, because the importer treats a backslash before a slash as an escape.
+ * stored, and the error names the field, the path and the rule.
  */
 import { AgentError } from '../base/error.ts';
 
@@ -23,7 +22,6 @@ function checkNames(path: string, field: string): string[] {
   for (const name of names) {
     if (name === '') throw refuse(field, path, 'holds an empty name');
     if (name === '.' || name === '..') throw refuse(field, path, `holds the name ${name}`);
-    if (name.endsWith('\\')) throw refuse(field, path, 'holds a name that ends with a backslash');
     if (Buffer.byteLength(name) > nameBytesMax)
       throw refuse(field, path, `holds a name longer than ${nameBytesMax} bytes`);
   }

@@ -138,7 +138,7 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       for (const [path, bytes] of Object.entries(tree)) {
         const below = path.slice('root/'.length);
         const type = bytes === null ? 'directory' : 'file';
-        expect(paths.get(below)).toEqual({ path: below, type, bytes: bytes?.length ?? 0 });
+        expect(paths.get(below)).toMatchObject({ path: below, type, bytes: bytes?.length ?? 0 });
         if (bytes !== null)
           expect(
             (await readAll(first.cat(item.cid, below, soon))).equals(present(bytes, 'bytes')),

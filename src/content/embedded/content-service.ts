@@ -7,7 +7,13 @@ import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../../wire/network-key.ts';
-import { type PinStatus, type Provider, pinPageMax, type StoredItem } from '../api.ts';
+import {
+  type Listing,
+  type PinStatus,
+  type Provider,
+  pinPageMax,
+  type StoredItem,
+} from '../api.ts';
 import { blockKey, cidText, parseCid, wantedCid } from '../cid-text.ts';
 import { createBlockExchange } from './block-exchange.ts';
 import { createContentHost, type RefusedPeer } from './content-host.ts';
@@ -23,7 +29,6 @@ import { type ImportEntry, importUnixfs } from './unixfs-import.ts';
 import {
   exportCar,
   type FilePart,
-  type Listing,
   listTree,
   type ReadOptions,
   readCar,

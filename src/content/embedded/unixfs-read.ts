@@ -7,24 +7,19 @@ import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
-import type { Span } from '../api.ts';
-import { type BlockKey, blockKey, cidText, parseCid, rawCode } from '../cid-text.ts';
+import type { Listing, Span } from '../api.ts';
+import { type BlockKey, blockKey, cidText, parseCid, rawCode, wantedCid } from '../cid-text.ts';
 import { readNames } from '../entry-path.ts';
 import type { BlockExchange, FetchSession } from './block-exchange.ts';
 import type { BlockStore } from './block-store.ts';
 import { type BlockLoader, carOf } from './car-file.ts';
 import { fileBytes, sizeOf } from './file-bytes.ts';
+import { childOf, childrenOf, type Directory, type Source } from './folder-entries.ts';
 import { createStallGuard } from './stall-guard.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const nodeBytesMax = 8 * 1024 * 1024;
 const listingsMax = 1_000_000;
-
-export interface Listing {
-  path: string;
-  type: 'file' | 'directory';
-  bytes: number;
-}
 
 export interface FilePart {
   readonly cid: CidText;
@@ -45,8 +40,6 @@ export interface ReadOptions {
   readonly timeoutMs: Ms;
   readonly signal: AbortSignal;
 }
-
-type Source = Parameters<typeof exporter>[1];
 
 /** Loads the blocks of one read, from here or from a provider. */
 function createLoader(
@@ -150,8 +143,13 @@ async function entryAt(
   const shown = shownPath(where.cid, names);
   const source = createSource(deps, root, options);
   try {
-    const path = names.length === 0 ? root : shownPath(cidText(root), names);
-    return { entry: await exporter(path, source, { signal: options.signal }), source, shown };
+    let entry = await exporter(root, source, { signal: options.signal });
+    for (const name of names) {
+      const child = entry.type === 'directory' && (await childOf(entry, name, source, options));
+      if (!child) throw new AgentError('not-found', `${shown} does not exist`);
+      entry = child;
+    }
+    return { entry, source, shown };
   } catch (thrown) {
     throw readError(thrown, shown);
   }
@@ -213,23 +211,25 @@ function leafSizes(directory: Directory, store: BlockStore): Map<BlockKey, numbe
   return sizes;
 }
 
-type Directory = Extract<UnixFSEntry, { type: 'directory' }>;
-
 async function listBelow(directory: Directory, prefix: string, listed: Listed): Promise<void> {
   const { source, options, found } = listed;
   const leaves = leafSizes(directory, listed.store);
-  for await (const child of directory.entries({ signal: options.signal })) {
+  for await (const child of childrenOf(directory, source, options)) {
     const path = prefix === '' ? child.name : `${prefix}/${child.name}`;
     if (found.length >= listingsMax)
       throw new AgentError('too-large', `more than ${listingsMax} entries`);
+    const text = cidText(child.cid);
+    const cid = wantedCid(text) === null ? undefined : text;
     const leaf = child.cid.code === rawCode ? leaves.get(blockKey(child.cid)) : undefined;
     if (leaf !== undefined) {
-      found.push({ path, type: 'file', bytes: leaf });
+      found.push({ path, type: 'file', bytes: leaf, cid });
       continue;
     }
     const entry = await exporter(child.cid, source, { signal: options.signal });
-    const isDirectory = entry.type === 'directory';
-    found.push({ path, type: isDirectory ? 'directory' : 'file', bytes: sizeOf(entry) });
-    if (isDirectory) await listBelow(entry, path, listed);
+    const bytes = sizeOf(entry);
+    if (entry.type === 'directory') {
+      found.push({ path, type: 'directory', bytes });
+      await listBelow(entry, path, listed);
+    } else found.push({ path, type: 'file', bytes, cid });
   }
 }

@@ -8,9 +8,9 @@ import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
-import type { PinStatus, Provider, StoredItem } from '../api.ts';
+import type { Listing, PinStatus, Provider, StoredItem } from '../api.ts';
 import type { RefusedPeer } from './content-host.ts';
-import type { FilePart, Listing } from './unixfs-read.ts';
+import type { FilePart } from './unixfs-read.ts';
 
 /** The free space needed to rebuild the largest database in `dir` at any time. */
 export interface DatabaseSpace {

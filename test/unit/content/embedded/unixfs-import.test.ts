@@ -1,4 +1,6 @@
 /** Folders out of files, in whatever order their entries come, and of any size. */
+
+import { text } from 'node:stream/consumers';
 import { type ImportCandidate, importer } from 'ipfs-unixfs-importer';
 import type { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
@@ -6,7 +8,7 @@ import { type BlockKey, cidText } from '../../../../src/content/cid-text.ts';
 import type { BlockExchange } from '../../../../src/content/embedded/block-exchange.ts';
 import type { BlockStore } from '../../../../src/content/embedded/block-store.ts';
 import { type ImportEntry, importUnixfs } from '../../../../src/content/embedded/unixfs-import.ts';
-import { listTree } from '../../../../src/content/embedded/unixfs-read.ts';
+import { listTree, readFile } from '../../../../src/content/embedded/unixfs-read.ts';
 import type { VerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
 
 async function* one(text: string): AsyncGenerator<Uint8Array> {
@@ -35,11 +37,28 @@ async function stored(paths: readonly string[]) {
   const options = { timeoutMs: 60_000, signal: new AbortController().signal };
   const listed = await listTree(deps, { cid: cidText(root), path: '' }, options);
   const largest = Math.max(...[...blocks.values()].map((block) => block.length));
-  return { root, largest, found: listed.map(({ path }) => path).sort() };
+  const read = (cid: string, path: string) => text(readFile(deps, { cid, path }, options));
+  return { root, largest, listed, read, found: listed.map(({ path }) => path).sort() };
 }
 
 const many = (count: number, name: (i: number) => string): string[] =>
   Array.from({ length: count }, (_, i) => name(i));
+
+test.each([
+  ['flat', 0],
+  ['sharded', 1000],
+])('a %s folder keeps every name, and reads a file by path or by its CID', async (_, more) => {
+  const names = ['\ufeffa', 'a', 'end\\/b\\', '\ufeff/\ufeff', 'a\\x2db', 'caf\ufffd'];
+  const paths = [...names, ...many(more, (i) => `${'n'.repeat(250)}${i}`)];
+  const { root, listed, read } = await stored(paths.map((path) => `top/${path}`));
+  for (const name of names) {
+    expect(await read(cidText(root), name)).toBe(`top/${name}`);
+    const { cid = '' } = listed.find(({ path }) => path === name) ?? {};
+    expect(await read(cid, '')).toBe(`top/${name}`);
+  }
+  for (const path of ['absent', 'a/below'])
+    await expect(read(cidText(root), path)).rejects.toMatchObject({ code: 'not-found' });
+});
 
 test('a folder that comes after its files keeps them', async () => {
   const { found } = await stored([...many(20, (i) => `d/${i}`), 'd/', 'e/f/', 'e/']);
