@@ -9,7 +9,10 @@ import { createWriteStream, statSync } from 'node:fs';
 import { readdir, rm, utimes } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { systemCode } from '../base/error.ts';
+import { systemReason } from '../base/system-reason.ts';
 import { withTempFiles } from '../system/temp-files.ts';
+import { ExitError } from './exit-code.ts';
 
 /** A running write touches its temporary regularly, so an older one is a leftover. */
 const [touchMs, draftMsMax] = [60_000, 3_600_000];
@@ -41,12 +44,21 @@ export async function intoFile(
   }
 }
 
+/** A system error names the temporary, which the user has never seen. */
+function unwritable(path: string, cause: unknown): unknown {
+  if (!(cause instanceof Error && 'syscall' in cause)) return cause;
+  return new ExitError('failure', `${path} can't be written: ${systemReason(cause)}`, { cause });
+}
+
 /** `work` creates the temporary and renames it, to `path` or to another name. */
 export async function writeAtomically<T>(
   path: string,
   work: (draft: string) => Promise<T>,
 ): Promise<T> {
-  await removeLeft(path);
+  await removeLeft(path).catch((cause: unknown) => {
+    if (systemCode(cause) !== 'ENOENT') throw unwritable(path, cause);
+    throw new ExitError('not found', `the folder ${dirname(path)} is not there; create it first`);
+  });
   const name = `${stemOf(path)}.${randomBytes(8).toString('hex')}.part`;
   const draft = join(dirname(path), name);
   const touch = setInterval(() => {
@@ -55,6 +67,8 @@ export async function writeAtomically<T>(
   }, touchMs);
   try {
     return await withTempFiles(draft, () => work(draft));
+  } catch (cause) {
+    throw unwritable(path, cause);
   } finally {
     clearInterval(touch);
   }

@@ -5,11 +5,15 @@
  * without a token.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
-import { asAgentError, errorText, systemCode } from '../base/error.ts';
+import { asAgentError } from '../base/error.ts';
+import { systemReason } from '../base/system-reason.ts';
 import { usersAt } from '../daemons/port-table.ts';
+import { isServiceLink } from '../node/config/config.ts';
+import { recordedAgentUrl } from '../node/datadir/agent-url.ts';
+import { expandHome, homeFolder } from '../system/home.ts';
+import { savedText } from '../system/saved-text.ts';
 import { type Client, createClient } from './client/client.ts';
 import { isOwnUrl } from './client/is-loopback.ts';
 import { ExitError, exitCodeOf, exitCodes } from './exit-code.ts';
@@ -32,26 +36,35 @@ export function withConnection(command: Command): Command {
     .option('--json', 'print the result as JSON')
     .option(
       '--url <url>',
-      "URL of the agent's HTTP API (default: $BELLWETHER_URL, else port $BELLWETHER_HTTP_PORT or " +
-        '9099 of this machine)',
+      "URL of the agent's HTTP API (default: $BELLWETHER_URL, else that of the agent in --data, " +
+        'else port $BELLWETHER_HTTP_PORT or 9099 of this machine)',
     )
     .option('--token <token>', 'API token, required for changes ($BELLWETHER_TOKEN)')
     .option('--token-file <file>', 'file that holds the token')
-    .option('--data <folder>', `data folder of the agent; its ${tokenFileName} holds the token`);
+    .option('--data <folder>', 'data folder of the agent, which holds its token and its URL');
 }
 
 /** Files and secrets end with a newline, which a header cannot hold. Empty means no token. */
-const tokenFrom = (text: string | undefined): string | null => text?.trim() || null;
+function tokenFrom(text: string | undefined, source: string): string | null {
+  const token = text?.trim() || null;
+  if (token === null || /^[\t\x20-\x7e\xa0-\xff]+$/.test(token)) return token;
+  throw new ExitError(
+    'usage',
+    `${source} holds more than a token; it takes one line of plain text`,
+  );
+}
 
-/** Reads a token file. Returns null if it is missing and the user did not name it. */
+/** Reads a token file. One that the user did not name counts as absent if it can't be read. */
 function tokenIn(file: string, named: boolean): string | null {
+  let bytes: Buffer;
   try {
-    return tokenFrom(readFileSync(file, 'utf8'));
+    bytes = readFileSync(file);
   } catch (cause) {
-    if (!named && systemCode(cause) === 'ENOENT') return null;
-    const why = errorText(cause);
+    if (!named) return null;
+    const why = `${file}: ${systemReason(cause)}`;
     throw new ExitError('usage', `the token can't be read: ${why}`, { cause });
   }
+  return tokenFrom(savedText(bytes) ?? bytes.toString('utf8'), `the token file ${file}`);
 }
 
 /**
@@ -77,27 +90,53 @@ export function folderToken(url: string, folder: string, named: boolean, io: Io)
 }
 
 function tokenOf(url: string, options: ConnectionOptions, io: Io): string | null {
-  const given = tokenFrom(options.token);
+  const given = tokenFrom(options.token, '--token');
   if (given !== null) return given;
   if (options.tokenFile !== undefined) return tokenIn(options.tokenFile, true);
   if (options.data !== undefined) return folderToken(url, options.data, true, io);
-  const set = tokenFrom(io.env.BELLWETHER_TOKEN);
+  const set = tokenFrom(io.env.BELLWETHER_TOKEN, 'BELLWETHER_TOKEN');
   if (set !== null) return set;
   if (!isOwnUrl(url)) return null;
-  const folder = io.env.BELLWETHER_DATA || join(homedir(), '.bellwether');
-  return folderToken(url, folder, false, io);
+  const home = homeFolder(io.env);
+  const folder = folderInEnv(io.env) ?? (home === null ? null : join(home, '.bellwether'));
+  return folder === null ? null : folderToken(url, folder, false, io);
 }
 
-/** Kubernetes sets this variable to an address for a service of that name; only a port counts. */
-const urlHere = ({ BELLWETHER_HTTP_PORT: port = '' }: Io['env']): string =>
-  /^[1-9]\d*$/.test(port) ? `http://127.0.0.1:${port}` : urlDefault;
+const folderInEnv = (env: Io['env']): string | null =>
+  env.BELLWETHER_DATA ? expandHome(env.BELLWETHER_DATA, env) : null;
+
+/**
+ * The URL that the agent of a data folder recorded. The folder's token goes there, so an address
+ * that is not, or no longer, this machine's is replaced by loopback.
+ */
+function urlInFolder(folder: string | null | undefined): string | null {
+  const url = folder ? recordedAgentUrl(folder) : null;
+  if (url === null) return null;
+  if (!isOwnUrl(url.origin)) url.hostname = '127.0.0.1';
+  return url.origin;
+}
+
+function urlOfPort(env: Io['env']): string | null {
+  const port = env.BELLWETHER_HTTP_PORT?.trim() ?? '';
+  if (port === '' || port === '0' || isServiceLink(port)) return null;
+  if (/^\d+$/.test(port) && Number(port) <= 65_535) return `http://127.0.0.1:${Number(port)}`;
+  throw new ExitError('usage', `BELLWETHER_HTTP_PORT: got '${port}'. It takes a port, 0 to 65535`);
+}
 
 function urlOf(options: ConnectionOptions, env: Io['env']): string {
-  const text = options.url ?? (env.BELLWETHER_URL || urlHere(env));
+  const text = options.url ?? (env.BELLWETHER_URL || null);
+  if (text === null)
+    return (
+      urlInFolder(options.data) ??
+      urlOfPort(env) ??
+      (options.data ? null : urlInFolder(folderInEnv(env))) ??
+      urlDefault
+    );
   const url = URL.parse(text);
-  if (url === null || !['http:', 'https:'].includes(url.protocol))
-    throw new ExitError('usage', `--url: got '${text}'. It takes a URL such as ${urlDefault}`);
-  return url.href.replace(/\/$/, '');
+  if (url !== null && ['http:', 'https:'].includes(url.protocol))
+    return url.href.replace(/\/$/, '');
+  const field = options.url === undefined ? 'BELLWETHER_URL' : '--url';
+  throw new ExitError('usage', `${field}: got '${text}'. It takes a URL such as ${urlDefault}`);
 }
 
 export function clientOf(options: ConnectionOptions, io: Io): Client {
@@ -121,13 +160,18 @@ function ownerText(thrown: unknown): string {
   );
 }
 
+/** The message of an error; a bare system error becomes its path and the reason. */
+function messageOf(thrown: unknown): string {
+  const isSystem = thrown instanceof Error && 'syscall' in thrown && 'path' in thrown;
+  return isSystem ? `${thrown.path}: ${systemReason(thrown)}` : asAgentError(thrown).message;
+}
+
 /** Prints an error and returns its exit code. */
 export function reportError(thrown: unknown, io: Io, json: boolean): number {
   const isExit = thrown instanceof ExitError;
-  const error = isExit ? thrown : asAgentError(thrown);
   const exit = isExit ? exitCodes[thrown.exit] : exitCodeOf(asAgentError(thrown).code);
   const code = isExit ? thrown.exit.replaceAll(' ', '-') : asAgentError(thrown).code;
-  const detail = `${error.message}${ownerText(thrown)}`;
+  const detail = `${messageOf(thrown)}${ownerText(thrown)}`;
   if (json) io.out(`${JSON.stringify({ ok: false, code, detail, exit })}\n`);
   io.err(`bellwether: ${detail.split('\n').map(clean).join('\n')}\n`);
   return exit;

@@ -2,15 +2,19 @@
  * Local files for `add` and `get`. A tree is listed in a fixed order and read as a stream.
  * Downloaded names cannot escape their folder.
  */
-import { createReadStream } from 'node:fs';
+import { isUtf8 } from 'node:buffer';
 import { lstat, mkdir, readdir, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { errorText } from '../base/error.ts';
-import { readTar, type TarItem, writeTar } from '../http/tar-folder.ts';
+import { present } from '../base/assert.ts';
+import { systemCode } from '../base/error.ts';
+import { systemReason } from '../base/system-reason.ts';
+import { pathInside, readTar, type TarItem, writeTar } from '../http/tar-folder.ts';
 import { syncPath } from '../system/durable-file.ts';
 import { intoFile, writeAtomically } from './atomic-output.ts';
+import { isExcluded } from './exclude.ts';
 import { ExitError } from './exit-code.ts';
+import { openStable, unreadable } from './stable-file.ts';
 
 export interface Tree {
   readonly isFolder: boolean;
@@ -19,19 +23,40 @@ export interface Tree {
   readonly bytes: number;
   /** Links and devices, which are not added. */
   readonly skipped: readonly string[];
+  /** The included entries whose name starts with a dot, without what is inside them. */
+  readonly hidden: readonly string[];
 }
 
+export interface TreeFilter {
+  /** Whether entries whose name starts with a dot are included. @default true */
+  readonly hidden?: boolean | undefined;
+  readonly exclude?: readonly string[] | undefined;
+}
+
+interface Walk {
+  readonly top: string;
+  readonly filter: TreeFilter;
+  readonly items: TarItem[];
+  readonly skipped: string[];
+  readonly hidden: string[];
+}
+
+const notUtf8 = 'the name is not UTF-8, so it cannot be stored; rename it, for example with convmv';
+
 /** Lists everything below `path`; throws `not found` if it does not exist. */
-export async function treeOf(path: string): Promise<Tree> {
-  const top = await stat(path).catch((cause: NodeJS.ErrnoException) => {
-    const why = cause.code === 'ENOENT' ? 'no such file or folder' : cause.message;
-    throw new ExitError('not found', `${path}: ${why}`, { cause });
+export async function treeOf(path: string, filter: TreeFilter = {}): Promise<Tree> {
+  const top = await stat(path).catch((cause: unknown) => {
+    if (!['ENOENT', 'ENOTDIR'].includes(systemCode(cause))) throw unreadable(path, cause);
+    // Node has replaced the invalid bytes of the argument.
+    if (path.includes('\ufffd')) throw new ExitError('usage', `${path}: not found, or ${notUtf8}`);
+    throw new ExitError('not found', `${path}: ${systemReason(cause)}`, { cause });
   });
-  const items: TarItem[] = [];
-  const skipped: string[] = [];
+  const found: Walk = { top: path, filter, items: [], skipped: [], hidden: [] };
+  const { items, skipped, hidden } = found;
   if (top.isFile()) items.push({ path: '', type: 'file', bytes: top.size });
-  else if (top.isDirectory()) await walk(path, '', items, skipped);
-  else throw new ExitError('usage', `${path} is neither a file nor a folder`);
+  else if (top.isDirectory()) await walk(found, '');
+  else
+    throw new ExitError('usage', `${path} is neither a file nor a folder; - reads standard input`);
   const files = items.filter(({ type }) => type === 'file');
   return {
     isFolder: top.isDirectory(),
@@ -39,58 +64,82 @@ export async function treeOf(path: string): Promise<Tree> {
     files: files.length,
     bytes: files.reduce((sum, { bytes }) => sum + bytes, 0),
     skipped,
+    hidden,
   };
 }
 
-async function walk(top: string, below: string, items: TarItem[], skipped: string[]) {
-  for (const name of (await readdir(join(top, below))).sort()) {
+const escaped = (name: Buffer): string =>
+  name
+    .toString('latin1')
+    .replace(/[\x80-\xff]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`);
+
+async function walk(found: Walk, below: string): Promise<void> {
+  const { top, items } = found;
+  const { hidden = true, exclude = [] } = found.filter;
+  const folder = join(top, below);
+  const names = await readdir(folder, 'buffer').catch((cause: unknown) => {
+    throw unreadable(folder, cause);
+  });
+  for (const raw of names.sort(Buffer.compare)) {
+    const name = raw.toString('utf8');
+    const isHidden = name.startsWith('.');
     const path = below === '' ? name : `${below}/${name}`;
-    const info = await lstat(join(top, path));
+    if ((isHidden && !hidden) || isExcluded(exclude, path, false)) continue;
+    const info = await lstat(Buffer.concat([Buffer.from(`${folder}/`), raw])).catch((cause) => {
+      throw unreadable(join(top, path), cause);
+    });
+    if (info.isDirectory() && isExcluded(exclude, path, true)) continue;
+    if (!info.isDirectory() && !info.isFile()) {
+      found.skipped.push(path);
+      continue;
+    }
+    if (!isUtf8(raw)) throw new ExitError('usage', `${join(folder, escaped(raw))}: ${notUtf8}`);
+    pathInside(path, 'file');
+    if (isHidden && !/(^|\/)\./.test(below)) found.hidden.push(path);
     if (info.isDirectory()) {
       items.push({ path, type: 'directory', bytes: 0 });
-      await walk(top, path, items, skipped);
-    } else if (info.isFile()) items.push({ path, type: 'file', bytes: info.size });
-    else skipped.push(path);
+      await walk(found, path);
+    } else items.push({ path, type: 'file', bytes: info.size });
   }
 }
 
-/** Streams a file, or its first `bytesMax` bytes, and reports progress to `onBytes`. */
+/** Streams one version of a file, or its first `bytesMax` bytes, and reports progress. */
 export async function* bytesOf(
   path: string,
   onBytes: (count: number) => void,
   bytesMax = Infinity,
 ): AsyncIterable<Uint8Array> {
-  if (bytesMax === 0) return;
+  const file = await openStable(path, true);
   try {
-    const options = { highWaterMark: 256 * 1024, end: bytesMax - 1 };
-    for await (const chunk of createReadStream(path, options)) {
-      onBytes((chunk as Uint8Array).length);
-      yield chunk as Uint8Array;
+    yield* file.read(onBytes, bytesMax);
+  } finally {
+    await file.close();
+  }
+}
+
+/** Opens each file at its turn, so that its size and its bytes belong to the same version. */
+async function* opened(top: string, { items }: Tree) {
+  for (const item of items) {
+    const file = item.type === 'file' ? await openStable(join(top, item.path), false) : null;
+    try {
+      yield { ...item, bytes: file?.bytes ?? 0, file };
+    } finally {
+      await file?.close();
     }
-  } catch (cause) {
-    const why = errorText(cause);
-    throw new ExitError('failure', `${path} can't be read: ${why}`, { cause });
   }
 }
 
-/** Streams exactly the listed size, which the tar header has already announced. */
-async function* asListed(path: string, bytes: number, onBytes: (count: number) => void) {
-  let left = bytes;
-  for await (const chunk of bytesOf(path, onBytes, bytes)) {
-    left -= chunk.length;
-    yield chunk;
-  }
-  if (left === 0) return;
-  const why = `became shorter while it was added: ${bytes - left} of ${bytes} bytes are left`;
-  throw new ExitError('failure', `${path} ${why}`);
-}
-
-/** The folder as an archive, each file with the bytes that it had when it was listed. */
+/** The folder as an archive, each file as it is when its turn comes. */
 export function tarOf(path: string, tree: Tree, onBytes: (count: number) => void): Readable {
-  return writeTar(tree.items, (below, bytes) => asListed(join(path, below), bytes, onBytes));
+  return writeTar(opened(path, tree), ({ file, bytes }) =>
+    present(file, 'the open file').read(onBytes, bytes),
+  );
 }
 
-async function* counted(source: AsyncIterable<Uint8Array>, onBytes: (count: number) => void) {
+export async function* counted(
+  source: AsyncIterable<Uint8Array>,
+  onBytes: (count: number) => void,
+) {
   for await (const chunk of source) {
     onBytes(chunk.length);
     yield chunk;

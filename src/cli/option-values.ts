@@ -1,29 +1,42 @@
 /** Parsers for option values. When one throws, commander names the option and the value. */
 import { InvalidArgumentError } from 'commander';
+import { parseDuration } from '../base/units.ts';
 
 export function wholeNumber(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
   throw new InvalidArgumentError('It takes a whole number.');
 }
 
-const unitMs: Readonly<Record<string, number>> = {
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
+const takesDuration = 'It takes a duration such as 90s or 2h.';
 
-/** `90s`, `15m`, `2h`, `1d` as milliseconds. */
-export function durationMs(text: string): number {
-  const [, digits = '', unit = ''] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
-  const ms = Number(digits) * (unitMs[unit] ?? 0);
-  if (ms > 0) return ms;
-  throw new InvalidArgumentError('It takes a duration such as 90s or 2h.');
+/** A duration as milliseconds, which may be 0. A number without a unit is seconds. */
+export function waitMs(text: string): number {
+  const ms = parseDuration(/^\s*[\d.]+\s*$/.test(text) ? `${text.trim()}s` : text);
+  if (ms !== null) return ms;
+  throw new InvalidArgumentError(takesDuration);
 }
 
-/** A duration, or `never` for infinity. */
-export const durationMsOrNever = (text: string): number =>
-  text === 'never' ? Number.POSITIVE_INFINITY : durationMs(text);
+/** The same, but longer than 0. */
+export function durationMs(text: string): number {
+  const ms = waitMs(text);
+  if (ms > 0) return ms;
+  throw new InvalidArgumentError(takesDuration);
+}
+
+/** An expiry, or `never` for infinity. It needs a unit: 30 seconds for 30 days would lose data. */
+export function durationMsOrNever(text: string): number {
+  const ms = text === 'never' ? Number.POSITIVE_INFINITY : parseDuration(text);
+  if (ms) return ms;
+  throw new InvalidArgumentError(
+    'It takes a duration with its unit, such as 90s or 30d, or never.',
+  );
+}
+
+/** The values of an option that may be repeated. */
+export const repeated = (text: string, before: readonly string[] = []): string[] => [
+  ...before,
+  text,
+];
 
 /** `KEY=VALUE`, added to those that were given before. */
 export function keyValue(

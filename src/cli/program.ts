@@ -1,11 +1,13 @@
 /** Assembles the commands, runs one, and turns its outcome into output and an exit code. */
 import { Command, CommanderError } from 'commander';
+import { expandHome } from '../system/home.ts';
 import { version } from '../system/version.ts';
 import type { Client } from './client/client.ts';
 import type { Act, Run } from './command.ts';
 import { addAgentCommand } from './commands/agent.ts';
 import { addAuthorityCommands } from './commands/authority.ts';
 import { addBackupCommands } from './commands/backup.ts';
+import { addConfigCommands } from './commands/config.ts';
 import { addContentCommands } from './commands/content.ts';
 import { addDaemonCommands } from './commands/daemon.ts';
 import { addHealthCommand } from './commands/health.ts';
@@ -24,6 +26,7 @@ import { addDemoCommand } from './demo/command.ts';
 import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
+import { repeated } from './option-values.ts';
 
 function actFor(io: Io, exit: Run): Act {
   return (run) =>
@@ -37,7 +40,7 @@ function actFor(io: Io, exit: Run): Act {
         await run({
           client,
           io,
-          args: given.slice(0, -2) as (string | undefined)[],
+          args: given.slice(0, -2).flat() as (string | undefined)[],
           options,
           json,
           print: (value, text) => io.out(json ? `${JSON.stringify(value)}\n` : text()),
@@ -52,6 +55,19 @@ function actFor(io: Io, exit: Run): Act {
 
 function leavesOf(command: Command): Command[] {
   return command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
+}
+
+/** Expands `~` in every option and argument whose placeholder says that it is a path. */
+function expandPaths(command: Command, { env }: Io): void {
+  const expand = (path: string): string => expandHome(path, env);
+  for (const option of command.options)
+    if (/<(file|folder|path)>/.test(option.flags)) option.argParser(expand);
+  for (const argument of command.registeredArguments) {
+    if (!/file|^path$/.test(argument.name())) continue;
+    if (argument.variadic)
+      argument.argParser((path, before?: string[]) => repeated(expand(path), before));
+    else argument.argParser(expand);
+  }
 }
 
 const exitHelp = Object.entries(exitCodes)
@@ -81,9 +97,11 @@ export function createProgram(io: Io, exit: Run): Command {
   addRecoveryCommands(program, io, exit);
   addAgentCommand(program, io, exit);
   addJoinCommands(program, io, exit);
+  addConfigCommands(program, io, exit);
   addDemoCommand(program, io, exit);
   addSimCommand(program, io, exit);
   const settle = (command: Command): void => {
+    expandPaths(command, io);
     command.exitOverride();
     command.configureOutput({ writeOut: io.out, writeErr: io.err });
     command.showHelpAfterError('(use --help for usage)');

@@ -7,7 +7,7 @@ import type { PinReport } from '../replication/pin-reports.ts';
 import type { Client } from './client/client.ts';
 import { askUntil } from './client/poll.ts';
 import { ExitError } from './exit-code.ts';
-import { bytesOf, type Tree, tarOf } from './local-tree.ts';
+import { bytesOf, counted, type Tree, tarOf } from './local-tree.ts';
 
 export interface Added {
   readonly cid: string;
@@ -35,6 +35,19 @@ export function upload(client: Client, path: string, tree: Tree, options: Upload
   return client.call<Added>('POST', '/v1/content', {
     query: { name, min, max, bytes: tree.bytes },
     stream: { type, body },
+  });
+}
+
+/** Stores a stream of unknown length as one file. */
+export function uploadStream(
+  client: Client,
+  source: AsyncIterable<Uint8Array>,
+  options: UploadOptions,
+) {
+  const { name = 'stdin', min, max, onBytes = () => undefined } = options;
+  return client.call<Added>('POST', '/v1/content', {
+    query: { name, min, max },
+    stream: { type: 'application/octet-stream', body: counted(source, onBytes) },
   });
 }
 

@@ -13,7 +13,7 @@ import { AgentError, errorText } from '../base/error.ts';
 export type BlockKey = string;
 
 /** Maximum length of a CID's text. */
-export const cidCharsMax = 200;
+const cidCharsMax = 200;
 type Sha2 = typeof sha256 | typeof sha512;
 const hashers: Readonly<Record<number, Sha2>> = { [sha256.code]: sha256, [sha512.code]: sha512 };
 

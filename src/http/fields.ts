@@ -4,31 +4,26 @@
  */
 import { hash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { CID } from 'multiformats/cid';
 import { z } from 'zod';
 import type { Agent, Fresh } from '../agent/api.ts';
 import type { CidText } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import { cidCharsMax, parseCid } from '../content/cid-text.ts';
+import { parseDuration } from '../base/units.ts';
+import { parseCid } from '../content/cid-text.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
+import { cidOf } from './cid-reference.ts';
 import { ProblemError } from './problem.ts';
 import { wrongField } from './validation.ts';
 
 export const timeoutMsDefault = 10_000;
 const timeoutMsMax = 60_000;
 
-/** Any CID as CIDv1 in base32; throws `bad-request`. */
-export function cidOf(text: string): CidText {
-  try {
-    // The time that base58 takes grows with the square of its length.
-    if (text.length > cidCharsMax) throw new RangeError(`${text.length} characters`);
-    return CID.parse(text).toV1().toString();
-  } catch {
-    throw wrongField('cid', text, 'It takes a CID such as bafy... or Qm...');
-  }
-}
+/** A CID in any form that `cidOf` takes; a gateway URL can be long. */
+export const cidField = z.string().min(1).max(2048);
 
-/** The same, of content that the nodes can hold. */
+export const pinName = z.string().max(512);
+
+/** The CID, if the nodes can hold its content; throws `bad-request`. */
 export function contentCidOf(text: string): CidText {
   const cid = cidOf(text);
   try {
@@ -63,7 +58,14 @@ export const wholeNumber = (min: number, max: number = Number.MAX_SAFE_INTEGER) 
     z.int({ error: noNumber }).min(min).max(max),
   );
 
-export const timeoutMs = wholeNumber(1, timeoutMsMax).default(timeoutMsDefault);
+/** Lets a number of milliseconds, or of another unit, be written as a duration such as `30s`. */
+export const orDuration = <Count extends z.ZodType>(count: Count, unitMs = 1) =>
+  z.preprocess((given) => {
+    const ms = typeof given === 'string' ? parseDuration(given) : null;
+    return ms === null ? given : ms / unitMs;
+  }, count);
+
+export const timeoutMs = orDuration(wholeNumber(1, timeoutMsMax)).default(timeoutMsDefault);
 export const consistency = z.enum(['local', 'linearizable']).default('local');
 export const limit = wholeNumber(1, 1000).default(100);
 export const after = z.string().max(1024).optional();

@@ -3,9 +3,9 @@
  * as 1. An integer that no double equals, a number out of range and invalid Unicode are refused,
  * with the field's name.
  */
-import { isUtf8 } from 'node:buffer';
 import type { FastifyInstance } from 'fastify';
-import { AgentError } from '../base/error.ts';
+import { AgentError, errorText } from '../base/error.ts';
+import { savedText } from '../system/saved-text.ts';
 import { nestingMax } from '../wire/command.ts';
 
 /**
@@ -108,6 +108,16 @@ export function isTooDeep(text: string): boolean {
   return false;
 }
 
+/** Why the parser refused a text. It reports keys that could alter a prototype as invalid JSON. */
+function refusalText(text: string): string {
+  try {
+    JSON.parse(text);
+  } catch (thrown) {
+    return `body: it is not valid JSON: ${errorText(thrown)}`;
+  }
+  return 'body: the key __proto__ is not taken, nor the key prototype inside constructor';
+}
+
 /** Installs these checks around fastify's JSON parser. */
 export function takeJson(app: FastifyInstance): void {
   const parse = app.getDefaultJsonParser('error', 'error');
@@ -120,19 +130,19 @@ export function takeJson(app: FastifyInstance): void {
         done(null, undefined);
         return;
       }
-      if (!isUtf8(body)) {
+      const text = savedText(body);
+      if (text === null) {
         done(new AgentError('bad-request', 'body: it has bytes that are no UTF-8'));
         return;
       }
-      const text = body.toString('utf8');
       if (isTooDeep(text)) {
         const told = `body: it nests deeper than ${nestingMax} levels, which is the most it takes`;
         done(new AgentError('bad-request', told));
         return;
       }
       parse(request, text, (error, value) => {
-        const loss = error === null ? lossOf(text) : null;
-        done(loss === null ? error : new AgentError('bad-request', loss), value);
+        const why = error === null ? lossOf(text) : refusalText(text);
+        done(why === null ? null : new AgentError('bad-request', why), value);
       });
     },
   );

@@ -3,6 +3,7 @@
  * so memory does not grow with the folder. Links, and names that would escape the folder, are
  * refused.
  */
+import { isUtf8 } from 'node:buffer';
 import { PassThrough, type Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import tar from 'tar-stream';
@@ -10,35 +11,86 @@ import { AgentError, errorText } from '../base/error.ts';
 import type { AddEntry } from '../content/api.ts';
 
 const pathCharactersMax = 4096;
+const nameBytesMax = 255;
 
 /** A relative path with `/`, or null for the folder itself; throws on anything that leaves it. */
-export function pathInside(name: string): string | null {
+export function pathInside(name: string, field = 'tar entry'): string | null {
   const parts = name.split('/').filter((part) => part !== '' && part !== '.');
-  const wrong =
-    name.startsWith('/') || name.includes('\0') || name.includes('\\') || parts.includes('..');
-  if (wrong || name.length > pathCharactersMax)
+  const hasSeparator = process.platform === 'win32' && name.includes('\\');
+  const wrong = name.startsWith('/') || name.includes('\0') || hasSeparator || parts.includes('..');
+  const isLong = parts.some((part) => Buffer.byteLength(part) > nameBytesMax);
+  if (wrong || isLong || name.length > pathCharactersMax)
     throw new AgentError(
       'bad-request',
-      `tar entry '${name.slice(0, 200)}': it takes a relative path of at most ` +
-        `${pathCharactersMax} characters without '..' and '\\'`,
+      `${field} '${name.slice(0, 200)}': it takes a relative path without '..', of at most ` +
+        `${pathCharactersMax} characters and ${nameBytesMax} bytes a name`,
     );
   return parts.length === 0 ? null : parts.join('/');
 }
 
 const storedTypes: ReadonlySet<string | null> = new Set(['file', 'contiguous-file', 'directory']);
 
+const refusedEntry = (name: string, why: string): AgentError =>
+  new AgentError('bad-request', `tar entry '${name.slice(0, 200)}' ${why}`);
+
+const paxOf = ({ pax }: tar.Header) => (pax ?? {}) as Readonly<Record<string, string>>;
+
 /** Refuses entries that cannot be stored faithfully. */
-function mustBePlain({ name, pax, ...header }: tar.Header): void {
+function mustBePlain(name: string, header: tar.Header): void {
   const type: string | null = header.type; // null: none that the parser knows
-  const isSparse = Object.keys(pax ?? {}).some((field) => field.startsWith('GNU.sparse.'));
-  const why = isSparse
-    ? 'is a sparse file; pack it without --sparse'
-    : name.includes('\ufffd')
-      ? 'has a name that is no UTF-8'
-      : storedTypes.has(type)
-        ? null
-        : `is a ${type ?? 'special or sparse file'}: only files and folders can be added`;
-  if (why !== null) throw new AgentError('bad-request', `tar entry '${name.slice(0, 200)}' ${why}`);
+  const pax = paxOf(header);
+  const noHoles = 'pack it without --sparse (GNU tar) or with --no-read-sparse (bsdtar)';
+  if (Object.keys(pax).some((field) => field.startsWith('GNU.sparse.')))
+    throw refusedEntry(pax['GNU.sparse.name'] ?? name, `is a sparse file; ${noHoles}`);
+  if (type === null) throw refusedEntry(name, `is a special or sparse file; ${noHoles}`);
+  if (type === 'link')
+    throw refusedEntry(name, "is a hard link; pack it with GNU tar's --hard-dereference");
+  if (storedTypes.has(type)) return;
+  const remedy = type === 'symlink' ? '; --dereference packs its target instead' : '';
+  throw refusedEntry(name, `is a ${type}: only files and folders can be added${remedy}`);
+}
+
+/**
+ * A parser, and a function that returns an entry's exact name. Decoding would turn invalid bytes
+ * into U+FFFD, which a valid name may contain too, so the raw bytes are checked.
+ */
+function createParser() {
+  const extract = tar.extract({ filenameEncoding: 'latin1' } as Parameters<typeof tar.extract>[0]);
+  // The parser always decodes a pax header as UTF-8, and shows its bytes only to this method.
+  const inner = extract as unknown as { _decodeLongHeader(bytes: Buffer): void };
+  const decode = inner._decodeLongHeader.bind(extract);
+  let paxBytes: Buffer = Buffer.alloc(0);
+  inner._decodeLongHeader = (bytes) => {
+    paxBytes = bytes;
+    decode(bytes);
+  };
+  function nameOf(header: tar.Header): string {
+    const { path } = paxOf(header);
+    const bytes = Buffer.from(header.name, 'latin1');
+    const name = path || bytes.toString('utf8');
+    if (!name.includes('\ufffd')) return name;
+    if (path ? paxBytes.includes(` path=${path}\n`) : isUtf8(bytes)) return name;
+    throw refusedEntry(name, 'has a name that is no UTF-8');
+  }
+  return { extract, nameOf };
+}
+
+/** Formats that people send in place of a plain archive, by their first bytes in hex. */
+const packedFormats = {
+  gzip: '1f8b',
+  bzip2: '425a68',
+  xz: 'fd377a',
+  zstd: '28b52ffd',
+  zip: '504b03',
+};
+
+function refusePacked(start: string): void {
+  for (const [format, magic] of Object.entries(packedFormats))
+    if (start.startsWith(magic))
+      throw new AgentError(
+        'bad-request',
+        `the body is ${format}; send an uncompressed tar archive`,
+      );
 }
 
 function brokenOff(thrown: unknown): AgentError {
@@ -53,10 +105,13 @@ const endMarkBytes = 1024;
  * Requires the 1,024 zero bytes that end an archive. The parser alone accepts one that was cut
  * between two entries.
  */
-function endMarkCheck(): Transform {
+function endMarkCheck(onStart: (hex: string) => void): Transform {
   let zeros = 0;
+  let isFirst = true;
   return new Transform({
-    transform(chunk: Uint8Array, _encoding, done) {
+    transform(chunk: Buffer, _encoding, done) {
+      if (isFirst) onStart(chunk.toString('hex', 0, 4));
+      isFirst = false;
       const last = chunk.findLastIndex((byte) => byte !== 0);
       zeros = last < 0 ? Math.min(endMarkBytes, zeros + chunk.length) : chunk.length - 1 - last;
       done(null, chunk);
@@ -92,9 +147,14 @@ function contentOf(entry: AsyncIterable<Uint8Array>) {
  * names a folder before its files.
  */
 export async function* readTar(source: Readable): AsyncIterable<AddEntry> {
-  const extract = tar.extract();
+  const { extract, nameOf } = createParser();
+  /** The first bytes, until an entry shows that they are part of a name. */
+  let start = '';
+  const checked = endMarkCheck((hex) => {
+    start = hex;
+  });
   // tar-stream is typed for streamx, but works with Node's streams.
-  const feeding = pipeline(source, endMarkCheck(), extract as unknown as NodeJS.WritableStream);
+  const feeding = pipeline(source, checked, extract as unknown as NodeJS.WritableStream);
   // The loop below throws the same error; this keeps it from being "unhandled" meanwhile.
   const fed = feeding.then(
     () => null,
@@ -103,18 +163,21 @@ export async function* readTar(source: Readable): AsyncIterable<AddEntry> {
   let folder: string | null = null;
   try {
     for await (const entry of extract) {
-      mustBePlain(entry.header);
-      const path = pathInside(entry.header.name);
+      start = '';
+      const name = nameOf(entry.header);
+      mustBePlain(name, entry.header);
+      const path = pathInside(name);
       const { type } = entry.header;
       if (folder !== null && !path?.startsWith(`${folder}/`)) yield { path: folder, content: null };
       folder = type === 'directory' ? path : null;
       const { content, skip } = contentOf(entry as AsyncIterable<Uint8Array>);
       if (path !== null && type !== 'directory') yield { path, content };
       else if (type !== 'directory')
-        throw new AgentError('bad-request', `tar entry '${entry.header.name}': a file has a name`);
+        throw new AgentError('bad-request', `tar entry '${name}': a file has a name`);
       await skip();
     }
   } catch (thrown) {
+    refusePacked(start);
     throw brokenOff(thrown);
   } finally {
     extract.destroy();
@@ -131,22 +194,28 @@ export interface TarItem {
 }
 
 /** The bytes of a file; they must be as many as its item says. */
-type ReadItem = (path: string, bytes: number) => AsyncIterable<Uint8Array>;
+type ReadItem<Item> = (item: Item) => AsyncIterable<Uint8Array>;
+type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
 
-async function packInto(pack: tar.Pack, items: readonly TarItem[], read: ReadItem): Promise<void> {
-  for (const { path, type, bytes } of items) {
+async function packInto<Item extends TarItem>(
+  pack: tar.Pack,
+  items: Items<Item>,
+  read: ReadItem<Item>,
+): Promise<void> {
+  for await (const item of items) {
+    const { path, type, bytes } = item;
     if (type === 'directory') {
       pack.entry({ name: `${path}/`, type: 'directory', mode: 0o755 });
       continue;
     }
     const entry = pack.entry({ name: path, type: 'file', size: bytes, mode: 0o644 });
-    await pipeline(read(path, bytes), entry as unknown as NodeJS.WritableStream);
+    await pipeline(read(item), entry as unknown as NodeJS.WritableStream);
   }
   pack.finalize();
 }
 
 /** The tree as an archive; `read` is called for one file after the other as the reader takes it. */
-export function writeTar(items: readonly TarItem[], read: ReadItem): Readable {
+export function writeTar<Item extends TarItem>(items: Items<Item>, read: ReadItem<Item>): Readable {
   const pack = tar.pack();
   const out = new PassThrough();
   pipeline(pack as unknown as NodeJS.ReadableStream, out).catch((error: Error) =>

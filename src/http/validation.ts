@@ -3,6 +3,7 @@
  * validation and the handlers' own checks use it.
  */
 import { z } from 'zod';
+import { expecting } from '../base/expected-value.ts';
 import { ProblemError } from './problem.ts';
 
 interface Issue {
@@ -68,7 +69,7 @@ export function validatorOf(schema: z.ZodType, part: string) {
   return (input: unknown): { value: unknown } | { error: Error } => {
     const parsed = schema.safeParse(input);
     if (parsed.success) return { value: parsed.data };
-    const again = schema.safeParse(input, { reportInput: true });
+    const again = schema.safeParse(input, { reportInput: true, error: expecting('It takes') });
     const issues = again.success ? [] : again.error.issues;
     return { error: refusalOf(issues.map((issue) => issueIn(where, issue, schema))) };
   };

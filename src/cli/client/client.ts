@@ -123,7 +123,13 @@ function unreachableOf(url: string, verb: Verb, thrown: unknown): Error {
       `no agent answers at ${url} (${code}); start one or give another --url`,
       options,
     );
+  if (/^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)$/.test(code)) {
+    const plain = url.replace(/^https/, 'http');
+    return new ExitError('usage', `${url} does not speak TLS; an agent speaks http: use ${plain}`);
+  }
   const why = errorText(thrown);
+  if (/CERT|^UNABLE_TO_VERIFY/.test(code))
+    return new ExitError('refused', `the TLS certificate of ${url} is not accepted: ${why}`);
   if (verb !== 'GET') {
     const broke =
       thrown instanceof UnresponsiveError ? why : `the connection to ${url} broke off: ${why}`;
@@ -145,7 +151,6 @@ async function openHttp() {
   // No response timeout: adding a large folder can take hours. The watchdog detects a hang.
   const options = { headersTimeout: 0, bodyTimeout: 0, connections: 128 };
   return {
-    request,
     dispatcher: new HttpAgent(options),
     livez: { request, dispatcher: new HttpAgent({ connections: 8 }) },
   };
@@ -166,17 +171,19 @@ export function createClient(
     const at = new URL(path, url);
     for (const [name, value] of Object.entries(query))
       if (value !== undefined) at.searchParams.set(name, String(value));
+    // The URL has dropped the segments `.` and `..`, which are valid index keys.
+    const target = { origin: at.origin, path: `${path.split('?', 1).join()}${at.search}` };
     const headers: Record<string, string> = { ...options.headers };
     if (token !== null) headers.authorization = `Bearer ${token}`;
     if (text !== null) headers['content-type'] = 'application/json';
     if (stream) headers['content-type'] = stream.type;
     const body = stream ? Readable.from(stream.body, { objectMode: false }) : text;
     http ??= openHttp();
-    const { request, dispatcher, livez } = await http;
+    const { dispatcher, livez } = await http;
     const watch = watchLiveness(url, livez, timeouts, failedProbesMax[kind]);
     try {
       const { signal } = watch;
-      const answer = await request(at, { method: verb, headers, body, dispatcher, signal });
+      const answer = await dispatcher.request({ ...target, method: verb, headers, body, signal });
       answer.body.once('close', watch.end);
       return answer;
     } catch (thrown) {

@@ -147,7 +147,7 @@ export function addBackupCommands(program: Command, io: Io, exit: Run): void {
   const backup = program
     .command('backup')
     .argument('<file>', 'file to write, or `verify` to check an existing backup')
-    .argument('[other]', 'the file to verify')
+    .argument('[backup-file]', 'the file to verify')
     .option(
       '--with-blocks',
       'include the blocks of all pins; the agent fetches those that it lacks',

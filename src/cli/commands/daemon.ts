@@ -8,7 +8,7 @@ import { type DaemonView, waitingOf } from '../../daemons/api.ts';
 import type { Client } from '../client/client.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import { wholeNumber } from '../option-values.ts';
+import { waitMs, wholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';
 
 const followEveryMs = 500;
@@ -99,13 +99,13 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
     .command(what)
     .description(text)
     .argument('<daemon>', typeHelp)
-    .option('--timeout <seconds>', 'how long to wait for the new state', wholeNumber, 60);
+    .option('--timeout <duration>', 'how long to wait for the new state (default: 60s)', waitMs);
   if (what !== 'stop') command.option('--force', 'skip the cool-down');
   command.action(
     act(async ({ client, print, args, options }) => {
       const json = {
         force: options.force === true,
-        timeoutMs: (options.timeout as number) * 1000,
+        timeoutMs: options.timeout ?? 60_000,
       };
       const view = await client.call<DaemonView>('POST', pathOf(args[0], `/${what}`), { json });
       if (view.state !== targetState[what]) {

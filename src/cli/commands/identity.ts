@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import type { RoleSet } from '../../node/trust/api.ts';
 import { roles } from '../../wire/member.ts';
 import type { Act } from '../command.ts';
+import { durationMs } from '../option-values.ts';
 import { programText } from '../program-name.ts';
 import { tableOf } from '../table.ts';
 
@@ -16,16 +17,7 @@ interface TokenRow {
   readonly expiresAt: string;
 }
 
-const unitSeconds: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
-
-/** `90s`, `15m`, `1h`, `2d` in seconds. */
-export function secondsOf(text: string): number {
-  const [, number, unit] = /^(\d{1,6}(?:\.\d{1,3})?)([smhd])$/.exec(text) ?? [];
-  const seconds = Number(number) * (unitSeconds[unit ?? ''] ?? Number.NaN);
-  if (!(seconds >= 1))
-    throw new InvalidArgumentError('It takes a time such as 90s, 15m, 1h or 2d.');
-  return seconds;
-}
+const secondsOf = (text: string): number => durationMs(text) / 1000;
 
 function roleOf(text: string): string {
   if ((roles as readonly string[]).includes(text)) return text;
@@ -50,7 +42,9 @@ export function addIdentityCommands(program: Command, act: Act): void {
         });
         // Only the token goes to standard output, so that a script can capture it.
         io.err(`for one ${made.role}, once, until ${made.expiresAt}; on that machine:\n`);
-        io.err(`  ${programText()} join TOKEN\n`);
+        io.err('  bellwether join TOKEN\n');
+        if (programText() !== 'bellwether')
+          io.err('or, in a checkout there:\n  node dist/bellwether.mjs join TOKEN\n');
         print(made, () => `${made.token}\n`);
       }),
     );

@@ -1,5 +1,6 @@
 /** The `pin` commands: set each CID's replication policy and show where its copies are. */
 import type { Command } from 'commander';
+import { cidOf } from '../../http/cid-reference.ts';
 import type { PinReport } from '../../replication/pin-reports.ts';
 import type { Client } from '../client/client.ts';
 import { askUntil } from '../client/poll.ts';
@@ -20,7 +21,9 @@ const staleMsMax = 5000;
 /** How long `pin add` waits for the pin's status. */
 const pinnedMsMax = 3000;
 
-const pinPath = (cid: string | undefined): string => `/v1/pins/${encodeURIComponent(cid ?? '')}`;
+const cidHelp = 'CID, /ipfs/CID, ipfs://CID or gateway URL';
+
+const pinPath = (cid: string | undefined): string => `/v1/pins/${cidOf(cid ?? '')}`;
 
 /** The expiry is sent as a duration, because this machine's clock may be wrong. */
 const endIn = (ms: number) => (Number.isFinite(ms) ? { expiresInMs: ms } : { expiresAt: null });
@@ -138,7 +141,7 @@ export function addPinCommands(program: Command, act: Act): void {
   pin
     .command('add')
     .description('pin a CID, or change its policy')
-    .argument('<cid>')
+    .argument('<cid>', cidHelp)
     .option('--name <name>', 'name of the pin')
     .option('--min <copies>', 'repair below this many', wholeNumber)
     .option('--max <copies>', 'trim above this many', wholeNumber)
@@ -167,7 +170,7 @@ export function addPinCommands(program: Command, act: Act): void {
   pin
     .command('rm')
     .description('unpin a CID; the nodes then delete its blocks')
-    .argument('<cid>')
+    .argument('<cid>', cidHelp)
     .option('--confirm-many', 'confirm, although many pins were removed within the last hour')
     .action(
       act(async ({ client, args: [cid], options, print }) => {
@@ -180,7 +183,7 @@ export function addPinCommands(program: Command, act: Act): void {
   pin
     .command('status')
     .description('show the copies of one pin, node by node')
-    .argument('<cid>')
+    .argument('<cid>', cidHelp)
     .action(
       act(async (context) => {
         const { client, args, print } = context;

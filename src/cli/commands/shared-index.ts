@@ -1,9 +1,11 @@
 /** The `index` commands, which read and write entries of the shared index. */
-import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { buffer as readBytes } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { AgentError, errorText } from '../../base/error.ts';
+import { systemReason } from '../../base/system-reason.ts';
+import { expandHome } from '../../system/home.ts';
+import { savedText } from '../../system/saved-text.ts';
 import { indexTypes } from '../../wire/command.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
@@ -47,20 +49,22 @@ function contentOf(file: string): Buffer {
   try {
     return readFileSync(file);
   } catch (cause) {
-    throw new ExitError('usage', `the value can't be read: ${(cause as Error).message}`, { cause });
+    throw new ExitError('usage', `the value can't be read: ${file}: ${systemReason(cause)}`, {
+      cause,
+    });
   }
 }
 
 /** Returns the JSON text unchanged; the agent checks that it can store it exactly. */
-async function valueFrom(given = ''): Promise<string> {
+async function valueFrom({ io }: Context, given = ''): Promise<string> {
   const bytes =
     given === '-'
       ? await readBytes(process.stdin)
       : given.startsWith('@')
-        ? contentOf(given.slice(1))
+        ? contentOf(expandHome(given.slice(1), io.env))
         : Buffer.from(given);
-  if (!isUtf8(bytes)) throw new ExitError('usage', 'the value has bytes that are no UTF-8');
-  const text = bytes.toString('utf8');
+  const text = savedText(bytes);
+  if (text === null) throw new ExitError('usage', 'the value has bytes that are no UTF-8');
   try {
     JSON.parse(text);
   } catch (cause) {
@@ -70,12 +74,13 @@ async function valueFrom(given = ''): Promise<string> {
   return text;
 }
 
-async function put({ client, args, print }: Context, given: string | undefined, version?: string) {
+async function put(context: Context, given: string | undefined, version?: string) {
+  const { client, args, print } = context;
   const [type, key] = args;
   if (version !== undefined && !/^\d+$/.test(version))
     throw new ExitError('usage', `VERSION: got '${version}'. It takes a whole number from 0`);
   const done = await client.write<Written>('PUT', entryPath(type, key), {
-    jsonText: await valueFrom(given),
+    jsonText: await valueFrom(context, given),
     query: { expectedVersion: version },
   });
   print(done, () => `${done.key} is at version ${done.version}\n`);

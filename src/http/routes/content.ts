@@ -6,20 +6,27 @@ import { PassThrough, Readable } from 'node:stream';
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
-import type { AddEntry } from '../../content/api.ts';
+import type { AddEntry, Listing } from '../../content/api.ts';
 import { rangeText, spanOf } from '../byte-range.ts';
-import { appliedOf, checkCopies, cidOf, idempotencyKeyOf, wholeNumber } from '../fields.ts';
+import { cidReferenceOf } from '../cid-reference.ts';
+import {
+  appliedOf,
+  checkCopies,
+  cidField,
+  idempotencyKeyOf,
+  pinName,
+  wholeNumber,
+} from '../fields.ts';
 import { mediaTypeOf } from '../media-type.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 import { pathInside, readTar, writeTar } from '../tar-folder.ts';
-import { wrongField } from '../validation.ts';
 
 const fileType = 'application/octet-stream';
 const tarType = 'application/x-tar';
 
 const copies = wholeNumber(1, 100).optional();
 const addQuery = z.strictObject({
-  name: z.string().min(1).max(512),
+  name: pinName,
   min: copies,
   max: copies,
   /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
@@ -37,7 +44,12 @@ const added = z.object({
   index: z.int(),
   task: z.string(),
 });
-const item = z.object({ path: z.string(), type: z.enum(['file', 'directory']), bytes: z.int() });
+const item = z.object({
+  path: z.string(),
+  type: z.enum(['file', 'directory']),
+  bytes: z.int(),
+  cid: z.string().optional(),
+});
 const listing = z.object({ cid: z.string(), path: z.string(), items: z.array(item) });
 const getQuery = z.strictObject({ list: z.enum(['true', 'false']).default('false') });
 const getHeaders = { Range: 'One range of a file, such as bytes=0-99, bytes=100- or bytes=-100' };
@@ -53,11 +65,9 @@ const getAnswers = {
   416: { description: 'The file ends before the `Range` begins' },
 };
 
-async function* oneFile(name: string, content: AsyncIterable<Uint8Array>): AsyncIterable<AddEntry> {
-  const path = pathInside(name);
-  if (path === null || path.includes('/'))
-    throw wrongField('query.name', name, "It takes a file's bare name");
-  yield { path, content: whole(content) };
+/** The name of a single file is not part of its content, so the pin may have any name. */
+async function* oneFile(content: AsyncIterable<Uint8Array>): AsyncIterable<AddEntry> {
+  yield { path: 'file', content: whole(content) };
 }
 
 /**
@@ -71,6 +81,13 @@ async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEn
     yield { path: `folder/${path}`, content };
   }
   if (isEmpty) yield { path: 'folder', content: null };
+}
+
+/** The engine's refusal of a path names the wrapping folder, which the user has never seen. */
+function withoutWrapper(thrown: unknown): never {
+  const wrapped = /^path "folder\//;
+  if (!(thrown instanceof AgentError) || !wrapped.test(thrown.message)) throw thrown;
+  throw new AgentError(thrown.code, thrown.message.replace(wrapped, 'path "'), { cause: thrown });
 }
 
 /** A truncated body is the client's error, not an internal one. */
@@ -136,14 +153,14 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     item: stored,
     result,
   } = await reading(source, (body) =>
-    agent.add(isTar ? oneFolder(readTar(body)) : oneFile(query.name, body), {
+    agent.add(isTar ? oneFolder(readTar(body)) : oneFile(body), {
       name: query.name,
       bytesTotal: query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null),
       min,
       max,
       idempotencyKey: idempotencyKeyOf(request),
     }),
-  );
+  ).catch(withoutWrapper);
   const { version, index, value } = appliedOf(result);
   // An existing pin keeps the fields that were left out; the batch's first result has them.
   const [policy] = (value as { values: [{ min: number; max: number }] }).values;
@@ -165,11 +182,11 @@ async function get(
   exchange: Exchange,
 ) {
   const { request, reply } = exchange;
-  const cid = cidOf(at.cid);
-  const path = pathInside(at.path) ?? '';
+  const { cid, names } = cidReferenceOf(at.cid);
+  const path = pathInside([...names, at.path].join('/'), 'path') ?? '';
   const etag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
   if (!at.list && request.headers['if-none-match'] === etag) return reply.code(304).send();
-  const items = await agent.ls(cid, path);
+  const items: readonly Listing[] = await agent.ls(cid, path);
   if (at.list) return { cid, path, items };
   guard(exchange);
   const [only] = items;
@@ -186,7 +203,9 @@ async function get(
       .header('content-type', mediaTypeOf(path))
       .send(source);
   }
-  const read = (below: string) => agent.cat(cid, path === '' ? below : `${path}/${below}`);
+  // Resolving each path from the root would decode the whole folder once per file.
+  const read = ({ cid: own, path: below }: Listing) =>
+    own ? agent.cat(own, '') : agent.cat(cid, path === '' ? below : `${path}/${below}`);
   reply.header('etag', etag).header('content-type', tarType);
   return reply.send(isHead ? null : writeTar(items, read));
 }
@@ -213,7 +232,7 @@ export function createContentRoutes(agent: Agent): Route[] {
       url: '/v1/content/{cid}',
       summary: 'A file, or a folder as tar; `?list=true` names what is in it as JSON',
       access: 'read',
-      params: z.object({ cid: z.string().min(1).max(200) }),
+      params: z.object({ cid: cidField }),
       query: getQuery,
       headers: getHeaders,
       answers: getAnswers,
@@ -225,7 +244,7 @@ export function createContentRoutes(agent: Agent): Route[] {
       url: '/v1/content/{cid}/{*path}',
       summary: 'What lies under a path of a folder',
       access: 'read',
-      params: z.object({ cid: z.string().min(1).max(200), '*': z.string().max(4096) }),
+      params: z.object({ cid: cidField, '*': z.string().max(4096) }),
       query: getQuery,
       headers: getHeaders,
       answers: getAnswers,

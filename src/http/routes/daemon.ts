@@ -7,7 +7,7 @@ import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import { daemonTypes } from '../../daemons/api.ts';
 import { daemonStates } from '../../daemons/supervise/api.ts';
-import { limit, wholeNumber } from '../fields.ts';
+import { limit, orDuration, wholeNumber } from '../fields.ts';
 import { type Route, route } from '../route.ts';
 
 /** As in /api/: `ipfs_cluster` is the service. */
@@ -112,7 +112,7 @@ export function createDaemonRoutes(agent: Agent): Route[] {
       summary: 'One daemon; with `timeoutMs` after a new probe with that timeout',
       access: 'read',
       params,
-      query: z.strictObject({ timeoutMs: wholeNumber(1, 60_000).optional() }),
+      query: z.strictObject({ timeoutMs: orDuration(wholeNumber(1, 60_000)).optional() }),
       answers: { 200: { description: 'The daemon', schema: daemon }, ...refusals },
       handle: ({ params: { type }, query }) =>
         query.timeoutMs === undefined ? one(type).view() : one(type).check(query.timeoutMs),

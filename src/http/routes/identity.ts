@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { roles } from '../../wire/member.ts';
+import { orDuration } from '../fields.ts';
 import { type Route, route } from '../route.ts';
 
 const name = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,62}$/, {
@@ -32,7 +33,7 @@ export function createIdentityRoutes(agent: Agent): Route[] {
         role,
         name: name.optional(),
         zone: zone.optional(),
-        ttlSeconds: z.number().min(1).max(ttlSecondsMax).default(3600),
+        ttlSeconds: orDuration(z.number().min(1).max(ttlSecondsMax), 1000).default(3600),
       }),
       answers: {
         201: {

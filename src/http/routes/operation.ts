@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { stopTurnMsMax } from '../../wire/operation-command.ts';
-import { wholeNumber } from '../fields.ts';
+import { orDuration, wholeNumber } from '../fields.ts';
 import { ProblemError } from '../problem.ts';
 import { type Route, route } from '../route.ts';
 import { leaderAnswer } from './probe.ts';
@@ -204,7 +204,11 @@ function clusterRoutes(agent: Agent): Route[] {
       summary: 'Pauses every automatic action of the cluster, until resumed or for a time',
       access: 'write',
       body: z
-        .strictObject({ owner, reason: why, forMs: z.int().min(1).max(forMsMax).nullish() })
+        .strictObject({
+          owner,
+          reason: why,
+          forMs: orDuration(z.int().min(1).max(forMsMax)).nullish(),
+        })
         .nullish(),
       answers: { 200: { description: 'Paused', schema: pause } },
       handle: ({ body }) => agent.operations.pause(body ?? someone, body?.forMs ?? null),
@@ -250,7 +254,9 @@ function stopRoutes(agent: Agent): Route[] {
       summary: 'Checks and reserves a stop; no other node may stop until this one is back',
       access: 'local-write',
       body: z
-        .strictObject({ forMs: z.int().min(1000).max(stopTurnMsMax).default(reservationMsDefault) })
+        .strictObject({
+          forMs: orDuration(z.int().min(1000).max(stopTurnMsMax)).default(reservationMsDefault),
+        })
         .nullish(),
       answers: {
         200: { description: 'It may stop now, and holds the reservation', schema: safety },

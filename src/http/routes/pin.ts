@@ -11,16 +11,19 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { CatalogStats } from '../../catalog/query-records.ts';
 import type { PinReport } from '../../replication/pin-reports.ts';
 import type { Command } from '../../wire/command.ts';
+import { cidOf } from '../cid-reference.ts';
 import {
   after,
   appliedOf,
   checkCopies,
-  cidOf,
+  cidField,
   contentCidOf,
   expectedVersion,
   expectedVersionOf,
   freshness,
   limit,
+  orDuration,
+  pinName,
   proposeFor,
   timeoutMs,
   timeoutMsDefault,
@@ -39,7 +42,7 @@ const takesTime = 'It takes a time such as 2030-01-31T12:00:00Z, or null';
 
 const copies = z.int().min(1).max(100);
 const policy = {
-  name: z.string().max(512).optional(),
+  name: pinName.optional(),
   min: copies.optional(),
   max: copies.optional(),
   labels: z
@@ -49,7 +52,7 @@ const policy = {
   /** RFC 3339; null for a pin that never expires. */
   expiresAt: z.iso.datetime({ offset: true, error: takesTime }).nullable().optional(),
   /** An alternative to `expiresAt` that does not depend on the caller's clock. */
-  expiresInMs: z.int().min(1).max(expiresInMsMax).optional(),
+  expiresInMs: orDuration(z.int().min(1).max(expiresInMsMax)).optional(),
 };
 const pinRequest = z.strictObject(policy);
 type PinRequestBody = z.infer<typeof pinRequest>;
@@ -72,7 +75,7 @@ const pinReport = z.object({
   copies: z.array(z.record(z.string(), z.unknown())),
 });
 const written = z.object({ cid: z.string(), version: z.int().nullable(), index: z.int() });
-const cidParams = z.object({ cid: z.string().min(1).max(200) });
+const cidParams = z.object({ cid: cidField });
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
 const countedQuery = writeQuery.extend({ confirmMany: z.stringbool().default(false) });
 const writeHeaders = {
@@ -204,7 +207,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       summary: 'Pins a CID named in the body',
       access: 'write',
       query: countedQuery,
-      body: z.strictObject({ cid: z.string().min(1).max(200), ...policy }),
+      body: z.strictObject({ cid: cidField, ...policy }),
       headers: writeHeaders,
       answers: { 200: { description: 'Committed and applied', schema: written } },
       handle: ({ query, body: { cid, ...wanted } }, exchange) => put(cid, wanted, query, exchange),

@@ -14,6 +14,7 @@ import {
   freshness,
   limit,
   noNumber,
+  orDuration,
   proposeFor,
   timeoutMs,
   wholeNumber,
@@ -65,7 +66,7 @@ const readQuery = z.strictObject({
   consistency,
   timeoutMs,
   unlessVersion: wholeNumber(0).optional(),
-  waitMs: wholeNumber(1, waitMsMax).optional(),
+  waitMs: orDuration(wholeNumber(1, waitMsMax)).optional(),
 });
 
 export function createIndexRoutes(agent: Agent): Route[] {

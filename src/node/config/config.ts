@@ -1,16 +1,21 @@
 /**
  * Loads the configuration: defaults, then the YAML file, then BELLWETHER_* variables, then flags.
  * All validation issues are reported together, each with its field and its source. No value is
- * adjusted silently. The result is frozen.
+ * clamped or guessed. The result is frozen.
  */
 import { readFileSync } from 'node:fs';
-import { homedir, hostname } from 'node:os';
+import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
+import { expecting } from '../../base/expected-value.ts';
+import { systemReason } from '../../base/system-reason.ts';
 import { daemonTypes } from '../../daemons/api.ts';
+import { expandHome, homeFolder } from '../../system/home.ts';
+import { savedText } from '../../system/saved-text.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { certificateFile } from '../datadir/file-names.ts';
+import { asTyped, type Given, isSection, listOf, unitHint } from './as-typed.ts';
 import { type Config, completeConfig, configSchema, crossFieldIssues } from './schema.ts';
 import { parseConfigYaml } from './yaml.ts';
 
@@ -25,30 +30,9 @@ export interface ConfigSources {
   readonly certified?: (data: string) => Readonly<Record<string, unknown>> | null;
 }
 
-type Kind = 'text' | 'number' | 'flag' | 'list';
-
-/** How a text from the environment or a flag becomes a value. */
-const fields: Readonly<Record<string, Kind>> = {
-  role: 'text',
-  nodeId: 'text',
-  zone: 'text',
-  data: 'text',
-  httpHost: 'text',
-  httpPort: 'number',
-  httpHosts: 'list',
-  openProbes: 'flag',
-  meshHost: 'text',
-  meshPort: 'number',
-  announce: 'list',
-  dialOutOnly: 'flag',
-  peers: 'list',
-  mdns: 'flag',
-  logLevel: 'text',
-  startCluster: 'flag',
-  networkKeyFile: 'text',
-  rank: 'number',
-  workersMayLead: 'flag',
-};
+/** Describes the schema's input, as a user writes it, and not its output. */
+const writtenSchema = (): z.core.JSONSchema.BaseSchema =>
+  z.toJSONSchema(configSchema, { io: 'input', unrepresentable: 'any' });
 
 const variableOf = (field: string): string =>
   `BELLWETHER_${field.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
@@ -57,21 +41,7 @@ const variableOf = (field: string): string =>
  * Kubernetes sets `NAME_PORT=tcp://IP:PORT` in a pod for every service. The variable of a service
  * called bellwether-http is not this agent's port.
  */
-const isServiceLink = (text: string): boolean => /^(tcp|udp|sctp):\/\//.test(text);
-
-/** Converts a string to `kind`. One that doesn't fit stays a string, for the schema to report. */
-function typedValue(kind: Kind, given: unknown): unknown {
-  if (typeof given !== 'string') return given;
-  const text = given.trim();
-  if (kind === 'number') return /^-?\d+$/.test(text) ? Number(text) : given;
-  if (kind === 'flag') return text === 'true' || text === '1' || (text !== 'false' && given);
-  if (kind === 'list')
-    return text
-      .split(',')
-      .map((part) => part.trim())
-      .filter((part) => part !== '');
-  return given;
-}
+export const isServiceLink = (text: string): boolean => /^(tcp|udp|sctp):\/\//.test(text);
 
 /** Converts a host name to a valid node name. */
 function nodeNameOf(host: string): string {
@@ -102,7 +72,6 @@ function defaults(): Record<string, unknown> {
   return {
     nodeId: nodeNameOf(hostname()),
     zone: 'default',
-    data: join(homedir(), '.bellwether'),
     httpHost: '127.0.0.1',
     httpPort: 9099,
     httpHosts: [],
@@ -125,33 +94,35 @@ function defaults(): Record<string, unknown> {
   };
 }
 
-function readFile(file: string, issues: string[]): Record<string, unknown> {
-  let text: string;
+function readFile(file: string, issues: string[]): Given {
+  const none = { value: {}, source: {} };
+  let bytes: Buffer;
   try {
-    text = readFileSync(file, 'utf8');
+    bytes = readFileSync(file);
   } catch (cause) {
-    issues.push(`config file ${file} can't be read: ${(cause as Error).message}`);
-    return {};
+    issues.push(`config file ${file} can't be read: ${systemReason(cause)}`);
+    return none;
   }
   try {
-    const value = parseConfigYaml(text);
-    if (value === null) return {};
-    if (typeof value === 'object' && !Array.isArray(value)) return value as Record<string, unknown>;
-    issues.push(`config file ${file}: must be a mapping of names to values`);
+    const text = savedText(bytes);
+    // Another encoding does no harm in a comment.
+    const given = parseConfigYaml(text ?? bytes.toString('utf8'));
+    if (text === null && /\ufffd|\\u0000/.test(JSON.stringify(given.value)))
+      issues.push(`config file ${file} is not UTF-8; save it in that encoding`);
+    else if (isSection(given.value)) return given;
+    else if (given.value !== null)
+      issues.push(`config file ${file}: must be a mapping of names to values`);
   } catch (cause) {
     issues.push(`config file ${file} is not YAML: ${(cause as Error).message.split('\n')[0]}`);
   }
-  return {};
+  return none;
 }
 
 const gotCharactersMax = 80;
 
-/** Describes the schema's input, as a user writes it, and not its output. */
-const asWritten = { io: 'input', unrepresentable: 'any' } as const;
-
 /** The keys that the section at this path may have. */
 function namesAt(path: readonly PropertyKey[]): string {
-  let section: z.core.JSONSchema.BaseSchema = z.toJSONSchema(configSchema, asWritten);
+  let section = writtenSchema();
   for (const key of path) {
     const inner = section.properties?.[String(key)];
     section = typeof inner === 'object' ? inner : {};
@@ -169,7 +140,8 @@ function issueText(issue: z.core.$ZodIssue, origin: ReadonlyMap<string, string>)
     return issue.keys.map((key) => describe([...issue.path, key], what)).join('\n  ');
   }
   const got = JSON.stringify(issue.input)?.slice(0, gotCharactersMax);
-  return describe(issue.path, `${issue.message}${got === undefined ? '' : `; got ${got}`}`);
+  const wanted = `${issue.message}${unitHint(String(issue.path.at(-1)))}`;
+  return describe(issue.path, `${wanted}${got === undefined ? '' : `; got ${got}`}`);
 }
 
 function freeze<T>(value: T): T {
@@ -182,7 +154,7 @@ function freeze<T>(value: T): T {
 
 /** `--start-daemon` makes the named daemons managed, whatever the file sets. */
 function withManaged(daemons: unknown, named: unknown, issues: string[]): unknown {
-  const types = typedValue('list', named === true ? 'ipfs' : named) as readonly string[];
+  const types = listOf(named === true ? 'ipfs' : String(named));
   for (const type of types)
     if (!daemonTypes.some((known) => known === type))
       issues.push(`--start-daemon: got '${type}'. It takes ${daemonTypes.join(', ')}`);
@@ -193,9 +165,14 @@ function withManaged(daemons: unknown, named: unknown, issues: string[]): unknow
   return section;
 }
 
-/** Expands `~/` where no shell has: in a file, in a variable, or after `--data=`. */
-const fromHome = (path: unknown): unknown =>
-  typeof path === 'string' ? path.replace(/^~(?=\/|$)/, homedir()) : path;
+function defaultData(env: ConfigSources['env']): string {
+  const home = homeFolder(env);
+  if (home !== null) return join(home, '.bellwether');
+  throw new AgentError(
+    'bad-request',
+    'this user has no home folder for ~/.bellwether; name a data folder with --data',
+  );
+}
 
 interface Merged {
   readonly values: Record<string, unknown>;
@@ -204,38 +181,34 @@ interface Merged {
   readonly issues: string[];
 }
 
-function merge(sources: ConfigSources): Merged {
+function merge({ file, env, flags, certified }: ConfigSources): Merged {
   const issues: string[] = [];
   const origin = new Map<string, string>();
   const values = defaults();
-  if (sources.file !== null)
-    for (const [key, value] of Object.entries(readFile(sources.file, issues))) {
-      // A section whose lines are all comments.
-      if (value === null) continue;
+  const schema = writtenSchema();
+  const expand = (path: string): string => expandHome(path, env);
+  const take = (given: Given, from: string): void => {
+    for (const [key, value] of Object.entries(asTyped(schema, '', given, expand) as object)) {
+      if (value === null || value === undefined) continue;
       values[key] = value;
-      origin.set(key, `in ${sources.file}`);
+      origin.set(key, from);
     }
-  for (const [field, kind] of Object.entries(fields)) {
-    const text = sources.env[variableOf(field)];
-    if (text === undefined || text === '') continue;
-    if (kind === 'number' && isServiceLink(text)) continue;
-    values[field] = typedValue(kind, text);
-    origin.set(field, variableOf(field));
+  };
+  if (file !== null) take(readFile(expand(file), issues), `in ${file}`);
+  for (const [field, inner] of Object.entries(schema.properties ?? {})) {
+    // An environment file with Windows line endings leaves a carriage return in each value.
+    const text = env[variableOf(field)]?.replace(/[\r\n]+$/, '');
+    const type = typeof inner === 'object' ? inner.type : undefined;
+    if (!text || type === 'object' || (type === 'integer' && isServiceLink(text))) continue;
+    take({ value: { [field]: text }, source: {} }, variableOf(field));
   }
-  for (const [field, value] of Object.entries(sources.flags)) {
-    if (value === undefined) continue;
-    if (field === 'startDaemon') {
-      values.daemons = withManaged(values.daemons, value, issues);
-      continue;
-    }
-    const kind = fields[field];
-    values[field] = kind === undefined ? value : typedValue(kind, value);
-    origin.set(field, 'on the command line');
-  }
-  values.data = fromHome(values.data);
+  const { startDaemon, ...named } = flags;
+  take({ value: named, source: {} }, 'on the command line');
+  if (startDaemon !== undefined) values.daemons = withManaged(values.daemons, startDaemon, issues);
+  values.data ??= defaultData(env);
   // Any other value is reported with the remaining validation issues.
   if (typeof values.data !== 'string') return { values, origin, issues };
-  const granted = sources.certified?.(values.data) ?? null;
+  const granted = certified?.(values.data) ?? null;
   for (const [field, value] of Object.entries(granted ?? certifiedDefaults(values.data)))
     if (!origin.has(field)) values[field] = value;
   if (granted !== null && !origin.has('role')) origin.set('role', 'in the token');
@@ -253,10 +226,8 @@ export function uncertified(path: string): AgentError {
   );
 }
 
-/** Loads an agent's configuration. Throws `bad-request` with a list of all validation issues. */
-export function loadConfig(sources: ConfigSources): Config {
-  const { values, origin, issues } = merge(sources);
-  const parsed = configSchema.safeParse(values, { reportInput: true });
+function validate({ values, origin, issues }: Merged): Config {
+  const parsed = configSchema.safeParse(values, { reportInput: true, error: expecting('must be') });
   if (!parsed.success) issues.push(...parsed.error.issues.map((issue) => issueText(issue, origin)));
   // The only issue is that neither the user nor a certificate gives a role.
   const isBare = values.role === undefined && values.startCluster === false;
@@ -266,4 +237,16 @@ export function loadConfig(sources: ConfigSources): Config {
   if (config === null || issues.length > 0)
     throw new AgentError('bad-request', `configuration:\n  ${issues.join('\n  ')}`);
   return freeze({ ...config, data: resolve(config.data) });
+}
+
+/** Loads an agent's configuration. Throws `bad-request` with a list of all validation issues. */
+export const loadConfig = (sources: ConfigSources): Config => validate(merge(sources));
+
+/** The same for a machine that may not have joined yet; its role is then null. */
+export function checkConfig(
+  sources: ConfigSources,
+): Omit<Config, 'role'> & { readonly role: Config['role'] | null } {
+  const merged = merge(sources);
+  if (merged.values.role !== undefined) return validate(merged);
+  return { ...validate({ ...merged, values: { ...merged.values, role: 'master' } }), role: null };
 }

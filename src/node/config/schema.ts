@@ -10,20 +10,22 @@ import { daemonTypes } from '../../daemons/api.ts';
 import type { DaemonsConfig } from '../../daemons/options.ts';
 import { daemonIssues, daemonsSchema } from '../../daemons/options.ts';
 import { roles } from '../../wire/member.ts';
+import {
+  announcedAddress,
+  bareHost,
+  headerHost,
+  listenHost,
+  multiaddrProblem,
+  peerAddress,
+} from './addresses.ts';
 
 function range(what: string, min: number, max: number) {
   const error = `must be ${what}, ${min} to ${max}`;
   return z.int(error).min(min, error).max(max, error);
 }
 
-const ms = range('whole milliseconds', 1, 86_400_000);
+const ms = range('a whole number', 1, 86_400_000);
 const port = range('a port', 0, 65_535);
-
-function isAddress(text: string): boolean {
-  if (text.startsWith('/')) return true;
-  const { host, port: digits } = /^(?<host>.+):(?<port>\d+)$/.exec(text)?.groups ?? {};
-  return host !== undefined && Number(digits) <= 65_535;
-}
 
 const timingPresets = {
   /** One machine or one network: the timing that every measured figure refers to. */
@@ -88,27 +90,25 @@ export const configSchema = z.strictObject({
   zone: z.string().min(1).max(63),
   /** Folder for everything this node keeps. @default ~/.bellwether */
   data: z.string().min(1),
-  httpHost: z.string().min(1),
+  httpHost: listenHost,
   httpPort: port,
   /** Further names that a `Host` header may carry. @default none */
-  httpHosts: z.array(z.string().min(1).max(253)).max(32),
+  httpHosts: z.array(headerHost).max(32),
   /** `/livez`, `/readyz`, `/leader` and `/metrics` need no token. @default false */
   openProbes: z.boolean(),
   /** Address the mesh listens on. @default 0.0.0.0 */
-  meshHost: z.string().min(1),
+  meshHost: listenHost,
   /** @default 4101; 0 takes a free one */
   meshPort: port,
   /**
    * Multiaddrs announced instead of the listening ones (NAT, containers). If `content.port` is set,
    * the content host is announced at them too, with that port. @default none
    */
-  announce: z.array(z.string().startsWith('/')).max(16),
+  announce: z.array(announcedAddress).max(16),
   /** The node does not listen and only dials others. For leechers only. @default false */
   dialOutOnly: z.boolean(),
   /** Where other nodes listen: multiaddrs or host:port. @default none */
-  peers: z
-    .array(z.string().max(512).refine(isAddress, { error: 'must be a multiaddr or host:port' }))
-    .max(256),
+  peers: z.array(peerAddress).max(256),
   /**
    * Lets members on one LAN find each other by multicast DNS (UDP 5353), even when all of them have
    * new addresses. Set it on each of them. @default false
@@ -166,6 +166,7 @@ export function completeConfig(raw: RawConfig): Config {
   const { content, log } = raw;
   return {
     ...raw,
+    httpHost: bareHost(raw.httpHost),
     timing: completeTiming(raw.timing),
     content: {
       storeBytesMax: content.storeBytesMax ?? null,
@@ -198,14 +199,19 @@ export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[]
   if (config.startCluster && config.peers.length === 0 && config.role !== 'master')
     issues.push(
       'startCluster: without peers it creates a new cluster, which only a master can do; ' +
-        'role is ' +
-        config.role,
+        `role is ${config.role}. To join a cluster, run 'bellwether token create --role ` +
+        `${config.role}' on one of its masters and 'bellwether join TOKEN' here`,
     );
   if (config.httpPort !== 0 && config.httpPort === config.meshPort)
     issues.push(`httpPort and meshPort are both ${config.httpPort}`);
   for (const type of daemonTypes) {
     const options = config.daemons[type];
     if (options !== undefined) issues.push(...daemonIssues(type, options));
+    for (const peer of options?.follow?.bootstrapPeers ?? []) {
+      const problem = peer.startsWith('/') ? multiaddrProblem(peer) : null;
+      if (problem !== null)
+        issues.push(`daemons.${type}.follow.bootstrapPeers: ${problem}; got "${peer}"`);
+    }
   }
   return issues;
 }

@@ -14,6 +14,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { ClusterId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { systemReason } from '../../base/system-reason.ts';
 import { identityFile } from '../../mesh/identity.ts';
 import { diskError } from '../../store/disk.ts';
 import { writeDurably, writeDurablySync } from '../../system/durable-file.ts';
@@ -109,7 +110,10 @@ function openLock(path: string): DatabaseSync {
     try {
       closeSync(openSync(file, 'a'));
     } catch (cause) {
-      throw diskError(cause, `the data folder ${path} can't be used`);
+      const what = `the data folder ${path} can't be used`;
+      throw new AgentError(diskError(cause, what).code, `${what}: ${systemReason(cause)}`, {
+        cause,
+      });
     }
     throw thrown;
   }
@@ -194,8 +198,8 @@ export function openDataFolder(path: string): DataFolder {
   try {
     makeFolder(path, 0o700);
   } catch (cause) {
-    const text = (cause as Error).message;
-    throw new AgentError('bad-request', `data folder ${path} can't be made: ${text}`, { cause });
+    const text = `data folder ${path} can't be made: ${systemReason(cause)}`;
+    throw new AgentError('bad-request', `${text}; name another with --data`);
   }
   const lock = takeLock(path);
   let open = true;

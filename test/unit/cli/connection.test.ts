@@ -6,7 +6,9 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { clientOf, folderToken, reportError } from '../../../src/cli/connection.ts';
+import { processIo } from '../../../src/cli/io.ts';
 import { needs } from '../../machine.ts';
+import { scratchHome } from './command-line.ts';
 
 test.each([
   [{}, 'http://127.0.0.1:9099'],
@@ -75,4 +77,13 @@ test('a file of another user is told with its owner and what to do', () => {
   } finally {
     rmSync(dir, { recursive: true });
   }
+});
+
+test('a recorded URL yields to a named one, and never leads to another machine', () => {
+  const { home: data, write } = scratchHome();
+  write('http.url', 'http://192.0.2.1:9300\n');
+  const urlWith = (env: Record<string, string>): string =>
+    clientOf({ token: 'named', data }, { ...processIo, env }).url;
+  expect(urlWith({ BELLWETHER_HTTP_PORT: '9200' })).toBe('http://127.0.0.1:9300');
+  expect(urlWith({ BELLWETHER_URL: 'http://m1:1' })).toBe('http://m1:1');
 });

@@ -1,57 +1,74 @@
-/** Adding a folder whose files change between their listing and their turn. */
-import { once } from 'node:events';
-import { appendFileSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+/** Files that change between their listing and the end of their reading. */
+import {
+  appendFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { expect, test } from 'vitest';
 import { createClient } from '../../../src/cli/client/client.ts';
 import { treeOf } from '../../../src/cli/local-tree.ts';
 import { upload } from '../../../src/cli/upload.ts';
-import { readTar } from '../../../src/http/tar-folder.ts';
-import { readAll } from '../../conformance/content.ts';
+import { token } from '../http/fake-agent.ts';
+import { commandLine } from './command-line.ts';
 
-/** What an agent gets of a folder with three files that is changed after it was listed. */
-async function gotAfter(change: (file: (name: string) => string) => void) {
-  const dir = mkdtempSync(join(tmpdir(), 'bellwether-tree-'));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
-  for (const name of ['a', 'b', 'c']) writeFileSync(join(dir, name), `file ${name}`);
-  writeFileSync(join(dir, 'empty'), '');
-  const tree = await treeOf(dir);
-  change((name) => join(dir, name));
-
-  const agent = createServer(async (request, response) => {
-    const got: Record<string, string> = {};
-    try {
-      for await (const { path, content } of readTar(request))
-        if (content !== null) got[path] = (await readAll(content)).toString();
-      response.end(JSON.stringify(got));
-    } catch (thrown) {
-      response.destroy(thrown as Error);
-    }
-  }).listen(0, '127.0.0.1');
-  await once(agent, 'listening');
-  const { port } = agent.address() as AddressInfo;
-  const client = createClient(`http://127.0.0.1:${port}`, null);
-  onTestFinished(async () => {
-    await client.close();
-    agent.close();
-  });
-  return upload(client, dir, tree, {});
+/** Adds `what`, and calls `change` with the path of `site/a.bin` once its first bytes are read. */
+async function addWhile(what: string, change: (a: string, z: string) => void) {
+  const { home, write, agent, url } = await commandLine();
+  const a = write('site/a.bin', Buffer.alloc(600_000));
+  const z = write('site/z.json', '{"version":1}');
+  const client = createClient(url, token);
+  const path = `${home}/${what}`;
+  let reads = 0;
+  const onBytes = (): void => {
+    if (reads++ === 0) change(a, z);
+  };
+  const added = upload(client, path, await treeOf(path), { onBytes }).finally(client.close);
+  const error = await added.then(
+    () => null,
+    (thrown: Error) => thrown.message.replace(home, ''),
+  );
+  return { error, stored: [...agent.stored.values()] };
 }
 
-test('a file that grows meanwhile is added as long as it was', async () => {
-  const got = await gotAfter((file) => {
-    appendFileSync(file('b'), ' and more');
-    appendFileSync(file('empty'), 'no more');
-  });
-  expect(got).toEqual({ a: 'file a', b: 'file b', c: 'file c', empty: '' });
+const second = '{"version":22,"items":["a","b"]}';
+
+test.each<[string, (z: string) => void, string]>([
+  [
+    'replaced',
+    (z) => {
+      writeFileSync(`${z}.new`, second);
+      renameSync(`${z}.new`, z);
+    },
+    second,
+  ],
+  ['rewritten', (z) => writeFileSync(z, second), second],
+  ['appended to', (z) => appendFileSync(z, '\n'), '{"version":1}\n'],
+  ['cut', (z) => truncateSync(z, 2), '{"'],
+])('a file that is %s before its turn is stored in its new version', async (_, change, text) => {
+  const { error, stored } = await addWhile('site', (_a, z) => change(z));
+  expect([error, stored[0]?.files.get('z.json')?.toString()]).toEqual([null, text]);
 });
 
-test('one that shrinks or goes meanwhile ends the add, by its name', async () => {
-  const shrunk = gotAfter((file) => truncateSync(file('b'), 2));
-  await expect(shrunk).rejects.toThrow(/\/b became shorter .*: 2 of 6 bytes are left$/);
-  const gone = gotAfter((file) => rmSync(file('c')));
-  await expect(gone).rejects.toThrow(/^\/.*\/c can't be read: ENOENT/);
+const changes: [string, (a: string) => void][] = [
+  ['cut', (a) => truncateSync(a, 1000)],
+  ['rewritten in place', (a) => writeFileSync(a, Buffer.alloc(600_000, 1), { flag: 'r+' })],
+  ['appended to', (a) => appendFileSync(a, 'more')],
+];
+for (const what of ['site', 'site/a.bin'])
+  test.each(changes)(`add ${what} fails by name if a file is %s while read`, async (_, change) => {
+    const error = expect.stringMatching(/^\/site\/a.bin changed while it was read/);
+    expect(await addWhile(what, change)).toEqual({ error, stored: [] });
+  });
+
+test('a file that is removed, or replaced by a link, ends the add by its name', async () => {
+  const gone = await addWhile('site', (_a, z) => rmSync(z));
+  expect(gone).toEqual({ error: "/site/z.json can't be read: no such file or folder", stored: [] });
+  const linked = await addWhile('site', (a, z) => {
+    rmSync(z);
+    symlinkSync(a, z);
+  });
+  expect(linked.error).toMatch(/^\/site\/z.json can't be read/);
 });

@@ -236,7 +236,7 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       }
       const cid = cidOfBytes(all.digest());
       const bytes = [...files.values()].reduce((sum, each) => sum + each.length, 0);
-      const single = files.size === 1 && files.has(name);
+      const single = files.size === 1 && files.has('file');
       const root = rootOf([...files.keys(), ...folders]).length;
       agent.stored.set(cid, {
         files: new Map([...files].map(([path, content]) => [path.slice(root), content])),

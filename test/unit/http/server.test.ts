@@ -295,7 +295,7 @@ describe('what goes wrong is told as a problem document', () => {
 
   test.each([
     ['/v1/index/nope', 'path.type: got "nope"', 'embeddings'],
-    ['/v1/index/embeddings?limit=0', 'query.limit: got', '>=1'],
+    ['/v1/index/embeddings?limit=0', 'query.limit: got', 'at least 1'],
     ['/v1/index/embeddings?limit=9999', 'query.limit: got', '1000'],
     [
       '/v1/index/embeddings/k?consistency=strong',
@@ -354,7 +354,7 @@ describe('what goes wrong is told as a problem document', () => {
       { operations: [{ op: 'rm', key: 'a', value: {} }] },
       'body.operations.0: .*"value"; it takes op, key, expectedVersion',
     ],
-    ['PUT', '/v1/pins/bafy', { labels: { ['k'.repeat(64)]: '' } }, 'body.labels.k+: .*<=63'],
+    ['PUT', '/v1/pins/bafy', { labels: { ['k'.repeat(64)]: '' } }, 'body.labels.k+: .*at most 63'],
     [
       'PUT',
       '/v1/pins/bafy',

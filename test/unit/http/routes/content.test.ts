@@ -4,11 +4,13 @@ import { connect, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
+import { gzipSync } from 'node:zlib';
 import tar from 'tar-stream';
 import { describe, expect, test } from 'vitest';
 import type { Agent } from '../../../../src/agent/api.ts';
 import { AgentError } from '../../../../src/base/error.ts';
 import type { AddEntry } from '../../../../src/content/api.ts';
+import { importUnixfs } from '../../../../src/content/embedded/unixfs-import.ts';
 import { pathInside, readTar, writeTar } from '../../../../src/http/tar-folder.ts';
 import { token } from '../fake-agent.ts';
 import { openPorts } from '../open-ports.ts';
@@ -29,7 +31,7 @@ async function until(holds: () => boolean): Promise<void> {
   expect(holds()).toBe(true);
 }
 
-type TarEntry = { name: string; type?: 'file' | 'directory' | 'symlink'; text?: string };
+type TarEntry = { name: string; type?: 'file' | 'directory' | 'symlink' | 'link'; text?: string };
 
 async function archive(entries: readonly TarEntry[]): Promise<Buffer> {
   const pack = tar.pack();
@@ -97,6 +99,8 @@ describe('reading an archive', () => {
     ['a way out', [{ name: '../evil', text: 'x' }], "'../evil'"],
     ['an absolute name', [{ name: '/etc/passwd', text: 'x' }], "'/etc/passwd'"],
     ['a link', [{ name: 'link', type: 'symlink' as const }], 'symlink'],
+    ['a hard link', [{ name: 'b', type: 'link' as const }], '--hard-dereference'],
+    ['a long name', [{ name: 'é'.repeat(128) }], '255 bytes a name'],
   ])('%s is refused', async (_, entries, named) => {
     const source = Readable.from([await archive(entries)]);
     await expect(told(readTar(source))).rejects.toMatchObject({
@@ -107,8 +111,8 @@ describe('reading an archive', () => {
 
   test('a sparse file, old or new, and a name that is no UTF-8 are refused by name', async () => {
     const pack = tar.pack();
-    const pax = { 'GNU.sparse.major': '1', 'GNU.sparse.minor': '0' };
-    pack.entry({ name: 'holes', pax }, '1\n0\n3\nabc');
+    const pax = { 'GNU.sparse.major': '1', 'GNU.sparse.name': 'holes' };
+    pack.entry({ name: 'GNUSparseFile.0/holes', pax }, '1\n0\n3\nabc');
     pack.finalize();
     const parts: Uint8Array[] = [];
     for await (const part of pack) parts.push(part as Uint8Array);
@@ -116,8 +120,12 @@ describe('reading an archive', () => {
     overwrite(old, 156, 'S'.charCodeAt(0));
     const named = await archive([{ name: 'Zo_', text: 'abc' }]);
     overwrite(named, 2, 0xeb);
+    const inPax = await archive([{ name: 'Zoë', text: 'abc' }]);
+    inPax[inPax.indexOf('ë') + 1] = 0x5f;
     for (const [bytes, why] of [
-      [Buffer.concat(parts), /'holes' is a sparse file/],
+      [inPax, /'Zo\ufffd_' has a name that is no UTF-8/],
+      [gzipSync(named), /^the body is gzip/],
+      [Buffer.concat(parts), /'holes' is a sparse file.*--no-read-sparse \(bsdtar/],
       [old, /'holes' is a special or sparse file/],
       [named, /'Zo\ufffd' has a name that is no UTF-8/],
     ] as const)
@@ -125,6 +133,12 @@ describe('reading an archive', () => {
         code: 'bad-request',
         message: expect.stringMatching(why),
       });
+  });
+
+  test('a name in a plain header is UTF-8, and may hold U+FFFD', async () => {
+    const bytes = await archive([{ name: 'BZh___', text: 'abc' }]);
+    for (const [i, byte] of Buffer.from('\ufffd').entries()) overwrite(bytes, 3 + i, byte);
+    expect(await told(readTar(Readable.from([bytes])))).toEqual([['BZh\ufffd', 'abc']]);
   });
 
   test('cut at any place it is refused, never taken as whole', async () => {
@@ -154,7 +168,7 @@ test('an archive that was written reads back the same', async () => {
     { path: 'd/a', type: 'file' as const, bytes: 3 },
     { path: 'big', type: 'file' as const, bytes: 200_000 },
   ];
-  async function* read(path: string) {
+  async function* read({ path }: { path: string }) {
     yield Buffer.from(path === 'big' ? 'b'.repeat(200_000) : 'abc');
   }
   expect(await told(readTar(writeTar(items, read)))).toEqual([
@@ -354,6 +368,21 @@ describe('over HTTP', () => {
       items: { path: string }[];
     };
     expect(list.items.map(({ path }) => path)).toEqual(paths);
+  });
+
+  test('a path that comes twice is named as it is in the archive', async () => {
+    const { agent, url } = await setUp();
+    const sound = { put: async () => undefined };
+    agent.add = async (entries) => {
+      await importUnixfs({ sound }, -1, entries, () => undefined);
+      throw new Error('it was accepted');
+    };
+    const body = await archive([{ name: 'a', type: 'directory' }, { name: 'a' }]);
+    const headers = { ...auth, 'content-type': 'application/x-tar' };
+    const put = await fetch(`${url}/v1/content?name=t`, { method: 'POST', body, headers });
+    expect(await put.json()).toMatchObject({
+      detail: expect.stringMatching(/^path "a" appears twice/),
+    });
   });
 
   test('an upload that breaks off is no content', async () => {

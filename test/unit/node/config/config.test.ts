@@ -135,7 +135,11 @@ describe('sources', () => {
 describe('mistakes', () => {
   test('all are listed at once, each with its field and where it came from', () => {
     const text = issuesOf(() =>
-      load({ role: 'boss', httpPort: '99999' }, { BELLWETHER_RANK: 'high' }, 'zone: 7\nzonee: x\n'),
+      load(
+        { role: 'boss', httpPort: '99999' },
+        { BELLWETHER_RANK: 'high' },
+        'zone: [7]\nzonee: x\n',
+      ),
     );
     expect(text).toMatch(/role \(on the command line\): must be one of master, worker/);
     expect(text).toMatch(/httpPort \(on the command line\): .*; got 99999/);

@@ -65,7 +65,7 @@ describe('data folder', () => {
     if (isRoot) process.seteuid?.(65534);
     try {
       const { message } = refusal(() => openDataFolder(dir));
-      expect(message).toContain(`the data folder ${dir} can't be used: EACCES`);
+      expect(message).toContain(`the data folder ${dir} can't be used: permission denied`);
     } finally {
       if (isRoot) process.seteuid?.(0);
       chmodSync(dir, 0o700);

@@ -1,0 +1,91 @@
+/**
+ * Converts settings as people type them to the values that the schema validates: units, quoted
+ * numbers, `0` and `1`, comma-separated lists, `~` and empty sections. The schema gives each key's
+ * type, and its name gives the unit. A value that does not convert stays, for the schema to report.
+ */
+import type { z } from 'zod';
+import { parseDuration, parseSize } from '../../base/units.ts';
+
+type Schema = z.core.JSONSchema.BaseSchema;
+
+const isDuration = (key: string): boolean => /Ms(Min|Max)?$/.test(key);
+const isSize = (key: string): boolean => /Bytes(Max)?$|^storageMax$/.test(key);
+const isPath = (key: string): boolean => /^(data|folder|binary|snapshot|file)$|File$/.test(key);
+
+/** How a key's unit is written, for an error message; empty if it has none. */
+export function unitHint(key: string): string {
+  if (isDuration(key)) return ' (milliseconds, or a duration such as 30s or 5m)';
+  return isSize(key) ? ' (bytes, or a size such as 10GB or 512MiB)' : '';
+}
+
+export const isSection = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+export const listOf = (text: string): string[] =>
+  text
+    .split(',')
+    .map((part) => part.trim())
+    .filter((part) => part !== '');
+
+/** `10.000` is ten or ten thousand, depending on the writer's country. */
+const isAmbiguous = (text: string): boolean => /^[1-9]\d{0,2}\.\d{3}$/.test(text);
+
+function numberOf(key: string, text: string): number | null {
+  if (/^[+-]?\d+(_\d+)*(\.\d+)?$/.test(text)) return Number(text.replaceAll('_', ''));
+  if (isDuration(key)) return parseDuration(text);
+  return isSize(key) ? parseSize(text) : null;
+}
+
+function flagOf(text: string): boolean | null {
+  if (/^(true|yes|on|1)$/i.test(text)) return true;
+  return /^(false|no|off|0)$/i.test(text) ? false : null;
+}
+
+/** A value, and the same with YAML's numbers and booleans as written: `zone: 01` is not `1`. */
+export interface Given {
+  readonly value: unknown;
+  readonly source: unknown;
+}
+
+const below = ({ value, source }: Given, key: string | number): Given => ({
+  value: (value as Record<string, unknown>)[key],
+  source: (source as Record<string, unknown> | undefined)?.[key],
+});
+
+type ExpandPath = (path: string) => string;
+
+function sectionOf(schema: Schema, given: Given, expand: ExpandPath): unknown {
+  const { properties = {}, additionalProperties: other } = schema;
+  const entries = Object.keys(given.value as object).flatMap((key) => {
+    const inner = Object.hasOwn(properties, key) ? properties[key] : other;
+    const child = below(given, key);
+    if (typeof inner !== 'object') return [[key, child.value]];
+    // Its lines are all comments. An empty scalar may be a failed template, so it is reported.
+    if (child.value === null && (inner.type === 'object' || inner.type === 'array')) return [];
+    return [[key, asTyped(inner, key, child, expand)]];
+  });
+  return Object.fromEntries(entries);
+}
+
+export function asTyped(schema: Schema, key: string, given: Given, expand: ExpandPath): unknown {
+  const { value, source } = given;
+  const types = [schema, ...(schema.anyOf ?? [])].flatMap(({ type }) => type ?? []);
+  const [type, ...others] = types.filter((each) => each !== 'null');
+  if (others.length > 0) return value;
+  if (type === 'object' && isSection(value)) return sectionOf(schema, given, expand);
+  if (type === 'array' && isSection(schema.items)) {
+    const items = schema.items as Schema;
+    const list = typeof value === 'string' ? { value: listOf(value), source: undefined } : given;
+    if (!Array.isArray(list.value)) return value;
+    return list.value.map((_, i) => asTyped(items, key, below(list, i), expand));
+  }
+  if (typeof value === 'object' || value === undefined) return value;
+  const written = typeof value === 'string' ? value : String(source ?? value);
+  const text = written.trim();
+  if (type === 'boolean') return flagOf(text) ?? value;
+  if (type === 'integer' && isAmbiguous(text)) return text;
+  if (type === 'integer' || type === 'number') return numberOf(key, text) ?? value;
+  if (type !== 'string') return value;
+  if (isPath(key)) return expand(written);
+  return schema.enum?.find((name) => name === text.toLowerCase()) ?? text;
+}
