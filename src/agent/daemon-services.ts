@@ -22,6 +22,7 @@ import type { DataFolder } from '../node/datadir/data-folder.ts';
 import { sendingKeyText } from '../node/trust/network-key-ring.ts';
 import { createFederation, type FederationNode } from '../replication/federation/federation.ts';
 import { createMirror, type MirrorState } from '../replication/federation/mirror.ts';
+import { createPinGuard } from '../replication/federation/pin-guard.ts';
 import type { EmitEvent } from '../wire/event.ts';
 
 export interface DaemonServicesDeps {
@@ -78,6 +79,14 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     dataFolder: deps.folder.path,
     daemons: () => daemons,
     templateUrl: () => templateUrlOf(deps.statusUrl(), deps.folder.token),
+    beforeStart: (ranBefore): Promise<void> => guard.beforeStart(ranBefore),
+  });
+  const guard = createPinGuard({
+    ...common,
+    nowMs,
+    dataFolder: deps.folder.path,
+    daemons: () => daemons,
+    record: federation.record,
   });
   const foreignPeers = createForeignPeers(askPeerId);
   const daemons = createDaemons({
@@ -102,6 +111,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     daemons: () => daemons,
     record: federation.record,
     hold: federation.pinsets.hold,
+    announceChange: guard.announceChange,
     car: deps.car,
     bytesFreeOf: (peer) => deps.health()?.of(peer).record?.resources?.diskFreeBytes ?? null,
   });
@@ -112,10 +122,11 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     ...daemons,
     joined: () => {
       federation.start();
+      guard.start();
       mirror.start();
     },
     stop: async (how) => {
-      await mirror.stop();
+      await Promise.all([mirror.stop(), guard.stop()]);
       await federation.stop();
       await daemons.stop(how);
     },

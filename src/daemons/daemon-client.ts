@@ -23,7 +23,8 @@ export interface Ask {
   readonly method?: 'GET' | 'POST' | 'PUT' | 'DELETE';
   /** With its leading slash. */
   readonly path: string;
-  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
+  /** A list repeats its parameter. */
+  readonly query?: Readonly<Record<string, string | string[] | number | boolean | undefined>>;
   /** Sent as JSON. */
   readonly body?: unknown;
   /** Sent as the one file of a form, as it comes; instead of `body`. */
@@ -192,7 +193,7 @@ export function createDaemonClient(endpoint: Endpoint): DaemonClient {
     const { method = 'GET', path, query = {}, body, upload, signal } = ask;
     const at = new URL(`${endpoint.url}${path}`);
     for (const [name, value] of Object.entries(query))
-      if (value !== undefined) at.searchParams.append(name, String(value));
+      for (const one of [value ?? []].flat()) at.searchParams.append(name, String(one));
     const headers: Record<string, string> = {};
     if (endpoint.authorization !== null) headers.authorization = endpoint.authorization;
     if (body !== undefined) headers['content-type'] = 'application/json';

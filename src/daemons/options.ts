@@ -33,8 +33,9 @@ const limitsSchema = z.strictObject({
 
 const daemonSchema = z.strictObject({
   /**
-   * managed: the agent runs it. external: the agent only monitors it. by-role (ipfs-cluster daemons
-   * only): managed if the node's role runs it, otherwise off. @default off
+   * managed: the agent runs it. external: the agent monitors it, and a managed ipfs-cluster daemon
+   * stores pins in an external kubo. by-role (ipfs-cluster daemons only): managed if the node's
+   * role runs it, otherwise off. @default off
    */
   mode: z.enum(['managed', 'external', 'off', 'by-role']).optional(),
   /** Path of its binary. @default looked for in the install folder, then on PATH */

@@ -139,6 +139,7 @@ type FederationEvents = Record<
   'cluster-pin': { cid: CidText; min: number; peers: Names };
   'cluster-unpin': { cid: CidText };
   'cluster-refill': { cid: CidText };
+  'kubo-pin-restored': { cid: CidText };
 };
 
 type WithDaemon<Events> = { [Type in keyof Events]: { daemon: string } & Events[Type] };

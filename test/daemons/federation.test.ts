@@ -3,7 +3,7 @@
  * not lead follows; nobody is told a secret or an address by hand.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { until } from '../e2e/cluster.ts';
+import { getJson, until } from '../e2e/cluster.ts';
 import { addFile } from './add-file.ts';
 import { createDaemonCluster, type DaemonCluster } from './daemon-cluster.ts';
 
@@ -105,4 +105,60 @@ test("the follower's settings are made anew over HTTP, and no answer shows its t
   const libp2p = await call('GET', '/backends/libp2p/status');
   expect(libp2p.detailed_info.total_bytes_received).toBeGreaterThan(0);
   expect(libp2p.detailed_info.total_bytes_sent).toBeGreaterThan(0);
+});
+
+test("a user's kubo pins survive the mirror and garbage collection", async () => {
+  const names = cluster.nodes.map(({ name }) => name);
+  const leader = await cluster.leader();
+  const kubo = async (name: string, path: string, body: FormData | null = null) => {
+    const { url } = (await cluster.daemon(name, 'ipfs')) ?? {};
+    return (await fetch(`${url}/api/v0/${path}`, { method: 'POST', body })).text();
+  };
+  const saw = (name: string, type: string, cid: string) =>
+    until(
+      `${type} of ${cid} on ${name}`,
+      async () => {
+        const url = `${cluster.node(name).url}/v1/events?limit=1000`;
+        type Events = { events: { type: string; data: { cid?: string } }[] };
+        const events = (await getJson<Events>(url))?.events ?? [];
+        return events.some((one) => one.type === type && one.data.cid === cid) || null;
+      },
+      { deadlineMs: 60_000, everyMs: 200, seen: () => statusOf(leader) },
+    );
+  const form = new FormData();
+  form.append('file', new Blob(['mine'.repeat(1000)]));
+  for (const name of names) await kubo(name, 'add?cid-version=1', form);
+  const mine = await addFile(cluster, leader, 'mine', { min: 1, max: 1 });
+  const other = await addFile(cluster, leader, 'other', { min: 3, max: 3 });
+  await kubo('worker-1', `pin/add?arg=${mine}&name=precious`);
+  const isPinned = async (name: string, cid: string) =>
+    (await kubo(name, `pin/ls?arg=${cid}&type=recursive`)).includes('"Keys"');
+  const everywhere = (cid: string, wanted: boolean) =>
+    until(
+      `${cid} is ${wanted ? 'pinned' : 'unpinned'} in every kubo`,
+      async () => {
+        const found = await Promise.all(names.map((name) => isPinned(name, cid)));
+        return found.every((one) => one === wanted) || null;
+      },
+      { deadlineMs: 60_000, everyMs: 200 },
+    );
+  await saw(leader, 'cluster-pin', mine);
+  await everywhere(other, true);
+  await everywhere(mine, true);
+  for (const cid of [mine, other]) {
+    const headers = { authorization: `Bearer ${cluster.token(leader)}` };
+    const url = `${cluster.node(leader).url}/v1/pins/${cid}`;
+    expect((await fetch(url, { method: 'DELETE', headers })).ok).toBe(true);
+    await saw(leader, 'cluster-unpin', cid);
+  }
+  await everywhere(other, false);
+  for (const name of names) await kubo(name, 'repo/gc');
+  for (const name of names) await saw(name, 'kubo-pin-restored', mine);
+  await everywhere(mine, true);
+  expect(await kubo('worker-1', 'pin/ls?type=recursive&names=true')).toContain('precious');
+  for (const name of names) {
+    const isClean = async () => !(await kubo(name, 'files/ls')).includes(mine) || null;
+    await until(`the MFS of ${name} is as before`, isClean, { deadlineMs: 30_000 });
+    expect([await isPinned(name, mine), await isPinned(name, other)]).toEqual([true, false]);
+  }
 });

@@ -82,6 +82,17 @@ export async function ownPins(
   return new Map(pins.map((pin) => [pin.cid, pin.peer_map[own]?.status ?? 'unknown']));
 }
 
+/** Returns the state of one CID on this peer: `unpinned` if it is not in the pinset. */
+export async function ownState(
+  client: DaemonClient,
+  of: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const path = `/pins/${encodeURIComponent(of)}`;
+  const { peer_map } = await client.json(pinSchema, { path, query: { local: true }, signal });
+  return Object.values(peer_map)[0]?.status ?? 'unknown';
+}
+
 /** The pinset: what is to be pinned, and by whom. */
 export const allocations = (client: DaemonClient, signal: AbortSignal) =>
   client.lines(allocationSchema, { path: '/allocations', bytesMax: listBytesMax, signal });

@@ -12,7 +12,7 @@ const repoSchema = z.object({
 });
 const pinSchema = z.object({ Cid: z.string(), Type: z.string() });
 
-const rpc = (name: string, signal: AbortSignal) =>
+export const rpc = (name: string, signal: AbortSignal) =>
   ({ method: 'POST', path: `/api/v0/${name}`, signal }) as const;
 
 export interface KuboProbe {

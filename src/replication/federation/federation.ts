@@ -53,6 +53,8 @@ export interface FederationDeps {
   readonly node: () => FederationNode | null;
   readonly daemons: () => Daemons;
   readonly templateUrl: () => string;
+  /** Must succeed before a daemon starts. `ranBefore`: one was in the federation earlier. */
+  readonly beforeStart: (ranBefore: boolean) => Promise<void>;
   readonly nowMs: () => Ms;
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -276,6 +278,8 @@ export function createFederation(deps: FederationDeps): AgentFederation {
         if (isReported && view !== null) {
           othersUntilMs ??= deps.nowMs() + (row === undefined ? othersMsMax : 0);
           if (deps.nowMs() >= othersUntilMs || othersThere(now)) {
+            if (isListed(kind))
+              await deps.beforeStart(kinds.some((one) => notes.read(one) !== null));
             await notes.write(kind, launchOf(view, peerId));
             return view;
           }

@@ -45,6 +45,8 @@ export interface MirrorChangesDeps {
   readonly daemons: () => Daemons;
   readonly record: () => FederationRecord | null;
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
+  /** Lets every node note its users' kubo pin of a CID, which the change may remove. */
+  readonly announceChange: (cid: string) => Promise<void>;
   readonly capacity: Pick<MirrorCapacity, 'lacking'>;
   readonly wallMs: () => Ms;
   readonly event: EmitEvent;
@@ -119,6 +121,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     if ((await readPin(to, cid)) !== null) return;
     const kubo = kuboNow();
     if (kubo !== null) await bring(kubo, cid);
+    await deps.announceChange(cid);
     // Read the pin again, because the import may have taken hours.
     const wanted = await newest(to.node, cid);
     if (wanted === null) return;
@@ -134,6 +137,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
 
   /** Changes the peers or the replication factor of one of the mirror's pins. */
   async function move(to: Target, wanted: Wanted, known: ClusterAllocation): Promise<void> {
+    await deps.announceChange(wanted.cid);
     if (mustForget(known, wanted)) {
       const there = await ask((signal) => allocatablePeers(to.client, signal));
       // The service would substitute others for a peer that is down or whose kubo is full.
@@ -149,6 +153,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     const { client, node } = to;
     const { value } = await node.stores.catalog.query('tombstones.get', { cid });
     if (value === null) return false;
+    await deps.announceChange(cid);
     const now = await readPin(to, cid);
     if (now === null || !isOurs(now) || !(await mayChange(node))) return false;
     await ask((signal) => unpin(client, cid, signal));

@@ -2,7 +2,8 @@
  * The leader mirrors the catalog's pins into its own, trusted ipfs-cluster-service. The loop is
  * level-triggered and idempotent. Before every change it checks that this node may act and that the
  * cluster is not paused. An incomplete pinset changes nothing. Pins that others created there are
- * left alone, and one of the mirror's is removed only if the catalog has its tombstone.
+ * left alone, and one of the mirror's is removed only if the catalog has its tombstone. Pins that
+ * users made in kubo are protected by pin-guard.ts.
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';

@@ -44,6 +44,7 @@ function open(serviceMode: 'managed' | 'off') {
     nowMs: () => performance.now(),
     daemons: () => ({ one, views: () => [] }) as unknown as Daemons,
     templateUrl: () => '',
+    beforeStart: async () => undefined,
     event: () => undefined,
     onFailure: (_, error) => failures.push(error),
   });

@@ -97,6 +97,7 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
     pause: null as { expiresAtMs: null } | null,
     pins: [cid],
     bytesFree: null as number | null,
+    announce: async (_cid: string): Promise<void> => undefined,
     onRemovedAsked: (): unknown => undefined,
   };
   const pinOf = (of: string) => ({
@@ -130,6 +131,7 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
     node: () => node,
     record: () => record,
     hold: () => undefined,
+    announceChange: (of) => catalog.announce(of),
     daemons: () => ({ one }) as unknown as Daemons,
     car,
     bytesFreeOf: () => catalog.bytesFree,
@@ -356,4 +358,18 @@ test.each([
   await expect.poll(() => [calls, changes()], { timeout: 60_000 }).toEqual([asked, changed]);
   await mirror.stop();
   expect([calls, changes(), failures]).toEqual([asked, changed, []]);
+});
+
+test("nothing is pinned or unpinned before the nodes have noted their users' pins", async () => {
+  const service = await serviceWith(ofMirror('removed'));
+  const { mirror, catalog } = open({ service: service.url, kubo: null });
+  const asked = new Set<string>();
+  catalog.announce = async (of) => {
+    asked.add(of);
+    throw new Error('a node could not write its note');
+  };
+  mirror.start();
+  await vi.waitFor(() => expect(asked).toEqual(new Set([cid, 'removed'])), 10_000);
+  await mirror.stop();
+  expect(service.changes()).toEqual([]);
 });

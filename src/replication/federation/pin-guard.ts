@@ -1,0 +1,176 @@
+/**
+ * Runs the protection of users' kubo pins (user-pins.ts) on a node of the federation: periodically,
+ * before its ipfs-cluster daemon starts, and when the leader announces a change of the pinset.
+ */
+import type { Ms } from '../../base/brand.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
+import type { FederationRecord } from '../../catalog/query-federation.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { Endpoint } from '../../daemons/api.ts';
+import { ownState } from '../../daemons/cluster/rest.ts';
+import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
+import { addPin, findPin, listPins, shield, unshield } from '../../daemons/kubo/kubo-pins.ts';
+import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { Node } from '../../node/node.ts';
+import { withDeadline } from '../../system/deadline.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { EmitEvent } from '../../wire/event.ts';
+import { pinsetAnswerSchema } from '../../wire/federation-message.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+import { openUserPinFile } from './user-pin-file.ts';
+import { createUserPins, type PinSources, type UserPins } from './user-pins.ts';
+
+const roundMs: Ms = 3000;
+const askMsMax: Ms = 10_000;
+const silentMsMax: Ms = 45_000;
+const pageLimit = 500;
+const request = 'pins-changing';
+
+export interface PinGuardDeps {
+  readonly dataFolder: string;
+  readonly node: () => Pick<Node, 'self' | 'stores' | 'peers' | 'mesh'> | null;
+  readonly daemons: () => Daemons;
+  readonly record: () => FederationRecord | null;
+  readonly nowMs: () => Ms;
+  readonly event: EmitEvent;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+function catalogOf({ stores: { catalog } }: Pick<Node, 'stores'>): PinSources['catalog'] {
+  return {
+    all: async () => {
+      const cids = new Set<string>();
+      let after: string | null = null;
+      do {
+        const { value } = await catalog.query('pins.list', { after, limit: pageLimit });
+        const page = value as { pins: PinRecord[]; next: string | null };
+        for (const { cid } of page.pins) cids.add(cid);
+        after = page.next;
+      } while (after !== null);
+      return cids;
+    },
+    has: async (cid) => (await catalog.query('pins.get', { cid })).value !== null,
+    tombstone: async (cid) => {
+      const { value } = await catalog.query('tombstones.get', { cid });
+      return value === null ? null : JSON.stringify(value);
+    },
+  };
+}
+
+export function createPinGuard(deps: PinGuardDeps) {
+  const aborter = new AbortController();
+  const stop = aborter.signal;
+  let pins: UserPins | null = null;
+
+  const ask = <T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> =>
+    withDeadline(askMsMax, "checking users' kubo pins", work, stop);
+
+  const kuboOf = (client: DaemonClient): PinSources['kubo'] => ({
+    list: () =>
+      withDeadline(silentMsMax, "listing kubo's pins", (...how) => listPins(client, ...how), stop),
+    find: (cid) => ask((signal) => findPin(client, cid, signal)),
+    // No deadline, because kubo reads the whole DAG.
+    add: (cid, pin) => addPin(client, cid, pin, stop),
+    shield: (cid) => ask((signal) => shield(client, cid, signal)),
+    unshield: (cid) => ask((signal) => unshield(client, cid, signal)),
+  });
+
+  function answering(type: string): Endpoint | null {
+    const daemon = deps.daemons().one(type);
+    const { state, checkError } = daemon.view();
+    return state === 'running' && checkError === null ? daemon.endpoint() : null;
+  }
+
+  /** The API of this node's peer of the federation, if it runs. */
+  function ownPeer(): Endpoint | null {
+    const own = deps.record()?.peers.find(({ node }) => node === deps.node()?.self);
+    if (own === undefined || deps.daemons().one(own.kind).view().mode !== 'managed') return null;
+    return answering(own.kind);
+  }
+
+  async function withSources(
+    kubo: Endpoint | null,
+    peer: Endpoint | null,
+    work: (pins: UserPins, from: PinSources) => Promise<void>,
+  ): Promise<void> {
+    const node = deps.node();
+    if (node === null || kubo === null) return;
+    pins ??= createUserPins({
+      file: openUserPinFile(deps.dataFolder),
+      nowMs: deps.nowMs,
+      onRestored: (cid) => deps.event('kubo-pin-restored', { cid }),
+      onFailure: deps.onFailure,
+    });
+    const kuboClient = createDaemonClient(kubo);
+    const peerClient = peer && createDaemonClient(peer);
+    const stateOf = (cid: string): Promise<string> => {
+      if (peerClient === null) throw new AgentError('unavailable', 'ipfs-cluster is not running');
+      return ask((signal) => ownState(peerClient, cid, signal));
+    };
+    try {
+      await work(pins, { kubo: kuboOf(kuboClient), stateOf, catalog: catalogOf(node) });
+    } finally {
+      await Promise.all([kuboClient.close(), peerClient?.close()]);
+    }
+  }
+
+  /** A peer that is down removes nothing, and `beforeStart` covers the time. */
+  async function whileRunning(work: Parameters<typeof withSources>[2]): Promise<void> {
+    const peer = ownPeer();
+    if (peer !== null) await withSources(answering('ipfs'), peer, work);
+  }
+
+  const note = (cid: string) => whileRunning((all, from) => all.beforeChange(from, cid));
+
+  const rounds = createReconcileLoop({
+    periodMs: roundMs,
+    gatherMs: 0,
+    apartMs: roundMs,
+    run: async () => {
+      const begunMs = deps.nowMs();
+      await whileRunning((all, from) => all.reconcile(from));
+      return deps.nowMs() - begunMs;
+    },
+    onFailure: (error) => {
+      if (!stop.aborted) deps.onFailure("users' kubo pins were not checked", error);
+    },
+  });
+
+  return {
+    beforeStart: (ranBefore: boolean): Promise<void> =>
+      withSources(deps.daemons().one('ipfs').endpoint(), null, (all, from) =>
+        all.beforeStart(from, ranBefore),
+      ),
+    /**
+     * On the leader: resolves when every linked node of the federation has noted its users' pin of
+     * this CID. The other nodes rely on their last round.
+     */
+    announceChange: async (cid: string): Promise<void> => {
+      const node = deps.node();
+      if (node === null) return;
+      const links = node.mesh.links().filter(({ connected }) => connected);
+      const linked = new Set(links.map(({ peerId }) => peerId));
+      const body = encodeNodeMessage({ cids: [cid] });
+      const others = (deps.record()?.peers ?? []).filter((peer) => linked.has(peer.node));
+      const asked = others.map((peer) =>
+        node.mesh.request(peer.node, request, body, { timeoutMs: askMsMax }).catch((thrown) => {
+          // A node of an older release notes nothing.
+          if (asAgentError(thrown).code !== 'not-built') throw thrown;
+        }),
+      );
+      await Promise.all([note(cid), ...asked]);
+    },
+    start: (): void => {
+      deps.node()?.peers.serve(request, 'member', async (_from, body) => {
+        const { cids } = decodeNodeMessage(request, pinsetAnswerSchema.pick({ cids: true }), body);
+        for (const cid of cids) await note(cid);
+        return body;
+      });
+      rounds.start();
+    },
+    stop: (): Promise<void> => {
+      aborter.abort();
+      return rounds.stop();
+    },
+  };
+}

@@ -1,0 +1,157 @@
+/**
+ * Notes the pins that users made in this node's kubo, and restores those that ipfs-cluster removes.
+ * ipfs-cluster unpins a CID on every peer that it is not allocated to, and on all peers when it
+ * leaves the pinset, whoever pinned it in kubo. In doubt a pin counts as a user's.
+ */
+import type { Ms } from '../../base/brand.ts';
+import type { KuboPin } from '../../daemons/kubo/kubo-pins.ts';
+import type { PinNote, UserPinFile } from './user-pin-file.ts';
+
+/** The local catalog and pinset may lag this long after a start, so no note is dropped. */
+const catchUpMs: Ms = 60_000;
+/** A pin that appears within this time after the leader announced it is ipfs-cluster's. */
+const announcedMsMax: Ms = 60_000;
+const announcedMax = 10_000;
+
+export interface PinSources {
+  readonly kubo: {
+    list(): Promise<ReadonlyMap<string, KuboPin>>;
+    find(cid: string): Promise<KuboPin | null>;
+    add(cid: string, pin: KuboPin): Promise<void>;
+    shield(cid: string): Promise<void>;
+    unshield(cid: string): Promise<void>;
+  };
+  /** The state of a CID on this node's ipfs-cluster peer. */
+  stateOf(cid: string): Promise<string>;
+  readonly catalog: {
+    all(): Promise<ReadonlySet<string>>;
+    has(cid: string): Promise<boolean>;
+    /** Text that identifies the last removal of this CID, or null. */
+    tombstone(cid: string): Promise<string | null>;
+  };
+}
+
+export interface UserPinsDeps {
+  readonly file: UserPinFile;
+  readonly nowMs: () => Ms;
+  readonly onRestored: (cid: string) => void;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+/** The federation's pins in kubo are recursive and have no name. */
+const isMarked = ({ name, direct }: KuboPin): boolean => name !== '' || direct;
+/** In these states the peer neither holds the pin nor is about to remove it. */
+const isIdle = (state: string): boolean => state === 'unpinned' || state === 'remote';
+const isSame = (a: KuboPin, b: KuboPin): boolean => a.name === b.name && a.direct === b.direct;
+
+const isLive = async (from: PinSources, cid: string): Promise<boolean> =>
+  (await from.stateOf(cid)) !== 'unpinned' || from.catalog.has(cid);
+
+export type UserPins = ReturnType<typeof createUserPins>;
+
+export function createUserPins({ file, nowMs, onRestored, onFailure }: UserPinsDeps) {
+  const announced = new Map<string, Ms>();
+  /** When each recently restored pin was restored. */
+  const restored = new Map<string, Ms>();
+  /** Pins whose failed restore has been reported. */
+  const reported = new Set<string>();
+  let startedMs = nowMs();
+
+  /** Records who made a pin. The state is read before and after it, as it may change meanwhile. */
+  async function classify(from: PinSources, cid: string): Promise<void> {
+    const before = await from.stateOf(cid);
+    const pin = await from.kubo.find(cid);
+    if (pin === null) return;
+    if (isMarked(pin) || (isIdle(before) && isIdle(await from.stateOf(cid)))) {
+      const settled = before === 'unpinned' ? await from.catalog.tombstone(cid) : null;
+      file.set(cid, { ...pin, settled });
+      if (before !== 'unpinned') await from.kubo.shield(cid);
+    } else if (!file.users.has(cid) && !file.cluster.has(cid)) file.set(cid, 'cluster');
+  }
+
+  /** Restores a missing pin if ipfs-cluster may have removed it. Otherwise its user did. */
+  async function recover(from: PinSources, cid: string, note: PinNote): Promise<void> {
+    if ((await from.kubo.find(cid)) !== null) return;
+    const wasLive = await isLive(from, cid);
+    const tombstone = await from.catalog.tombstone(cid);
+    if (!wasLive && (tombstone === null || tombstone === note.settled)) {
+      if (nowMs() - startedMs < catchUpMs) return;
+      await from.kubo.unshield(cid);
+      file.set(cid, null);
+      return;
+    }
+    await from.kubo.add(cid, note);
+    onRestored(cid);
+    restored.set(cid, nowMs());
+  }
+
+  /** Once ipfs-cluster has finished removing a restored pin, only its user can remove it again. */
+  async function settle(from: PinSources, cid: string, restoredMs: Ms): Promise<void> {
+    if (nowMs() - restoredMs > catchUpMs) restored.delete(cid);
+    const note = file.users.get(cid);
+    const settled = await from.catalog.tombstone(cid);
+    if (note === undefined || settled === null || (await isLive(from, cid))) return;
+    // ipfs-cluster's last unpin may have come after the restore.
+    if ((await from.kubo.find(cid)) === null) return;
+    restored.delete(cid);
+    file.set(cid, { ...note, settled });
+    await from.kubo.unshield(cid);
+  }
+
+  async function recoverOrReport(from: PinSources, cid: string, note: PinNote): Promise<void> {
+    try {
+      await recover(from, cid, note);
+      reported.delete(cid);
+    } catch (thrown) {
+      if (!reported.has(cid)) onFailure(`a user's kubo pin of ${cid} is not restored yet`, thrown);
+      reported.add(cid);
+    }
+  }
+
+  return {
+    /**
+     * Notes the pins that appeared while the peer was down; it catches up as soon as it starts.
+     * `ranBefore` without a file means an upgrade, and the catalog's pins are then ipfs-cluster's.
+     */
+    beforeStart: async (from: PinSources, ranBefore: boolean): Promise<void> => {
+      startedMs = nowMs();
+      const mirrored = await from.catalog.all();
+      const isClusters = (cid: string): boolean =>
+        file.cluster.has(cid) ||
+        nowMs() - (announced.get(cid) ?? Number.NEGATIVE_INFINITY) < announcedMsMax ||
+        (ranBefore && !file.exists() && mirrored.has(cid));
+      for (const [cid, pin] of await from.kubo.list()) {
+        if (isMarked(pin) || (!file.users.has(cid) && !isClusters(cid)))
+          file.set(cid, { ...pin, settled: file.users.get(cid)?.settled ?? null });
+        else if (!file.users.has(cid)) file.set(cid, 'cluster');
+        if (file.users.has(cid) && mirrored.has(cid)) await from.kubo.shield(cid);
+      }
+      await file.save();
+    },
+    /** Notes a user's pin of a CID that the leader is about to change in ipfs-cluster. */
+    beforeChange: async (from: PinSources, cid: string): Promise<void> => {
+      if ((await from.kubo.find(cid)) !== null) await classify(from, cid);
+      else {
+        if (announced.size >= announcedMax) announced.clear();
+        announced.set(cid, nowMs());
+      }
+      if (!file.users.has(cid)) return;
+      await from.kubo.shield(cid);
+      await file.save();
+    },
+    /** Compares kubo's pins with the notes. */
+    reconcile: async (from: PinSources): Promise<void> => {
+      const pins = await from.kubo.list();
+      for (const [cid, note] of [...file.users])
+        if (!pins.has(cid)) await recoverOrReport(from, cid, note);
+      for (const [cid, atMs] of [...restored]) await settle(from, cid, atMs);
+      for (const cid of [...file.cluster]) if (!pins.has(cid)) file.set(cid, null);
+      for (const [cid, pin] of pins) {
+        const note = file.users.get(cid);
+        const isKnown = note ? isSame(note, pin) : file.cluster.has(cid) && !isMarked(pin);
+        if (!isKnown) await classify(from, cid);
+      }
+      await file.save();
+    },
+  };
+}
