@@ -21,6 +21,7 @@ import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import { sendingKeyText } from '../node/trust/network-key-ring.ts';
 import { createFederation, type FederationNode } from '../replication/federation/federation.ts';
+import { createKuboPeering } from '../replication/federation/kubo-peering.ts';
 import { createMirror, type MirrorState } from '../replication/federation/mirror.ts';
 import { createPinGuard } from '../replication/federation/pin-guard.ts';
 import type { EmitEvent } from '../wire/event.ts';
@@ -104,6 +105,11 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       wallMs: () => clock.wallMs(),
     },
   });
+  const peering = createKuboPeering({
+    ...common,
+    options: config.daemons.ipfs ?? {},
+    daemons: () => daemons,
+  });
   const mirror = createMirror({
     ...common,
     nowMs,
@@ -123,10 +129,11 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     joined: () => {
       federation.start();
       guard.start();
+      peering.start();
       mirror.start();
     },
     stop: async (how) => {
-      await Promise.all([mirror.stop(), guard.stop()]);
+      await Promise.all([mirror.stop(), guard.stop(), peering.stop()]);
       await federation.stop();
       await daemons.stop(how);
     },

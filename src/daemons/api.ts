@@ -33,6 +33,8 @@ export interface DaemonContext {
   readonly options: DaemonOptions;
   /** The daemon's own folder (repo, config): the one in the options, or one in the data folder. */
   readonly folder: string;
+  /** Whether that folder lies under `DATA/daemons`, which belongs to the agent. */
+  readonly inDataFolder?: boolean;
   /** Full path of its binary. */
   readonly binary: string;
   /** Port name to number: `{rpc: 5001, gateway: 8080, swarm: 4001}`. */
@@ -51,6 +53,8 @@ export interface DaemonContext {
     msMax?: Ms,
   ) => Promise<string>;
 }
+
+export type DaemonHome = Pick<DaemonContext, 'options' | 'folder' | 'inDataFolder'>;
 
 /** How a prepared daemon is started. */
 export interface Launch {
@@ -99,6 +103,8 @@ export interface DaemonAdapter {
   readonly needs: readonly DaemonType[];
   /** The ports that it listens on with their usual numbers; `api` names the one of its API. */
   readonly ports: Readonly<Record<string, number>>;
+  /** The ports that a user's folder fixes. They are not moved, even if they are busy. */
+  keptPorts?(home: DaemonHome): Readonly<Record<string, number>>;
   /** Names of the ports that it uses for UDP too. */
   readonly udpPorts?: readonly string[];
   readonly api: string;

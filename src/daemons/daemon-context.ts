@@ -1,14 +1,20 @@
 /** Builds the context that an adapter gets for each start of a managed daemon. */
-import { join } from 'node:path';
+import { dirname, join, resolve, sep } from 'node:path';
 import type { Ms } from '../base/brand.ts';
 import { run } from '../system/run.ts';
-import type { DaemonContext, DaemonType, Endpoint } from './api.ts';
+import type { DaemonContext, DaemonHome, DaemonType, Endpoint } from './api.ts';
 import type { DaemonOptions } from './options.ts';
 
 const runMsUsual: Ms = 60_000;
 
 export const homeOf = (options: DaemonOptions, runFolder: string): string =>
   options.folder ?? join(runFolder, 'home');
+
+export function daemonHome(options: DaemonOptions, runFolder: string): DaemonHome {
+  const folder = homeOf(options, runFolder);
+  const inDataFolder = resolve(folder).startsWith(`${resolve(dirname(runFolder))}${sep}`);
+  return { options, folder, inDataFolder };
+}
 
 export interface DaemonContextParts {
   readonly options: DaemonOptions;
@@ -22,8 +28,7 @@ export interface DaemonContextParts {
 export function createDaemonContext(parts: DaemonContextParts): DaemonContext {
   const { options, runFolder, binary, ports, endpointOf, peerIdOf } = parts;
   return {
-    options,
-    folder: homeOf(options, runFolder),
+    ...daemonHome(options, runFolder),
     binary,
     ports,
     endpointOf,

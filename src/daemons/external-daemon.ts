@@ -2,12 +2,12 @@
  * Monitors a daemon that the agent does not run. Its endpoint comes from the configuration. Its
  * credentials are read from their file at every probe, so they can change at run time.
  */
-import { readFileSync } from 'node:fs';
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Daemon, DaemonAdapter, DaemonView, Endpoint } from './api.ts';
+import { authorizationOf, readSecret } from './authorization.ts';
 import type { DaemonOptions } from './options.ts';
 import { createProber } from './prober.ts';
 import { findProcesses } from './proc.ts';
@@ -25,25 +25,12 @@ export interface ExternalDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
-function readSecret(file: string): string {
-  try {
-    return readFileSync(file, 'utf8').trim();
-  } catch (cause) {
-    throw new AgentError('bad-request', `${file} can't be read: ${(cause as Error).message}`, {
-      cause,
-    });
-  }
-}
-
 /** Builds the endpoint with its credentials. Throws if one of the files cannot be read. */
 export function externalEndpoint(options: DaemonOptions): Endpoint {
-  const { url = '', auth, tls } = options;
-  const secret = auth === undefined ? null : readSecret(auth.file);
-  const encoded = auth?.type === 'basic' ? Buffer.from(secret ?? '').toString('base64') : secret;
+  const { url = '', tls } = options;
   return {
     url: url.replace(/\/+$/, ''),
-    authorization:
-      auth === undefined ? null : `${auth.type === 'basic' ? 'Basic' : 'Bearer'} ${encoded}`,
+    authorization: authorizationOf(options),
     tls:
       tls === undefined
         ? null

@@ -42,6 +42,8 @@ const daemonSchema = z.strictObject({
   binary: z.string().min(1).optional(),
   /** Its folder. @default <data>/daemons/<type>/home */
   folder: z.string().min(1).optional(),
+  /** ipfs-cluster: lets the agent reconfigure a folder that it did not create. @default false */
+  takeOver: z.boolean().optional(),
   /** Preferred ports by name. A port in use is replaced by the next free one. */
   ports: z.record(z.string().max(32), port).optional(),
   /** external: the base of its API. */
@@ -93,8 +95,13 @@ export function daemonIssues(type: string, options: DaemonOptions): string[] {
   const { mode = 'off', url, auth, tls } = options;
   if (mode === 'external' && url === undefined)
     issues.push(`${at}.url: an external daemon needs the URL of its API`);
-  if (mode !== 'external' && (url !== undefined || auth !== undefined || tls !== undefined))
-    issues.push(`${at}: url, auth and tls are for mode external; the mode is ${mode}`);
+  const takesAuth = mode !== 'off' && (type === 'ipfs' || type === 'ipfs_cluster_service');
+  if (options.takeOver !== undefined && !type.startsWith('ipfs_cluster_'))
+    issues.push(`${at}.takeOver: only the ipfs-cluster daemons take it`);
+  if (mode !== 'external' && (url ?? tls ?? (takesAuth ? undefined : auth)) !== undefined) {
+    const names = takesAuth ? 'url and tls' : 'url, auth and tls';
+    issues.push(`${at}: ${names} are for mode external; the mode is ${mode}`);
+  }
   if (tls !== undefined && url !== undefined && !url.startsWith('https:'))
     issues.push(`${at}.tls: the url ${url} is not https`);
   if (mode === 'by-role' && type !== 'ipfs_cluster_service' && type !== 'ipfs_cluster_follow')
@@ -118,6 +125,7 @@ export function daemonIssues(type: string, options: DaemonOptions): string[] {
     for (const name of [
       'binary',
       'folder',
+      'takeOver',
       'limits',
       'storageMax',
       'network',

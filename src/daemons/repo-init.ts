@@ -12,6 +12,9 @@ import { syncPath } from '../system/durable-file.ts';
 const draftPrefix = 'bellwether-draft-';
 const wholeDraft = 'bellwether-whole-draft';
 
+/** The file that marks a home as created by the agent. */
+export const madeByAgent = 'made-by-bellwether';
+
 export interface NewHome {
   /** The files that mark a complete home. They move up last. */
   readonly needs: readonly string[];

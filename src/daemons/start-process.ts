@@ -14,7 +14,7 @@ import {
 } from './api.ts';
 import { findBinary } from './binaries.ts';
 import { CauseError } from './cause.ts';
-import { createDaemonContext } from './daemon-context.ts';
+import { createDaemonContext, daemonHome } from './daemon-context.ts';
 import { limitsOf, machineOf } from './limits.ts';
 import type { DaemonOptions } from './options.ts';
 import { choosePorts } from './ports.ts';
@@ -47,14 +47,16 @@ export async function startProcess(parts: StartParts, signal: AbortSignal): Prom
   const binary = findBinary(adapter.binaries, options.binary, process.env);
   const wanted = { ...adapter.ports, ...options.ports };
   const last = readNote(runFolder);
-  const { ports, notes } = await choosePorts({
+  const kept = adapter.keptPorts?.(daemonHome(options, runFolder)) ?? {};
+  const { ports: chosen, notes } = await choosePorts({
     title: adapter.title,
-    wanted,
+    wanted: Object.fromEntries(Object.entries(wanted).filter(([name]) => !(name in kept))),
     udp: adapter.udpPorts ?? [],
     last: last !== null && same(last.wanted, wanted) ? last.ports : null,
     claimed: parts.claimed,
     isOrphan: ({ argv }) => last !== null && argv.join('\0') === last.argv.join('\0'),
   });
+  const ports = { ...wanted, ...chosen, ...kept };
   const context = createDaemonContext({ ...parts, binary, ports });
   const prepared = await withDeadline(prepareMsMax, `preparing ${adapter.title}`, (late) =>
     adapter.prepare(context, AbortSignal.any([signal, late])),

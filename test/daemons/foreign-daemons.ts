@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createWriteStream, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createWriteStream, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { freePorts, until } from '../e2e/cluster.ts';
@@ -83,23 +83,30 @@ export async function startKubo(folder: string): Promise<ForeignDaemon> {
   return { ...started, url, swarm, peerId: config.Identity.PeerID };
 }
 
+const servicePorts = new Map<string, readonly number[]>();
+
 export interface ServiceOptions {
   readonly folder: string;
   /** Base of the API of its kubo. */
   readonly kubo: string;
   /** Hex; default: what its own `init` makes. */
   readonly secret?: string;
+  /** Multiaddr of a peer to join. */
+  readonly peer?: string;
 }
 
-/** An ipfs-cluster-service of its own cluster, as its `init` makes it, on ports of its own. */
+/** An ipfs-cluster-service of its own cluster, as its `init` makes it. A restart keeps its ports. */
 export async function startService(options: ServiceOptions): Promise<ForeignDaemon> {
-  const { folder, kubo, secret } = options;
+  const { folder, kubo, secret, peer } = options;
   mkdirSync(folder, { recursive: true });
-  const [api = 0, proxy = 0, swarm = 0, pinning = 0] = await freePorts(4);
+  const ports = servicePorts.get(folder) ?? (await freePorts(4));
+  servicePorts.set(folder, ports);
+  const [api = 0, proxy = 0, swarm = 0, pinning = 0] = ports;
   const env = {
     ...process.env,
     IPFS_CLUSTER_PATH: folder,
     ...(secret === undefined ? {} : { CLUSTER_SECRET: secret }),
+    ...(peer === undefined ? {} : { CLUSTER_PEERADDRESSES: peer }),
     CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: loopback(api),
     CLUSTER_IPFSPROXY_LISTENMULTIADDRESS: loopback(proxy),
     CLUSTER_PINSVCAPI_HTTPLISTENMULTIADDRESS: loopback(pinning),
@@ -111,7 +118,8 @@ export async function startService(options: ServiceOptions): Promise<ForeignDaem
     CLUSTER_CRDT_REBROADCASTINTERVAL: '5s',
     CLUSTER_MDNSINTERVAL: '0s',
   };
-  execFileSync(daemonBinary('ipfs-cluster-service'), ['init'], { env, stdio: 'ignore' });
+  if (!existsSync(join(folder, 'service.json')))
+    execFileSync(daemonBinary('ipfs-cluster-service'), ['init'], { env, stdio: 'ignore' });
   const url = `http://127.0.0.1:${api}`;
   const answers = () => fetch(`${url}/id`);
   const name = 'ipfs-cluster-service';

@@ -73,6 +73,7 @@ test('kubo starts beside a foreign port, and tells what it is', async () => {
     storage_max: 1_000_000_000,
     datastore_type: 'flatfs',
     peer_count: 0,
+    network: 'local',
   });
   expect(view.ports.rpc).toBeGreaterThan(foreignPort);
   expect(view.notes[0]).toContain(`port ${foreignPort} is held by pid ${process.pid}`);

@@ -52,7 +52,17 @@ const rpc = (url: string | null, path: string, body?: FormData) =>
     ...(body === undefined ? {} : { body }),
   });
 
-test('those who have the key exchange blocks', async () => {
+const connected = (name: string, notPid: number | null = null): Promise<true> =>
+  until(
+    `kubo of ${name} has a peer`,
+    async () => {
+      const view = await cluster.daemon(name, 'ipfs');
+      return (view?.pid !== notPid && view?.finding?.facts.peer_count === 1) || null;
+    },
+    { deadlineMs: 60_000, everyMs: 200, seen: () => cluster.daemon(name, 'ipfs') },
+  );
+
+test('those who have the key find each other and exchange blocks', async () => {
   const [a, b] = [await runs(names[0]), await runs(names[1])];
   expect([a.finding?.facts.private_network, b.finding?.facts.private_network]).toEqual([
     true,
@@ -62,8 +72,7 @@ test('those who have the key exchange blocks', async () => {
   const [, , digits = ''] = key.trim().split('\n');
   for (const { folder: home } of [a, b])
     expect(readFileSync(join(home ?? '', 'swarm.key'), 'utf8')).toContain(digits || key.trim());
-  const peer = `/ip4/127.0.0.1/tcp/${b.ports.swarm}/p2p/${b.finding?.facts.peer_id}`;
-  expect((await rpc(a.url, `swarm/connect?arg=${peer}`)).status).toBe(200);
+  await connected(names[1]);
   const form = new FormData();
   form.append('file', new Blob(['only among us\n'.repeat(50_000)]));
   const added = await rpc(a.url, 'add?cid-version=1', form);
@@ -79,4 +88,11 @@ test('one without the key is turned away', async () => {
   expect(refused.status).toBe(500);
   const peers = (await (await rpc(stranger.url, 'swarm/peers')).json()) as { Peers: unknown };
   expect(peers.Peers).toBeNull();
+});
+
+test('a killed kubo is connected again', async () => {
+  const { pid } = await runs(names[1]);
+  if (pid === null) throw new Error('a running kubo has a pid');
+  process.kill(pid, 'SIGKILL');
+  expect(await connected(names[1], pid)).toBe(true);
 });

@@ -43,6 +43,8 @@ export interface Federation {
     own: Pick<FederationPeer, 'kind' | 'peerId'> & { readonly port: number },
     signal: AbortSignal,
   ): Promise<FederationView>;
+  /** Whether the catalog lists this peer id for this node. Waits until the node has joined. */
+  isEnrolled(peerId: string, signal: AbortSignal): Promise<boolean>;
   /** The current view from the local catalog; null until a secret exists. */
   view(): FederationView | null;
   /** Peer id of the service on the leader's node; null: nobody leads, or it has none. */

@@ -5,7 +5,7 @@
  * port. It counts as connected if the leader's service (without one, any trusted peer) is among its
  * peers and has a valid ping metric.
  */
-import { readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { tcpAddress } from '../../base/tcp-address.ts';
 import { copyDurably, writeDurably } from '../../system/durable-file.ts';
@@ -28,8 +28,9 @@ import {
   ownSettings,
   removeStaleSocket,
 } from './home.ts';
+import { isAgentsHome } from './ownership.ts';
 import { createPinProbe } from './pin-probe.ts';
-import { askId, countsOf, ownPins, pingingPeers } from './rest.ts';
+import { askId, countsOf, ownPins, pingingPeers, pinProblems } from './rest.ts';
 import { rebroadcast } from './template.ts';
 
 export interface ClusterFollowDeps {
@@ -44,12 +45,41 @@ const homeOf = (context: Pick<DaemonContext, 'folder'>, name: string): string =>
   join(context.folder, name);
 const socketIn = (home: string): string => join(home, 'api-socket');
 
+const at = 'daemons.ipfs_cluster_follow';
+
+/** Release 0.1.0 marked no folder, but only the agent uses its own template as the source. */
+function isUsers(context: DaemonContext, name: string): boolean {
+  const home = homeOf(context, name);
+  if (isAgentsHome(home, context) || !existsSync(join(home, 'service.json'))) return false;
+  return !/^https?:\/\/bellwether:.*\/v1\/federation\/service\.json$/.test(readSource(home) ?? '');
+}
+
+/** Refuses to follow the federation in place of a cluster that a user follows in this folder. */
+function checkNoneReplaced(context: DaemonContext): void {
+  const { folder } = context;
+  if (!existsSync(folder) || existsSync(homeOf(context, federationName))) return;
+  const other = readdirSync(folder).find((name) => isUsers(context, name));
+  if (other !== undefined)
+    throw new CauseError(
+      'bad-config',
+      `${folder} follows the cluster '${other}'. To keep following it, set ${at}.follow; ` +
+        `to follow the agents' cluster instead, set ${at}.takeOver: true`,
+    );
+}
+
 /** Makes the folder with the daemon's own `init`; a changed source keeps identity and pins. */
 async function initialise(context: DaemonContext, name: string, url: string): Promise<string> {
   const home = homeOf(context, name);
   const service = join(home, 'service.json');
+  const keepsSource = isUsers(context, name);
   await makeFollowHome(home, context.run);
   const source = readSource(home);
+  if (keepsSource && source !== null && source !== url)
+    throw new CauseError(
+      'bad-config',
+      `${service} follows another URL, so the agent leaves it alone. Set ${at}.follow.initUrl ` +
+        `to its source, or set ${at}.takeOver: true to replace it`,
+    );
   if (source !== null && source !== url) {
     if (source !== sourceToCome) await copyDurably(service, `${service}.before`);
     await writeSource(home, url);
@@ -68,6 +98,7 @@ async function followOwn(
   signal: AbortSignal,
 ): Promise<{ name: string; peerId: string; env: Record<string, string> }> {
   const name = federationName;
+  checkNoneReplaced(context);
   const peerId = await initialise(context, name, federation.templateUrl());
   const own = { kind: 'ipfs_cluster_follow', peerId, port: context.ports.cluster ?? 0 } as const;
   const view = await federation.announce(own, signal);
@@ -113,15 +144,20 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
       : await followOwn(deps, context, signal);
     const { name, env } = followed;
     await removeStaleSocket(socketIn(homeOf(context, name)));
+    const swarm = {
+      CLUSTER_LISTENMULTIADDRESS: tcpAddress(swarmHost, context.ports.cluster ?? 0),
+      CLUSTER_MDNSINTERVAL: '0s',
+    };
+    const keepsSwarm =
+      foreign !== null && isUsers(context, name) && context.options.ports?.cluster === undefined;
     return {
       args: ['--config', context.folder, name, 'run'],
       env: {
         CLUSTER_PEERNAME: federation.peerName,
-        CLUSTER_LISTENMULTIADDRESS: tcpAddress(swarmHost, context.ports.cluster ?? 0),
+        ...(keepsSwarm ? {} : swarm),
         CLUSTER_RESTAPI_HTTPLISTENMULTIADDRESS: loopback(context.ports.api ?? 0),
         [kuboSetting]: kuboMultiaddr(context),
         CLUSTER_IPFSHTTP_CONNECTSWARMSDELAY: '5s',
-        CLUSTER_MDNSINTERVAL: '0s',
         ...env,
         ...ownSettings(context),
       },
@@ -190,6 +226,7 @@ export function createClusterFollowAdapter(deps: ClusterFollowDeps): DaemonAdapt
         ...(connected
           ? []
           : [{ code: 'leader-disconnected', text: 'no trusted peer is connected' }]),
+        ...pinProblems(counts),
         ...listed.problems,
         ...kuboProblems(id.ipfs, context),
         ...(foreign === null ? [] : foreignPeers.silent()).map((text) => ({

@@ -7,9 +7,12 @@ import { createConnection } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { tcpAddress } from '../../base/tcp-address.ts';
+import { writeDurably } from '../../system/durable-file.ts';
 import { type DaemonContext, type Endpoint, type Exit, outdated } from '../api.ts';
+import { managedEndpoint } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
-import { makeHome } from '../repo-init.ts';
+import { firstUrl } from '../listen-address.ts';
+import { madeByAgent, makeHome } from '../repo-init.ts';
 import type { Cause } from '../supervise/api.ts';
 import { sourceToCome } from './follow-source.ts';
 
@@ -32,23 +35,61 @@ export function identityIn(folder: string): string | null {
   }
 }
 
+const section = z.record(z.string(), z.unknown()).nullish();
+const serviceSchema = z.looseObject({
+  consensus: section,
+  api: z.looseObject({ restapi: section }).nullish(),
+});
+
+/** What a folder's `service.json` says about consensus and the REST API; null: it has none. */
+export function readServiceFile(folder: string) {
+  const file = join(folder, 'service.json');
+  if (!existsSync(file)) return null;
+  try {
+    const { consensus, api } = serviceSchema.parse(JSON.parse(readFileSync(file, 'utf8')));
+    const rest = api?.restapi ?? {};
+    const url = firstUrl(rest.http_listen_multiaddress);
+    return {
+      isRaft: consensus?.raft != null,
+      needsPassword: rest.basic_auth_credentials != null,
+      url: url !== null && rest.ssl_cert_file ? url.replace('http:', 'https:') : url,
+    };
+  } catch (cause) {
+    throw new CauseError('bad-config', `${file} is not a readable ipfs-cluster configuration`, {
+      cause,
+    });
+  }
+}
+
 /** Runs the program of the daemon to its end. */
 type Run = (args: readonly string[], env: Readonly<Record<string, string>>) => Promise<unknown>;
 
 const needs = ['identity.json', 'service.json'];
 
-export const makeServiceHome = (folder: string, run: Run): Promise<void> =>
+export const isNewHome = (folder: string): boolean =>
+  !needs.some((name) => existsSync(join(folder, name)));
+
+/** Marks a new folder as the agent's. Completing a user's folder does not. */
+const makeMarkedHome = (folder: string, init: (draft: string) => Promise<unknown>): Promise<void> =>
   makeHome(folder, {
     needs,
-    init: (draft) => run(['init', '--consensus', 'crdt'], { IPFS_CLUSTER_PATH: draft }),
+    init: async (draft) => {
+      await init(draft);
+      if (isNewHome(folder))
+        await writeDurably(join(draft, madeByAgent), 'The agent made this folder.\n');
+    },
   });
+
+export const makeServiceHome = (folder: string, run: Run): Promise<void> =>
+  makeMarkedHome(folder, (draft) =>
+    run(['init', '--consensus', 'crdt'], { IPFS_CLUSTER_PATH: draft }),
+  );
 
 /** A follower's folder is named after its cluster and starts with a placeholder source URL. */
 export const makeFollowHome = (folder: string, run: Run): Promise<void> =>
-  makeHome(folder, {
-    needs,
-    init: (draft) => run(['--config', dirname(draft), basename(draft), 'init', sourceToCome], {}),
-  });
+  makeMarkedHome(folder, (draft) =>
+    run(['--config', dirname(draft), basename(draft), 'init', sourceToCome], {}),
+  );
 
 /** Multiaddr of the kubo that a cluster daemon works with. */
 export function kuboMultiaddr({ endpointOf }: DaemonContext): string {
@@ -92,11 +133,8 @@ export function ownSettings({ options }: DaemonContext): Record<string, string> 
   return Object.fromEntries(entries);
 }
 
-export const apiOf = ({ ports }: Pick<DaemonContext, 'ports'>): Endpoint => ({
-  url: `http://127.0.0.1:${ports.api}`,
-  authorization: null,
-  tls: null,
-});
+export const apiOf = ({ ports, options }: DaemonContext): Endpoint =>
+  managedEndpoint(`http://127.0.0.1:${ports.api}`, options);
 
 /** Removes a socket that nobody listens on any more; one that answers is left alone. */
 export async function removeStaleSocket(path: string): Promise<void> {

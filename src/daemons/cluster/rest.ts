@@ -144,14 +144,25 @@ export function countsOf(states: Iterable<string>): [string, number][] {
   return [...counts].sort(([a, m], [b, n]) => n - m || (a < b ? -1 : 1));
 }
 
+/** The state of a pin that is allocated to a peer whose kubo does not have it. */
+const lost = 'unexpectedly_unpinned';
+
+export const pinProblems = (counts: readonly [string, number][]) =>
+  counts
+    .filter(([state]) => state.includes('error') || state === lost)
+    .map(([state, count]) => ({
+      code: 'pins-failed',
+      text: `${count} pins are in the state ${state}`,
+    }));
+
 /** The metadata key that marks the mirror's pins, which the mirror may remove. */
 const markName = 'bellwether';
 export const isOurs = ({ metadata }: Pick<ClusterAllocation, 'metadata'>): boolean =>
   metadata?.[markName] === 'pin';
 
-/** Returns the mirror's pins that a peer failed to fetch. Peers answer without asking kubo. */
+/** Returns the mirror's pins that a peer failed to fetch or has lost. */
 export async function failedPins(client: DaemonClient, signal: AbortSignal): Promise<string[]> {
-  const query = { filter: 'pin_error' };
+  const query = { filter: `pin_error,${lost}` };
   const ask = { path: '/pins', query, bytesMax: listBytesMax, signal };
   return (await client.lines(pinSchema, ask)).filter(isOurs).map((failed) => failed.cid);
 }

@@ -7,6 +7,7 @@
 import { basename, join } from 'node:path';
 import { tcpAddress } from '../../base/tcp-address.ts';
 import type { DaemonAdapter, DaemonContext, Finding, Launch } from '../api.ts';
+import { refusalFinding } from '../authorization.ts';
 import { CauseError } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { type Federation, federationName, peerAddresses, trustedPeers } from './federation.ts';
@@ -22,8 +23,9 @@ import {
   ownSettings,
   removeStaleSocket,
 } from './home.ts';
+import { checkServiceHome } from './ownership.ts';
 import { createPinProbe } from './pin-probe.ts';
-import { askId, countsOf, ownPins } from './rest.ts';
+import { askId, countsOf, ownPins, pinProblems } from './rest.ts';
 import { metricTtl, rebroadcast } from './template.ts';
 
 export interface ClusterServiceDeps {
@@ -40,6 +42,7 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
 
   async function prepare(context: DaemonContext, signal: AbortSignal): Promise<Launch> {
     const { folder, ports } = context;
+    await checkServiceHome(context, federation, signal);
     await removeStaleSocket(socketIn(folder));
     await makeServiceHome(folder, context.run);
     const peerId = identityIn(folder);
@@ -83,13 +86,12 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     const listed = await pins.probe(client, id.id);
     const states = listed.pins;
     const counts = countsOf(states?.values() ?? []);
-    const failed = counts.filter(([state]) => state.includes('error'));
     const pinned = counts.map(([state, count]) => `${count} ${state}`).join(', ');
-    const problems = failed.map(([state, count]) => ({
-      code: 'pins-failed',
-      text: `${count} pins are in the state ${state}`,
-    }));
-    problems.push(...listed.problems, ...kuboProblems(id.ipfs, context));
+    const problems = [
+      ...pinProblems(counts),
+      ...listed.problems,
+      ...kuboProblems(id.ipfs, context),
+    ];
     const peers = id.cluster_peers.length;
     return {
       ready: true,
@@ -104,8 +106,9 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
         peer_count: peers,
         pins_count: states?.size ?? null,
         pins_pinned: states && (counts.find(([state]) => state === 'pinned')?.[1] ?? 0),
-        consensus: 'crdt',
-        cluster_name: federationName,
+        // The API of an external service reports neither.
+        consensus: context === null ? null : 'crdt',
+        cluster_name: context === null ? null : federationName,
       },
       problems,
     };
@@ -125,7 +128,10 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
       basename(program) === 'ipfs-cluster-service' && args.includes('daemon'),
     prepare,
     endpoint: apiOf,
-    check,
+    check: (client, signal, context) =>
+      check(client, signal, context).catch((thrown: unknown) =>
+        refusalFinding(thrown, 'ipfs_cluster_service', context && identityIn(context.folder)),
+      ),
     shutdown: null,
     classify: classifyCluster,
     sockets: ({ folder }) => [socketIn(folder)],

@@ -52,8 +52,11 @@ export async function hasBlock(kubo: Endpoint, cid: string, signal: AbortSignal)
   try {
     const query = { arg: cid, offline: true };
     const ask = { method: 'POST', path: '/api/v0/block/stat', query, signal } as const;
-    // kubo answers 500 for every failed command.
-    return (await client.status(ask)) !== 500;
+    const status = await client.status(ask);
+    // kubo answers 500 for every failed command. Any other error says nothing about the block.
+    if (status === 200 || status === 500) return status === 200;
+    const code = status === 401 || status === 403 ? 'unauthorized' : 'unavailable';
+    throw new AgentError(code, `POST ${kubo.url}${ask.path}: HTTP ${status}`);
   } finally {
     await client.close();
   }

@@ -1,7 +1,7 @@
 /**
- * Prepares kubo's repo and configuration. In a repo that an operator created, only the addresses
- * and the configured settings change. A repo that the agent created also gets the settings for the
- * node's role. Every change backs up the file and goes through `ipfs config replace`.
+ * Prepares kubo's repo and configuration. In a repo that an operator created, only the configured
+ * settings change. A repo that the agent created also gets its ports and the settings for the
+ * node's role. Every change backs up the file and goes through `ipfs config`.
  */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
@@ -15,16 +15,23 @@ import { networkedAddresses } from '../../base/network-cards.ts';
 import { copyDurably, syncPath, writeDurably } from '../../system/durable-file.ts';
 import { firstIssues } from '../../wire/decode-checked.ts';
 import type { Role } from '../../wire/member.ts';
-import type { DaemonContext } from '../api.ts';
+import type { DaemonContext, DaemonHome } from '../api.ts';
 import { CauseError } from '../cause.ts';
-import { makeHome } from '../repo-init.ts';
-
-type Json = z.infer<ReturnType<typeof z.json>>;
-type JsonObject = { [name: string]: Json };
+import { addressList, firstPort } from '../listen-address.ts';
+import { madeByAgent, makeHome } from '../repo-init.ts';
+import { applied, isObject, type Json, type JsonObject, leftovers, valueAt } from './json-paths.ts';
+import {
+  isConfined,
+  isOverTcp,
+  localSettings,
+  privateSettings,
+  undoSettings,
+} from './kubo-network.ts';
 
 const copiesMax = 10;
 const copyPrefix = 'config.before-bellwether-';
-const mark = 'made-by-bellwether';
+/** The configuration before `network: local` or `privateNetwork` was applied. */
+const beforeNetwork = 'config.before-network';
 const markText = 'The agent made this repo and sets its limits by the role of the node.\n';
 
 export const kuboConfigSchema = z
@@ -41,8 +48,8 @@ export const kuboConfigSchema = z
   .and(z.record(z.string(), z.custom<Json>()));
 export type KuboConfig = z.infer<typeof kuboConfigSchema>;
 
-export function readKuboConfig(folder: string): KuboConfig | null {
-  const path = join(folder, 'config');
+export function readKuboConfig(folder: string, name = 'config'): KuboConfig | null {
+  const path = join(folder, name);
   if (!existsSync(path)) return null;
   let parsed: ReturnType<typeof kuboConfigSchema.safeParse>;
   try {
@@ -88,10 +95,10 @@ function withoutOwn(ranges: readonly string[]): string[] {
     const [, ip, network, bits] = /^\/(ip[46])\/([^/]+)\/ipcidr\/(\d+)$/.exec(range) ?? [];
     if (network === undefined) return true;
     const held = new BlockList();
-    held.addSubnet(network, Number(bits), ip === 'ip4' ? 'ipv4' : 'ipv6');
-    return !own.some(({ address, family }) =>
-      held.check(address, family === 'IPv4' ? 'ipv4' : 'ipv6'),
-    );
+    const [family, type] = ip === 'ip4' ? (['IPv4', 'ipv4'] as const) : (['IPv6', 'ipv6'] as const);
+    held.addSubnet(network, Number(bits), type);
+    // BlockList would find every IPv4 address in an IPv6 range that holds ::ffff:0:0/96.
+    return !own.some((one) => one.family === family && held.check(one.address, type));
   });
 }
 
@@ -104,45 +111,6 @@ const neighbourSettings = ({ Addresses, Swarm }: KuboConfig): JsonObject => ({
   'Addresses.NoAnnounce': withoutOwn(Addresses.NoAnnounce ?? []),
 });
 
-/** Explicit values where kubo says `auto`: it refuses those in a private network and offline. */
-const nothingAutomatic: JsonObject = {
-  Bootstrap: [],
-  'Routing.DelegatedRouters': [],
-  'Ipns.DelegatedPublishers': [],
-  'DNS.Resolvers': {},
-  'AutoConf.Enabled': false,
-  'AutoTLS.Enabled': false,
-  'Swarm.AddrFilters': [],
-  'Swarm.Transports.Network.QUIC': false,
-  'Addresses.NoAnnounce': [],
-};
-
-/** Settings for a private network. Only TCP-based transports support the pre-shared key. */
-function privateSettings(addresses: readonly string[], swarmPort: number): JsonObject {
-  return {
-    ...nothingAutomatic,
-    'Routing.Type': 'dht',
-    'Swarm.Transports.Network.WebTransport': false,
-    'Swarm.Transports.Network.WebRTCDirect': false,
-    'Addresses.Swarm': withSwarmPort(
-      addresses.filter((address) => !address.includes('/udp/')),
-      swarmPort,
-    ),
-  };
-}
-
-/** Settings that confine kubo to this machine. */
-function localSettings(swarmPort: number): JsonObject {
-  return {
-    ...nothingAutomatic,
-    'Routing.Type': 'none',
-    'Discovery.MDNS.Enabled': false,
-    'Swarm.DisableNatPortMap': true,
-    'Swarm.RelayClient.Enabled': false,
-    'Addresses.Swarm': [`/ip4/127.0.0.1/tcp/${swarmPort}`],
-  };
-}
-
 /** Replaces the swarm port in the listen addresses. Addresses on other ports are unchanged. */
 export function withSwarmPort(addresses: readonly string[], port: number): string[] {
   const first = /\/(?:tcp|udp)\/(\d+)/.exec(addresses[0] ?? '')?.[1];
@@ -152,52 +120,69 @@ export function withSwarmPort(addresses: readonly string[], port: number): strin
   );
 }
 
-const isObject = (value: Json | undefined): value is JsonObject =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
+const listeners = { rpc: 'API', gateway: 'Gateway', swarm: 'Swarm' } as const;
 
-/** Merges objects recursively. An empty object replaces the existing value. */
-function merge(config: JsonObject, change: JsonObject): JsonObject {
-  const changed = Object.entries(change).map(([name, value]): [string, Json] => {
-    const there = Object.hasOwn(config, name) ? config[name] : undefined;
-    const adds = isObject(there) && isObject(value) && Object.keys(value).length > 0;
-    return [name, adds ? merge(there, value) : value];
+const isAgentsRepo = ({ folder, inDataFolder }: DaemonHome): boolean =>
+  inDataFolder === true || existsSync(join(folder, madeByAgent));
+
+/** The ports in an operator's repo, except those that `ports` overrides. */
+export function keptPorts(home: DaemonHome): Record<string, number> {
+  const config = isAgentsRepo(home) ? null : readKuboConfig(home.folder);
+  const kept = Object.entries(listeners).flatMap(([name, key]) => {
+    const port = firstPort(config?.Addresses[key]);
+    return port === null || home.options.ports?.[name] !== undefined ? [] : [[name, port]];
   });
-  return { ...config, ...Object.fromEntries(changed) };
+  return Object.fromEntries(kept);
 }
 
-/** `{Swarm: {ConnMgr: {LowWater: 5}}}` for `Swarm.ConnMgr.LowWater`. */
-function nested(path: string, value: Json): JsonObject {
-  const dot = path.lastIndexOf('.');
-  if (dot < 0) return { [path]: value };
-  return nested(path.slice(0, dot), { [path.slice(dot + 1)]: value });
+/** The address of the API or gateway. An operator's repo changes only the port, if asked to. */
+function listenSetting(
+  name: 'rpc' | 'gateway',
+  current: KuboConfig,
+  { options, ports }: Pick<DaemonContext, 'options' | 'ports'>,
+  isAgents: boolean,
+): JsonObject {
+  const path = `Addresses.${listeners[name]}`;
+  const there = valueAt(current, path);
+  const loopback = { [path]: `/ip4/127.0.0.1/tcp/${ports[name]}` };
+  if (isAgents) return loopback;
+  if (options.ports?.[name] === undefined) return there === undefined ? {} : { [path]: there };
+  if (firstPort(there) === null) return loopback;
+  const moved = withSwarmPort(addressList(there), ports[name] ?? 0);
+  return { [path]: moved.length === 1 ? moved.join() : moved };
 }
 
 /** Returns the desired configuration for this start. Later settings override earlier ones. */
 export function wantedConfig(
   current: KuboConfig,
-  context: Pick<DaemonContext, 'options' | 'ports'>,
-  /** `diskBytes` is the size of the disk that holds the repo, or 0 if unknown. */
-  how: { readonly role: Role; readonly ours: boolean; readonly diskBytes: number },
+  context: Pick<DaemonContext, 'options' | 'ports' | 'inDataFolder'>,
+  how: {
+    readonly role: Role;
+    readonly ours: boolean;
+    /** The size of the disk that holds the repo, or 0 if unknown. */
+    readonly diskBytes: number;
+  },
 ): JsonObject {
   const { options, ports } = context;
-  const { rpc = 5001, gateway = 8080, swarm = 4001 } = ports;
-  const addresses = current.Addresses.Swarm ?? [];
-  const wanted: readonly JsonObject[] = [
+  const { swarm = 4001 } = ports;
+  const isAgents = how.ours || context.inDataFolder === true;
+  const listed = current.Addresses.Swarm ?? [];
+  const movesSwarm = isAgents || options.ports?.swarm !== undefined;
+  const addresses = movesSwarm ? withSwarmPort(listed, swarm) : listed;
+  const overTcp = addresses.filter(isOverTcp);
+  const next = applied(current, [
     how.ours ? { ...roleSettings(how.role), ...neighbourSettings(current) } : {},
     how.ours && how.diskBytes > 0 && !options.storageMax ? diskSettings(how.diskBytes) : {},
-    { 'Addresses.Swarm': withSwarmPort(addresses, swarm) },
-    options.privateNetwork ? privateSettings(addresses, swarm) : {},
-    options.network === 'local' ? localSettings(swarm) : {},
+    movesSwarm ? { 'Addresses.Swarm': addresses } : {},
+    options.privateNetwork ? { ...privateSettings, 'Addresses.Swarm': overTcp } : {},
+    options.network === 'local'
+      ? { ...localSettings, 'Addresses.Swarm': [`/ip4/127.0.0.1/tcp/${swarm}`] }
+      : {},
     options.storageMax ? { 'Datastore.StorageMax': `${options.storageMax}B` } : {},
+    listenSetting('gateway', current, context, isAgents),
     options.settings ?? {},
-    {
-      'Addresses.API': `/ip4/127.0.0.1/tcp/${rpc}`,
-      'Addresses.Gateway': `/ip4/127.0.0.1/tcp/${gateway}`,
-    },
-  ];
-  const next = wanted
-    .flatMap((settings) => Object.entries(settings))
-    .reduce((config, [path, value]) => merge(config, nested(path, value)), current as JsonObject);
+    listenSetting('rpc', current, context, isAgents),
+  ]);
   // Without Datastore.Spec kubo cannot open the repo again, even to replace the configuration.
   const spec = isObject(next.Datastore) ? next.Datastore.Spec : undefined;
   if (current.Datastore.Spec && !(isObject(spec) && Object.keys(spec).length > 0))
@@ -212,12 +197,16 @@ export function wantedConfig(
 const withoutSecrets = (name: string, value: Json): Json | undefined =>
   name === 'PrivKey' || (name === 'API' && isObject(value) && 'Key' in value) ? undefined : value;
 
+const copiesIn = (folder: string): string[] =>
+  readdirSync(folder)
+    .filter((name) => name.startsWith(copyPrefix))
+    .sort();
+
 async function keepCopy(folder: string): Promise<void> {
   const stamp = new Date().toISOString().replace(/[:.]/g, '-');
   await copyDurably(join(folder, 'config'), join(folder, `${copyPrefix}${stamp}`));
-  const copies = readdirSync(folder).filter((name) => name.startsWith(copyPrefix));
   // Always keep the oldest copy, which is the operator's original.
-  for (const name of copies.sort().slice(1, -(copiesMax - 1))) rmSync(join(folder, name));
+  for (const name of copiesIn(folder).slice(1, -(copiesMax - 1))) rmSync(join(folder, name));
 }
 
 /** Runs a command that writes the configuration, then fsyncs it, which kubo does not do. */
@@ -253,6 +242,44 @@ async function migrate(context: DaemonContext, ours: boolean): Promise<void> {
   await syncPath(path);
 }
 
+/** Throws `bad-config` if the agent could not probe a kubo with this configuration. */
+function checkReachable(config: JsonObject, { folder, options }: DaemonContext): void {
+  if (firstPort(valueAt(config, 'Addresses.API')) === null)
+    throw new CauseError(
+      'bad-config',
+      `${folder} has no fixed TCP port in Addresses.API. Set daemons.ipfs.ports.rpc to give it one`,
+    );
+  if (needsCredentials(config) && options.auth === undefined)
+    throw new CauseError(
+      'bad-config',
+      `${folder} has API.Authorizations: set daemons.ipfs.auth to a file with one of its secrets`,
+    );
+}
+
+export function needsCredentials(config: JsonObject): boolean {
+  const users = valueAt(config, 'API.Authorizations');
+  return isObject(users) && Object.keys(users).length > 0;
+}
+
+async function replaceConfig(context: DaemonContext, current: JsonObject, next: JsonObject) {
+  const { folder } = context;
+  await keepCopy(folder);
+  const file = join(folder, 'config.wanted');
+  await writeDurably(file, JSON.stringify(next, withoutSecrets));
+  await runSynced(context, ['config', 'replace', file]);
+  rmSync(file);
+  for (const [path, value] of leftovers(current, next, readKuboConfig(folder) ?? {}))
+    await runSynced(context, ['config', '--json', path, JSON.stringify(value)]);
+}
+
+/** Keeps the configuration that a network setting replaces, so that it can be taken back. */
+async function keepBeforeNetwork(folder: string, current: JsonObject, ours: boolean) {
+  if (existsSync(join(folder, beforeNetwork))) return;
+  // Release 0.1.0 kept no such file. The oldest copy is the configuration that it found.
+  const oldest = ours && isConfined(current) ? copiesIn(folder)[0] : undefined;
+  await copyDurably(join(folder, oldest ?? 'config'), join(folder, beforeNetwork));
+}
+
 /**
  * Creates the repo if needed and applies the desired configuration. `ours` is true if the agent
  * created the repo. Only then may unpinned blocks be collected, as an operator may need them.
@@ -262,29 +289,30 @@ export async function prepareRepo(
   role: Role,
   signal: AbortSignal,
 ): Promise<{ readonly ours: boolean }> {
-  const { folder } = context;
+  const { folder, options } = context;
   await makeHome(folder, {
     needs: ['config'],
     init: async (draft) => {
       await context.run(['init', '--profile', 'server'], { IPFS_PATH: draft });
       // A repo with data but no configuration belongs to an operator.
       if (!existsSync(join(folder, 'datastore_spec')))
-        await writeDurably(join(draft, mark), markText);
+        await writeDurably(join(draft, madeByAgent), markText);
     },
   });
-  const ours = existsSync(join(folder, mark));
+  const ours = existsSync(join(folder, madeByAgent));
   await migrate(context, ours);
   signal.throwIfAborted();
   const current = readKuboConfig(folder);
   if (current === null)
     throw new CauseError('bad-config', `ipfs init created no config in ${folder}`);
   const { blocks, bsize } = await statfs(folder);
-  const next = wantedConfig(current, context, { role, ours, diskBytes: blocks * bsize });
-  if (JSON.stringify(next) === JSON.stringify(current)) return { ours };
-  await keepCopy(folder);
-  const file = join(folder, 'config.wanted');
-  await writeDurably(file, JSON.stringify(next, withoutSecrets));
-  await runSynced(context, ['config', 'replace', file]);
-  rmSync(file);
+  const confines = options.privateNetwork === true || options.network === 'local';
+  if (confines) await keepBeforeNetwork(folder, current, ours);
+  const original = readKuboConfig(folder, beforeNetwork);
+  const base = applied(current, original ? [undoSettings(current, original)] : []) as KuboConfig;
+  const next = wantedConfig(base, context, { role, ours, diskBytes: blocks * bsize });
+  checkReachable(next, context);
+  if (JSON.stringify(next) !== JSON.stringify(current)) await replaceConfig(context, current, next);
+  if (!confines) rmSync(join(folder, beforeNetwork), { force: true });
   return { ours };
 }

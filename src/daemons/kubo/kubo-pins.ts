@@ -1,4 +1,4 @@
-/** The kubo RPC calls that read and restore pins, and that shield blocks from garbage collection. */
+/** The kubo RPC calls that read and restore pins, and shield blocks from garbage collection. */
 import { z } from 'zod';
 import { errorText } from '../../base/error.ts';
 import type { DaemonClient } from '../daemon-client.ts';

@@ -1,6 +1,7 @@
-/** The kubo RPC calls for probes and shutdown. All use POST, and a schema checks each body read. */
+/** The kubo RPC calls for probes, peering and shutdown. A schema checks each body read. */
 import { z } from 'zod';
 import type { DaemonClient } from '../daemon-client.ts';
+import type { Json } from './json-paths.ts';
 
 const idSchema = z.object({ ID: z.string(), AgentVersion: z.string() });
 const peersSchema = z.object({ Peers: z.array(z.object({ Peer: z.string() })).nullable() });
@@ -10,6 +11,7 @@ const repoSchema = z.object({
   StorageMax: z.number(),
   NumObjects: z.number(),
 });
+const configSchema = z.record(z.string(), z.custom<Json>());
 const pinSchema = z.object({ Cid: z.string(), Type: z.string() });
 
 export const rpc = (name: string, signal: AbortSignal) =>
@@ -81,6 +83,25 @@ export async function takeStock(
     objects: whole?.NumObjects ?? null,
     pins: pins.length,
   };
+}
+
+/** Returns an external kubo's configuration, or null if it does not show it. */
+export const showConfig = (client: DaemonClient, signal: AbortSignal) =>
+  optional(client.json(configSchema, rpc('config/show', signal)), signal);
+
+export async function connectedPeers(client: DaemonClient, signal: AbortSignal) {
+  const { Peers } = await client.json(peersSchema, rpc('swarm/peers', signal));
+  return new Set(Peers?.map(({ Peer }) => Peer));
+}
+
+/** Returns the addresses where peers reach kubo. Each ends in its peer id. */
+export async function ownAddresses(client: DaemonClient, signal: AbortSignal) {
+  const schema = idSchema.extend({ Addresses: z.array(z.string()).nullable() });
+  return (await client.json(schema, rpc('id', signal))).Addresses ?? [];
+}
+
+export async function connectTo(client: DaemonClient, addresses: string[], signal: AbortSignal) {
+  await client.status({ ...rpc('swarm/connect', signal), query: { arg: addresses } });
 }
 
 export async function askToShutDown(client: DaemonClient, signal: AbortSignal): Promise<void> {

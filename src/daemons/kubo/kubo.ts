@@ -3,6 +3,7 @@
  * the same port is never mistaken for ours. Repo size and pins are counted in the background at
  * most once a minute, because counting walks the whole repo.
  */
+import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { asAgentError, errorText } from '../../base/error.ts';
 import { withDeadline } from '../../system/deadline.ts';
@@ -13,12 +14,22 @@ import {
   type Finding,
   outdatedEverywhere,
 } from '../api.ts';
-import { CauseError } from '../cause.ts';
+import { managedEndpoint, refusalFinding } from '../authorization.ts';
+import { CauseError, causeInText } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
+import { firstUrl } from '../listen-address.ts';
 import { removeStale } from '../stale-locks.ts';
 import type { Cause } from '../supervise/api.ts';
-import { prepareRepo, readKuboConfig } from './kubo-config.ts';
-import { askToShutDown, type KuboProbe, type KuboStock, probeKubo, takeStock } from './kubo-rpc.ts';
+import { keptPorts, prepareRepo, readKuboConfig } from './kubo-config.ts';
+import { type KuboNetwork, networkOf } from './kubo-network.ts';
+import {
+  askToShutDown,
+  type KuboProbe,
+  type KuboStock,
+  probeKubo,
+  showConfig,
+  takeStock,
+} from './kubo-rpc.ts';
 import { hasOldKey, setSwarmKey } from './swarm-key.ts';
 
 const stockEveryMs = 60_000;
@@ -35,19 +46,31 @@ const knownTexts: readonly (readonly [RegExp, Cause])[] = [
   [/'auto' (placeholder|is used)|AutoConf/, 'bad-config'],
 ];
 
+interface Counted extends KuboStock {
+  readonly atMs: number;
+  /** Only of an external kubo. */
+  readonly network: KuboNetwork | null;
+}
+
+async function count(client: DaemonClient, isExternal: boolean, signal: AbortSignal) {
+  const atMs = Date.now();
+  const config = isExternal ? await showConfig(client, signal) : null;
+  return { ...(await takeStock(client, signal)), atMs, network: config && networkOf(config, null) };
+}
+
 /** Counts the pins and size of one repo in the background of the probes. */
 function createStock() {
-  let stock: KuboStock | null = null;
+  let stock: Counted | null = null;
   let error: string | null = null;
   let nextMs = 0;
   let counting = false;
   return {
     now: () => ({ stock, error }),
-    countAside: (client: DaemonClient): void => {
+    countAside: (client: DaemonClient, isExternal: boolean): void => {
       if (counting || performance.now() < nextMs) return;
       counting = true;
       const begunMs = performance.now();
-      withDeadline(stockMsMax, 'counting the repo', (signal) => takeStock(client, signal))
+      withDeadline(stockMsMax, 'counting the repo', (signal) => count(client, isExternal, signal))
         .then(
           (counted) => {
             stock = counted;
@@ -66,16 +89,23 @@ function createStock() {
   };
 }
 
-function datastoreOf(context: DaemonContext | null): string | null {
-  const spec = context === null ? null : readKuboConfig(context.folder)?.Datastore.Spec;
-  const text = JSON.stringify(spec ?? '');
-  const found = ['pebbleds', 'badgerds', 'flatfs', 'levelds'].find((kind) => text.includes(kind));
-  return found ?? null;
+/** Reads what the probes need to know from a managed kubo's repo. */
+function readRepo({ folder }: DaemonContext) {
+  const config = readKuboConfig(folder);
+  const spec = JSON.stringify(config?.Datastore.Spec ?? '');
+  return {
+    peerId: config?.Identity.PeerID ?? null,
+    datastore:
+      ['pebbleds', 'badgerds', 'flatfs', 'levelds'].find((kind) => spec.includes(kind)) ?? null,
+    api: firstUrl(config?.Addresses.API),
+    gateway: firstUrl(config?.Addresses.Gateway),
+    network: config && networkOf(config, existsSync(join(folder, 'swarm.key'))),
+  };
 }
 
 function findingOf(
   probe: KuboProbe,
-  counted: { stock: KuboStock | null; error: string | null },
+  counted: { stock: Counted | null; error: string | null },
   fixed: Finding['facts'],
 ): Finding {
   const { stock, error } = counted;
@@ -86,7 +116,8 @@ function findingOf(
       text: `the repo holds ${stock.repoBytes} of ${stock.storageMax} bytes`,
     });
   if (error !== null) problems.push({ code: 'repo-not-counted', text: error });
-  const pins = stock === null ? 'pins not counted yet' : `${stock.pins} pins`;
+  const ageS = stock && Math.max(0, Math.round((Date.now() - stock.atMs) / 1000));
+  const pins = stock === null ? 'pins not counted yet' : `${stock.pins} pins ${ageS} s ago`;
   return {
     ready: true,
     version: probe.version,
@@ -103,6 +134,8 @@ function findingOf(
       repo_objects: stock?.objects ?? null,
       storage_max: stock?.storageMax ?? null,
       pins_count: stock?.pins ?? null,
+      counted_at: stock && new Date(stock.atMs).toISOString(),
+      counted_seconds_ago: ageS,
     },
     problems,
   };
@@ -117,18 +150,24 @@ export interface KuboDeps {
 export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
   const stock = createStock();
   /** Read from the configuration once per context. It does not change while the daemon runs. */
-  let known: { context: DaemonContext; peerId: string | null; datastore: string | null } | null =
-    null;
+  let known: (ReturnType<typeof readRepo> & { context: DaemonContext }) | null = null;
 
   function knownOf(context: DaemonContext | null) {
     if (context === null) return null;
-    if (known?.context !== context)
-      known = {
-        context,
-        peerId: readKuboConfig(context.folder)?.Identity.PeerID ?? null,
-        datastore: datastoreOf(context),
-      };
+    if (known?.context !== context) known = { ...readRepo(context), context };
     return known;
+  }
+
+  /** An operator's repo may bind the API to another address than loopback. */
+  function apiUrl(context: DaemonContext): string {
+    const usual = `http://127.0.0.1:${context.ports.rpc}`;
+    try {
+      const url = knownOf(context)?.api;
+      return url?.endsWith(`:${context.ports.rpc}`) ? url : usual;
+    } catch {
+      // The probe reports the unreadable configuration.
+      return usual;
+    }
   }
 
   /** An unusable key file affects only kubo's next start, so it does not fail the probe. */
@@ -157,10 +196,11 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
     const own = knownOf(context);
     if (own !== null && own.peerId !== probe.peerId)
       throw new Error(`${client.url} answers as ${probe.peerId}, but our kubo is ${own.peerId}`);
-    stock.countAside(client);
+    stock.countAside(client, context === null);
     const found = findingOf(probe, stock.now(), {
       api_address: client.url,
-      gateway_address: context === null ? null : `http://127.0.0.1:${context.ports.gateway}`,
+      gateway_address: own?.gateway ?? null,
+      network: own?.network ?? stock.now().stock?.network ?? null,
       datastore_type: own?.datastore ?? null,
       config_profile: context === null ? null : 'server',
       private_network: context === null ? null : context.options.privateNetwork === true,
@@ -175,6 +215,7 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
     binaries: ['ipfs'],
     needs: [],
     ports: { rpc: 5001, gateway: 8080, swarm: 4001 },
+    keptPorts,
     udpPorts: ['swarm'],
     api: 'rpc',
     checkMsMax: 3000,
@@ -201,14 +242,17 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
         },
       };
     },
-    endpoint: ({ ports }) => ({
-      url: `http://127.0.0.1:${ports.rpc}`,
-      authorization: null,
-      tls: null,
-    }),
-    check,
+    endpoint: (context) => managedEndpoint(apiUrl(context), context.options),
+    check: (client, signal, context) =>
+      check(client, signal, context).catch((thrown: unknown) =>
+        refusalFinding(thrown, 'ipfs', knownOf(context)?.peerId ?? null),
+      ),
     shutdown: askToShutDown,
-    classify: ({ logTail }) => knownTexts.find(([pattern]) => pattern.test(logTail))?.[1] ?? null,
+    classify: ({ logTail }) =>
+      // A system error in the last lines outranks a warning that kubo logged on its way there.
+      causeInText(logTail.trimEnd().split('\n').slice(-3).join('\n')) ??
+      knownTexts.find(([pattern]) => pattern.test(logTail))?.[1] ??
+      null,
     sockets: ({ folder }) => [join(folder, 'api')],
   };
 }

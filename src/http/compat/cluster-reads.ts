@@ -7,10 +7,16 @@ import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
+import { withDeadline } from '../../system/deadline.ts';
 import { type CompatDeps, nowText } from './names.ts';
 
-/** The timeout of the background request. */
-const askMsMax: Ms = 5000;
+/** The background request fails after this long without data. */
+const silentMsMax: Ms = 5000;
+/** ipfs-cluster reads all of kubo's pins before it sends the first line. */
+const pinsSilentMsMax: Ms = 45_000;
+/** Each line repeats kubo's addresses, so this is about 100,000 pins. */
+const pinsBytesMax = 256 * 1024 * 1024;
+export const pinsPageMax = 10_000;
 /** A read takes 50 ms at most, this and what it costs itself. */
 const waitMsMax: Ms = 35;
 
@@ -41,7 +47,11 @@ interface Last<T> {
 export interface ClusterReads {
   id(name: Which): Promise<Read<Record<string, unknown>>>;
   peers(name: Which): Promise<Read<{ peers: unknown[] }>>;
-  pins(name: Which): Promise<Read<{ pins: unknown[] }>>;
+  /** One page of the pins, sorted by CID. */
+  pins(
+    name: Which,
+    page: { readonly offset: number; readonly limit: number },
+  ): Promise<Read<{ pins: unknown[]; total: number; next_offset: number | null }>>;
 }
 
 /** Resolves after `ms`, or when `done` does. */
@@ -52,6 +62,12 @@ async function atMost(ms: Ms, done: Promise<void>): Promise<void> {
   clearTimeout(timer);
 }
 
+async function listPins(client: DaemonClient, signal: AbortSignal, onPart: () => void) {
+  const ask = { path: '/pins', query: { local: true }, bytesMax: pinsBytesMax, signal, onPart };
+  const pins = await client.lines(anything, ask);
+  return { pins: pins.sort((a, b) => (String(a.cid) < String(b.cid) ? -1 : 1)) };
+}
+
 export function createClusterReads(deps: CompatDeps): ClusterReads {
   const lasts = new Map<string, Last<DaemonAnswer>>();
 
@@ -59,7 +75,7 @@ export function createClusterReads(deps: CompatDeps): ClusterReads {
     kind: 'id' | 'peers' | 'pins',
     name: Which,
     silent: T,
-    ask: (client: DaemonClient, signal: AbortSignal) => Promise<T>,
+    ask: (client: DaemonClient, signal: AbortSignal, onPart: () => void) => Promise<T>,
   ): Promise<Read<T>> {
     const daemon = deps.daemons.one(typeOf(name));
     const { mode, state } = daemon.view();
@@ -79,7 +95,11 @@ export function createClusterReads(deps: CompatDeps): ClusterReads {
     last.underWay ??= (async () => {
       const client = createDaemonClient(endpoint);
       try {
-        last.value = await ask(client, AbortSignal.timeout(askMsMax));
+        last.value = await withDeadline(
+          kind === 'pins' ? pinsSilentMsMax : silentMsMax,
+          typeOf(name),
+          (...how) => ask(client, ...how),
+        );
         last.at = nowText();
         last.error = null;
       } catch (thrown) {
@@ -104,9 +124,16 @@ export function createClusterReads(deps: CompatDeps): ClusterReads {
       read<{ peers: unknown[] }>('peers', name, { peers: [] }, async (client, signal) => ({
         peers: await client.lines(anything, { path: '/peers', signal }),
       })),
-    pins: (name) =>
-      read<{ pins: unknown[] }>('pins', name, { pins: [] }, async (client, signal) => ({
-        pins: await client.lines(anything, { path: '/pins', query: { local: true }, signal }),
-      })),
+    pins: async (name, { offset, limit }) => {
+      const { pins, ...told } = await read<{ pins: unknown[] }>(
+        'pins',
+        name,
+        { pins: [] },
+        listPins,
+      );
+      const end = offset + limit;
+      const next_offset = end < pins.length ? end : null;
+      return { ...told, pins: pins.slice(offset, end), total: pins.length, next_offset };
+    },
   };
 }

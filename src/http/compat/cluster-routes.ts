@@ -5,7 +5,14 @@
 import { z } from 'zod';
 import { type Route, route } from '../route.ts';
 import { createConfig, readConfig, updateConfig } from './cluster-config.ts';
-import { anything, type ClusterReads, typeOf, type Which, which } from './cluster-reads.ts';
+import {
+  anything,
+  type ClusterReads,
+  pinsPageMax,
+  typeOf,
+  type Which,
+  which,
+} from './cluster-reads.ts';
 import type { CompatDeps } from './names.ts';
 import { enveloped } from './schemas.ts';
 
@@ -20,25 +27,11 @@ const answerFields = {
 };
 const fresh = 'What the daemon answers within a moment, else its last answer and the time of it';
 
+const listAnswer = (fields: z.ZodRawShape) => ({
+  200: { description: fresh, schema: enveloped(z.object({ ...answerFields, ...fields })) },
+});
+
 function createReadRoutes(reads: ClusterReads): Route[] {
-  const list = (kind: 'peers' | 'pins') =>
-    route({
-      method: 'GET',
-      url: `/api/dashboard/cluster/{which}/${kind}`,
-      summary: `The ${kind} as the daemon itself lists them`,
-      access: 'read',
-      params,
-      answers: {
-        200: {
-          description: fresh,
-          schema: enveloped(z.object({ ...answerFields, [kind]: z.array(anything) })),
-        },
-      },
-      handle: async ({ params: { which: name } }) => {
-        const data = await reads[kind](name);
-        return { success: data.success, data };
-      },
-    });
   return [
     route({
       method: 'GET',
@@ -57,8 +50,38 @@ function createReadRoutes(reads: ClusterReads): Route[] {
         return { success: data.success, data };
       },
     }),
-    list('peers'),
-    list('pins'),
+    route({
+      method: 'GET',
+      url: '/api/dashboard/cluster/{which}/peers',
+      summary: 'The peers as the daemon itself lists them',
+      access: 'read',
+      params,
+      answers: listAnswer({ peers: z.array(anything) }),
+      handle: async ({ params: { which: name } }) => {
+        const data = await reads.peers(name);
+        return { success: data.success, data };
+      },
+    }),
+    route({
+      method: 'GET',
+      url: '/api/dashboard/cluster/{which}/pins',
+      summary: 'The pins as the daemon itself lists them',
+      access: 'read',
+      params,
+      query: z.object({
+        offset: z.coerce.number().int().min(0).default(0),
+        limit: z.coerce.number().int().min(1).max(pinsPageMax).default(pinsPageMax),
+      }),
+      answers: listAnswer({
+        pins: z.array(anything),
+        total: z.int(),
+        next_offset: z.int().nullable(),
+      }),
+      handle: async ({ params: { which: name }, query }) => {
+        const data = await reads.pins(name, query);
+        return { success: data.success, data };
+      },
+    }),
   ];
 }
 

@@ -61,20 +61,25 @@ export async function takeSnapshot(deps: CompatDeps): Promise<Snapshot> {
 
 export const isConfigured = ({ status }: Backend): boolean => status !== 'not_configured';
 
-/** A share of the backends that this node is set up for: healthy from 80 %, degraded from 60 %. */
+/**
+ * The share of healthy backends among those that this node is set up for: healthy from 80 %,
+ * degraded from 60 %. A running backend that has no score yet counts neither way.
+ */
 export function tallyOf(backends: Snapshot['backends']) {
   const counted = Object.values(backends).filter(isConfigured);
   const having = (health: Backend['health']) =>
     counted.filter((backend) => backend.health === health).length;
   const total = counted.length;
   const healthy = having('healthy');
-  const percentage = total === 0 ? 100 : (100 * healthy) / total;
+  const unscored = counted.filter((one) => one.health === 'unknown' && one.status === 'running');
+  const judged = total - unscored.length;
+  const percentage = judged === 0 ? 100 : (100 * healthy) / judged;
   const health = percentage >= 80 ? 'healthy' : percentage >= 60 ? 'degraded' : 'unhealthy';
   return {
     total,
     healthy,
     degraded: having('degraded'),
-    unhealthy: having('unhealthy') + having('unknown'),
+    unhealthy: having('unhealthy') + having('unknown') - unscored.length,
     percentage,
     health,
   } as const;

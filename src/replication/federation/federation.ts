@@ -297,6 +297,11 @@ export function createFederation(deps: FederationDeps): AgentFederation {
     pinsets,
     peerName: deps.config.nodeId,
     announce,
+    isEnrolled: async (peerId, signal) => {
+      while (deps.node() === null) await wait(pollMs, undefined, { signal });
+      await read();
+      return rowOf(joined().self)?.peerId === peerId;
+    },
     view: () => (record === null || deps.node() === null ? null : viewOf(record)),
     record: () => record,
     leaderService,

@@ -6,6 +6,7 @@ import {
   withSwarmPort,
 } from '../../../src/daemons/kubo/kubo-config.ts';
 import type { DaemonOptions } from '../../../src/daemons/options.ts';
+import { onCards } from '../mesh/network.ts';
 
 const made = {
   Identity: { PeerID: 'p' },
@@ -19,7 +20,7 @@ const inTheirs = { ...inOurs, ours: false };
 
 type Settings = NonNullable<DaemonOptions['settings']>;
 const withSettings = (settings: Settings, config = current) =>
-  wantedConfig(config, { options: { settings }, ports }, inTheirs);
+  wantedConfig(config, { options: { settings, ports }, ports }, inTheirs);
 
 test('the swarm port is changed where it is one of ours, and a port of its own choice stays', () => {
   expect(withSwarmPort(current.Addresses.Swarm ?? [], 4005)).toEqual([
@@ -30,18 +31,38 @@ test('the swarm port is changed where it is one of ours, and a port of its own c
   expect(withSwarmPort([], 4005)).toEqual([]);
 });
 
-test("in a person's repo only addresses and what the operator asked for are changed", () => {
+test("in a person's repo only what the operator asked for is changed", () => {
   const options = { storageMax: 5_000_000, settings: { 'Swarm.ConnMgr.HighWater': 7 } };
-  expect(wantedConfig(current, { options, ports }, { ...inTheirs, diskBytes: 8e12 })).toEqual({
-    ...current,
-    Addresses: {
-      Swarm: ['/ip4/0.0.0.0/tcp/4005', '/ip4/0.0.0.0/udp/4005/quic-v1'],
-      API: '/ip4/127.0.0.1/tcp/5002',
-      Gateway: '/ip4/127.0.0.1/tcp/8081',
-    },
+  const Addresses = {
+    ...made.Addresses,
+    API: '/ip4/10.0.0.1/tcp/1',
+    Gateway: '/ip4/0.0.0.0/tcp/80',
+  };
+  const theirs = { ...made, Addresses };
+  expect(wantedConfig(theirs, { options, ports }, { ...inTheirs, diskBytes: 8e12 })).toEqual({
+    ...theirs,
     Datastore: { StorageMax: '5000000B' },
     Swarm: { ConnMgr: { HighWater: 7 } },
   });
+  expect(wantedConfig(theirs, { options: { ports }, ports }, inTheirs).Addresses).toEqual({
+    Swarm: ['/ip4/0.0.0.0/tcp/4005', '/ip4/0.0.0.0/udp/4005/quic-v1'],
+    API: '/ip4/10.0.0.1/tcp/5002',
+    Gateway: '/ip4/0.0.0.0/tcp/8081',
+  });
+});
+
+test('settings can publish the gateway', () => {
+  const Gateway = '/ip4/0.0.0.0/tcp/80';
+  const options = { settings: { 'Addresses.Gateway': Gateway } };
+  expect(wantedConfig(current, { options, ports }, inOurs).Addresses).toMatchObject({ Gateway });
+});
+
+test("an IPv4 address of this machine does not lift kubo's IPv6 filter", () => {
+  const cards = onCards({ eth0: ['192.168.1.5/24'] });
+  const Swarm = { AddrFilters: ['/ip6/::/ipcidr/3'] };
+  const wanted = wantedConfig({ ...made, Swarm }, { options: {}, ports }, inOurs);
+  cards.mockRestore();
+  expect(wanted.Swarm).toMatchObject(Swarm);
 });
 
 test('in a repo of ours the role sets the limits, and the operator has the last word', () => {
@@ -73,7 +94,10 @@ test.each<Settings>([
   { 'Addresses.API': '/ip4/0.0.0.0/tcp/5001' },
   { 'Addresses.API': '/ip4/0.0.0.0/tcp/1', Addresses: { API: '/ip4/0.0.0.0/tcp/5001' } },
 ])('nobody moves the API away from loopback, where everybody could call it: %j', (settings) => {
-  expect(withSettings(settings).Addresses).toMatchObject({ API: '/ip4/127.0.0.1/tcp/5002' });
+  for (const how of [inOurs, inTheirs]) {
+    const { Addresses } = wantedConfig(current, { options: { settings, ports }, ports }, how);
+    expect(Addresses).toMatchObject({ API: '/ip4/127.0.0.1/tcp/5002' });
+  }
 });
 
 const Spec = { type: 'flatfs', path: 'blocks' };

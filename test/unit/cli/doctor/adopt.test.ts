@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
-import { findInstalls, proposalOf, urlOf } from '../../../../src/cli/doctor/adopt.ts';
+import { findInstalls, proposalOf } from '../../../../src/cli/doctor/adopt.ts';
+import { urlOf } from '../../../../src/daemons/listen-address.ts';
 import { loadConfig } from '../../../../src/node/config/config.ts';
 import { needs } from '../../../machine.ts';
 
@@ -29,6 +30,8 @@ const put = (path: string, text: string): void => {
   mkdirSync(join(home, path, '..'), { recursive: true });
   writeFileSync(join(home, path), text);
 };
+const kuboConfig = (API: string, more = {}): string =>
+  JSON.stringify({ Identity: { PeerID: 'p' }, Addresses: { API }, Datastore: {}, ...more });
 /** Those of this test's folder: the machine may have daemons of its own. */
 const mine = async () => (await find()).filter(({ folder }) => folder?.startsWith(home));
 
@@ -49,11 +52,16 @@ test('an empty home has nothing, and an empty folder is no install', async () =>
   expect(proposalOf([])).toEqual({ daemons: {}, notes: [], yaml: '' });
 });
 
-test('folders that nobody runs are proposed as managed, with their addresses read', async () => {
-  put('.ipfs/config', '{"Addresses": {"API": "/ip4/127.0.0.1/tcp/5002"}}');
+test('idle folders are proposed as managed, except those of ipfs-cluster', async () => {
+  put('.ipfs/config', kuboConfig('/ip4/127.0.0.1/tcp/5002'));
   put(
     '.ipfs-cluster/service.json',
-    '{"api":{"restapi":{"http_listen_multiaddress":"/ip4/0.0.0.0/tcp/9194"}}}',
+    JSON.stringify({
+      api: {
+        pinsvcapi: { http_listen_multiaddress: '/ip4/127.0.0.1/tcp/9097' },
+        restapi: { http_listen_multiaddress: '/ip4/0.0.0.0/tcp/9194' },
+      },
+    }),
   );
   put('.ipfs-cluster-follow/other/service.json', '{}');
   put('.lotus/api', '/ip4/127.0.0.1/tcp/1235/http\n');
@@ -67,14 +75,14 @@ test('folders that nobody runs are proposed as managed, with their addresses rea
   const bare = installs.map((one) => ({ ...one, processes: [], units: [] }));
   expect(proposalOf(bare).daemons).toEqual({
     ipfs: { mode: 'managed', folder: join(home, '.ipfs') },
-    ipfs_cluster_service: { mode: 'managed', folder: join(home, '.ipfs-cluster') },
-    ipfs_cluster_follow: { mode: 'managed', folder: join(home, '.ipfs-cluster-follow') },
+    ipfs_cluster_service: { mode: 'external', url: 'http://127.0.0.1:9194' },
+    ipfs_cluster_follow: { mode: 'off' },
     lotus: { mode: 'managed', folder: join(home, '.lotus') },
   });
 });
 
 test('what a unit starts stays theirs, and the proposal is a configuration that loads', async () => {
-  put('.ipfs/config', '{"Addresses": {"API": "/ip4/127.0.0.1/tcp/5001"}}');
+  put('.ipfs/config', kuboConfig('/ip4/127.0.0.1/tcp/5001'));
   put('.lotus/api', '/ip4/127.0.0.1/tcp/1234/http');
   put('units/ipfs.service', '[Service]\nExecStart=/usr/local/bin/ipfs daemon --migrate\n');
   put('units/lotus.service', '[Service]\nExecStart=-/usr/bin/lotus daemon\n');
@@ -99,19 +107,42 @@ test('what a unit starts stays theirs, and the proposal is a configuration that 
   expect(loadConfig({ file, env: {}, flags: {} }).daemons.ipfs).toMatchObject({ mode: 'external' });
 });
 
-test('a process that runs is found and only looked at', async (context) => {
+test('a kubo that needs credentials is only monitored', async () => {
+  put('.ipfs/config', kuboConfig('/ip4/127.0.0.1/tcp/1', { API: { Authorizations: { me: {} } } }));
+  const idle = (await mine()).map((one) => ({ ...one, processes: [] }));
+  const { daemons, notes } = proposalOf(idle);
+  expect(daemons).toEqual({ ipfs: { mode: 'external', url: 'http://127.0.0.1:1' } });
+  expect(notes.join()).toContain('add auth');
+});
+
+test.for([
+  ['.ipfs', () => ({ HOME: home })],
+  ['other', () => ({ HOME: home, IPFS_PATH: join(home, 'other') })],
+] as const)('a process is matched with its folder %s', async ([name, env], context) => {
   needs('/proc', context);
-  put('.ipfs/config', '{}');
+  for (const folder of ['.ipfs', 'other']) put(`${folder}/config`, '{}');
+  put('daemon', 'read -r line');
   const before = readdirSync(home, { recursive: true });
   // Named like the daemon, and waits for its input.
-  child = spawn('bash', ['-c', 'exec -a ipfs bash -c "read -r line" daemon'], {
+  child = spawn('bash', ['daemon'], {
+    argv0: 'ipfs',
+    cwd: home,
+    env: { PATH: process.env.PATH, ...env() },
     stdio: ['pipe', 'ignore', 'ignore'],
   });
   const own = child.pid;
   await vi.waitFor(async () => {
-    const [found] = await mine();
-    expect(found?.processes.map((one) => one.pid)).toContain(own);
+    const its = (await mine()).filter(({ processes }) => processes.some(({ pid }) => pid === own));
+    expect(its.map(({ folder }) => folder)).toEqual([join(home, name)]);
   }, 60_000);
   expect(readdirSync(home, { recursive: true })).toEqual(before);
   expect(child.exitCode).toBeNull();
+});
+
+test("a unit of another folder is not taken for the one that runs this user's", async () => {
+  put('.ipfs/config', kuboConfig('/ip4/127.0.0.1/tcp/5001'));
+  put('units/a.service', `Environment="IPFS_PATH=${home}/other"\nExecStart=/bin/ipfs daemon\n`);
+  const { daemons, notes } = proposalOf((await mine()).map((one) => ({ ...one, processes: [] })));
+  expect(daemons).toEqual({ ipfs: { mode: 'managed', folder: join(home, '.ipfs') } });
+  expect(notes.at(-1)).toContain(`a.service runs another one, in ${home}/other`);
 });

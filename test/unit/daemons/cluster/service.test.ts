@@ -96,3 +96,31 @@ test.each<[string, (response: ServerResponse) => void]>([
   server.closeAllConnections();
   await once(server.close(), 'close');
 });
+
+async function findingWith(answer: (url: string, response: ServerResponse) => void, own = false) {
+  const server = createServer(({ url = '' }, response) => answer(url, response));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const client = createDaemonClient({ url, authorization: null, tls: null });
+  const adapter = createClusterServiceAdapter({ federation: {} as Federation, swarmHost: '::' });
+  const context = own ? ({ folder: join(parent, 'home') } as DaemonContext) : null;
+  return adapter.check(client, AbortSignal.timeout(20_000), context).finally(async () => {
+    await client.close();
+    server.close();
+  });
+}
+
+test('a pin that kubo has lost is a problem', async () => {
+  const pin = { cid: 'x', peer_map: { [own]: { status: 'unexpectedly_unpinned', error: '' } } };
+  const { problems, facts } = await findingWith((url, response) =>
+    response.end(`${JSON.stringify(url === '/id' ? id : pin)}\n`),
+  );
+  expect(problems.map(({ code }) => code)).toContain('pins-failed');
+  expect(facts).toMatchObject({ consensus: null, cluster_name: null });
+});
+
+test('a managed service that refuses the credentials is not silent', async () => {
+  await prepare();
+  const finding = await findingWith((_, response) => response.writeHead(401).end(), true);
+  expect(finding).toMatchObject({ ready: true, problems: [{ code: 'unauthorized' }] });
+});

@@ -11,6 +11,7 @@ import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { DaemonContext } from '../../../../src/daemons/api.ts';
 import { createDaemonClient } from '../../../../src/daemons/daemon-client.ts';
+import { leftovers } from '../../../../src/daemons/kubo/json-paths.ts';
 import { createKubo } from '../../../../src/daemons/kubo/kubo.ts';
 import { takeStock } from '../../../../src/daemons/kubo/kubo-rpc.ts';
 import { onCards } from '../../mesh/network.ts';
@@ -34,7 +35,7 @@ vi.mock('../../../../src/system/durable-file.ts', async (original) => {
 const keyOf = (digits: string): string => `/key/swarm/psk/1.0.0/\n/base16/\n${digits.repeat(32)}\n`;
 const config = {
   Identity: { PeerID: 'ours', PrivKey: 'secret' },
-  Addresses: { Swarm: ['/ip4/0.0.0.0/tcp/4001'] },
+  Addresses: { Swarm: ['/ip4/0.0.0.0/tcp/4001'], API: '/ip4/127.0.0.1/tcp/5001' },
   Datastore: {},
 };
 const soon = (): AbortSignal => AbortSignal.timeout(20_000);
@@ -59,7 +60,8 @@ const placeWith = (options: DaemonContext['options'] = {}): DaemonContext => ({
   ports: { rpc: 5001, gateway: 8080, swarm: 4001 },
   endpointOf: () => null,
   peerIdOf: () => null,
-  run: async ([command, , file = ''], { IPFS_PATH: repo = '' }) => {
+  run: async ([command, how, file = ''], { IPFS_PATH: repo = '' }) => {
+    if (how === '--json') throw new Error(`${file} was replaced already`);
     const text = command === 'init' ? JSON.stringify(config) : readFileSync(file, 'utf8');
     mkdirSync(repo, { recursive: true });
     writeFileSync(join(repo, 'config'), text);
@@ -95,7 +97,7 @@ test('kubo is given no key that it keeps itself, or it would take no change', as
   const Pinning = { RemoteServices: { pins: { API, Policies: {} } } };
   mkdirSync(folder);
   writeFileSync(join(folder, 'config'), JSON.stringify({ ...config, Pinning }));
-  await kubo().prepare(placeWith(), soon());
+  await kubo().prepare(placeWith({ storageMax: 5_000_000 }), soon());
   const given = JSON.parse(readFileSync(join(folder, 'config'), 'utf8'));
   expect(given.Identity).toEqual({ PeerID: 'ours' });
   expect(given.Pinning).toEqual({ RemoteServices: { pins: { Policies: {} } } });
@@ -153,7 +155,7 @@ test('after an upgrade of kubo only a repo that the agent made is migrated, befo
 test("a person's settings, and the copy of them, are on the disk before and after a change", async () => {
   mkdirSync(folder);
   writeFileSync(join(folder, 'config'), JSON.stringify(config));
-  const place = placeWith();
+  const place = placeWith({ storageMax: 5_000_000 });
   await kubo().prepare(
     {
       ...place,
@@ -268,4 +270,95 @@ test('a key file that can not be used costs a running kubo nothing but a problem
     code: 'no-network-key',
     text: "it can't start again: the key of this file was dropped",
   });
+});
+
+function theirRepo(more: object): void {
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'config'), JSON.stringify({ ...config, ...more }));
+}
+const stored = () =>
+  JSON.parse(readFileSync(join(folder, 'config'), 'utf8'), (_, value) => value ?? undefined);
+
+test("a person's repo keeps its addresses, and is probed there", async () => {
+  const Addresses = { API: ['/unix/api', '/ip6/::/tcp/5555'], Gateway: '/ip4/0.0.0.0/tcp/80' };
+  theirRepo({ Addresses });
+  const place = placeWith();
+  const kept = kubo().keptPorts?.(place);
+  expect(kept).toEqual({ rpc: 5555, gateway: 80 });
+  expect(kubo().keptPorts?.(placeWith({ ports: { rpc: 1 } }))).toEqual({ gateway: 80 });
+  const context = { ...place, ports: { ...place.ports, ...kept } };
+  await kubo().prepare(context, soon());
+  expect([steps, kubo().endpoint(context).url]).toEqual([[], 'http://[::1]:5555']);
+});
+
+test.each([
+  ['daemons.ipfs.auth', { API: { Authorizations: { me: { AuthSecret: 'bearer:x' } } } }],
+  ['daemons.ipfs.ports.rpc', { Addresses: { API: '/unix/api' } }],
+])('a repo that the agent could not probe is refused, naming %s', async (setting, more) => {
+  theirRepo(more);
+  const refusal = { why: 'bad-config', message: expect.stringContaining(setting) };
+  await expect(kubo().prepare(placeWith(), soon())).rejects.toMatchObject(refusal);
+});
+
+test('a managed kubo gets its credentials, and refusing them is no silence', async () => {
+  theirRepo({ API: { Authorizations: { me: { AuthSecret: 'bearer:x' } } } });
+  const file = join(folder, 'secret');
+  writeFileSync(file, 'x\n');
+  const place = placeWith({ auth: { type: 'bearer', file } });
+  await kubo().prepare(place, soon());
+  expect(kubo().endpoint(place).authorization).toBe('Bearer x');
+  const client = await clientOf(createServer((_, response) => response.writeHead(403).end()));
+  const found = await kubo().check(client, soon(), place);
+  expect(found).toMatchObject({ ready: true, problems: [{ code: 'unauthorized' }] });
+  await expect(kubo().check(client, soon(), null)).rejects.toThrow('HTTP 403');
+});
+
+test.each([
+  ['local', { network: 'local' }],
+  ['private', { privateNetwork: true }],
+] as const)('a %s network is reported, and can be taken back', async (network, options) => {
+  const Addresses = { ...config.Addresses, Swarm: ['/ip4/0.0.0.0/tcp/1', '/ip4/0.0.0.0/udp/1'] };
+  const original = { Addresses, Bootstrap: ['auto'], DNS: { Resolvers: { '.': 'auto' } } };
+  theirRepo(original);
+  const client = await answering({ id });
+  const networkAfter = async (place: DaemonContext) => {
+    await kubo().prepare(place, soon());
+    return (await kubo().check(client, soon(), place)).facts.network;
+  };
+  expect(await networkAfter(placeWith(options))).toBe(network);
+  expect(await networkAfter(placeWith(options))).toBe(network);
+  expect(await networkAfter(placeWith())).toBe('public');
+  expect(stored()).toMatchObject(original);
+  expect(stored().Routing.Type).toBeUndefined();
+});
+
+test('what `config replace` leaves in the file is set by its path', () => {
+  const before = { DNS: { Resolvers: { '.': 'auto' } }, Routing: { Type: 'none' }, A: 1 };
+  const wanted = { DNS: { Resolvers: {} }, Routing: { Type: null }, A: 2, Unknown: 1 };
+  expect(leftovers(before, wanted, { ...before, A: 2 })).toEqual([
+    ['DNS.Resolvers', {}],
+    ['Routing.Type', null],
+  ]);
+});
+
+test('a taken port is the cause of an exit, whatever kubo logged before', () => {
+  const logTail = 'ERROR AutoConf is disabled\nError: bind: address already in use';
+  expect(kubo().classify({ code: 1, signal: null, logTail })).toBe('port-in-use');
+});
+
+test("an external kubo's figures carry their age, and its network is read", async () => {
+  const repo = { RepoSize: 1, StorageMax: 100, NumObjects: 1 };
+  const client = await clientOf(
+    createServer(({ url = '' }, response) => {
+      const all = { ...id, ...repo, Bootstrap: ['auto'] };
+      response.end(url.includes('pin/ls') ? '' : JSON.stringify(all));
+    }),
+  );
+  const adapter = kubo();
+  const check = () => adapter.check(client, soon(), null);
+  await vi.waitFor(async () => expect((await check()).facts.network).toBe('public'), 20_000);
+  const countedMs = Date.parse(String((await check()).facts.counted_at));
+  const now = vi.spyOn(Date, 'now').mockReturnValue(countedMs + 42_000);
+  const { facts, detail } = await check().finally(() => now.mockRestore());
+  expect([facts.counted_seconds_ago, detail]).toEqual([42, expect.stringContaining('42 s ago')]);
 });

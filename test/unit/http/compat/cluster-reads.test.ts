@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createClusterReads } from '../../../../src/http/compat/cluster-reads.ts';
 import type { CompatDeps } from '../../../../src/http/compat/names.ts';
 import { createFakeDaemons, runningView, stopped } from './fake-daemons.ts';
@@ -99,4 +99,15 @@ test('a daemon that is stopped is asked nothing, and what it told is history', a
     peers: [],
     error,
   });
+});
+
+test('a list of more than 8 MiB comes in pages, sorted by CID', async () => {
+  const cids = Array.from({ length: 10_001 }, (_, i) => `c${String(i).padStart(5, '0')}`);
+  const line = (cid: string) => `${JSON.stringify({ cid, addresses: 'a'.repeat(1000) })}\n`;
+  answer = cids.toReversed().map(line).join('');
+  const reads = createClusterReads(deps);
+  const page = (offset: number) => reads.pins('service', { offset, limit: 10_000 });
+  await vi.waitFor(async () => expect((await page(0)).total).toBe(10_001), 20_000);
+  expect((await page(0)).next_offset).toBe(10_000);
+  expect(await page(10_000)).toMatchObject({ pins: [{ cid: 'c10000' }], next_offset: null });
 });

@@ -1,0 +1,48 @@
+/** Reads a daemon's API credentials, and reports a managed daemon that refuses them. */
+import { readFileSync } from 'node:fs';
+import { AgentError, errorText } from '../base/error.ts';
+import type { DaemonType, Endpoint, Finding } from './api.ts';
+import type { DaemonOptions } from './options.ts';
+
+export function readSecret(file: string): string {
+  try {
+    return readFileSync(file, 'utf8').trim();
+  } catch (cause) {
+    throw new AgentError('bad-request', `${file} can't be read: ${errorText(cause)}`, { cause });
+  }
+}
+
+/** The value of the `Authorization` header. Throws if the file cannot be read. */
+export function authorizationOf({ auth }: DaemonOptions): string | null {
+  if (auth === undefined) return null;
+  const secret = readSecret(auth.file);
+  if (auth.type === 'bearer') return `Bearer ${secret}`;
+  return `Basic ${Buffer.from(secret).toString('base64')}`;
+}
+
+/** A managed daemon's endpoint. If the file is unreadable, the probe reports the refusal. */
+export function managedEndpoint(url: string, options: DaemonOptions): Endpoint {
+  try {
+    return { url, authorization: authorizationOf(options), tls: null };
+  } catch {
+    return { url, authorization: null, tls: null };
+  }
+}
+
+/**
+ * Turns a 401 or 403 into a finding, because the daemon answers and a restart would not help.
+ * Rethrows any other error, and any error of an external daemon (`peerId` is null).
+ */
+export function refusalFinding(thrown: unknown, type: DaemonType, peerId: string | null): Finding {
+  if (peerId === null || !(thrown instanceof AgentError) || thrown.code !== 'unauthorized')
+    throw thrown;
+  const text = `it refuses the agent's credentials; check daemons.${type}.auth (${thrown.message})`;
+  return {
+    ready: true,
+    version: null,
+    detail: text,
+    progress: null,
+    facts: { peer_id: peerId },
+    problems: [{ code: 'unauthorized', text }],
+  };
+}

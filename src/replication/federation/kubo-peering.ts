@@ -1,0 +1,89 @@
+/**
+ * Connects the members' private and local kubos. They have no bootstrap peers, so they would meet
+ * neither at first nor after a restart. Each round asks a few members for their kubo's addresses.
+ */
+import { randomInt } from 'node:crypto';
+import type { Ms, PeerId } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { peerIdOf } from '../../daemons/cluster/foreign.ts';
+import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
+import { connectedPeers, connectTo, ownAddresses } from '../../daemons/kubo/kubo-rpc.ts';
+import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { DaemonOptions } from '../../daemons/options.ts';
+import type { Node } from '../../node/node.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { clusterDaemonSchema } from '../../wire/federation-message.ts';
+
+const roundMs: Ms = 5000;
+const askMsMax: Ms = 3000;
+const askedMax = 8;
+const addressesMax = 16;
+/** The answer is a list of multiaddrs with kubo's peer id, separated by spaces. */
+const request = 'kubo-addresses';
+const addressesSchema = clusterDaemonSchema.shape.addresses;
+
+export interface KuboPeeringDeps {
+  readonly options: DaemonOptions;
+  readonly node: () => Pick<Node, 'mesh' | 'peers'> | null;
+  readonly daemons: () => Daemons;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export function createKuboPeering(deps: KuboPeeringDeps) {
+  const { mode, network, privateNetwork } = deps.options;
+  const isWanted = mode === 'managed' && (network === 'local' || privateNetwork === true);
+  /** The peer id of each linked member's kubo. */
+  const kubos = new Map<PeerId, string>();
+
+  async function withKubo<T>(work: (client: DaemonClient) => Promise<T>): Promise<T | null> {
+    const daemon = deps.daemons().one('ipfs');
+    const { state, checkError } = daemon.view();
+    const endpoint = state === 'running' && checkError === null ? daemon.endpoint() : null;
+    if (endpoint === null) return null;
+    const client = createDaemonClient(endpoint);
+    return work(client).finally(() => client.close());
+  }
+
+  async function meet({ mesh }: Pick<Node, 'mesh'>, member: PeerId, client: DaemonClient) {
+    const answer = await mesh.request(member, request, Uint8Array.of(0), { timeoutMs: askMsMax });
+    const addresses = addressesSchema.parse(Buffer.from(answer).toString().split(' '));
+    kubos.set(member, peerIdOf(addresses[0] ?? '') ?? '');
+    await connectTo(client, addresses, AbortSignal.timeout(askMsMax));
+  }
+
+  async function round(node: Pick<Node, 'mesh'>, client: DaemonClient): Promise<void> {
+    const links = node.mesh.links().filter(({ connected }) => connected);
+    const members = new Set(links.map(({ peerId }) => peerId));
+    for (const member of kubos.keys()) if (!members.has(member)) kubos.delete(member);
+    const peers = await connectedPeers(client, AbortSignal.timeout(askMsMax));
+    const apart = [...members].filter((member) => !peers.has(kubos.get(member) ?? ''));
+    while (apart.length > askedMax) apart.splice(randomInt(apart.length), 1);
+    // A member may have no such kubo, or a stopped one. The next round asks again.
+    await Promise.allSettled(apart.map((member) => meet(node, member, client)));
+  }
+
+  const rounds = createReconcileLoop({
+    periodMs: roundMs,
+    gatherMs: 0,
+    apartMs: roundMs,
+    run: async () => {
+      const node = deps.node();
+      if (node !== null) await withKubo((client) => round(node, client));
+      return 0;
+    },
+    onFailure: (error) => deps.onFailure("kubo was not connected to the members' kubos", error),
+  });
+
+  return {
+    start: (): void => {
+      if (!isWanted) return;
+      deps.node()?.peers.serve(request, 'member', async () => {
+        const own = await withKubo((client) => ownAddresses(client, AbortSignal.timeout(askMsMax)));
+        if (own === null) throw new AgentError('unavailable', 'kubo is not running');
+        return Buffer.from(own.slice(0, addressesMax).join(' '));
+      });
+      rounds.start();
+    },
+    stop: rounds.stop,
+  };
+}
