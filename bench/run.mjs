@@ -13,6 +13,7 @@ const benches = {
   replication: () => import('./replication.mjs'),
   detection: () => import('./detection.mjs'),
   transfer: () => import('./transfer.mjs'),
+  'status-load': () => import('./status-load.mjs'),
   get: () => import('./get.mjs'),
   gossip: () => import('./gossip.mjs'),
   scale: () => import('./scale.mjs'),

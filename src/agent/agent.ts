@@ -11,6 +11,7 @@ import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
 import { announce, announceAgainMs } from '../node/announce.ts';
 import type { Config } from '../node/config/config.ts';
+import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { openDataFolder } from '../node/datadir/data-folder.ts';
 import { createNodeStarter, type Node } from '../node/node.ts';
 import { createConsensusEventSink } from '../node/replica/consensus-events.ts';
@@ -310,6 +311,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     },
     setStatusUrl: (url) => {
       statusUrl = url;
+      recordAgentUrl(folder.path, url);
       announceNow();
     },
     status: () => seen().status(),

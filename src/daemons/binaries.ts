@@ -4,10 +4,10 @@
  * BELLWETHER_DAEMONS selects another install cache.
  */
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { systemCode } from '../base/error.ts';
+import { homeFolder } from '../system/home.ts';
 import { CauseError } from './cause.ts';
 
 type Env = Readonly<Record<string, string | undefined>>;
@@ -46,7 +46,8 @@ export function installAdvice(...flags: readonly string[]): string {
 function installFolder(env: Env): string {
   if (env.BELLWETHER_DAEMONS_DIR) return env.BELLWETHER_DAEMONS_DIR;
   if (env.BELLWETHER_DAEMONS) return join(env.BELLWETHER_DAEMONS, 'current');
-  return join(env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'bellwether/daemons/current');
+  const cache = env.XDG_CACHE_HOME || join(homeFolder(env) ?? '/', '.cache');
+  return join(cache, 'bellwether/daemons/current');
 }
 
 const binaryFolders = (env: Env): string[] => [

@@ -4,10 +4,10 @@
  * and changes nothing.
  */
 import { existsSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { listeningPorts } from '../../daemons/port-table.ts';
+import { expandHome, homeFolder } from '../../system/home.ts';
 import type { Act } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { findInstalls, type Install, proposalOf } from './adopt.ts';
@@ -51,7 +51,7 @@ export function addDoctorCommand(program: Command, act: Act): void {
     .option('--adopt', 'find existing daemons and propose a configuration; changes nothing')
     .action(
       act(async ({ client, print, options, io }) => {
-        const home = io.env.HOME ?? homedir();
+        const home = homeFolder(io.env) ?? '/';
         if (options.adopt === true) {
           const installs = await findInstalls({
             home,
@@ -66,9 +66,8 @@ export function addDoctorCommand(program: Command, act: Act): void {
           print({ installs, ...proposal }, () => installsText(installs, proposal));
           return;
         }
-        let folder = resolve(
-          (options.data as string) || io.env.BELLWETHER_DATA || join(home, '.bellwether'),
-        );
+        const data = (options.data as string) || io.env.BELLWETHER_DATA;
+        let folder = resolve(data ? expandHome(data, io.env) : join(home, '.bellwether'));
         while (!existsSync(folder)) folder = dirname(folder);
         const [machine, cluster] = await Promise.all([
           checkMachine({

@@ -4,10 +4,10 @@
  * an interrupted one is repeated and a finished one is not.
  */
 import { existsSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../../system/durable-file.ts';
+import { expandHome } from '../../system/home.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
 import { CauseError } from '../cause.ts';
 import type { Flags } from './settings.ts';
@@ -35,7 +35,7 @@ const writeNote = (folder: string, note: StartNote): Promise<void> =>
 /** Checked before the start, because Lotus removes its chain before it opens the source. */
 function located(source: string): string {
   if (/^https?:\/\//.test(source)) return source;
-  const path = source.replace(/^~(?=\/)/, () => homedir());
+  const path = expandHome(source, process.env);
   if (existsSync(path)) return path;
   throw new CauseError('bad-config', `daemons.lotus: the file to import is missing: ${source}`);
 }
