@@ -1,9 +1,10 @@
 // Whether readers of /status disturb the leader: a serial writer's rate alone and beside
-// `wrk -c512`, and the number of elections meanwhile. Needs wrk on PATH.
+// `wrk -c512`, and the number of elections meanwhile.
 import { execa } from 'execa';
 import { startCluster, tokenOf } from './cluster.mjs';
 import { row } from './figures.mjs';
 
+export const peers = ['wrk'];
 export const secondsUsual = 10;
 
 async function writesPerSecond(node, seconds) {

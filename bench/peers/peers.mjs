@@ -8,6 +8,7 @@ const installer = fileURLToPath(new URL('../../scripts/install-peers', import.me
 const asked = {
   etcd: { command: ['etcd', '--version'], version: /etcd Version: (\S+)/ },
   redis: { command: ['redis-server', '--version'], version: /v=(\S+)/ },
+  wrk: { command: ['wrk', '--version'], version: /^wrk (\S+)/ },
   serf: { command: ['serf', 'version'], version: /^(?:Serf )?v?(\d\S*)/ },
 };
 
