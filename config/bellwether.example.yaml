@@ -65,6 +65,7 @@ daemons:
   #   settings: { Swarm.ConnMgr.HighWater: 200 } # kubo's settings, dotted or nested; they override the agent's
   # ipfs_cluster_service: # the agents supply its secret, peers and trusted peers
   #   mode: by-role # managed if this node may lead, otherwise off
+  #   takeOver: false # true: reconfigure a folder that you made; it then leaves its own cluster
   #   ports: { api: 9094, proxy: 9095, cluster: 9096, pinning: 9093 }
   #   settings: { CLUSTER_PINTRACKER_CONCURRENTPINS: "20" } # CLUSTER_... variables; they override the agent's
   # ipfs_cluster_follow:

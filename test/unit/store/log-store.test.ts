@@ -39,6 +39,7 @@ describe('a log', () => {
         tornBytes: 0,
         tornEntries: 0,
         hardStateMended: false,
+        damage: [],
         notes: [],
       });
       await second.close();

@@ -48,6 +48,7 @@ const alone: [ReasonCode, () => Component][] = [
   ['event-loop-slow', () => agentComponent({ ...fineAgent, loopLagMs: 250 })],
   ['event-loop-stalled', () => agentComponent({ ...fineAgent, loopLagMs: 1000 })],
   ['content-down', () => agentComponent({ ...fineAgent, contentUp: false })],
+  ['corrupt', () => agentComponent({ ...fineAgent, corrupt: true })],
   ['identity-clash', () => agentComponent({ ...fineAgent, identityClash: true })],
   ['no-leader', () => agentComponent({ ...fineAgent, leaderKnown: false })],
   ['disk-full', () => machineComponent({ ...fineMachine, diskFreeBytes: 1000, diskPercent: 99.9 })],
