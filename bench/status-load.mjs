@@ -31,13 +31,18 @@ export async function run({ seconds, say }) {
       execa('wrk', ['-t1', '-c512', `-d${seconds}s`, `${node.statusUrl}/status`]),
       writesPerSecond(node, seconds),
     ]);
+    const elections = (await term()) - before;
     const figures = [
       ['serial writes, no readers', '1/s', calm],
       ['serial writes, 512 readers of /status', '1/s', loaded],
       ['answers of /status', '1/s', Number(/Requests\/sec:\s*([\d.]+)/.exec(stdout)?.[1])],
-      ['elections', 'count', (await term()) - before],
+      ['elections', 'count', elections],
     ];
-    return { rows: figures.map(([what, unit, ours]) => row({ what, unit, ours, digits: 0 })) };
+    return {
+      rows: figures.map(([what, unit, ours]) => row({ what, unit, ours, digits: 0 })),
+      ok: elections === 0,
+      profileText: `The writer kept ${Math.round((100 * loaded) / calm)} % of its rate.`,
+    };
   } finally {
     await end();
   }
