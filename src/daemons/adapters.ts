@@ -15,6 +15,8 @@ import { createLotus } from './lotus/lotus.ts';
 /** The parts of the node that adapters may use. */
 export interface AdapterDeps {
   readonly role: Role;
+  /** Whether this node's copies are stored in kubo. */
+  readonly kuboIsStore?: boolean;
   /** Host that swarms listen on. */
   readonly swarmHost: string;
   /** Text of the cluster's network key file; null: this node has none yet. */

@@ -7,7 +7,6 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
-import { pipe } from 'it-pipe';
 import { z } from 'zod';
 import { AgentError, errorText } from '../base/error.ts';
 import { briefly } from '../wire/decode-checked.ts';
@@ -29,6 +28,8 @@ export interface Ask {
   readonly body?: unknown;
   /** Sent as the one file of a form, as it comes; instead of `body`. */
   readonly upload?: AsyncIterable<Uint8Array>;
+  /** The media type to ask for. */
+  readonly accept?: string;
   readonly signal: AbortSignal;
   readonly bytesMax?: number;
   /** Called whenever a part of a list has come. */
@@ -43,6 +44,10 @@ export interface DaemonClient {
   found<T>(schema: z.ZodType<T>, ask: Ask): Promise<T | null>;
   /** Every line of newline-delimited JSON; 204 is an empty list. */
   lines<T>(schema: z.ZodType<T>, ask: Ask): Promise<T[]>;
+  /** The same without keeping the lines. An error may come after some were visited. */
+  each<T>(schema: z.ZodType<T>, ask: Ask, visit: (line: T) => void): Promise<void>;
+  /** A whole body. */
+  bytes(ask: Ask): Promise<Uint8Array>;
   /** The status alone, whatever it is; the body is thrown away. */
   status(ask: Ask): Promise<number>;
   close(): Promise<void>;
@@ -93,17 +98,23 @@ async function* chunksOf(opened: Opened, bytesMax: number, where: string): Async
   }
 }
 
-async function textOf(opened: Opened, bytesMax: number, where: string): Promise<string> {
+async function bodyOf(opened: Opened, bytesMax: number, where: string): Promise<Buffer> {
   const chunks: Buffer[] = [];
   for await (const chunk of chunksOf(opened, bytesMax, where)) chunks.push(chunk);
-  return Buffer.concat(chunks).toString('utf8');
+  return Buffer.concat(chunks);
 }
 
+const textOf = async (opened: Opened, bytesMax: number, where: string): Promise<string> =>
+  (await bodyOf(opened, bytesMax, where)).toString('utf8');
+
+const trailerOf = ({ trailers }: Opened): string =>
+  String((trailers as Record<string, unknown>)['x-stream-error'] ?? '');
+
 /** Rejects a body that ends only with the connection, because truncation would go unnoticed. */
-function mustHaveEnd({ headers }: Opened, where: string): void {
+function mustHaveEnd({ headers }: Opened, where: string, what = 'a list'): void {
   const chunked = String(headers['transfer-encoding'] ?? '').includes('chunked');
   if (!chunked && headers['content-length'] === undefined)
-    throw new AgentError('unavailable', `${where}: a list without an end mark`);
+    throw new AgentError('unavailable', `${where}: ${what} without an end mark`);
 }
 
 /** Yields the complete lines of each chunk, so that a long list is never parsed in one go. */
@@ -121,29 +132,11 @@ async function* splitLines(
       throw new AgentError('too-large', `${where}: a line of more than ${bytesMaxDefault} bytes`);
     yield lines.filter((line) => line !== '');
   }
-  const trailer = String((opened.trailers as Record<string, unknown>)['x-stream-error'] ?? '');
+  const trailer = trailerOf(opened);
   if (trailer !== '')
     throw new AgentError('unavailable', `${where}: the list was interrupted: ${trailer}`);
   if (rest + decoder.end() !== '')
     throw new AgentError('unavailable', `${where}: the last line is cut off`);
-}
-
-/** Reads an NDJSON response. */
-function linesOf<T>(schema: z.ZodType<T>, opened: Opened, ask: Ask, where: string): Promise<T[]> {
-  return pipe(
-    chunksOf(opened, ask.bytesMax ?? bytesMaxDefault, where),
-    (chunks) => splitLines(chunks, opened, where),
-    async (batches) => {
-      const values: T[] = [];
-      for await (const lines of batches) {
-        ask.onPart?.();
-        for (const line of lines) values.push(readAnswer(schema, line, where));
-        if (values.length > linesMax)
-          throw new AgentError('too-large', `${where}: more than ${linesMax} lines`);
-      }
-      return values;
-    },
-  );
 }
 
 async function refusalOf(opened: Opened, where: string): Promise<AgentError> {
@@ -164,14 +157,14 @@ async function documentOf<T>(
   return readAnswer(schema, text, where);
 }
 
-async function openHttp({ tls }: Endpoint) {
+async function openHttp({ tls }: Endpoint, connections: number) {
   const { HttpAgent, request } = await import('./http-connection.ts');
   const connect = {
     ...(tls?.ca ? { ca: tls.ca } : {}),
     ...(tls?.serverName ? { servername: tls.serverName } : {}),
   };
   // The deadline is the caller's signal; the client adds none of its own.
-  const options = { headersTimeout: 0, bodyTimeout: 0, connections: connectionsMax, connect };
+  const options = { headersTimeout: 0, bodyTimeout: 0, connections, connect };
   return { request, dispatcher: new HttpAgent(options) };
 }
 
@@ -186,7 +179,7 @@ async function* formOf(file: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arr
   yield Buffer.from(`\r\n--${boundary}--\r\n`);
 }
 
-export function createDaemonClient(endpoint: Endpoint): DaemonClient {
+export function createDaemonClient(endpoint: Endpoint, connections = connectionsMax): DaemonClient {
   let http: ReturnType<typeof openHttp> | null = null;
 
   async function send(ask: Ask): Promise<Opened> {
@@ -196,8 +189,9 @@ export function createDaemonClient(endpoint: Endpoint): DaemonClient {
       for (const one of [value ?? []].flat()) at.searchParams.append(name, String(one));
     const headers: Record<string, string> = {};
     if (endpoint.authorization !== null) headers.authorization = endpoint.authorization;
+    if (ask.accept !== undefined) headers.accept = ask.accept;
     if (body !== undefined) headers['content-type'] = 'application/json';
-    http ??= openHttp(endpoint);
+    http ??= openHttp(endpoint, connections);
     const { request, dispatcher } = await http;
     let sent: string | Readable | null = body === undefined ? null : JSON.stringify(body);
     if (upload !== undefined) {
@@ -207,14 +201,28 @@ export function createDaemonClient(endpoint: Endpoint): DaemonClient {
     return request(at, { method, headers, body: sent, signal, dispatcher });
   }
 
+  const whereOf = (ask: Ask): string => `${ask.method ?? 'GET'} ${endpoint.url}${ask.path}`;
+
   async function asked<T>(ask: Ask, read: (opened: Opened, where: string) => Promise<T>) {
-    const where = `${ask.method ?? 'GET'} ${endpoint.url}${ask.path}`;
+    const where = whereOf(ask);
     try {
       return await read(await send(ask), where);
     } catch (thrown) {
       throw brokenOf(where, thrown, ask.signal);
     }
   }
+
+  const each: DaemonClient['each'] = (schema, ask, visit) =>
+    asked(ask, async (opened, where) => {
+      if (opened.statusCode === 204) return opened.body.dump();
+      if (opened.statusCode !== 200) throw await refusalOf(opened, where);
+      mustHaveEnd(opened, where);
+      const chunks = chunksOf(opened, ask.bytesMax ?? bytesMaxDefault, where);
+      for await (const lines of splitLines(chunks, opened, where)) {
+        ask.onPart?.();
+        for (const line of lines) visit(readAnswer(schema, line, where));
+      }
+    });
 
   return {
     url: endpoint.url,
@@ -225,15 +233,23 @@ export function createDaemonClient(endpoint: Endpoint): DaemonClient {
         await opened.body.dump();
         return null;
       }),
-    lines: (schema, ask) =>
+    lines: async <T>(schema: z.ZodType<T>, ask: Ask) => {
+      const values: T[] = [];
+      await each(schema, ask, (value) => {
+        if (values.push(value) > linesMax)
+          throw new AgentError('too-large', `${whereOf(ask)}: more than ${linesMax} lines`);
+      });
+      return values;
+    },
+    each,
+    bytes: (ask) =>
       asked(ask, async (opened, where) => {
-        if (opened.statusCode === 204) {
-          await opened.body.dump();
-          return [];
-        }
         if (opened.statusCode !== 200) throw await refusalOf(opened, where);
-        mustHaveEnd(opened, where);
-        return linesOf(schema, opened, ask, where);
+        mustHaveEnd(opened, where, 'an answer');
+        const body = await bodyOf(opened, ask.bytesMax ?? bytesMaxDefault, where);
+        const trailer = trailerOf(opened);
+        if (trailer === '') return body;
+        throw new AgentError('unavailable', `${where}: the answer was interrupted: ${trailer}`);
       }),
     status: (ask) =>
       asked(ask, async (opened) => {

@@ -1,11 +1,15 @@
-/** Creates this node's content engine from its configuration and its network keys. */
+/** Creates this node's content engine from its configuration, and links it to its kubo. */
 import type { ContentEngine } from '../content/api.ts';
 import { createEmbeddedEngine, type EngineDeps } from '../content/embedded/embedded-engine.ts';
+import type { KuboOptions } from '../content/kubo/kubo-link.ts';
+import type { Claim } from '../daemons/kubo/kubo-claim.ts';
+import { pinNamePrefix } from '../daemons/kubo/kubo-pins.ts';
 import type { Config } from '../node/config/config.ts';
 import { contentWarnings } from '../node/config/warnings.ts';
 import { listenOf } from '../node/membership/membership.ts';
 import { databaseRoom } from '../node/replica/snapshot-transfer.ts';
 import type { ReplicationDeps } from './api.ts';
+import { createKuboWatch, kuboStarting } from './kubo-watch.ts';
 
 /**
  * The announced mesh addresses with the content port. A random port can't be forwarded, so none.
@@ -14,16 +18,25 @@ function announceOf({ announce, content: { port } }: Config): string[] {
   return port === 0 ? [] : announce.map((address) => address.replace(/\/tcp\/\d+/, `/tcp/${port}`));
 }
 
-export interface NodeEngineDeps extends Pick<ReplicationDeps, 'config' | 'folder' | 'event'> {
-  readonly node: Pick<ReplicationDeps['node'], 'networkKeys'>;
+export interface NodeEngineDeps
+  extends Pick<ReplicationDeps, 'config' | 'daemons' | 'folder' | 'event' | 'onFailure'> {
+  readonly node: Pick<ReplicationDeps['node'], 'networkKeys' | 'member' | 'directory'>;
 }
 
 export function createNodeEngine(
-  { node, config, folder, event }: NodeEngineDeps,
+  deps: NodeEngineDeps,
   report: EngineDeps['report'],
 ): ContentEngine {
+  const { node, config, folder, event } = deps;
   for (const { detail, remedy } of contentWarnings(config))
     event('content-not-announced', { detail, remedy });
+  const { engine: name, gateways, reserveBytes, storeBytesMax } = config.content;
+  const hasKubo = (config.daemons.ipfs?.mode ?? 'off') !== 'off';
+  const kuboOptions = (): KuboOptions => ({
+    engine: name,
+    pinName: `${pinNamePrefix}${node.member.clusterId}`,
+    link: kuboStarting,
+  });
   const engine = createEmbeddedEngine(
     { report },
     {
@@ -31,12 +44,34 @@ export function createNodeEngine(
       listen: listenOf(config, config.content.port),
       announce: announceOf(config),
       networkKey: node.networkKeys.keys(),
-      reserveBytes: config.content.reserveBytes,
+      reserveBytes,
       // Deletions come through the log. Without space for a snapshot, none would ever apply again.
       roomFor: { dir: folder.catalogDir, ...databaseRoom },
-      storeBytesMax: config.content.storeBytesMax,
+      storeBytesMax,
+      gateways,
+      kubo: hasKubo ? kuboOptions() : undefined,
     },
   );
   node.networkKeys.onChange(engine.setNetworkKeys);
-  return engine;
+  if (!hasKubo) return engine;
+
+  const claim: Claim = {
+    clusterId: node.member.clusterId,
+    node: config.nodeId,
+    isMember: (other) => node.directory.configuration().members.some((one) => one.name === other),
+  };
+  const watch = createKuboWatch({
+    daemon: deps.daemons.one('ipfs'),
+    claim: name === 'embedded' ? null : claim,
+    onChange: engine.setKubo,
+    onFailure: (error) => deps.onFailure("kubo's state was not read", error),
+  });
+  return {
+    ...engine,
+    start: () => {
+      watch.start();
+      return engine.start();
+    },
+    stop: async () => void (await Promise.all([watch.stop(), engine.stop()])),
+  };
 }

@@ -2,11 +2,12 @@
  * Real daemons that belong to nobody's agent: started by a test by their own means, ended by it,
  * everything in one folder and on loopback. What an agent makes of them is what is tested.
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createWriteStream, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { freePorts, until } from '../e2e/cluster.ts';
 import { daemonBinary } from './binaries.ts';
 
@@ -58,14 +59,28 @@ async function start({ name, args, folder, env, answers }: Start) {
   return { alive, end };
 }
 
+export interface ForeignKubo extends ForeignDaemon {
+  readonly folder: string;
+  /** Runs `ipfs` on its repo and returns the output. */
+  ipfs(...args: string[]): Promise<string>;
+  /** Starts it again after `end`. */
+  restart(): Promise<void>;
+}
+
+/** Runs `ipfs` on the repo in this folder and returns its output without the last line break. */
+export async function ipfsIn(folder: string, ...args: string[]): Promise<string> {
+  const env = { ...process.env, IPFS_PATH: folder };
+  const how = { env, maxBuffer: 64 * 1024 * 1024 };
+  return (await promisify(execFile)(daemonBinary('ipfs'), args, how)).stdout.replace(/\n$/, '');
+}
+
 /** A kubo that finds nobody by itself. */
-export async function startKubo(folder: string): Promise<ForeignDaemon> {
+export async function startKubo(folder: string): Promise<ForeignKubo> {
   mkdirSync(folder, { recursive: true });
   const [rpc = 0, swarm = 0] = await freePorts(2);
   const env = { ...process.env, IPFS_PATH: folder, IPFS_TELEMETRY: 'off' };
-  const ipfs = (...args: string[]) =>
-    execFileSync(daemonBinary('ipfs'), args, { env, stdio: ['ignore', 'pipe', 'ignore'] });
-  ipfs('init', '--profile', 'test');
+  const ipfs = (...args: string[]) => ipfsIn(folder, ...args);
+  await ipfs('init', '--profile', 'test');
   const file = join(folder, 'config');
   const config = JSON.parse(readFileSync(file, 'utf8'));
   Object.assign(config, { Bootstrap: [], AutoConf: { Enabled: false } });
@@ -79,8 +94,20 @@ export async function startKubo(folder: string): Promise<ForeignDaemon> {
   writeFileSync(file, JSON.stringify(config));
   const url = `http://127.0.0.1:${rpc}`;
   const answers = () => fetch(`${url}/api/v0/id`, { method: 'POST' });
-  const started = await start({ name: 'ipfs', args: ['daemon'], folder, env, answers });
-  return { ...started, url, swarm, peerId: config.Identity.PeerID };
+  const run = () => start({ name: 'ipfs', args: ['daemon'], folder, env, answers });
+  let started = await run();
+  return {
+    url,
+    swarm,
+    folder,
+    peerId: config.Identity.PeerID,
+    ipfs,
+    alive: () => started.alive(),
+    end: () => started.end(),
+    restart: async () => {
+      started = await run();
+    },
+  };
 }
 
 const servicePorts = new Map<string, readonly number[]>();

@@ -10,6 +10,7 @@ import type { Command } from 'commander';
 import { asAgentError } from '../../base/error.ts';
 import { filecoinStopMs } from '../../daemons/timeouts.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
+import { rememberEngine } from '../../node/config/engine.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { version } from '../../system/version.ts';
@@ -164,6 +165,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   const { createAgent } = await import('../../agent/agent.ts');
   const { createHttpServer } = await import('../../http/server.ts');
   const agent = await createAgent(config, { ...hooks, startsAgain });
+  if (options.engine !== undefined) rememberEngine(config.data, config.content.engine);
   const port = createHttpServer(agent, {
     host: config.httpHost,
     port: config.httpPort,
@@ -232,6 +234,10 @@ export function withAgentOptions(command: Command): Command {
     .option(
       '--start-daemon [types]',
       'manage local daemons: ipfs (the default), or a comma-separated list',
+    )
+    .option(
+      '--engine <name>',
+      'where copies are stored: embedded (the default), kubo or ipfs-cluster; it is remembered',
     )
     .option('--parent-pipe', 'stop when standard input closes (for programs that start agents)');
 }

@@ -29,6 +29,7 @@ import { createHandshakeWatch } from '../../wire/handshake-watch.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
 import { blockKey, hasherOf } from '../cid-text.ts';
 import { type Admission, createAdmission } from './admission.ts';
+import { type BlockRequests, createBlockRequests } from './block-requests.ts';
 import type { WireBlock } from './block-sender.ts';
 import { type BlockServer, createBlockServer } from './block-server.ts';
 import type { BlockStore } from './block-store.ts';
@@ -43,6 +44,8 @@ const messageTimeoutMs = 60_000;
  */
 const sendingMax = 1024 * connectionsMax;
 const questionBytesMax = 64 * 1024; // more than this is block data, not just wants
+
+type Served = Pick<BlockStore, 'bytesOf' | 'get'>;
 
 export type WantKind = 'have' | 'block' | 'cancel';
 
@@ -69,6 +72,7 @@ export interface RefusedPeer {
 
 export interface ContentHost {
   readonly peerId: string;
+  readonly requests: BlockRequests;
   start(handlers: HostHandlers): Promise<void>;
   stop(): Promise<void>;
   addresses(): string[];
@@ -159,7 +163,7 @@ async function createHost(
   });
 }
 
-function startBitswap(libp2p: Libp2p, store: BlockStore): BitswapInside {
+function startBitswap(libp2p: Libp2p, store: Served): BitswapInside {
   const server = createBlockServer({ libp2p, store });
   const components = {
     libp2p,
@@ -237,7 +241,7 @@ export function noticeBytes(stream: Pick<AbstractStream, 'onData'>, onBytes: () 
 }
 
 export async function createContentHost(
-  deps: { store: BlockStore; onRefused: (refused: RefusedPeer) => void },
+  deps: { store: Served; onRefused: (refused: RefusedPeer) => void },
   options: HostOptions,
 ): Promise<ContentHost> {
   const admission = createAdmission();
@@ -274,6 +278,7 @@ export async function createContentHost(
 
   return {
     peerId: peerIdFromPrivateKey(options.privateKey).toString(),
+    requests: createBlockRequests(libp2p),
     start: async (handlers) => {
       listenTo(handlers);
       await libp2p.start();

@@ -7,10 +7,10 @@ import { mkdirSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
-import { createBlockFiles } from './block-files.ts';
+import { type BlockFiles, createBlockFiles } from './block-files.ts';
 import { createBlockStore } from './block-store.ts';
 import { type CarStats, importCar } from './car-file.ts';
-import { openContentDb } from './content-db.ts';
+import { type ContentDb, openContentDb } from './content-db.ts';
 import { createGeneration } from './generation.ts';
 import { createPinTable } from './pin-table.ts';
 import type { EmbeddedOptions } from './worker-protocol.ts';
@@ -44,14 +44,15 @@ export function reserveOf(options: Pick<EmbeddedOptions, 'reserveBytes' | 'roomF
 }
 
 export function openStorage(
-  deps: StorageDeps,
+  /** `files` keeps the blocks' bytes somewhere other than in files. */
+  deps: StorageDeps & { readonly files?: (db: ContentDb) => BlockFiles },
   options: Pick<EmbeddedOptions, 'dir' | 'reserveBytes' | 'roomFor' | 'storeBytesMax'>,
 ) {
   mkdirSync(options.dir, { recursive: true, mode: 0o700 });
   const { storeBytesMax = null } = options;
   const db = openContentDb(options.dir);
   const lanes = createSemaphore(diskLanesMax);
-  const files = createBlockFiles({ lanes }, { dir: options.dir });
+  const files = deps.files?.(db) ?? createBlockFiles({ lanes }, { dir: options.dir });
   const monoMs = (): number => performance.now();
   const diskFree = (): number => (deps.diskFree ?? statDiskFree)(options.dir);
   const generation = createGeneration({ db, monoMs }, options);

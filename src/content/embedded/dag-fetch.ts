@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { type BlockKey, blockKey, cidText } from '../cid-text.ts';
+import { isInStore } from '../sources/block-source.ts';
 import { type BlockExchange, blockBytesGuess, type FetchSession } from './block-exchange.ts';
 import type { BlockStore } from './block-store.ts';
 import { type DagLink, linksOf } from './dag.ts';
@@ -67,7 +68,8 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
     if (blocks === 0) {
       bytesTotal = claimedTotal(bytes, links);
       const hereBytes = store.has(blockKey(cid)) ? bytes.length : 0;
-      if (bytesTotal !== null)
+      // A root that the user put into the store's kubo usually has its DAG there too.
+      if (bytesTotal !== null && !isInStore(bytes))
         store.ensureSpace(missingBytes(store, bytesTotal, links) - hereBytes);
     }
     for (let i = links.length - 1; i >= 0; i--) {

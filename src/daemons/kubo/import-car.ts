@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { AgentError } from '../../base/error.ts';
 import type { Endpoint } from '../api.ts';
-import { createDaemonClient } from '../daemon-client.ts';
+import { createDaemonClient, type DaemonClient } from '../daemon-client.ts';
 
 const lineSchema = z.looseObject({
   Stats: z.looseObject({ BlockCount: z.int() }).nullish(),
@@ -20,27 +20,33 @@ async function* withProgress(
 }
 
 /** Resolves to the number of imported blocks. `onPart` is called as kubo consumes the stream. */
-export async function importCar(
+export async function importWith(
+  client: DaemonClient,
+  car: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+  onPart: () => void,
+): Promise<number> {
+  const lines = await client.lines(lineSchema, {
+    method: 'POST',
+    path: '/api/v0/dag/import',
+    query: { 'pin-roots': false, stats: true, 'allow-big-block': true, 'fast-provide-root': false },
+    upload: withProgress(car, onPart),
+    signal,
+  });
+  const stats = lines.find((line) => line.Stats != null)?.Stats;
+  if (stats == null) throw new AgentError('unavailable', 'kubo did not report what it imported');
+  return stats.BlockCount;
+}
+
+/** The same on a connection of its own. */
+export function importCar(
   kubo: Endpoint,
   car: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
   onPart: () => void,
 ): Promise<number> {
   const client = createDaemonClient(kubo);
-  try {
-    const lines = await client.lines(lineSchema, {
-      method: 'POST',
-      path: '/api/v0/dag/import',
-      query: { 'pin-roots': false, stats: true, 'allow-big-block': true },
-      upload: withProgress(car, onPart),
-      signal,
-    });
-    const stats = lines.find((line) => line.Stats != null)?.Stats;
-    if (stats == null) throw new AgentError('unavailable', 'kubo did not report what it imported');
-    return stats.BlockCount;
-  } finally {
-    await client.close();
-  }
+  return importWith(client, car, signal, onPart).finally(client.close);
 }
 
 /**

@@ -80,13 +80,22 @@ function roleSettings(role: Role): JsonObject {
 }
 
 /**
- * kubo's default limit is 10 GB, and ipfs-cluster allocates no pin to a full repo. The agent's own
- * store keeps the same blocks on this disk, so kubo collects garbage before it fills half.
+ * kubo's default limit is 10 GB, and ipfs-cluster allocates no pin to a full repo. The embedded
+ * engine keeps the same blocks on this disk, so beside it kubo collects garbage before it fills half.
  */
-const diskSettings = (diskBytes: number): JsonObject => ({
+const diskSettings = (diskBytes: number, isStore: boolean): JsonObject => ({
   'Datastore.StorageMax': `${diskBytes}B`,
-  'Datastore.StorageGCWatermark': 40,
+  ...(isStore ? {} : { 'Datastore.StorageGCWatermark': 40 }),
 });
+
+/** By default kubo does not fsync blocks, so a power loss could take an acknowledged add. */
+function syncSettings({ Datastore }: KuboConfig): JsonObject {
+  const synced = (_name: string, value: Json): Json =>
+    isObject(value) && value.type === 'flatfs' ? { ...value, sync: true } : value;
+  return Datastore.Spec
+    ? { 'Datastore.Spec': JSON.parse(JSON.stringify(Datastore.Spec, synced)) }
+    : {};
+}
 
 /** Without the ranges that hold an address of this machine. */
 function withoutOwn(ranges: readonly string[]): string[] {
@@ -161,10 +170,13 @@ export function wantedConfig(
     readonly ours: boolean;
     /** The size of the disk that holds the repo, or 0 if unknown. */
     readonly diskBytes: number;
+    /** Whether this node's copies are stored in the repo. */
+    readonly isStore?: boolean;
   },
 ): JsonObject {
   const { options, ports } = context;
   const { swarm = 4001 } = ports;
+  const { isStore = false } = how;
   const isAgents = how.ours || context.inDataFolder === true;
   const listed = current.Addresses.Swarm ?? [];
   const movesSwarm = isAgents || options.ports?.swarm !== undefined;
@@ -172,7 +184,10 @@ export function wantedConfig(
   const overTcp = addresses.filter(isOverTcp);
   const next = applied(current, [
     how.ours ? { ...roleSettings(how.role), ...neighbourSettings(current) } : {},
-    how.ours && how.diskBytes > 0 && !options.storageMax ? diskSettings(how.diskBytes) : {},
+    how.ours && how.diskBytes > 0 && !options.storageMax
+      ? diskSettings(how.diskBytes, isStore)
+      : {},
+    how.ours && isStore ? syncSettings(current) : {},
     movesSwarm ? { 'Addresses.Swarm': addresses } : {},
     options.privateNetwork ? { ...privateSettings, 'Addresses.Swarm': overTcp } : {},
     options.network === 'local'
@@ -288,6 +303,7 @@ export async function prepareRepo(
   context: DaemonContext,
   role: Role,
   signal: AbortSignal,
+  isStore = false,
 ): Promise<{ readonly ours: boolean }> {
   const { folder, options } = context;
   await makeHome(folder, {
@@ -310,7 +326,7 @@ export async function prepareRepo(
   if (confines) await keepBeforeNetwork(folder, current, ours);
   const original = readKuboConfig(folder, beforeNetwork);
   const base = applied(current, original ? [undoSettings(current, original)] : []) as KuboConfig;
-  const next = wantedConfig(base, context, { role, ours, diskBytes: blocks * bsize });
+  const next = wantedConfig(base, context, { role, ours, isStore, diskBytes: blocks * bsize });
   checkReachable(next, context);
   if (JSON.stringify(next) !== JSON.stringify(current)) await replaceConfig(context, current, next);
   if (!confines) rmSync(join(folder, beforeNetwork), { force: true });

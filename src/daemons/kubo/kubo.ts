@@ -18,6 +18,7 @@ import { managedEndpoint, refusalFinding } from '../authorization.ts';
 import { CauseError, causeInText } from '../cause.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import { firstUrl } from '../listen-address.ts';
+import { madeByAgent } from '../repo-init.ts';
 import { removeStale } from '../stale-locks.ts';
 import type { Cause } from '../supervise/api.ts';
 import { keptPorts, prepareRepo, readKuboConfig } from './kubo-config.ts';
@@ -95,6 +96,7 @@ function readRepo({ folder }: DaemonContext) {
   const spec = JSON.stringify(config?.Datastore.Spec ?? '');
   return {
     peerId: config?.Identity.PeerID ?? null,
+    isAgents: existsSync(join(folder, madeByAgent)),
     datastore:
       ['pebbleds', 'badgerds', 'flatfs', 'levelds'].find((kind) => spec.includes(kind)) ?? null,
     api: firstUrl(config?.Addresses.API),
@@ -143,11 +145,13 @@ function findingOf(
 
 export interface KuboDeps {
   readonly role: Role;
+  /** Whether this node's copies are stored in kubo. */
+  readonly kuboIsStore?: boolean;
   /** Text of the cluster's network key file; null: this node has none yet. */
   readonly networkKey: () => Promise<string | null>;
 }
 
-export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
+export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps): DaemonAdapter {
   const stock = createStock();
   /** Read from the configuration once per context. It does not change while the daemon runs. */
   let known: (ReturnType<typeof readRepo> & { context: DaemonContext }) | null = null;
@@ -202,6 +206,7 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
       gateway_address: own?.gateway ?? null,
       network: own?.network ?? stock.now().stock?.network ?? null,
       datastore_type: own?.datastore ?? null,
+      agents_repo: own?.isAgents ?? false,
       config_profile: context === null ? null : 'server',
       private_network: context === null ? null : context.options.privateNetwork === true,
     });
@@ -226,7 +231,7 @@ export function createKubo({ role, networkKey }: KuboDeps): DaemonAdapter {
     prepare: async (context, signal) => {
       const { folder } = context;
       await removeStale(join(folder, 'repo.lock'), [join(folder, 'api'), join(folder, 'gateway')]);
-      const { ours } = await prepareRepo(context, role, signal);
+      const { ours } = await prepareRepo(context, role, signal, kuboIsStore);
       const isPrivate = context.options.privateNetwork === true;
       const key = await networkKey();
       if (key !== null) await setSwarmKey(folder, key, isPrivate);

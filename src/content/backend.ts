@@ -1,0 +1,137 @@
+/**
+ * The part of the content thread that depends on the engine: where blocks and pins are kept, and
+ * which other sources of blocks there are. If another engine still has copies here, its store is
+ * opened too, and the copies are moved.
+ */
+import { execFile } from 'node:child_process';
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { CidText } from '../base/brand.ts';
+import type { PinStatus } from './api.ts';
+import { parseCid } from './cid-text.ts';
+import type { BlockExchange } from './embedded/block-exchange.ts';
+import type { BlockRequests } from './embedded/block-requests.ts';
+import type { BlockStore } from './embedded/block-store.ts';
+import type { ContentService } from './embedded/content-service.ts';
+import { openStorage, type StorageDeps } from './embedded/content-storage.ts';
+import { collectGarbage } from './embedded/gc.ts';
+import type { PinRunner } from './embedded/pin-runner.ts';
+import type { VerifiedBlocks } from './embedded/verified-blocks.ts';
+import type { EmbeddedOptions } from './embedded/worker-protocol.ts';
+import { createKuboApi, type KuboApi } from './kubo/kubo-api.ts';
+import { type KuboLink, kuboFolder } from './kubo/kubo-link.ts';
+import { withKubo } from './kubo/kubo-service.ts';
+import { openKuboStorage } from './kubo/kubo-storage.ts';
+import { type OldStore, withMove } from './move-copies.ts';
+import { createSources } from './sources/sources.ts';
+
+/** What the backend reports to the agent. */
+export type BackendEvent =
+  | { readonly type: 'content-pin-lost'; readonly cid: CidText }
+  | { readonly type: 'content-engine-changed'; readonly copies: number }
+  | { readonly type: 'content-failure'; readonly error: string };
+
+export interface BackendDeps extends StorageDeps {
+  readonly onPinChange: (status: PinStatus) => void;
+  readonly onBackend?: (event: BackendEvent) => void;
+}
+
+type Stored = Pick<BlockStore, 'bytesOf' | 'get'>;
+
+const hasTable = (dir: string): boolean => existsSync(join(dir, 'content.sqlite'));
+
+/** The store of the other kind of engine, if this node has used one and can reach it. */
+function openOld(deps: StorageDeps, options: EmbeddedOptions, kubo: KuboApi | null) {
+  if (kubo === null || options.kubo === undefined) return null;
+  const inKubo = options.kubo.engine === 'embedded';
+  const dir = inKubo ? join(options.dir, kuboFolder) : options.dir;
+  if (!hasTable(dir)) return null;
+  const ofKubo = inKubo ? openKuboStorage({ ...deps, kubo }, options, options.kubo) : null;
+  const storage = ofKubo ?? openStorage(deps, options);
+  const { table, store, db } = storage;
+  let isOpen = true;
+  const old: OldStore & Stored = {
+    table,
+    bytesOf: (key) => (isOpen ? store.bytesOf(key) : null),
+    get: store.get,
+    isReady: () => kubo.link().state === 'up',
+    remove: async (cid) => {
+      await ofKubo?.keeper.release(parseCid(cid, 'cid'));
+      const row = table.find(cid);
+      if (row !== null) table.remove(row.id);
+    },
+    collect: async () => {
+      await collectGarbage(storage);
+      await ofKubo?.sweep();
+    },
+    close: async (isEmpty) => {
+      isOpen = false;
+      db.close();
+      if (isEmpty && inKubo) rmSync(dir, { recursive: true });
+    },
+  };
+  return old;
+}
+
+export function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
+  const { onBackend = () => undefined } = deps;
+  const kubo = options.kubo === undefined ? null : createKuboApi(options.kubo.link);
+  const inKubo =
+    kubo !== null && options.kubo !== undefined && options.kubo.engine !== 'embedded'
+      ? {
+          kubo,
+          how: options.kubo,
+          storage: openKuboStorage({ ...deps, kubo }, options, options.kubo),
+        }
+      : null;
+  const storage = inKubo?.storage ?? openStorage(deps, options);
+  const old = openOld(deps, options, kubo);
+  const sources = createSources({ kubo, isStore: inKubo !== null, old }, options.gateways ?? []);
+  const onFailure = (thrown: unknown): void =>
+    onBackend({ type: 'content-failure', error: String(thrown) });
+  const isDown = (): boolean => inKubo !== null && inKubo.kubo.link().state !== 'up';
+  const holderOf = (key: string): Stored =>
+    old === null || storage.store.has(key) ? storage.store : old;
+
+  return {
+    storage,
+    /** The blocks that members may fetch from this node. */
+    served: {
+      bytesOf: (key) => (isDown() ? null : holderOf(key).bytesOf(key)),
+      get: (key) => holderOf(key).get(key),
+    } satisfies Stored,
+    /** While the store is down, reads fetch their blocks from other members. */
+    forReads: (sound: VerifiedBlocks): VerifiedBlocks => ({
+      ...sound,
+      read: (key) => (inKubo === null ? sound.read(key) : sound.read(key).catch(() => null)),
+    }),
+    exchanges: (members: BlockExchange, requests: BlockRequests) => sources.open(members, requests),
+    setKubo: (link: KuboLink): void => kubo?.setLink(link),
+    /** Resolves when the store can take an add. Throws `unavailable` if it is down. */
+    ready: async (): Promise<void> => {
+      await inKubo?.kubo.started();
+      await inKubo?.storage.measure();
+    },
+    stop: async (): Promise<void> => {
+      kubo?.setLink({ state: 'down', why: 'content is stopping' });
+      await sources.close();
+    },
+    complete: (plain: ContentService, runner: PinRunner): ContentService => {
+      const onPinLost = (cid: CidText): void => onBackend({ type: 'content-pin-lost', cid });
+      const { onPinChange } = deps;
+      const service =
+        inKubo === null
+          ? plain
+          : withKubo(plain, { ...inKubo, runner, onPinChange, onPinLost, onFailure }, inKubo.how);
+      if (old === null) return service;
+      return withMove(service, {
+        old,
+        // kubo does not sync its blocks unless it is configured to.
+        sync: async () => void (inKubo !== null && (await promisify(execFile)('sync'))),
+        onMoved: (copies) => onBackend({ type: 'content-engine-changed', copies }),
+        onFailure,
+      });
+    },
+  };
+}

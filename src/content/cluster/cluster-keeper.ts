@@ -1,0 +1,30 @@
+/**
+ * The ipfs-cluster engine leaves the pin of a root in kubo to the machine's cluster peer, which
+ * follows the allocations that the leader writes. The agent pins only a wrapper (pin-keeper.ts), and
+ * only while the peer has no pin: after an add, while the peer is down, or after it unpinned a copy
+ * that the leader has not released.
+ */
+import type { CID } from 'multiformats/cid';
+import type { KuboApi } from '../kubo/kubo-api.ts';
+import { createPinKeeper, type PinKeeper, rootOf, wrapperOf } from '../kubo/pin-keeper.ts';
+
+export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
+  const own = createPinKeeper(kubo, pinName);
+  const peerHas = async (root: CID): Promise<boolean> =>
+    (await kubo.findPin(root))?.direct === false;
+  const isKept = async (root: CID): Promise<boolean> => (await peerHas(root)) || own.isKept(root);
+
+  return {
+    counts: (pinned, name) =>
+      own.counts(pinned, name) || (pinned.version === 1 && rootOf(pinned).equals(pinned)),
+    isKept,
+    keep: async (root) => {
+      if (!(await isKept(root))) await kubo.addPin(wrapperOf(root), pinName);
+    },
+    release: own.release,
+    tidy: async (pinned) => {
+      const root = rootOf(pinned);
+      if (!root.equals(pinned) && (await peerHas(root))) await kubo.removePin(pinned);
+    },
+  };
+}

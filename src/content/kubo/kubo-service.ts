@@ -1,0 +1,154 @@
+/**
+ * Adds to the content service what only a store in kubo needs: removing our pins, the audit, the
+ * measurement of free space, and the state of the copies while kubo is down. They are then reported
+ * as unavailable, and the table is left as it is.
+ */
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { type PinStatus, pinPageMax } from '../api.ts';
+import { cidText, parseCid } from '../cid-text.ts';
+import type { ContentService } from '../embedded/content-service.ts';
+import type { PinRunner } from '../embedded/pin-runner.ts';
+import { statusOf } from '../embedded/pin-table.ts';
+import type { KuboApi } from './kubo-api.ts';
+import type { KuboLink, KuboOptions } from './kubo-link.ts';
+import type { KuboStorage } from './kubo-storage.ts';
+import { auditPins } from './pin-audit.ts';
+
+const auditMsDefault: Ms = 10_000;
+/** The pause after an audit is at least this multiple of its duration. */
+const restShare = 20;
+const roundMs: Ms = 2000;
+/** The blocks of a removed copy stay at least this long, in case it is pinned again. */
+const sparedMs: Ms = 60_000;
+
+export interface KuboServiceDeps {
+  readonly kubo: KuboApi;
+  readonly storage: KuboStorage;
+  readonly runner: Pick<PinRunner, 'exclusively' | 'hurry' | 'kick' | 'pin'>;
+  readonly onPinChange: (status: PinStatus) => void;
+  readonly onPinLost: (cid: CidText) => void;
+  readonly onFailure: (error: unknown) => void;
+}
+
+export function withKubo(
+  service: ContentService,
+  deps: KuboServiceDeps,
+  { pinName, auditMs = auditMsDefault }: KuboOptions,
+): ContentService {
+  const { kubo, storage, runner } = deps;
+  const { table, keeper } = storage;
+  let changedMs = Date.now();
+  let changes = 0;
+  let auditAtMs = 0;
+  let sweepAtMs = 0;
+
+  function shown(status: PinStatus): PinStatus {
+    const link = kubo.link();
+    if (link.state === 'up' || status.state !== 'pinned') return status;
+    const lastError = `unavailable: ${link.why}`;
+    return { ...status, state: 'unavailable', sinceMs: changedMs, lastError };
+  }
+
+  /** Reports every copy again, unless kubo's state changes once more meanwhile. */
+  async function reportAll(): Promise<void> {
+    changes += 1;
+    const mine = changes;
+    for (let after: CidText | null = null; mine === changes; await new Promise(setImmediate)) {
+      const page: PinStatus[] = table.page(after, pinPageMax);
+      for (const status of page) if (status.state === 'pinned') deps.onPinChange(shown(status));
+      after = page.at(-1)?.cid ?? null;
+      if (after === null) return;
+    }
+  }
+
+  function onVanished(cid: CidText): void {
+    const row = table.find(cid);
+    const why = 'its pin vanished from kubo';
+    for (const queued of row === null ? [] : table.requeue(row.id, Date.now(), why)) {
+      deps.onPinChange(statusOf(queued));
+      deps.onPinLost(cid);
+    }
+    runner.kick();
+  }
+
+  const onStray = (cid: CidText): Promise<void> =>
+    runner.exclusively(cid, async () => {
+      if (await keeper.isKept(parseCid(cid, 'cid'))) runner.pin([cid]);
+    });
+
+  /** Blocks that no pin protects may disappear at any moment, so they prove nothing. */
+  async function whileKept<T>(cid: CidText, work: () => Promise<T>): Promise<T> {
+    const root = parseCid(cid, 'cid');
+    const result = await work();
+    if (await keeper.isKept(root)) return result;
+    onVanished(cidText(root));
+    throw new AgentError('not-found', `the pin of ${cid} vanished from kubo`);
+  }
+
+  const rounds = createReconcileLoop({
+    periodMs: Math.min(roundMs, auditMs),
+    gatherMs: 0,
+    apartMs: 0,
+    run: async () => {
+      if (kubo.link().state !== 'up') return 0;
+      await storage.measure();
+      const begunMs = performance.now();
+      if (begunMs < auditAtMs) return 0;
+      auditAtMs = begunMs + auditMs;
+      await auditPins({ kubo, keeper, table, pinName, onVanished, onStray });
+      auditAtMs = Math.max(auditAtMs, begunMs + restShare * (performance.now() - begunMs));
+      if (begunMs >= sweepAtMs) await storage.sweep();
+      return 0;
+    },
+    onFailure: (error) => {
+      if (kubo.link().state === 'up') deps.onFailure(error);
+    },
+  });
+  rounds.start();
+
+  function setKubo(link: KuboLink): void {
+    const wasUp = kubo.link().state === 'up';
+    service.setKubo(link);
+    if (wasUp === (link.state === 'up')) return;
+    changedMs = Date.now();
+    reportAll().catch(deps.onFailure);
+    if (wasUp) return;
+    auditAtMs = 0;
+    rounds.trigger();
+    runner.hurry();
+  }
+
+  return {
+    ...service,
+    setKubo,
+    unpin: async (cid) => {
+      const root = parseCid(cid, 'cid');
+      kubo.assertUp();
+      sweepAtMs = performance.now() + sparedMs;
+      // After a crash between the two steps, the audit enters the pin again.
+      await service.unpin(cid);
+      await runner.exclusively(cidText(root), async () => {
+        if (table.find(cidText(root)) === null) await keeper.release(root);
+      });
+    },
+    pins: (after, limit) => service.pins(after, limit).map(shown),
+    pinsOf: (cids) => service.pinsOf(cids).map(shown),
+    prove: (cid, ...rest) => whileKept(cid, () => service.prove(cid, ...rest)),
+    verify: (cid) => whileKept(cid, () => service.verify(cid)),
+    collectGarbage: async (spared = []) => {
+      // Without kubo, the blocks of unfinished and spared pins can't be listed.
+      if (kubo.link().state !== 'up') return { blocks: 0, bytes: 0 };
+      const collected = await service.collectGarbage(spared);
+      if (spared.length === 0) await storage.sweep();
+      return collected;
+    },
+    stop: async () => {
+      changes += 1;
+      kubo.setLink({ state: 'down', why: 'content is stopping' });
+      await rounds.stop();
+      await service.stop();
+    },
+  };
+}

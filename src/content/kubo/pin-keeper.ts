@@ -1,0 +1,93 @@
+/**
+ * Protects complete copies from kubo's garbage collection with recursive pins that carry the
+ * cluster's name. kubo has one pin per CID, and a second `pin add` replaces the first. So a pin
+ * under another name is never replaced or removed. If the CID is taken, ours goes on its other
+ * version, or on a wrapper: an inline dag-cbor list with one link to the root.
+ */
+import { CID } from 'multiformats/cid';
+import { identity } from 'multiformats/hashes/identity';
+import { sha256 } from 'multiformats/hashes/sha2';
+import { AgentError } from '../../base/error.ts';
+import { dagPbCode } from '../cid-text.ts';
+import { isVersion0Block } from '../embedded/cid-version.ts';
+import type { KuboApi } from './kubo-api.ts';
+
+const dagCborCode = 0x71;
+/** A list of one, tag 42, and a byte string whose length follows in one byte. */
+const wrapperHead = [0x81, 0xd8, 0x2a, 0x58];
+/** CBOR puts a shorter length into the type byte. */
+const shortMax = 23;
+
+export function wrapperOf(root: CID): CID {
+  const link = [0, ...root.bytes];
+  const head =
+    link.length > shortMax
+      ? [...wrapperHead, link.length]
+      : [...wrapperHead.slice(0, -1), 0x40 + link.length];
+  return CID.createV1(dagCborCode, identity.digest(Uint8Array.from([...head, ...link])));
+}
+
+/** The root that one of our pins protects. */
+export function rootOf(pinned: CID): CID {
+  if (pinned.code !== dagCborCode || pinned.multihash.code !== identity.code) return pinned.toV1();
+  const { digest } = pinned.multihash;
+  try {
+    const root = CID.decode(digest.subarray(digest[3] === wrapperHead[3] ? 6 : 5));
+    return wrapperOf(root).equals(pinned) ? root : pinned;
+  } catch {
+    return pinned;
+  }
+}
+
+const hasVersion0 = ({ code, multihash }: CID): boolean =>
+  code === dagPbCode && multihash.code === sha256.code && multihash.size === 32;
+
+/** Every CID under which we may have pinned the root. */
+const formsOf = (root: CID): CID[] => [
+  root,
+  ...(hasVersion0(root) ? [root.toV0()] : []),
+  wrapperOf(root),
+];
+
+export interface PinKeeper {
+  /** Whether this recursive pin in kubo protects one of our copies. */
+  counts(pinned: CID, name: string): boolean;
+  isKept(root: CID): Promise<boolean>;
+  /** Pins the root, whose blocks must be in kubo, unless it is kept already. */
+  keep(root: CID): Promise<void>;
+  /** Removes our pins of the root. */
+  release(root: CID): Promise<void>;
+  /** Called for each of our pins that an audit finds. */
+  tidy?(pinned: CID): Promise<void>;
+}
+
+export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
+  const pinsOf = (root: CID) =>
+    Promise.all(formsOf(root).map(async (cid) => ({ cid, pin: await kubo.findPin(cid) })));
+
+  /** Content from a plain `ipfs add` is listed as `Qm…`, the CID that its user knows. */
+  async function prefersVersion0(root: CID): Promise<boolean> {
+    const bytes = hasVersion0(root) ? await kubo.block(root) : null;
+    return bytes !== null && isVersion0Block(bytes);
+  }
+
+  return {
+    counts: (_pinned, name) => name === pinName,
+    isKept: async (root) => (await pinsOf(root)).some(({ pin }) => pin?.name === pinName),
+    keep: async (root) => {
+      const version = (await prefersVersion0(root)) ? 0 : 1;
+      const pins = await pinsOf(root);
+      if (pins.some(({ pin }) => pin?.name === pinName)) return;
+      const free = pins.filter(({ pin }) => pin === null).map(({ cid }) => cid);
+      const cid = free.find((one) => one.version === version && rootOf(one).equals(one.toV1()));
+      const chosen = cid ?? free[0];
+      if (chosen === undefined)
+        throw new AgentError('conflict', `others hold every pin that kubo can have for ${root}`);
+      await kubo.addPin(chosen, pinName);
+    },
+    release: async (root) => {
+      for (const { cid, pin } of await pinsOf(root))
+        if (pin?.name === pinName) await kubo.removePin(cid);
+    },
+  };
+}

@@ -1,0 +1,101 @@
+/**
+ * Moves this node's copies out of the engine that it used before. Each old pin is pinned in the new
+ * engine, which fetches it from the old store like any other pin. The old copy is freed only after
+ * the new one has been read back. All state is in the two pin tables, so a crash loses nothing and
+ * the next start continues.
+ */
+import type { CidText, Ms } from '../base/brand.ts';
+import { createReconcileLoop } from '../system/reconcile-loop.ts';
+import type { ContentService } from './embedded/content-service.ts';
+import type { PinTable } from './embedded/pin-table.ts';
+
+const roundMs: Ms = 1000;
+const pageLimit = 200;
+
+export interface OldStore {
+  readonly table: Pick<PinTable, 'page' | 'find'>;
+  /** False while its blocks can't be read or freed. */
+  isReady(): boolean;
+  remove(cid: CidText): Promise<void>;
+  /** Deletes the blocks of removed pins. */
+  collect(): Promise<void>;
+  /** `isEmpty`: every copy has been moved. */
+  close(isEmpty: boolean): Promise<void>;
+}
+
+export interface MoveDeps {
+  readonly old: OldStore;
+  /** Makes the new engine's writes survive a power loss. */
+  readonly sync: () => Promise<void>;
+  readonly onMoved: (copies: number) => void;
+  readonly onFailure: (error: unknown) => void;
+}
+
+export function withMove(service: ContentService, deps: MoveDeps): ContentService {
+  const { old } = deps;
+  let moved = 0;
+  let hasGarbage = true;
+  let isStopping = false;
+  let closing: Promise<void> | null = null;
+  const stateOf = (cid: CidText) => service.pinsOf([cid])[0]?.state;
+
+  async function movePage(cids: readonly CidText[]): Promise<void> {
+    service.pin(cids.filter((cid) => stateOf(cid) === undefined));
+    const verified: CidText[] = [];
+    for (const cid of cids)
+      if (!isStopping && stateOf(cid) === 'pinned')
+        await service.verify(cid).then(() => verified.push(cid), deps.onFailure);
+    if (verified.length === 0) return;
+    await deps.sync();
+    for (const cid of verified) await old.remove(cid);
+    moved += verified.length;
+    hasGarbage = true;
+  }
+
+  async function round(): Promise<Ms> {
+    if (closing !== null || !old.isReady()) return 0;
+    const begunMs = performance.now();
+    for (let page = old.table.page(null, pageLimit); page.length > 0 && !isStopping; ) {
+      await movePage(page.map(({ cid }) => cid));
+      await new Promise(setImmediate);
+      page = old.table.page(page.at(-1)?.cid ?? null, pageLimit);
+    }
+    if (isStopping) return 0;
+    const isEmpty = old.table.page(null, 1).length === 0;
+    if (hasGarbage || isEmpty) await old.collect();
+    hasGarbage = false;
+    if (isEmpty) {
+      closing = old.close(true);
+      await closing;
+      if (moved > 0) deps.onMoved(moved);
+    }
+    return performance.now() - begunMs;
+  }
+
+  const rounds = createReconcileLoop({
+    periodMs: roundMs,
+    gatherMs: 0,
+    apartMs: 0,
+    run: round,
+    onFailure: (error) => {
+      if (!isStopping) deps.onFailure(error);
+    },
+  });
+  rounds.start();
+
+  return {
+    ...service,
+    unpin: async (cid) => {
+      if (closing === null && old.table.find(cid) !== null) {
+        await old.remove(cid);
+        hasGarbage = true;
+      }
+      await service.unpin(cid);
+    },
+    stop: async () => {
+      isStopping = true;
+      await Promise.all([rounds.stop(), service.stop()]);
+      await (closing ?? old.close(false));
+    },
+  };
+}

@@ -1,0 +1,84 @@
+/**
+ * Tells the content engine whether and where this machine's kubo answers. It follows the daemon's
+ * state and not single probes, so that one slow answer does not make every copy unavailable.
+ */
+import type { Ms } from '../base/brand.ts';
+import { errorText } from '../base/error.ts';
+import type { KuboLink } from '../content/kubo/kubo-link.ts';
+import type { Daemon, Endpoint } from '../daemons/api.ts';
+import { createDaemonClient } from '../daemons/daemon-client.ts';
+import { type Claim, claimKubo } from '../daemons/kubo/kubo-claim.ts';
+import { withDeadline } from '../system/deadline.ts';
+import { createReconcileLoop } from '../system/reconcile-loop.ts';
+
+const roundMs: Ms = 250;
+const claimEveryMs: Ms = 5000;
+const claimMsMax: Ms = 10_000;
+
+export const kuboStarting: KuboLink = { state: 'starting', why: 'kubo is starting' };
+
+export interface KuboWatchDeps {
+  readonly daemon: Pick<Daemon, 'view' | 'endpoint'>;
+  /** null if this node stores nothing in kubo. */
+  readonly claim: Claim | null;
+  readonly onChange: (link: KuboLink) => void;
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** Returns why this node may not store its copies in the kubo, or null. */
+async function refusalOf(endpoint: Endpoint, claim: Claim): Promise<string | null> {
+  const client = createDaemonClient(endpoint);
+  const owner = await withDeadline(claimMsMax, 'kubo', (signal) =>
+    claimKubo(client, claim, signal),
+  ).finally(client.close);
+  if (owner === claim.node) return null;
+  return `the kubo at ${endpoint.url} already stores the copies of ${owner}; each node needs its own`;
+}
+
+export function createKuboWatch(deps: KuboWatchDeps) {
+  let link = kuboStarting;
+  let claimed: { readonly refusal: string | null; readonly atMs: Ms } | null = null;
+
+  async function refusal(endpoint: Endpoint): Promise<string | null> {
+    if (deps.claim === null) return null;
+    if (claimed !== null && performance.now() - claimed.atMs < claimEveryMs) return claimed.refusal;
+    try {
+      claimed = { refusal: await refusalOf(endpoint, deps.claim), atMs: performance.now() };
+    } catch (thrown) {
+      if (claimed === null) return `kubo can't be used: ${errorText(thrown)}`.slice(0, 500);
+      claimed = { ...claimed, atMs: performance.now() };
+    }
+    return claimed.refusal;
+  }
+
+  async function look(): Promise<KuboLink> {
+    const { state, finding, checkError, lastFailure } = deps.daemon.view();
+    const endpoint = deps.daemon.endpoint();
+    if (state !== 'running' || endpoint === null) {
+      claimed = null;
+      const detail = checkError ?? lastFailure?.detail;
+      if (link.state === 'starting' && lastFailure === null && state !== 'stopped') return link;
+      const why = `kubo is ${state}${detail === undefined ? '' : `: ${detail.slice(0, 400)}`}`;
+      return { state: 'down', why };
+    }
+    const why = await refusal(endpoint);
+    if (why !== null) return { state: 'down', why };
+    const { peer_count: peers, agents_repo: ownsRepo } = finding?.facts ?? {};
+    return { state: 'up', endpoint, hasPeers: Number(peers) > 0, ownsRepo: ownsRepo === true };
+  }
+
+  const rounds = createReconcileLoop({
+    periodMs: roundMs,
+    gatherMs: 0,
+    apartMs: 0,
+    run: async () => {
+      const next = await look();
+      if (JSON.stringify(next) !== JSON.stringify(link)) deps.onChange(next);
+      link = next;
+      return 0;
+    },
+    onFailure: deps.onFailure,
+  });
+
+  return { start: rounds.start, stop: rounds.stop, link: (): KuboLink => link };
+}
