@@ -7,12 +7,16 @@
  */
 import { hash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
+import { present } from '../base/assert.ts';
 import type { CidText, LogIndex } from '../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../base/error.ts';
+import { withGiven } from '../catalog/given-cid.ts';
 import { pinPut } from '../catalog/pin-request.ts';
-import type { AddEntry, AddedItem, ContentEngine } from '../content/api.ts';
+import type { AddEntry, AddedItem, ContentEngine, StoredItem } from '../content/api.ts';
+import { cidV0Text } from '../content/cid-text.ts';
+import type { ImportProfile } from '../content/import-profile.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
-import type { Command, CommandResult } from '../wire/command.ts';
+import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
 import { metadataCommand, pathsMax } from './plan/metadata.ts';
 import type { Tasks } from './tasks.ts';
 import { type AddedCopies, createAddedCopies } from './uncommitted-adds.ts';
@@ -34,6 +38,7 @@ export interface AddOptions {
   readonly max?: number | undefined;
   /** With a key, the pin is created once and a retry gets the first result. */
   readonly idempotencyKey: string | null;
+  readonly profile?: ImportProfile | undefined;
 }
 
 export interface AddingDeps {
@@ -56,11 +61,19 @@ export const metadataFrom =
     return (row as { value: Readonly<Record<string, unknown>> } | null)?.value ?? null;
   };
 
+export interface AddResult {
+  readonly task: string;
+  /** The first root. */
+  readonly item: AddedItem;
+  /** Every root that was pinned. Only a CAR can have several. */
+  readonly roots: readonly CidText[];
+  readonly result: CommandResult;
+}
+
 export interface Adding {
-  add(
-    entries: AsyncIterable<AddEntry>,
-    options: AddOptions,
-  ): Promise<{ task: string; item: AddedItem; result: CommandResult }>;
+  add(entries: AsyncIterable<AddEntry>, options: AddOptions): Promise<AddResult>;
+  /** Pins all roots of the CAR in one log entry. */
+  addCar(car: AsyncIterable<Uint8Array>, options: AddOptions): Promise<AddResult>;
   active(): number;
   readonly added: AddedCopies;
 }
@@ -70,11 +83,19 @@ export function createAdding(deps: AddingDeps): Adding {
   const added = createAddedCopies();
   let active = 0;
 
-  async function command(item: AddedItem, options: AddOptions, seen: Seen): Promise<Command> {
+  async function commandsOf(
+    item: AddedItem,
+    options: AddOptions,
+    seen: Seen,
+  ): Promise<SimpleCommand[]> {
     const { name, min, max } = options;
     const { bytes, blocks } = item;
     // Clear any expiry of an earlier pin, which must not apply to content that is added now.
-    const pin = pinPut(item.cid, { name, min, max, expiresAtMs: null }, { bytes, blocks });
+    const put = pinPut(item.cid, { name, min, max, expiresAtMs: null }, { bytes, blocks });
+    const pin = withGiven(
+      put,
+      options.profile === 'unixfs-v0-2015' ? cidV0Text(item.cid) : undefined,
+    );
     const metadata = metadataCommand({
       cid: item.cid,
       name,
@@ -91,56 +112,76 @@ export function createAdding(deps: AddingDeps): Adding {
     const there = await deps.metadataOf(item.cid);
     // A row that a user wrote lacks this field, and is kept.
     const isTheirs = there !== null && !Object.hasOwn(there, 'addedAtMs');
-    return { type: 'batch', commands: isTheirs ? [pin] : [pin, metadata] };
+    return isTheirs ? [pin] : [pin, metadata];
+  }
+
+  /** Commits the pins of roots that are stored here. `tookMs` is how long the storing took. */
+  async function commit(
+    items: readonly StoredItem[],
+    options: AddOptions,
+    seen: Seen,
+    tookMs: number,
+  ) {
+    const above = deps.appliedIndex();
+    const copies = items.map(({ cid, isNew }) => ({ cid, isNew, copy: added.begin(cid, above) }));
+    const roots = items.map(({ cid }) => cid);
+    const refused = (index?: LogIndex): void => {
+      for (const { cid, isNew, copy } of copies)
+        if (isNew || copy.wasRefused) added.refused(cid, copy, index ?? copy.above);
+    };
+    const how = { idempotency: idempotencyOf(roots, options), timeoutMs: proposeTimeoutMs };
+    const proposal = Promise.all(items.map((item) => commandsOf(item, options, seen))).then(
+      (made) =>
+        proposeLong(() => deps.propose({ type: 'batch', commands: made.flat() }, how), tookMs),
+    );
+    const result = await proposal.catch((thrown: unknown) => {
+      if (neverTaken.has(asAgentError(thrown).code)) refused();
+      throw thrown;
+    });
+    // A reused key gets its old result, although the pin may have been removed since.
+    for (const { cid, copy } of copies)
+      if (result.ok && result.index <= copy.above && !(await deps.isPinned(cid)))
+        throw new AgentError(
+          'conflict',
+          'the pin that was made under this Idempotency-Key has been removed: use another key',
+        );
+    if (result.ok) for (const cid of roots) added.committed(cid, result.index);
+    else refused(result.index);
+    return { roots, result };
+  }
+
+  async function run(
+    options: AddOptions,
+    store: (seen: Seen, onProgress: (bytes: number) => void) => Promise<StoredItem[]>,
+  ): Promise<AddResult> {
+    if (active >= addsMax)
+      throw new AgentError('overloaded', `${addsMax} adds are running already; try later`);
+    active += 1;
+    try {
+      return await tasks.run({ kind: 'add', bytesTotal: options.bytesTotal }, async (task) => {
+        const seen: Seen = { directory: false, head: [], headBytes: 0, paths: [], tops: new Set() };
+        const begunMs = performance.now();
+        const items = await store(seen, task.progress);
+        const { isNew: _, ...item } = present(items[0], 'the root of an add');
+        return {
+          task: task.id,
+          item,
+          ...(await commit(items, options, seen, performance.now() - begunMs)),
+        };
+      });
+    } finally {
+      active -= 1;
+    }
   }
 
   return {
     added,
     active: () => active,
-    add: async (entries, options) => {
-      if (active >= addsMax)
-        throw new AgentError('overloaded', `${addsMax} adds are running already; try later`);
-      active += 1;
-      try {
-        return await tasks.run({ kind: 'add', bytesTotal: options.bytesTotal }, async (task) => {
-          const seen: Seen = {
-            directory: false,
-            head: [],
-            headBytes: 0,
-            paths: [],
-            tops: new Set(),
-          };
-          const begunMs = performance.now();
-          const { isNew, ...item } = await engine.add(watch(entries, seen), task.progress);
-          const copy = added.begin(item.cid, deps.appliedIndex());
-          const refused = (index: LogIndex): void => {
-            if (isNew || copy.wasRefused) added.refused(item.cid, copy, index);
-          };
-          const how = {
-            idempotency: idempotencyOf(item, options),
-            timeoutMs: proposeTimeoutMs,
-          };
-          const proposal = command(item, options, seen).then((made) =>
-            proposeLong(() => deps.propose(made, how), performance.now() - begunMs),
-          );
-          const result = await proposal.catch((thrown: unknown) => {
-            if (neverTaken.has(asAgentError(thrown).code)) refused(copy.above);
-            throw thrown;
-          });
-          // A reused key gets its old result, although the pin may have been removed since.
-          if (result.ok && result.index <= copy.above && !(await deps.isPinned(item.cid)))
-            throw new AgentError(
-              'conflict',
-              'the pin that was made under this Idempotency-Key has been removed: use another key',
-            );
-          if (result.ok) added.committed(item.cid, result.index);
-          else refused(result.index);
-          return { task: task.id, item, result };
-        });
-      } finally {
-        active -= 1;
-      }
-    },
+    add: (entries, options) =>
+      run(options, async (seen, onProgress) => [
+        await engine.add(watch(entries, seen), onProgress, options.profile),
+      ]),
+    addCar: (car, options) => run(options, (_seen, onProgress) => engine.addCar(car, onProgress)),
   };
 }
 
@@ -160,10 +201,13 @@ async function proposeLong(propose: () => Promise<CommandResult>, tookMs: number
 }
 
 /** Hashes the request and not the command, whose metadata contains the time of the add. */
-function idempotencyOf({ cid }: AddedItem, options: AddOptions): ProposeOptions['idempotency'] {
+function idempotencyOf(
+  roots: readonly CidText[],
+  options: AddOptions,
+): ProposeOptions['idempotency'] {
   const { idempotencyKey: key, name, min, max } = options;
   if (key === null) return null;
-  const asked = JSON.stringify({ add: cid, name, min, max });
+  const asked = JSON.stringify({ add: roots.join(), name, min, max });
   return { key, requestHash: hash('sha256', asked, 'hex') };
 }
 

@@ -1,15 +1,23 @@
 /**
- * Reads and writes CAR files (version 1). An export writes each block of its DAGs once, for a
- * backup or another engine such as kubo. An import verifies the hash of every block and pins a root
- * only if all of its blocks arrived.
+ * Reads CAR files (versions 1 and 2) and writes them (version 1). An export writes each block of
+ * its DAGs once, for a backup or another engine such as kubo. An import verifies the hash of every
+ * block and pins a root only if all of its blocks arrived.
  */
-import { CarBlockIterator } from '@ipld/car/iterator';
+import { asyncIterableReader, createDecoder } from '@ipld/car/decoder';
 import { CarWriter } from '@ipld/car/writer';
-import { pipe } from 'it-pipe';
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
-import { type BlockKey, blockKey, cidText, matchesKey, parseCid } from '../cid-text.ts';
+import {
+  type BlockKey,
+  blockKey,
+  cidText,
+  inlineBytes,
+  matchesKey,
+  parseCid,
+  pinnableCid,
+  whyUnsupported,
+} from '../cid-text.ts';
 import type { BlockStore } from './block-store.ts';
 import { linksOf, listDag } from './dag.ts';
 import type { PinTable } from './pin-table.ts';
@@ -84,71 +92,133 @@ export interface CarStats {
   readonly bytes: number;
 }
 
-/** Returns the roots whose DAG is complete. `links` maps each received block to its links. */
-function wholeOf(
-  roots: readonly CID[],
-  links: ReadonlyMap<BlockKey, readonly BlockKey[]>,
-): readonly CID[] {
-  const whole = new Set<BlockKey>();
-  return roots.filter((root) => {
-    const own = new Set<BlockKey>();
-    const stack = [blockKey(root)];
-    for (let key = stack.pop(); key !== undefined; key = stack.pop()) {
-      if (whole.has(key) || own.has(key)) continue;
-      const below = links.get(key);
-      if (below === undefined) return false;
-      own.add(key);
-      for (const link of below) stack.push(link);
-    }
-    for (const key of own) whole.add(key);
-    return true;
-  });
+/** Maps each received block to the blocks that it links to. */
+type Links = Map<BlockKey, readonly BlockKey[]>;
+
+/** Returns a block below `root` that was not received, or null. It skips and extends `whole`. */
+function missingBelow(root: CID, links: Links, whole: Set<BlockKey>): BlockKey | null {
+  const own = new Set<BlockKey>();
+  const stack = [blockKey(root)];
+  for (let key = stack.pop(); key !== undefined; key = stack.pop()) {
+    if (whole.has(key) || own.has(key)) continue;
+    const below = links.get(key);
+    if (below === undefined) return key;
+    own.add(key);
+    for (const link of below) stack.push(link);
+  }
+  for (const key of own) whole.add(key);
+  return null;
 }
 
-const damaged = (what: string, cause?: unknown): AgentError =>
-  new AgentError('damaged', `the blocks (CAR): ${what}`, { cause });
+export type KeepBlock = (key: BlockKey, bytes: Uint8Array, cid: CID) => Promise<void>;
 
-async function* verifyBlocks(
-  blocks: AsyncIterable<{ readonly cid: CID; readonly bytes: Uint8Array }>,
-): AsyncGenerator<{ cid: CID; key: BlockKey; data: Uint8Array }> {
-  for await (const { cid, bytes: data } of blocks) {
+interface CarRules {
+  /** Limit on the header and on each block, checked before they are buffered. */
+  readonly sectionBytesMax: number;
+  readonly blocksMax: number;
+  readonly checkRoots: (roots: readonly CID[]) => void;
+  readonly refuse: (why: string, cause?: unknown) => AgentError;
+}
+
+/** Reads a CAR to its end and passes each verified block to `keep` once. */
+async function scanCar(source: AsyncIterable<Uint8Array>, keep: KeepBlock, rules: CarRules) {
+  const { sectionBytesMax, blocksMax, refuse } = rules;
+  const links: Links = new Map();
+  let bytes = 0;
+
+  async function take(cid: CID, data: Uint8Array): Promise<void> {
     const key = blockKey(cid);
+    const why = whyUnsupported(cid);
+    if (why !== null) throw refuse(`block ${cidText(cid)} ${why}`);
     if (!(await matchesKey(key, data)))
-      throw damaged(`block ${cidText(cid)} does not match its hash`);
-    yield { cid, key, data };
+      throw refuse(`block ${cidText(cid)} does not match its hash`);
+    const below = linksOf(cid, data).map((link) => blockKey(link.cid));
+    const known = links.get(key);
+    // The same bytes may come twice: as a raw block, and under a codec that has links.
+    if (below.length >= (known?.length ?? 0)) links.set(key, below);
+    if (known !== undefined) return;
+    if (links.size > blocksMax) throw refuse(`it has more than ${blocksMax} blocks`);
+    bytes += data.length;
+    await keep(key, data, cid);
   }
+
+  const chunks = source[Symbol.asyncIterator]();
+  const reader = asyncIterableReader({ [Symbol.asyncIterator]: () => chunks });
+  const { exactly } = reader;
+  reader.exactly = async (length, seek) => {
+    if (length >= 0 && length <= sectionBytesMax) return exactly(length, seek);
+    throw refuse(`a section claims ${length} bytes; a block may have ${sectionBytesMax}`);
+  };
+  try {
+    const decoder = createDecoder(reader);
+    const { roots } = await decoder.header();
+    rules.checkRoots(roots);
+    for await (const block of decoder.blocks()) await take(block.cid, block.bytes);
+    for (const root of roots) {
+      const inline = inlineBytes(root);
+      if (inline !== null) await take(root, inline);
+    }
+    while ((await chunks.next()).done !== true); // the index of a CARv2
+    return { roots, links, bytes };
+  } catch (thrown) {
+    if (thrown instanceof AgentError) throw thrown;
+    throw refuse(errorText(thrown), thrown);
+  } finally {
+    await chunks.return?.();
+  }
+}
+
+/** Reads the CAR of a backup, whose DAGs may be incomplete. Throws `damaged` for a wrong block. */
+export async function readCar(
+  source: AsyncIterable<Uint8Array>,
+  keep: KeepBlock,
+): Promise<CarStats> {
+  const { roots, links, bytes } = await scanCar(source, keep, {
+    sectionBytesMax: Infinity,
+    blocksMax: Infinity,
+    checkRoots: () => undefined,
+    refuse: (why, cause) => new AgentError('damaged', `the blocks (CAR): ${why}`, { cause }),
+  });
+  const whole = new Set<BlockKey>();
+  const complete = roots.filter((root) => missingBelow(root, links, whole) === null);
+  return { roots: complete.map(cidText), blocks: links.size, bytes };
+}
+
+const rootsMax = 100;
+
+function refuseCar(why: string, cause?: unknown): AgentError {
+  const hint = cause === undefined ? '' : 'it is cut off or is no CAR file: ';
+  return new AgentError('bad-request', `the CAR is refused: ${hint}${why}`, { cause });
 }
 
 /**
- * Reads a CAR to its end and passes each verified block to `keep` once. Throws `damaged` if a block
- * does not match its CID.
+ * Reads a user's CAR and returns its distinct roots. Throws `bad-request` unless every block
+ * matches its CID and the DAG of every root is complete.
  */
-export async function readCar(
+export async function readWholeCar(
   source: AsyncIterable<Uint8Array>,
-  keep: (key: BlockKey, bytes: Uint8Array) => Promise<void>,
-): Promise<CarStats> {
-  const links = new Map<BlockKey, readonly BlockKey[]>();
-  let bytes = 0;
-  let roots: CID[];
-  try {
-    const blocks = await CarBlockIterator.fromIterable(source);
-    roots = await blocks.getRoots();
-    await pipe(blocks, verifyBlocks, async (verified) => {
-      for await (const { cid, key, data } of verified) {
-        if (links.has(key)) continue;
-        links.set(
-          key,
-          linksOf(cid, data).map((link) => blockKey(link.cid)),
-        );
-        bytes += data.length;
-        await keep(key, data);
-      }
-    });
-  } catch (thrown) {
-    if (thrown instanceof AgentError) throw thrown;
-    throw damaged(errorText(thrown), thrown);
+  keep: KeepBlock,
+): Promise<CID[]> {
+  const { roots, links } = await scanCar(source, keep, {
+    sectionBytesMax: 2 * 1024 * 1024, // larger blocks can't be exchanged with IPFS nodes
+    blocksMax: 2_000_000,
+    checkRoots: (listed) => {
+      if (listed.length === 0 || listed.length > rootsMax)
+        throw refuseCar(`its header names ${listed.length} roots; it needs 1 to ${rootsMax}`);
+      for (const root of listed) pinnableCid(cidText(root), 'the root of the CAR');
+    },
+    refuse: refuseCar,
+  });
+  const whole = new Set<BlockKey>();
+  for (const root of roots) {
+    const missing = missingBelow(root, links, whole);
+    if (missing === blockKey(root)) throw refuseCar(`it lacks its root block ${root}`);
+    if (missing !== null)
+      throw refuseCar(
+        `it is cut off or partial: ${root} needs the block with multihash ${missing}`,
+      );
   }
-  return { roots: wholeOf(roots, links).map(cidText), blocks: links.size, bytes };
+  return [...new Map(roots.map((root) => [cidText(root), root])).values()];
 }
 
 /** Stores all blocks of a CAR and pins the roots that are whole; durable when it resolves. */

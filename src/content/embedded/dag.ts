@@ -1,12 +1,23 @@
 /**
  * Decodes the links of a block and lists the blocks of a DAG, depth first, each at its first
  * occurrence. The order depends only on the root, so a block index means the same block on every
- * node. Only dag-pb blocks are read. Raw leaves are known from their links.
+ * node. Raw leaves are not read; they are known from their links.
  */
-import { decode } from '@ipld/dag-pb';
-import type { CID } from 'multiformats/cid';
+import { decode as decodeCbor } from '@ipld/dag-cbor';
+import { decode as decodeJson } from '@ipld/dag-json';
+import { decode as decodePb } from '@ipld/dag-pb';
+import { CID } from 'multiformats/cid';
 import { AgentError, errorText } from '../../base/error.ts';
-import { type BlockKey, blockKey, cidText, dagPbCode, rawCode } from '../cid-text.ts';
+import {
+  type BlockKey,
+  blockKey,
+  cidText,
+  dagCborCode,
+  dagPbCode,
+  inlineBytes,
+  rawCode,
+  whyUnsupported,
+} from '../cid-text.ts';
 import type { BlockStore } from './block-store.ts';
 
 export interface DagLink {
@@ -15,21 +26,57 @@ export interface DagLink {
   readonly bytes: number | null;
 }
 
-export function linksOf(cid: CID, bytes: Uint8Array): DagLink[] {
-  if (cid.code === rawCode) return [];
-  if (cid.code !== dagPbCode) {
-    const why = `block ${cidText(cid)} has codec 0x${cid.code.toString(16)}`;
-    throw new AgentError('bad-request', `${why}; dag-pb and raw are accepted`);
+/** The CIDs in a decoded dag-cbor or dag-json value, in order. */
+function linksIn(value: unknown): DagLink[] {
+  const links: DagLink[] = [];
+  const stack = [value];
+  while (stack.length > 0) {
+    const next = stack.pop();
+    if (next instanceof CID) links.push({ cid: next.toV1(), bytes: null });
+    else if (typeof next === 'object' && next !== null && !(next instanceof Uint8Array))
+      for (const inner of Object.values(next).reverse()) stack.push(inner);
   }
+  return links;
+}
+
+function decodeLinks(cid: CID, bytes: Uint8Array): DagLink[] {
+  const codec =
+    cid.code === dagPbCode ? 'dag-pb' : cid.code === dagCborCode ? 'dag-cbor' : 'dag-json';
   try {
-    return decode(bytes).Links.map(({ Hash, Tsize }) => ({
+    if (codec !== 'dag-pb') return linksIn((codec === 'dag-cbor' ? decodeCbor : decodeJson)(bytes));
+    return decodePb(bytes).Links.map(({ Hash, Tsize }) => ({
       cid: Hash.toV1(),
       bytes: Tsize ?? null,
     }));
   } catch (cause) {
-    const why = `block ${cidText(cid)} is not valid dag-pb: ${errorText(cause)}`;
+    const why = `block ${cidText(cid)} is not valid ${codec}: ${errorText(cause)}`;
     throw new AgentError('bad-request', why, { cause });
   }
+}
+
+function mustBeSupported(cid: CID): void {
+  const why = whyUnsupported(cid);
+  if (why !== null) throw new AgentError('bad-request', `block ${cidText(cid)} ${why}`);
+}
+
+/** The limit of kubo. It also bounds how deep identity CIDs nest. */
+const inlineBytesMax = 128;
+
+/**
+ * The blocks that this block needs. An identity CID contains its block, so its own links take its
+ * place. Throws `bad-request` if the block is invalid or can't be supported.
+ */
+export function linksOf(cid: CID, bytes: Uint8Array): DagLink[] {
+  mustBeSupported(cid);
+  if (cid.code === rawCode) return [];
+  return decodeLinks(cid, bytes).flatMap((link) => {
+    mustBeSupported(link.cid);
+    const inline = inlineBytes(link.cid);
+    if (inline === null) return link;
+    if (inline.length <= inlineBytesMax) return linksOf(link.cid, inline);
+    const why = `links to an identity CID of more than ${inlineBytesMax} bytes`;
+    throw new AgentError('bad-request', `block ${cidText(cid)} ${why}`);
+  });
 }
 
 export interface DagList {

@@ -1,16 +1,21 @@
 /**
- * Import as UnixFS: CID version 1, raw leaves of 1 MiB, balanced with 1024 children a node (the
- * profile `unixfs-v1-2025`), directories sharded when their block passes 256 KiB. Files are read
- * one after the other, as streams must be, and stored several at once. Memory is bounded by the
+ * Imports files as UnixFS under an import profile, and shards large directories. Files are read one
+ * after the other, as streams must be, and stored several at once. Memory is bounded by the
  * stream's window and the store's writes, not by file sizes; the tree of names is held in memory.
  */
-import { type ImportResult, importer, importFile } from 'ipfs-unixfs-importer';
+import {
+  type ImporterOptions,
+  type ImportResult,
+  importer,
+  importFile,
+} from 'ipfs-unixfs-importer';
 import { pipe } from 'it-pipe';
 import type { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { blockKey } from '../cid-text.ts';
 import { entryNames } from '../entry-path.ts';
+import { type ImportProfile, importProfileDefault } from '../import-profile.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const filesAtOnceMax = 8;
@@ -76,7 +81,12 @@ interface Stored {
 }
 
 type Target = Parameters<typeof importer>[1];
-const profile = 'unixfs-v1-2025';
+
+const profileOptions: Readonly<Record<ImportProfile, ImporterOptions>> = {
+  'unixfs-v1-2025': { profile: 'unixfs-v1-2025' },
+  'unixfs-v0-2015': { profile: 'unixfs-v0-2015' },
+  'kubo-cidv1': { profile: 'unixfs-v0-2015', cidVersion: 1, rawLeaves: true },
+};
 
 /** Stores up to `filesAtOnceMax` files concurrently and yields each as it completes. */
 async function* importFiles(
@@ -110,7 +120,9 @@ export async function importUnixfs(
   holder: number,
   entries: AsyncIterable<ImportEntry>,
   onProgress: Progress,
+  profile: ImportProfile = importProfileDefault,
 ): Promise<Imported> {
+  const options = profileOptions[profile];
   const note = createPathLedger();
   let [bytes, files] = [0, 0];
   const blocks = {
@@ -130,7 +142,10 @@ export async function importUnixfs(
     if (content === null) return { path, file: null };
     files += 1;
     const counted = countingContent(content, onBytes);
-    const file = await importFile({ content: counted }, target, { profile, blockWriteConcurrency });
+    const file = await importFile({ content: counted }, target, {
+      ...options,
+      blockWriteConcurrency,
+    });
     return { path, file };
   }
 
@@ -145,7 +160,7 @@ export async function importUnixfs(
     entries,
     checkPaths,
     (checked) => importFiles(checked, storeOne),
-    (stored) => buildTree(stored, target),
+    (stored) => buildTree(stored, (children) => makeFolder(children, target, options)),
   );
   return { root, bytes, files };
 }
@@ -174,7 +189,10 @@ function childrenOf(folders: Folders, path: string): Map<string, ImportResult> {
  * loses entries if a directory follows its files or grows after another was sharded, and it never
  * shards a directory of directories.
  */
-async function buildTree(stored: AsyncIterable<Stored>, target: Target): Promise<CID> {
+async function buildTree(
+  stored: AsyncIterable<Stored>,
+  folderOf: (children: ReadonlyMap<string, ImportResult>) => Promise<ImportResult>,
+): Promise<CID> {
   const folders: Folders = new Map();
   for await (const { path, file } of stored) {
     const [folder, name] = splitPath(path);
@@ -185,19 +203,20 @@ async function buildTree(stored: AsyncIterable<Stored>, target: Target): Promise
   for (const [path, children] of [...folders].reverse()) {
     if (path === '') continue;
     const [folder, name] = splitPath(path);
-    childrenOf(folders, folder).set(name, await makeFolder(children, target));
+    childrenOf(folders, folder).set(name, await folderOf(children));
   }
   const [only] = top.values();
   if (only === undefined) throw new AgentError('bad-request', 'entries: nothing to add');
-  return (top.size === 1 ? only : await makeFolder(top, target)).cid;
+  return (top.size === 1 ? only : await folderOf(top)).cid;
 }
 
 async function makeFolder(
   children: ReadonlyMap<string, ImportResult>,
   target: Target,
+  options: ImporterOptions,
 ): Promise<ImportResult> {
   const results = importer([], target, {
-    profile,
+    ...options,
     wrapWithDirectory: true,
     // All in it is stored already: its results go straight to the tree builder.
     dagBuilder: async function* () {

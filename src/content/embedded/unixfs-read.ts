@@ -7,14 +7,23 @@ import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
-import type { Listing, Span } from '../api.ts';
-import { type BlockKey, blockKey, cidText, parseCid, rawCode, wantedCid } from '../cid-text.ts';
+import type { BlockPlace, Listing, Span } from '../api.ts';
+import {
+  type BlockKey,
+  blockKey,
+  cidText,
+  inlineBytes,
+  parseCid,
+  rawCode,
+  wantedCid,
+} from '../cid-text.ts';
 import { readNames } from '../entry-path.ts';
 import type { BlockExchange, FetchSession } from './block-exchange.ts';
 import type { BlockStore } from './block-store.ts';
 import { type BlockLoader, carOf } from './car-file.ts';
 import { fileBytes, sizeOf } from './file-bytes.ts';
 import { childOf, childrenOf, type Directory, type Source } from './folder-entries.ts';
+import type { PinTable } from './pin-table.ts';
 import { createStallGuard } from './stall-guard.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
@@ -76,7 +85,7 @@ function createLoader(
 
   return async function load(cid: CID): Promise<Uint8Array> {
     const key = blockKey(cid);
-    const here = await sound.read(key);
+    const here = inlineBytes(cid) ?? (await sound.read(key));
     if (here !== null) return here;
     const known = nodes.get(key);
     if (known !== undefined) return known;
@@ -87,6 +96,20 @@ function createLoader(
     }
     return bytes;
   };
+}
+
+/** One block of the pin `root`; without a root, only a block that a local pin needs. */
+export async function readBlock(
+  deps: ReadDeps & { readonly table: Pick<PinTable, 'refers'> },
+  where: BlockPlace,
+  options: ReadOptions,
+): Promise<Uint8Array> {
+  const cid = parseCid(where.cid, 'cid');
+  if (where.root !== null) return createLoader(deps, cid, options)(cid);
+  const key = blockKey(cid);
+  const bytes = deps.table.refers(key) ? await deps.sound.read(key) : null;
+  if (bytes === null) throw new AgentError('not-found', `no pin here has block ${where.cid}`);
+  return bytes;
 }
 
 /** The whole DAG as a CAR stream. */
@@ -164,7 +187,8 @@ export async function* readFile(
   const { entry, source, shown } = await entryAt(deps, where, options);
   if (entry.type === 'directory')
     throw new AgentError('bad-request', `${shown} is a directory; list it and read its files`);
-  if (entry.type === 'object') throw new AgentError('bad-request', `${shown} is not a file`);
+  if (entry.type === 'object')
+    throw new AgentError('bad-request', `${shown} is not a file; get it as a CAR`);
   const { offset: start, length } = where.span ?? { offset: 0, length: sizeOf(entry) };
   const { signal } = options;
   try {
