@@ -289,6 +289,8 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
 
   return {
     add: async (entries, how) => content().add(entries, how),
+    addCar: async (car, how) => content().addCar(car, how),
+    block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),
     ls: async (cid, path) => content().ls(cid, path),
     pin: async (cid) => content().pin(cid),

@@ -3,7 +3,7 @@
  * access the consensus core directly.
  */
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
-import type { AddEntry, AddedItem, Span } from '../content/api.ts';
+import type { AddEntry, BlockPlace, Span } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
@@ -11,6 +11,7 @@ import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { IdentityApi } from '../node/trust/api.ts';
 import type { Operations } from '../operations/api.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
+import type { AddOptions, AddResult } from '../replication/add.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { Task } from '../replication/tasks.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
@@ -63,16 +64,10 @@ export interface Agent {
     options: { consistency: 'local' | 'linearizable'; timeoutMs: Ms },
   ): Promise<Fresh<unknown>>;
   /** Stores content here, then pins it in the cluster. */
-  add(
-    entries: AsyncIterable<AddEntry>,
-    options: {
-      name: string;
-      bytesTotal: number | null;
-      min?: number | undefined;
-      max?: number | undefined;
-      idempotencyKey: string | null;
-    },
-  ): Promise<{ task: string; item: AddedItem; result: CommandResult }>;
+  add(entries: AsyncIterable<AddEntry>, options: AddOptions): Promise<AddResult>;
+  addCar(car: AsyncIterable<Uint8Array>, options: AddOptions): Promise<AddResult>;
+  /** One verified block; see `ContentEngine.block`. */
+  block(where: BlockPlace): Promise<Uint8Array>;
   /** A file's bytes, or a part of them. */
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
   ls(

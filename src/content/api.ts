@@ -5,6 +5,7 @@
  */
 import type { CidText, Ms } from '../base/brand.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
+import type { ImportProfile } from './import-profile.ts';
 
 export interface AddEntry {
   /** Relative path with `/`; no `..`. A single file has just its name. */
@@ -41,6 +42,12 @@ export interface StoredItem extends AddedItem {
   readonly isNew: boolean;
 }
 
+/** A block, and the cluster's pin that it belongs to, if that is known. */
+export interface BlockPlace {
+  readonly cid: CidText;
+  readonly root: CidText | null;
+}
+
 /** Where blocks can be fetched: another node's content host. */
 export interface Provider {
   readonly peerId: string;
@@ -74,7 +81,24 @@ export interface ContentEngine {
   /** Resolves once new connections use these keys. They survive a restart of the engine. */
   setNetworkKeys(keys: NetworkKeys): Promise<void>;
   /** Imports as UnixFS by streaming and pins the root here once every block is fsynced. */
-  add(entries: AsyncIterable<AddEntry>, onProgress: (bytes: number) => void): Promise<StoredItem>;
+  add(
+    entries: AsyncIterable<AddEntry>,
+    onProgress: (bytes: number) => void,
+    profile?: ImportProfile,
+  ): Promise<StoredItem>;
+  /**
+   * Imports a CAR and pins all of its roots here, or none: `readWholeCar` says what is refused.
+   * Returns one item per root, with the bytes of its DAG and `files` 0.
+   */
+  addCar(
+    car: AsyncIterable<Uint8Array>,
+    onProgress: (bytes: number) => void,
+  ): Promise<StoredItem[]>;
+  /**
+   * One verified block. With a root, it is fetched if missing, as `cat` does. Without one nothing
+   * is fetched, and it is `not-found` unless the engine knows that one of our pins here needs it.
+   */
+  block(where: BlockPlace, options: { timeoutMs: Ms }): Promise<Uint8Array>;
   /**
    * A file's bytes, or a part of them; a directory is refused with `bad-request`. Fetches what is
    * missing, without keeping it; `unavailable` when no provider has it.

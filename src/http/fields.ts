@@ -7,9 +7,9 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Agent, Fresh } from '../agent/api.ts';
 import type { CidText } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
+import { AgentError, errorText } from '../base/error.ts';
 import { parseDuration } from '../base/units.ts';
-import { parseCid } from '../content/cid-text.ts';
+import { pinnableCid } from '../content/cid-text.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import { cidOf } from './cid-reference.ts';
 import { ProblemError } from './problem.ts';
@@ -27,10 +27,9 @@ export const pinName = z.string().max(512);
 export function contentCidOf(text: string): CidText {
   const cid = cidOf(text);
   try {
-    parseCid(cid, 'cid');
-  } catch {
-    const takes = 'It takes content in dag-pb or raw blocks, hashed with sha2-256 or sha2-512';
-    throw wrongField('cid', text, takes);
+    pinnableCid(cid, 'It');
+  } catch (thrown) {
+    throw wrongField('cid', text, errorText(thrown).replace(/ ".*?"/, ''));
   }
   return cid;
 }

@@ -2,7 +2,7 @@
 
 import type { CidText, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
-import type { ContentEngine, Provider, Span } from '../content/api.ts';
+import type { BlockPlace, ContentEngine, Provider, Span } from '../content/api.ts';
 import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Config } from '../node/config/config.ts';
@@ -54,6 +54,8 @@ export interface Replication {
   /** Entries were applied here. */
   onApplied(): void;
   readonly add: Adding['add'];
+  readonly addCar: Adding['addCar'];
+  block(where: BlockPlace): Promise<Uint8Array>;
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
   car(cid: CidText): AsyncIterable<Uint8Array>;
   ls(cid: CidText, path: string): ReturnType<ContentEngine['ls']>;

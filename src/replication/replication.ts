@@ -301,6 +301,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
       await started();
       return adding.add(entries, options);
     },
+    addCar: (car, options) => started().then(() => adding.addCar(car, options)),
+    block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),
     cat,
     car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }),
     ls: async (cid, path) => {

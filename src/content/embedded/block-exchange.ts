@@ -12,7 +12,7 @@ import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Provider } from '../api.ts';
-import { type BlockKey, blockKey, cidText, rawCode } from '../cid-text.ts';
+import { type BlockKey, blockKey, cidText, inlineBytes, rawCode } from '../cid-text.ts';
 import type { ContentHost, HostHandlers } from './content-host.ts';
 import { createLookups, type Lookups } from './lookups.ts';
 import { createProviderLinks, type ProviderLinks } from './provider-links.ts';
@@ -257,6 +257,8 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
 
   function fetch(session: FetchSession, cid: CID, options: FetchOptions): Promise<Uint8Array> {
     const { signal } = options;
+    const inline = inlineBytes(cid);
+    if (inline !== null) return Promise.resolve(inline);
     if (wants.size >= queueMax)
       return Promise.reject(new AgentError('overloaded', `${queueMax} blocks are being fetched`));
     const want = wants.get(blockKey(cid)) ?? begin(session, cid, options);
@@ -288,7 +290,8 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
 
   return {
     setProviders: (providers) => links.set(providers),
-    lookup: (cid, signal) => lookups.find(cid, signal),
+    lookup: (cid, signal) =>
+      inlineBytes(cid) === null ? lookups.find(cid, signal) : Promise.resolve({ peers: new Set() }),
     fetch,
     handlers,
     stop: () => {

@@ -3,11 +3,13 @@
  * implements the engine's operations. The parts start in order and stop in reverse. Tests run the
  * same service in their own thread.
  */
+import type { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../../wire/network-key.ts';
 import {
+  type BlockPlace,
   type Listing,
   type PinStatus,
   type Provider,
@@ -15,7 +17,9 @@ import {
   type StoredItem,
 } from '../api.ts';
 import { blockKey, cidText, parseCid, wantedCid } from '../cid-text.ts';
+import type { ImportProfile } from '../import-profile.ts';
 import { createBlockExchange } from './block-exchange.ts';
+import { readWholeCar } from './car-file.ts';
 import { createContentHost, type RefusedPeer } from './content-host.ts';
 import { createSameFolder, openStorage, type StorageDeps } from './content-storage.ts';
 import { listDag } from './dag.ts';
@@ -31,6 +35,7 @@ import {
   type FilePart,
   listTree,
   type ReadOptions,
+  readBlock,
   readCar,
   readFile,
 } from './unixfs-read.ts';
@@ -54,7 +59,13 @@ export interface ContentService {
   add(
     entries: AsyncIterable<ImportEntry>,
     onProgress: (bytes: number) => void,
+    profile?: ImportProfile,
   ): Promise<StoredItem>;
+  addCar(
+    car: AsyncIterable<Uint8Array>,
+    onProgress: (bytes: number) => void,
+  ): Promise<StoredItem[]>;
+  block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
   car(cid: CidText, options: ReadOptions): AsyncGenerator<Uint8Array>;
   ls(where: { cid: CidText; path: string }, options: ReadOptions): Promise<Listing[]>;
@@ -151,15 +162,10 @@ export async function openContentService(
   const collector = createCollector({ table, store, files });
   let collecting: Promise<{ blocks: number; bytes: number }> | null = null;
 
-  async function addHeld(
-    holder: number,
-    entries: AsyncIterable<ImportEntry>,
-    onProgress: (bytes: number) => void,
-  ): Promise<StoredItem> {
-    const made = await importUnixfs({ sound }, holder, entries, onProgress);
-    await store.flush(holder);
-    const cid = cidText(made.root);
-    const list = await listDag(made.root, store);
+  /** Pins a DAG whose blocks are stored and held. */
+  async function pinStored(root: CID): Promise<StoredItem> {
+    const cid = cidText(root);
+    const list = await listDag(root, store);
     let isNew = false;
     await runner.exclusively(cid, async () => {
       isNew = table.find(cid) === null;
@@ -169,20 +175,46 @@ export async function openContentService(
       store.release(row.id);
       deps.onPinChange(statusOf(present(table.find(cid), 'the pin just made')));
     });
-    store.release(holder);
-    return { cid, bytes: made.bytes, blocks: list.keys.length, files: made.files, isNew };
+    return { cid, bytes: list.bytes, blocks: list.keys.length, files: 0, isNew };
   }
 
-  async function add(
-    entries: AsyncIterable<ImportEntry>,
-    onProgress: (bytes: number) => void,
-  ): Promise<StoredItem> {
+  const add: ContentService['add'] = (entries, onProgress, profile) =>
+    holding(async (holder) => {
+      const { root, ...sizes } = await importUnixfs(
+        { sound },
+        holder,
+        entries,
+        onProgress,
+        profile,
+      );
+      await store.flush(holder);
+      return { ...(await pinStored(root)), ...sizes };
+    });
+
+  const addCar: ContentService['addCar'] = (car, onProgress) =>
+    holding(async (holder) => {
+      let done = 0;
+      const roots = await readWholeCar(car, async (key, bytes) => {
+        await sound.put(holder, key, bytes);
+        done += bytes.length;
+        onProgress(done);
+      });
+      await store.flush(holder);
+      const items: StoredItem[] = [];
+      for (const root of roots) items.push(await pinStored(root));
+      return items;
+    });
+
+  /** Runs an import under a holder of its own. If it fails, its blocks are discarded. */
+  async function holding<T>(work: (holder: number) => Promise<T>): Promise<T> {
     if (adds >= addsMax) throw new AgentError('overloaded', `${addsMax} adds are under way`);
     adds += 1;
     lastHolder -= 1; // holders of adds and exports are negative, those of pins positive
     const holder = lastHolder;
     try {
-      return await addHeld(holder, entries, onProgress);
+      const result = await work(holder);
+      store.release(holder);
+      return result;
     } catch (thrown) {
       await discardHolder({ table, store }, holder);
       throw thrown;
@@ -240,6 +272,8 @@ export async function openContentService(
       keys = next;
     },
     add,
+    addCar,
+    block: (where, read) => readBlock({ ...reading, table }, where, read),
     cat: (where, read) => readFile(reading, where, read),
     car: (cid, read) => readCar(reading, cid, read),
     ls: (where, read) => listTree(reading, where, read),

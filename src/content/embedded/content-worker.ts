@@ -131,24 +131,39 @@ async function sendBytes(
   return null;
 }
 
+/** Runs an import on the entries that arrive at `stream`, and reports its progress there. */
+async function importFrom<T>(
+  stream: MessagePort,
+  run: (entries: AsyncIterable<ImportEntry>, onProgress: (bytes: number) => void) => Promise<T>,
+): Promise<T> {
+  const reader = createPartReader(stream);
+  let [reportedMs, done] = [0, 0];
+  try {
+    const result = await run(entriesOf(reader), (bytes) => {
+      done = bytes;
+      if (performance.now() - reportedMs < progressMsMin) return;
+      reportedMs = performance.now();
+      reader.progress(bytes);
+    });
+    reader.progress(done);
+    return result;
+  } finally {
+    reader.close();
+  }
+}
+
+async function* bytesOf(entries: AsyncIterable<ImportEntry>): AsyncGenerator<Uint8Array> {
+  for await (const { content } of entries) yield* content ?? [];
+}
+
 function handlersOf(service: ContentService): OperationHandlers {
   return {
-    add: async (stream) => {
-      const reader = createPartReader(stream);
-      let reportedMs = 0;
-      const onProgress = (bytes: number): void => {
-        if (performance.now() - reportedMs < progressMsMin) return;
-        reportedMs = performance.now();
-        reader.progress(bytes);
-      };
-      try {
-        const item = await service.add(entriesOf(reader), onProgress);
-        reader.progress(item.bytes);
-        return item;
-      } finally {
-        reader.close();
-      }
-    },
+    add: (stream, profile) =>
+      importFrom(stream, (entries, onProgress) => service.add(entries, onProgress, profile)),
+    addCar: (stream) =>
+      importFrom(stream, (entries, onProgress) => service.addCar(bytesOf(entries), onProgress)),
+    block: (where, timeoutMs) =>
+      service.block(where, { timeoutMs, signal: new AbortController().signal }),
     cat: (where, timeoutMs, stream) =>
       sendBytes(stream, (signal) => service.cat(where, { timeoutMs, signal })),
     exportCar: (cids, timeoutMs, stream) =>

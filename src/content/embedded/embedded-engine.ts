@@ -13,7 +13,7 @@ import {
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
-import type { AddEntry, ContentEngine, PinStatus, Provider, StoredItem } from '../api.ts';
+import type { AddEntry, ContentEngine, PinStatus, Provider } from '../api.ts';
 import { cidText, parseCid } from '../cid-text.ts';
 import type { RefusedPeer } from './content-host.ts';
 import { spawnContentWorker } from './content-thread.ts';
@@ -61,6 +61,10 @@ async function* bytesFrom(port: MessagePort): AsyncGenerator<Uint8Array> {
   } finally {
     port.close();
   }
+}
+
+async function* asEntry(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddEntry> {
+  yield { path: 'car', content };
 }
 
 export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions): ContentEngine {
@@ -189,14 +193,16 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     clearTimeout(late);
   }
 
-  async function add(
+  /** Streams the entries to the call that `ask` makes. */
+  async function send<T>(
     entries: AsyncIterable<AddEntry>,
     onProgress: (bytes: number) => void,
-  ): Promise<StoredItem> {
+    ask: (port: MessagePort) => Promise<T>,
+  ): Promise<T> {
     const { port1, port2 } = new MessageChannel();
     const writer = createPartWriter(port1, { onProgress });
     // If no thread received the other port, only closing this one stops the writer.
-    const result = call('add', [port2], [port2]).finally(() => port1.close());
+    const result = ask(port2).finally(() => port1.close());
     const sent = sendEntries(writer, entries).then(
       () => writer.end(),
       (thrown: unknown) => {
@@ -274,7 +280,11 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       await Promise.allSettled([ready]);
       if (worker === target) await Promise.allSettled([call('setNetworkKeys', [keys])]);
     },
-    add,
+    add: (entries, onProgress, profile) =>
+      send(entries, onProgress, (port) => call('add', [port, profile], [port])),
+    addCar: (car, onProgress) =>
+      send(asEntry(car), onProgress, (port) => call('addCar', [port], [port])),
+    block: (where, { timeoutMs }) => call('block', [where, timeoutMs]),
     cat: (cid, path, { timeoutMs, span }) =>
       received((port) => call('cat', [{ cid, path, span }, timeoutMs, port], [port])),
     exportCar: (cids, { timeoutMs }) =>

@@ -8,7 +8,8 @@ import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
-import type { Listing, PinStatus, Provider, StoredItem } from '../api.ts';
+import type { BlockPlace, Listing, PinStatus, Provider, StoredItem } from '../api.ts';
+import type { ImportProfile } from '../import-profile.ts';
 import type { RefusedPeer } from './content-host.ts';
 import type { FilePart } from './unixfs-read.ts';
 
@@ -44,7 +45,10 @@ export interface EmbeddedOptions {
 
 /** The operations of the content thread. On the main thread each returns a promise. */
 export interface Operations {
-  add(port: MessagePort): StoredItem;
+  add(port: MessagePort, profile?: ImportProfile): StoredItem;
+  /** The CAR is the content of the only entry. */
+  addCar(port: MessagePort): StoredItem[];
+  block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
   cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
   car(cid: CidText, timeoutMs: Ms, port: MessagePort): null;
   ls(where: { cid: CidText; path: string }, timeoutMs: Ms): Listing[];

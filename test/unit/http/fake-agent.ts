@@ -249,8 +249,11 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
         idempotency: key === null ? null : { key, requestHash: JSON.stringify(command) },
         timeoutMs: 1000,
       });
-      return { task: 't1', item: { cid, bytes, blocks: files.size, files: files.size }, result };
+      const item = { cid, bytes, blocks: files.size, files: files.size };
+      return { task: 't1', item, roots: [cid], result };
     },
+    addCar: () => Promise.reject(new AgentError('not-built', 'no CARs here')),
+    block: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
     async *cat(cid, path, { offset, length } = { offset: 0, length: Infinity }) {
       const { files, single } = stored(cid);
       const whole = single ? [...files.values()][0] : files.get(path);

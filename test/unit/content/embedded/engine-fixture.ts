@@ -88,6 +88,8 @@ function engineOf(
     setProviders: service.setProviders,
     setNetworkKeys: async (keys) => service.setNetworkKeys(keys),
     add: service.add,
+    addCar: service.addCar,
+    block: (where, { timeoutMs }) => service.block(where, { timeoutMs, signal }),
     cat: (cid, path, { timeoutMs, span }) =>
       service.cat({ cid, path, span }, { timeoutMs, signal }),
     car: (cid, { timeoutMs }) => service.car(cid, { timeoutMs, signal }),
