@@ -93,3 +93,12 @@ test.each([
 ])('%s is left to whoever applies it', (_, data) => {
   expect(setUp().ask(data)).toBeNull();
 });
+
+test('each removal of a batch counts, and a batch that does not fit is refused whole', () => {
+  const { ask, remove } = setUp();
+  const one = { type: 'pin.rm', cid, expectedVersion: null, ofPins: 4000 } as const;
+  const batch = (count: number) => bytesOf({ type: 'batch', commands: Array(count).fill(one) });
+  expect(ask(batch(900))).toBeNull();
+  expect(ask(batch(101))?.detail).toMatch(/^the batch removes 101 of 4000 pins, but only 100 more/);
+  expect(remove(200, 4000)).toBe(100);
+});

@@ -1,0 +1,189 @@
+/**
+ * `POST /v1/pins/batch`: pins and unpins many CIDs with one log entry. An invalid item gets its own
+ * error and does not stop the others. The valid items are committed together or not at all.
+ */
+import { z } from 'zod';
+import type { Agent } from '../../agent/api.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { pinPut } from '../../catalog/pin-request.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CatalogStats } from '../../catalog/query-records.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import { cidOf } from '../cid-reference.ts';
+import {
+  appliedOf,
+  checkCopies,
+  cidField,
+  contentCidOf,
+  idempotencyKeyOf,
+  proposeFor,
+  timeoutMs,
+} from '../fields.ts';
+import { type Exchange, type Route, route } from '../route.ts';
+import { endOf, policy } from './pin.ts';
+
+const itemsMax = 1000;
+/** The limit on batches that one node handles at once. */
+const runningMax = 8;
+/** How often a batch is proposed if other clients remove its pins at the same time. */
+const attemptsMax = 3;
+
+const pinItem = z.strictObject({ cid: cidField, ...policy });
+const batchBody = z.strictObject({
+  /** CIDs, or objects with a CID and its policy. */
+  pin: z.array(z.union([cidField, pinItem])).default([]),
+  unpin: z.array(cidField).default([]),
+});
+const batchQuery = z.strictObject({ timeoutMs, confirmMany: z.stringbool().default(false) });
+const itemResult = z.object({
+  cid: z.string(),
+  action: z.enum(['pin', 'unpin']),
+  ok: z.boolean(),
+  /** The pin's version after a successful `pin`. */
+  version: z.int().optional(),
+  code: z.string().optional(),
+  detail: z.string().optional(),
+});
+const batchAnswer = z.object({
+  /** The log entry; null if no item was valid. */
+  index: z.int().nullable(),
+  results: z.array(itemResult),
+});
+
+type Body = z.infer<typeof batchBody>;
+type Query = z.infer<typeof batchQuery>;
+type PinCommand = Extract<SimpleCommand, { type: 'pin.put' | 'pin.rm' }>;
+
+interface Change {
+  readonly command: PinCommand;
+  /** When the pin ends, if that is now or soon. The mass-unpin guard counts these. */
+  readonly endsAtMs: Ms | null;
+}
+
+interface Item {
+  readonly cid: string;
+  readonly action: 'pin' | 'unpin';
+  readonly change: Change | AgentError;
+}
+
+function pinChange({ cid, ...wanted }: z.infer<typeof pinItem>, agent: Agent): Change {
+  checkCopies('body', wanted);
+  const { atMs, isSoon } = endOf(wanted, agent.clusterWallMs);
+  const { name, min, max, labels } = wanted;
+  const command = pinPut(contentCidOf(cid), { name, min, max, labels, expiresAtMs: atMs });
+  return { command, endsAtMs: isSoon ? (atMs ?? null) : null };
+}
+
+const unpinChange = (cid: string): Change => ({
+  command: { type: 'pin.rm', cid: cidOf(cid), expectedVersion: null },
+  endsAtMs: Date.now(),
+});
+
+function itemsOf({ pin, unpin }: Body, agent: Agent): Item[] {
+  const seen = new Set<CidText>();
+  const itemOf = (given: string, action: Item['action'], make: () => Change): Item => {
+    try {
+      const change = make();
+      const { cid } = change.command;
+      if (seen.has(cid)) throw new AgentError('bad-request', `${cid} is in this batch already`);
+      seen.add(cid);
+      return { cid, action, change };
+    } catch (thrown) {
+      if (!(thrown instanceof AgentError) || thrown.code !== 'bad-request') throw thrown;
+      return { cid: given, action, change: thrown };
+    }
+  };
+  const pins = pin.map((one) => (typeof one === 'string' ? { cid: one } : one));
+  return [
+    ...pins.map((one) => itemOf(one.cid, 'pin', () => pinChange(one, agent))),
+    ...unpin.map((cid) => itemOf(cid, 'unpin', () => unpinChange(cid))),
+  ];
+}
+
+/** Fails the removals of pins that do not exist, and marks the others for the guard. */
+async function withRemovalsChecked(items: Item[], agent: Agent, query: Query): Promise<Item[]> {
+  const cids = items.flatMap(({ cid, change }) =>
+    change instanceof AgentError || change.endsAtMs === null ? [] : [cid],
+  );
+  if (cids.length === 0) return items;
+  const how = { consistency: 'linearizable', timeoutMs: query.timeoutMs } as const;
+  const found = (await agent.query('pins.getMany', { cids }, how)).value as {
+    pins: (PinRecord | null)[];
+  };
+  const stats = await agent.query('stats', {}, { ...how, consistency: 'local' });
+  const ofPins = (stats.value as CatalogStats).counts.pins ?? 0;
+  const pins = new Map(cids.map((cid, i) => [cid, found.pins[i] ?? null]));
+  return items.map((item) => {
+    const { cid, action, change } = item;
+    if (change instanceof AgentError || change.endsAtMs === null) return item;
+    const pin = pins.get(cid) ?? null;
+    if (pin === null && action === 'unpin')
+      return { ...item, change: new AgentError('not-found', `no pin ${cid}`) };
+    const endsSooner = pin !== null && (pin.expiresAtMs ?? Infinity) > change.endsAtMs;
+    if (query.confirmMany || !endsSooner) return item;
+    return { ...item, change: { ...change, command: { ...change.command, ofPins } } };
+  });
+}
+
+const answerOf = (items: readonly Item[], index: number | null): z.infer<typeof batchAnswer> => ({
+  index,
+  results: items.map(({ cid, action, change }) => {
+    if (change instanceof AgentError)
+      return { cid, action, ok: false, code: change.code, detail: change.message };
+    return { cid, action, ok: true, ...(action === 'pin' && index !== null && { version: index }) };
+  }),
+});
+
+async function commit(agent: Agent, body: Body, query: Query, { request }: Exchange) {
+  const asked = itemsOf(body, agent);
+  // The catalog stores a refusal under the key, so another attempt would get the same answer.
+  const attempts = idempotencyKeyOf(request) === null ? attemptsMax : 1;
+  for (let attempt = 1; ; attempt++) {
+    const items = await withRemovalsChecked(asked, agent, query);
+    const commands = items.flatMap(({ change }) =>
+      change instanceof AgentError ? [] : [change.command],
+    );
+    if (commands.length === 0) return answerOf(items, null);
+    const batch = { type: 'batch', commands } as const;
+    const result = await proposeFor(agent, request, batch, query.timeoutMs, body);
+    if (result.ok || result.code !== 'not-found' || attempt === attempts)
+      return answerOf(items, appliedOf(result).index);
+  }
+}
+
+export function createPinBatchRoutes(agent: Agent): Route[] {
+  let running = 0;
+  return [
+    route({
+      method: 'POST',
+      url: '/v1/pins/batch',
+      summary: `Pins and unpins up to ${itemsMax} CIDs, with a result for each`,
+      access: 'write',
+      query: batchQuery,
+      body: batchBody,
+      headers: { 'Idempotency-Key': 'A repeat with the same key changes nothing, on any node' },
+      answers: {
+        200: { description: 'The results of `pin`, then those of `unpin`', schema: batchAnswer },
+        409: { description: '`needs-confirmation`: too many removals; nothing was changed' },
+        413: { description: 'Too many CIDs or bytes; nothing was changed' },
+      },
+      handle: async ({ query, body }, exchange) => {
+        const count = body.pin.length + body.unpin.length;
+        if (count > itemsMax)
+          throw new AgentError('too-large', `the batch has ${count} CIDs; at most ${itemsMax} fit`);
+        if (running >= runningMax)
+          throw new AgentError(
+            'overloaded',
+            `${runningMax} batches are running already; try later`,
+          );
+        running += 1;
+        try {
+          return await commit(agent, body, query, exchange);
+        } finally {
+          running -= 1;
+        }
+      },
+    }),
+  ];
+}

@@ -1,0 +1,95 @@
+/** Many pins in one request: one log entry, a result for each CID, and the limits. */
+import { CID } from 'multiformats/cid';
+import { sha256 } from 'multiformats/hashes/sha2';
+import { expect, test, vi } from 'vitest';
+import { token } from '../fake-agent.ts';
+import { openPorts } from '../open-ports.ts';
+
+const portOf = openPorts();
+const cidAt = async (n: number) =>
+  CID.createV1(0x55, await sha256.digest(Buffer.from(String(n)))).toString();
+const [a, b, c] = [await cidAt(1), await cidAt(2), await cidAt(3)];
+
+function setUp() {
+  const { agent, port } = portOf();
+  const pinned = new Set([c]);
+  vi.spyOn(agent, 'query').mockImplementation(async (name, args) => {
+    const { cids = [] } = args as { cids?: string[] };
+    const pins = cids.map((cid) => (pinned.has(cid) ? { cid, expiresAtMs: null } : null));
+    const value = name === 'stats' ? { counts: { pins: 7 } } : { pins };
+    return { value, appliedIndex: 1, staleMs: 0 };
+  });
+  const propose = vi.spyOn(agent, 'propose');
+  propose.mockResolvedValue({ ok: true, index: 9, version: 9, value: null });
+  const post = (payload: object, query = '') =>
+    port.server.inject({
+      method: 'POST',
+      url: `/v1/pins/batch${query}`,
+      headers: { authorization: `Bearer ${token}` },
+      payload,
+    });
+  return { post, propose, pinned, commands: () => propose.mock.calls.map(([command]) => command) };
+}
+
+test('valid items share one entry, and each invalid one gets its own error', async () => {
+  const { post, commands } = setUp();
+  const answer = await post({
+    pin: [{ cid: a, name: 'a', min: 1 }, 'nonsense', a, { cid: b, min: 3, max: 2 }],
+    unpin: [c, b],
+  });
+  expect(answer.json()).toMatchObject({
+    index: 9,
+    results: [
+      { cid: a, action: 'pin', ok: true, version: 9 },
+      { cid: 'nonsense', ok: false, code: 'bad-request' },
+      { cid: a, ok: false, detail: `${a} is in this batch already` },
+      { cid: b, ok: false, code: 'bad-request' },
+      { cid: c, action: 'unpin', ok: true },
+      { cid: b, action: 'unpin', ok: false, code: 'not-found' },
+    ],
+  });
+  const members = [
+    { type: 'pin.put', cid: a, name: 'a', min: 1 },
+    { type: 'pin.rm', cid: c, ofPins: 7 },
+  ];
+  expect(commands()).toMatchObject([{ type: 'batch', commands: members }]);
+});
+
+test('the guard counts an early expiry, and no confirmed removal', async () => {
+  const { post, commands } = setUp();
+  await post({ pin: [{ cid: c, expiresInMs: 1000 }] });
+  await post({ unpin: [c] }, '?confirmMany=true');
+  expect(commands().map((one) => JSON.stringify(one).includes('ofPins'))).toEqual([true, false]);
+});
+
+test('a pin that another client removes meanwhile fails alone', async () => {
+  const { post, propose, pinned } = setUp();
+  propose.mockImplementationOnce(async () => {
+    pinned.clear();
+    return { ok: false, index: 8, code: 'not-found', detail: 'no pin' };
+  });
+  const { results } = (await post({ pin: [a], unpin: [c] })).json();
+  expect(results).toMatchObject([{ ok: true }, { ok: false, code: 'not-found' }]);
+});
+
+test('a batch of more than 1,000 CIDs is refused whole', async () => {
+  const { post, propose } = setUp();
+  const answer = await post({ pin: Array(1000).fill(a), unpin: [c] });
+  expect([answer.statusCode, answer.json().code]).toEqual([413, 'too-large']);
+  expect(propose).not.toHaveBeenCalled();
+});
+
+test('too many batches at once get `overloaded` with Retry-After', async () => {
+  const { post, propose } = setUp();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  propose.mockImplementation(async () => {
+    await promise;
+    return { ok: true, index: 9, version: 9, value: null };
+  });
+  const answers = Array.from({ length: 9 }, () => post({ pin: [a] }));
+  const refused = await Promise.race(answers);
+  expect([refused.json().code, refused.headers['retry-after']]).toEqual(['overloaded', '1']);
+  resolve();
+  const codes = (await Promise.all(answers)).map(({ statusCode }) => statusCode);
+  expect(codes.filter((code) => code === 200)).toHaveLength(8);
+});
