@@ -27,6 +27,7 @@ import { createIdentityRoutes } from './routes/identity.ts';
 import { createNetworkKeyRoutes } from './routes/network-key.ts';
 import { createOperationRoutes } from './routes/operation.ts';
 import { createPinRoutes } from './routes/pin.ts';
+import { createPinBatchRoutes } from './routes/pin-batch.ts';
 import { createProbeRoutes } from './routes/probe.ts';
 import { createRecoveryRoutes } from './routes/recovery.ts';
 import { createIndexRoutes } from './routes/shared-index.ts';
@@ -96,6 +97,7 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createStatusRoutes(agent, metrics),
     ...createContentRoutes(agent),
     ...createPinRoutes(agent),
+    ...createPinBatchRoutes(agent),
     ...createIndexRoutes(agent),
     ...createIdentityRoutes(agent),
     ...createNetworkKeyRoutes(agent),

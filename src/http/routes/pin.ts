@@ -41,7 +41,7 @@ const labelsMax = 64;
 const takesTime = 'It takes a time such as 2030-01-31T12:00:00Z, or null';
 
 const copies = z.int().min(1).max(100);
-const policy = {
+export const policy = {
   name: pinName.optional(),
   min: copies.optional(),
   max: copies.optional(),
@@ -110,7 +110,7 @@ interface End {
 }
 
 /** The requested expiry; one in the past is refused. */
-function endOf({ expiresAt, expiresInMs }: PinRequestBody, clusterWallMs: () => Ms): End {
+export function endOf({ expiresAt, expiresInMs }: PinRequestBody, clusterWallMs: () => Ms): End {
   if (expiresInMs !== undefined) {
     if (expiresAt === undefined)
       return { atMs: clusterWallMs() + expiresInMs, isSoon: expiresInMs < soonMs };
