@@ -19,7 +19,10 @@ function announceOf({ announce, content: { port } }: Config): string[] {
 }
 
 export interface NodeEngineDeps
-  extends Pick<ReplicationDeps, 'config' | 'daemons' | 'folder' | 'event' | 'onFailure'> {
+  extends Pick<
+    ReplicationDeps,
+    'config' | 'daemons' | 'folder' | 'event' | 'onKubo' | 'onFailure'
+  > {
   readonly node: Pick<ReplicationDeps['node'], 'networkKeys' | 'member' | 'directory'>;
 }
 
@@ -63,7 +66,10 @@ export function createNodeEngine(
   const watch = createKuboWatch({
     daemon: deps.daemons.one('ipfs'),
     claim: name === 'embedded' ? null : claim,
-    onChange: engine.setKubo,
+    onChange: (link) => {
+      engine.setKubo(link);
+      deps.onKubo(link);
+    },
     onFailure: (error) => deps.onFailure("kubo's state was not read", error),
   });
   return {

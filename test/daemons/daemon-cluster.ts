@@ -5,7 +5,7 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { DaemonView } from '../../src/daemons/api.ts';
-import { type Cluster, createCluster, freePorts, getJson } from '../e2e/cluster.ts';
+import { type Cluster, createCluster, freePorts, getJson, until } from '../e2e/cluster.ts';
 import { daemonsFolder } from './binaries.ts';
 
 const portsPerNode = 9;
@@ -13,12 +13,16 @@ const portsPerNode = 9;
 export interface DaemonCluster extends Cluster {
   daemons(name: string): Promise<DaemonView[]>;
   daemon(name: string, type: string): Promise<DaemonView | null>;
+  /** Waits until that daemon runs. */
+  runs(name: string, type: string): Promise<void>;
   end(): Promise<void>;
 }
 
 export interface DaemonClusterOptions {
   readonly names: readonly string[];
   readonly workersMayLead: boolean;
+  /** With `kubo`, no ipfs-cluster daemon runs. @default embedded */
+  readonly engine?: string;
   /** Added to what every kubo is set to. */
   readonly kubo?: Readonly<Record<string, unknown>>;
   /** Goes over what the node's daemons are set to. */
@@ -39,7 +43,7 @@ function daemonsConfig(ports: readonly number[]) {
 }
 
 export async function createDaemonCluster(options: DaemonClusterOptions): Promise<DaemonCluster> {
-  const { names, workersMayLead } = options;
+  const { names, workersMayLead, engine } = options;
   process.env.BELLWETHER_DAEMONS_DIR ??= daemonsFolder();
   const ports = await freePorts(names.length * portsPerNode);
   const cluster = await createCluster({
@@ -50,7 +54,9 @@ export async function createDaemonCluster(options: DaemonClusterOptions): Promis
       const own = ports.slice(at, at + portsPerNode);
       const daemons = daemonsConfig(own);
       const ipfs = { ...daemons.ipfs, ...options.kubo };
-      return { workersMayLead, daemons: { ...daemons, ipfs, ...options.daemonsOf?.(name) } };
+      const peers = engine === 'kubo' ? { ipfs_cluster_service: {}, ipfs_cluster_follow: {} } : {};
+      const all = { ...daemons, ipfs, ...peers, ...options.daemonsOf?.(name) };
+      return { workersMayLead, content: { engine }, daemons: all };
     },
   });
   const pids = new Set<number>();
@@ -75,6 +81,12 @@ export async function createDaemonCluster(options: DaemonClusterOptions): Promis
     ...cluster,
     daemons,
     daemon: async (name, type) => (await daemons(name)).find((one) => one.type === type) ?? null,
+    runs: async (name, type) => {
+      const isRunning = async () =>
+        (await daemons(name)).some((one) => one.type === type && one.state === 'running') || null;
+      const seen = () => daemons(name);
+      await until(`${type} of ${name} runs`, isRunning, { deadlineMs: 90_000, everyMs: 200, seen });
+    },
     end: async () => {
       const living = cluster.nodes.filter((node) => node.running());
       await Promise.all(living.map(({ name }) => daemons(name)));

@@ -1,6 +1,7 @@
 /** The `status`, `members` and `leader` commands. */
 import type { Command } from 'commander';
 import type { LeaderAnswer } from '../../node/replica/leadership.ts';
+import type { FollowerTotals } from '../../replication/federation/follower-copies.ts';
 import type { Client, Verb } from '../client/client.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -63,6 +64,8 @@ interface Page {
     readonly until: string | null;
   } | null;
   readonly publishesContent?: boolean;
+  readonly content?: { readonly engine: string };
+  readonly federation?: { readonly followers?: readonly FollowerTotals[] } | null;
   readonly log: { readonly commitIndex: number; readonly appliedIndex: number };
   readonly replication: {
     readonly pins: number;
@@ -137,8 +140,16 @@ function statusText(page: Page): string {
     lines.push(['copies', `fetching ${fetching}, failed ${failed}`]);
     lines.push(['store', `${sizeOf(bytesStored)}, free ${sizeOf(bytesFree)}`]);
   }
+  const { engine = 'embedded' } = page.content ?? {};
+  lines.push(['engine', engine]);
+  for (const { node, pins, bytes } of page.federation?.followers ?? [])
+    lines.push([
+      'follower',
+      `${node} holds ${pins} pins of ipfs-cluster, ${sizeOf(bytes)} in kubo`,
+    ]);
+  const stored = engine === 'embedded' ? 'mirrored pins reach' : 'copies are stored in';
   if (page.publishesContent)
-    lines.push(['public', "mirrored pins reach this node's kubo, which serves them to anybody"]);
+    lines.push(['public', `${stored} this node's kubo, which serves them to anybody`]);
   const told = lines.map(([name, text]) => `${name.padEnd(9)} ${text}\n`).join('');
   return `${told}\n${membersTable(page.members, election.leader?.name ?? null)}`;
 }

@@ -1,7 +1,9 @@
 /**
  * The daemon configuration of a demo node: a local-only kubo on each, ipfs-cluster-service on
- * masters, and a follower elsewhere. Ports are explicit, since five nodes share one machine.
+ * masters, and a follower elsewhere. The engine kubo has no ipfs-cluster. Ports are explicit, since
+ * five nodes share one machine.
  */
+import type { EngineName } from '../../node/config/engine.ts';
 import type { Role } from '../../wire/member.ts';
 
 /** Shorter than the defaults, to keep the demo quick. */
@@ -10,6 +12,7 @@ const timing = { coolDownMs: 20_000, unresponsiveMs: 5000, checkMs: 500 };
 export async function daemonConfig(
   { name, role }: { readonly name: string; readonly role: Role },
   takePort: () => Promise<number>,
+  engine: EngineName,
 ): Promise<Record<string, unknown>> {
   const ports = async (names: readonly string[]): Promise<Record<string, number>> => {
     const taken: Record<string, number> = {};
@@ -18,6 +21,7 @@ export async function daemonConfig(
   };
   const managed = { mode: 'managed' };
   const kubo = { ...managed, network: 'local', ports: await ports(['rpc', 'gateway', 'swarm']) };
+  if (engine === 'kubo') return { daemons: { ...timing, ipfs: kubo } };
   const ofCluster =
     role === 'master'
       ? {
@@ -33,5 +37,5 @@ export async function daemonConfig(
             ports: await ports(name === 'worker-1' ? ['cluster'] : ['api', 'cluster']),
           },
         };
-  return { workersMayLead: false, daemons: { ...timing, ipfs: kubo, ...ofCluster } };
+  return { daemons: { ...timing, ipfs: kubo, ...ofCluster } };
 }

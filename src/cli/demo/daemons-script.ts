@@ -267,7 +267,14 @@ export async function runDaemonsScript(options: DemoOptions, io: Io): Promise<nu
   const say = (text: string): void => io.err(`${text}\n`);
   const foreign = await createForeign();
   try {
-    const place = { keep: options.keep, bytes, usualPorts: false, daemons: true, say };
+    const place = {
+      keep: options.keep,
+      engine: options.engine,
+      bytes,
+      usualPorts: false,
+      daemons: true,
+      say,
+    };
     const told = await onStage(place, io, (stage) => perform(stage, foreign, parts, say));
     const ok = holds(told);
     const all = { ok, ...told };

@@ -3,7 +3,9 @@
  * the copies and commands to try. Ctrl-C stops every process that it started.
  */
 
+import { join } from 'node:path';
 import type { DaemonView } from '../../daemons/api.ts';
+import { findBinary } from '../../daemons/binaries.ts';
 import type { PinReport } from '../../replication/pin-reports.ts';
 import { copiesText, holdersText } from '../commands/pin.ts';
 import { exitCodes } from '../exit-code.ts';
@@ -49,6 +51,21 @@ const daemonsText = ({ cluster }: Stage, seen: readonly (readonly DaemonView[])[
     ),
   );
 
+/** Commands that show the copies in a holder's kubo, and pin content from there. */
+function kuboText({ cluster }: Stage, [pin]: readonly PinReport[]): string {
+  const holder = pin?.copies.find(({ verified }) => verified)?.node ?? 'master-1';
+  const { data, statusUrl } = cluster.node(holder);
+  const ipfs = findBinary(['ipfs'], undefined, process.env);
+  return [
+    `The copies are in kubo. Try that of ${holder}, in another terminal:`,
+    `  export IPFS_PATH=${join(data, 'daemons', 'ipfs', 'home')}`,
+    `  ${ipfs} pin ls --type recursive --names`,
+    `  ${ipfs} get ${pin?.cid ?? 'CID'} -o from-kubo`,
+    `  ${programText()} pin add $(${ipfs} add -Q FILE) --url ${statusUrl} --data ${data}`,
+    '\n',
+  ].join('\n');
+}
+
 type Seen = Pick<LocalNode, 'statusUrl' | 'data' | 'pid'>;
 
 /** Each command names its agent, since BELLWETHER_URL may point to another cluster. */
@@ -84,42 +101,42 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
   const say = (text: string): void => io.err(`${text}\n`);
   try {
     say('starting five agents on this machine ...');
-    await onStage(
-      { keep: options.keep, bytes, usualPorts: true, daemons: options.daemons, say },
-      io,
-      async (stage) => {
-        const { cluster } = stage;
-        const leading = cluster.node(stage.leader.name);
-        if (options.daemons) {
-          say('waiting for kubo and ipfs-cluster on every node ...');
-          const seen = await Promise.all(cluster.nodes.map(allWork));
-          if (!options.json) io.out(`${daemonsText(stage, seen)}\n`);
-        }
-        const startedMs = performance.now();
-        const { pins } = await addParts(leading.client(), parts, copies);
-        const cids = pins.map(({ cid }) => cid);
-        const reports = await waitForPins(() => leading, cids, replicatedMsMax);
-        const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+    await onStage({ ...options, bytes, usualPorts: true, say }, io, async (stage) => {
+      const { cluster } = stage;
+      const leading = cluster.node(stage.leader.name);
+      const inKubo = options.engine !== 'embedded';
+      if (options.daemons || inKubo) {
         say(
-          `${sizeOf(bytes)} in ${pins.length} pins have their verified copies after ${seconds} s\n`,
+          `waiting for kubo ${options.engine === 'kubo' ? '' : 'and ipfs-cluster '}on every node ...`,
         );
-        const leader = (await actingLeader(cluster)) ?? stage.leader;
-        const told = { ok: true, nodes: nodeRows(cluster), leader, pins: reports };
-        if (options.json) io.out(`${JSON.stringify(told)}\n`);
-        else {
-          const { name, role, term } = leader;
-          io.out(`${name} (${role}) leads in term ${term}.\n\n${nodesText(stage, name)}\n`);
-          const [first, leecher] = [cluster.node('master-1'), cluster.node('leecher-1')];
-          const seen = { first, leader: cluster.node(name), leecher };
-          // Only a voter can lead, and which worker votes varies between runs.
-          const voters = (await votersOf(seen.leader)) ?? [];
-          const heir = voters.findLast((voter) => voter !== name) ?? 'master-2';
-          io.out(`${pinsText(reports)}\n${tryText(seen, reports[0]?.cid ?? 'CID', heir)}`);
-        }
-        const signal = await stage.untilInterrupted();
-        say(`\n${signal}: ending the five agents ...`);
-      },
-    );
+        const seen = await Promise.all(cluster.nodes.map(allWork));
+        if (!options.json) io.out(`${daemonsText(stage, seen)}\n`);
+      }
+      const startedMs = performance.now();
+      const { pins } = await addParts(leading.client(), parts, copies);
+      const cids = pins.map(({ cid }) => cid);
+      const reports = await waitForPins(() => leading, cids, replicatedMsMax);
+      const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+      say(
+        `${sizeOf(bytes)} in ${pins.length} pins have their verified copies after ${seconds} s\n`,
+      );
+      const leader = (await actingLeader(cluster)) ?? stage.leader;
+      const told = { ok: true, nodes: nodeRows(cluster), leader, pins: reports };
+      if (options.json) io.out(`${JSON.stringify(told)}\n`);
+      else {
+        const { name, role, term } = leader;
+        io.out(`${name} (${role}) leads in term ${term}.\n\n${nodesText(stage, name)}\n`);
+        const [first, leecher] = [cluster.node('master-1'), cluster.node('leecher-1')];
+        const seen = { first, leader: cluster.node(name), leecher };
+        // Only a voter can lead, and which worker votes varies between runs.
+        const voters = (await votersOf(seen.leader)) ?? [];
+        const heir = voters.findLast((voter) => voter !== name) ?? 'master-2';
+        const kubo = inKubo ? kuboText(stage, reports) : '';
+        io.out(`${pinsText(reports)}\n${kubo}${tryText(seen, reports[0]?.cid ?? 'CID', heir)}`);
+      }
+      const signal = await stage.untilInterrupted();
+      say(`\n${signal}: ending the five agents ...`);
+    });
     say('all ended');
     return exitCodes.ok;
   } finally {

@@ -10,6 +10,7 @@ import type { Io } from '../io.ts';
 import { sizeOf } from '../table.ts';
 import type { DemoOptions } from './command.ts';
 import { addParts, type PinnedPart, partsOf, sameBack, waitForPins } from './content.ts';
+import { allWork } from './daemons-script.ts';
 import {
   createScene,
   type Killed,
@@ -178,8 +179,12 @@ export async function runFailoverScript(options: DemoOptions, io: Io): Promise<n
   const parts = await partsOf(options.files);
   const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
   const say = (text: string): void => io.err(`${text}\n`);
-  const place = { keep: options.keep, bytes, usualPorts: false, daemons: false, say };
-  const told = await onStage(place, io, (stage) => performFailover(stage, parts, say));
+  const { keep, engine } = options;
+  const place = { keep, bytes, usualPorts: false, daemons: false, engine, say };
+  const told = await onStage(place, io, async (stage) => {
+    if (engine !== 'embedded') await Promise.all(stage.cluster.nodes.map(allWork));
+    return performFailover(stage, parts, say);
+  });
   const ok = failoverHolds(told);
   const all = { ok, ...told };
   io.out(options.json ? `${JSON.stringify(all)}\n` : `${JSON.stringify(all, null, 2)}\n`);

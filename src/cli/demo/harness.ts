@@ -2,6 +2,7 @@
  * The set-up and clean-up of every demo: prepare a workspace, start five agents, wait for a leader,
  * run the work, and stop everything after success, failure or an interrupt.
  */
+import type { EngineName } from '../../node/config/engine.ts';
 import type { Role } from '../../wire/member.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
@@ -30,6 +31,7 @@ export interface StageOptions {
   readonly bytes: number;
   readonly usualPorts: boolean;
   readonly daemons: boolean;
+  readonly engine: EngineName;
   readonly say: (text: string) => void;
 }
 

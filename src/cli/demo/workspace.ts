@@ -15,6 +15,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { errorText, systemCode } from '../../base/error.ts';
+import type { EngineName } from '../../node/config/engine.ts';
 import { makeFolder } from '../../system/make-folder.ts';
 import { readProcFile, statFields } from '../../system/process-identity.ts';
 import type { Role } from '../../wire/member.ts';
@@ -100,10 +101,12 @@ export interface WorkspaceOptions {
   readonly usualPorts: boolean;
   /** Real daemons on every node. */
   readonly daemons: boolean;
+  /** Another engine than embedded runs the daemons that it needs. @default embedded */
+  readonly engine?: EngineName;
 }
 
 export async function prepareWorkspace(options: WorkspaceOptions): Promise<Workspace> {
-  const { keep, bytes, usualPorts, daemons } = options;
+  const { keep, bytes, usualPorts, daemons, engine = 'embedded' } = options;
   const folder = folderFor(keep);
   const leave = (): void => {
     if (keep === null) rmSync(folder, { recursive: true, force: true });
@@ -116,7 +119,14 @@ export async function prepareWorkspace(options: WorkspaceOptions): Promise<Works
     const plans: NodePlan[] = [];
     for (const [i, [name, role]] of members.entries()) {
       const configFile = join(folder, `${name}.yaml`);
-      const more = daemons ? await daemonConfig({ name, role }, () => portFor(null, taken)) : {};
+      const takePort = () => portFor(null, taken);
+      const more = {
+        content: { engine },
+        ...(daemons ? { workersMayLead: false } : {}),
+        ...(daemons || engine !== 'embedded'
+          ? await daemonConfig({ name, role }, takePort, engine)
+          : {}),
+      };
       // JSON is YAML, too.
       writeFileSync(configFile, `${JSON.stringify({ timing: demoTiming, ...more }, null, 2)}\n`);
       plans.push({

@@ -1,6 +1,6 @@
 /**
  * Finds existing daemon installations (folders, processes and systemd units) and proposes a
- * `daemons:` section. It changes nothing. It proposes `managed` only for an idle folder that keeps
+ * `daemons:` section and an engine. It changes nothing. It proposes `managed` only for an idle folder that keeps
  * its addresses and peers that way, so never for ipfs-cluster.
  */
 import { existsSync } from 'node:fs';
@@ -13,6 +13,7 @@ import { readServiceFile } from '../../daemons/cluster/home.ts';
 import { needsCredentials, readKuboConfig } from '../../daemons/kubo/kubo-config.ts';
 import { firstUrl } from '../../daemons/listen-address.ts';
 import { findProcesses } from '../../daemons/proc.ts';
+import { engineFor } from './engine-advice.ts';
 import { programs } from './machine.ts';
 
 export interface Install {
@@ -232,6 +233,9 @@ export function proposalOf(installs: readonly Install[]) {
     daemons[type] = proposed.options;
     notes.push(...proposed.notes.map((note) => `${type}: ${note}`));
   }
-  const yaml = installs.length === 0 ? '' : stringify({ daemons });
-  return { daemons, notes, yaml };
+  const { engine, why } = engineFor(installs);
+  const content = engine === 'embedded' ? {} : { content: { engine } };
+  if (engine !== 'embedded') notes.push(`content.engine ${engine}: ${why}`);
+  const yaml = installs.length === 0 ? '' : stringify({ ...content, daemons });
+  return { ...content, daemons, notes, yaml };
 }

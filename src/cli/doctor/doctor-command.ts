@@ -12,6 +12,7 @@ import type { Act } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { findInstalls, type Install, proposalOf } from './adopt.ts';
 import { checkCluster } from './cluster.ts';
+import { engineFinding, engineFor } from './engine-advice.ts';
 import { checkMachine, type Finding } from './machine.ts';
 
 const findingsText = (findings: readonly Finding[]): string =>
@@ -52,16 +53,16 @@ export function addDoctorCommand(program: Command, act: Act): void {
     .action(
       act(async ({ client, print, options, io }) => {
         const home = homeFolder(io.env) ?? '/';
+        const installs = await findInstalls({
+          home,
+          env: io.env,
+          unitFolders: [
+            '/etc/systemd/system',
+            '/lib/systemd/system',
+            join(home, '.config/systemd/user'),
+          ],
+        });
         if (options.adopt === true) {
-          const installs = await findInstalls({
-            home,
-            env: io.env,
-            unitFolders: [
-              '/etc/systemd/system',
-              '/lib/systemd/system',
-              join(home, '.config/systemd/user'),
-            ],
-          });
           const proposal = proposalOf(installs);
           print({ installs, ...proposal }, () => installsText(installs, proposal));
           return;
@@ -69,15 +70,17 @@ export function addDoctorCommand(program: Command, act: Act): void {
         const data = (options.data as string) || io.env.BELLWETHER_DATA;
         let folder = resolve(data ? expandHome(data, io.env) : join(home, '.bellwether'));
         while (!existsSync(folder)) folder = dirname(folder);
-        const [machine, cluster] = await Promise.all([
+        const [machine, cluster, page] = await Promise.all([
           checkMachine({
             env: io.env,
             folder,
             listening: { tcp: listeningPorts(), udp: listeningPorts('udp') },
           }),
           checkCluster(client),
+          client.call<{ content?: { engine: string } }>('GET', '/status').catch(() => null),
         ]);
-        const findings = [...machine, ...cluster];
+        const engine = engineFinding(engineFor(installs), page?.content?.engine ?? null);
+        const findings = [...machine, engine, ...cluster];
         const problems = findings.filter(({ state }) => state === 'problem').length;
         print({ problems, findings }, () => findingsText(findings));
       }),

@@ -11,7 +11,7 @@ import { AgentError, errorText } from '../../base/error.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { importWith } from '../../daemons/kubo/import-car.ts';
 import { findPin } from '../../daemons/kubo/kubo-pins.ts';
-import { rpc } from '../../daemons/kubo/kubo-rpc.ts';
+import { repoStat, rpc } from '../../daemons/kubo/kubo-rpc.ts';
 import { pause, withDeadline } from '../../system/deadline.ts';
 import { blockBytesMax } from '../sources/block-source.ts';
 import type { KuboLink } from './kubo-link.ts';
@@ -28,7 +28,6 @@ const pinningSchema = z.object({
   Progress: z.number().optional(),
   Pins: z.array(z.string()).nullish(),
 });
-const repoSchema = z.object({ RepoSize: z.number(), StorageMax: z.number() });
 const diskSchema = z.object({
   diskinfo: z.object({ free_space: z.number(), total_space: z.number() }),
 });
@@ -110,8 +109,7 @@ export function createKuboApi(first: KuboLink) {
     }, 4 * silentMsMax);
 
   async function space(client: DaemonClient, signal: AbortSignal) {
-    const size = { ...rpc('repo/stat', signal), query: { 'size-only': true } };
-    const repo = await client.json(repoSchema, size);
+    const repo = await repoStat(client, signal);
     // API.Authorizations may forbid this call. StorageMax is then the only limit.
     const disk = await client.json(diskSchema, rpc('diag/sys', signal)).catch(() => null);
     // On Linux, kubo reports the space that is available to it as `total_space`.

@@ -21,6 +21,7 @@ import { createPinKeeper } from './pin-keeper.ts';
 
 /** kubo's garbage is not collected this soon after a write. Its pin may still be incomplete. */
 const quietMs = 10_000;
+const endedMax = 1024;
 const adoptedMax = 1024;
 
 export type KuboStorage = ReturnType<typeof openKuboStorage>;
@@ -49,6 +50,8 @@ export function openKuboStorage(
   const exported = inner.db.sql.prepare('SELECT 1 FROM holds WHERE holder < 0 LIMIT 1');
   /** The holders that have blocks in kubo but no pin yet, and when each last wrote. */
   const writers = new Map<number, number>();
+  /** Recent adds that have ended. The last writes of a failed one may still arrive. */
+  const ended = new Set<number>();
   let adopted = 0;
 
   async function measure(): Promise<void> {
@@ -58,8 +61,9 @@ export function openKuboStorage(
 
   const put: BlockStore['put'] = async (holder, key, bytes) => {
     kubo.assertUp();
-    writers.set(holder, performance.now());
     if (freeBytes === null) await measure();
+    if (ended.has(holder)) return;
+    writers.set(holder, performance.now());
     const { storeBytesMax = null } = options;
     const fits = inner.store.totals().bytes + bytes.length <= (storeBytesMax ?? Infinity);
     const adopt = (): boolean => inner.store.adopt(holder, key);
@@ -76,16 +80,22 @@ export function openKuboStorage(
   const store: BlockStore = {
     ...inner.store,
     put,
+    hold: (holder, key) => {
+      if (!ended.has(holder)) inner.store.hold(holder, key);
+    },
     ensureSpace: (bytes) => {
       kubo.assertUp();
       if (freeBytes !== null) inner.store.ensureSpace(bytes);
     },
-    bytesFree: () => (kubo.link().state === 'up' && freeBytes !== null ? inner.store.bytesFree() : 0),
+    bytesFree: () =>
+      kubo.link().state === 'up' && freeBytes !== null ? inner.store.bytesFree() : 0,
     forget: async (key) => {
       await blocks.evictCorrupt(key);
       await inner.store.forget(key);
     },
     release: (holder) => {
+      if (ended.size >= endedMax) ended.clear();
+      if (holder < 0) ended.add(holder);
       writers.delete(holder);
       inner.store.release(holder);
     },

@@ -8,11 +8,10 @@ import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { AgentError } from '../../base/error.ts';
-import { dagPbCode } from '../cid-text.ts';
+import { dagCborCode, dagPbCode } from '../cid-text.ts';
 import { isVersion0Block } from '../embedded/cid-version.ts';
 import type { KuboApi } from './kubo-api.ts';
 
-const dagCborCode = 0x71;
 /** A list of one, tag 42, and a byte string whose length follows in one byte. */
 const wrapperHead = [0x81, 0xd8, 0x2a, 0x58];
 /** CBOR puts a shorter length into the type byte. */

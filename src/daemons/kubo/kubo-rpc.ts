@@ -60,6 +60,10 @@ export interface KuboStock {
   readonly pins: number;
 }
 
+/** The repo's size and limit. kubo answers this without walking the repo. */
+export const repoStat = (client: DaemonClient, signal: AbortSignal) =>
+  client.json(repoSchema, { ...rpc('repo/stat', signal), query: { 'size-only': true } });
+
 const objectsMsMaxDefault = 25_000;
 
 /** Collects the expensive statistics. kubo walks the whole repo to count its objects. */
@@ -68,8 +72,7 @@ export async function takeStock(
   signal: AbortSignal,
   objectsMsMax = objectsMsMaxDefault,
 ): Promise<KuboStock> {
-  const size = { ...rpc('repo/stat', signal), query: { 'size-only': true } };
-  const repo = await client.json(repoSchema, size);
+  const repo = await repoStat(client, signal);
   const pins = await client.lines(pinSchema, {
     ...rpc('pin/ls', signal),
     query: { type: 'recursive', stream: true },

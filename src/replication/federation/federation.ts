@@ -163,6 +163,12 @@ export function createFederation(deps: FederationDeps): AgentFederation {
       const addresses = addressesOf(joined(), daemon.ports.cluster ?? 0);
       own = { kind, peerId: String(daemon.facts.peer_id), addresses };
     }
+    // With the engine ipfs-cluster, an operator's own service takes the leader's allocations too.
+    const kind = 'ipfs_cluster_service';
+    const { mode, state, finding } = deps.daemons().one(kind).view();
+    const isUsed = mode === 'external' && deps.config.content.engine === 'ipfs-cluster';
+    if (isUsed && state === 'running' && finding !== null)
+      own = { kind, peerId: String(finding.facts.peer_id), addresses: [] };
   }
 
   /** Reports this node's daemon to the leader, unless the catalog is up to date. */

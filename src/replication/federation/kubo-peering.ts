@@ -1,6 +1,7 @@
 /**
- * Connects the members' private and local kubos. They have no bootstrap peers, so they would meet
- * neither at first nor after a restart. Each round asks a few members for their kubo's addresses.
+ * Connects the members' kubos that store copies, and the private and local ones. Those have no
+ * bootstrap peers, so they would meet neither at first nor after a restart. Each round asks a few
+ * members for their kubo's addresses.
  */
 import { randomInt } from 'node:crypto';
 import type { Ms, PeerId } from '../../base/brand.ts';
@@ -14,7 +15,7 @@ import type { Node } from '../../node/node.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import { clusterDaemonSchema } from '../../wire/federation-message.ts';
 
-const roundMs: Ms = 5000;
+const roundMs: Ms = 3000;
 const askMsMax: Ms = 3000;
 const askedMax = 8;
 const addressesMax = 16;
@@ -24,6 +25,8 @@ const addressesSchema = clusterDaemonSchema.shape.addresses;
 
 export interface KuboPeeringDeps {
   readonly options: DaemonOptions;
+  /** Whether this node's copies are stored in kubo. */
+  readonly kuboIsStore?: boolean;
   readonly node: () => Pick<Node, 'mesh' | 'peers'> | null;
   readonly daemons: () => Daemons;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -31,7 +34,8 @@ export interface KuboPeeringDeps {
 
 export function createKuboPeering(deps: KuboPeeringDeps) {
   const { mode, network, privateNetwork } = deps.options;
-  const isWanted = mode === 'managed' && (network === 'local' || privateNetwork === true);
+  const isConfined = mode === 'managed' && (network === 'local' || privateNetwork === true);
+  const isWanted = isConfined || deps.kuboIsStore === true;
   /** The peer id of each linked member's kubo. */
   const kubos = new Map<PeerId, string>();
 

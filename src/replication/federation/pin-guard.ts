@@ -9,7 +9,14 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Endpoint } from '../../daemons/api.ts';
 import { ownState } from '../../daemons/cluster/rest.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
-import { addPin, findPin, listPins, shield, unshield } from '../../daemons/kubo/kubo-pins.ts';
+import {
+  addPin,
+  findPin,
+  isAgents,
+  listPins,
+  shield,
+  unshield,
+} from '../../daemons/kubo/kubo-pins.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { withDeadline } from '../../system/deadline.ts';
@@ -66,9 +73,21 @@ export function createPinGuard(deps: PinGuardDeps) {
     withDeadline(askMsMax, "checking users' kubo pins", work, stop);
 
   const kuboOf = (client: DaemonClient): PinSources['kubo'] => ({
-    list: () =>
-      withDeadline(silentMsMax, "listing kubo's pins", (...how) => listPins(client, ...how), stop),
-    find: (cid) => ask((signal) => findPin(client, cid, signal)),
+    list: async () => {
+      const what = "listing kubo's pins";
+      const pins = await withDeadline(
+        silentMsMax,
+        what,
+        (...how) => listPins(client, ...how),
+        stop,
+      );
+      for (const [cid, pin] of pins) if (isAgents(pin)) pins.delete(cid);
+      return pins;
+    },
+    find: async (cid) => {
+      const pin = await ask((signal) => findPin(client, cid, signal));
+      return pin === null || isAgents(pin) ? null : pin;
+    },
     // No deadline, because kubo reads the whole DAG.
     add: (cid, pin) => addPin(client, cid, pin, stop),
     shield: (cid) => ask((signal) => shield(client, cid, signal)),
@@ -84,7 +103,7 @@ export function createPinGuard(deps: PinGuardDeps) {
   /** The API of this node's peer of the federation, if it runs. */
   function ownPeer(): Endpoint | null {
     const own = deps.record()?.peers.find(({ node }) => node === deps.node()?.self);
-    if (own === undefined || deps.daemons().one(own.kind).view().mode !== 'managed') return null;
+    if (own === undefined || deps.daemons().one(own.kind).view().mode === 'off') return null;
     return answering(own.kind);
   }
 

@@ -1,0 +1,33 @@
+/** Proposes the storage engine that fits the daemons which this machine already has. */
+import type { EngineName } from '../../node/config/engine.ts';
+import type { Install } from './adopt.ts';
+import type { Finding } from './machine.ts';
+
+export interface EngineAdvice {
+  readonly engine: EngineName;
+  readonly why: string;
+}
+
+export function engineFor(installs: readonly Pick<Install, 'type'>[]): EngineAdvice {
+  const has = (type: Install['type']): boolean => installs.some((one) => one.type === type);
+  if (!has('ipfs')) return { engine: 'embedded', why: 'this machine has no kubo' };
+  const open = 'content in a kubo on the public network is public';
+  return has('ipfs_cluster_service')
+    ? { engine: 'ipfs-cluster', why: `copies are stored once, and ipfs-cluster pins them; ${open}` }
+    : { engine: 'kubo', why: `copies are stored in this machine's kubo; ${open}` };
+}
+
+/** `used` is the running agent's engine, or null if no agent answers. */
+export function engineFinding({ engine, why }: EngineAdvice, used: string | null): Finding {
+  const what = 'storage engine';
+  if (engine === 'embedded' || (used !== null && used !== 'embedded'))
+    return { state: 'ok', what, detail: used ?? `embedded fits: ${why}`, remedy: null };
+  return {
+    state: 'ok',
+    what,
+    detail: `${used === null ? '' : `${used} is in use; `}${engine} fits the daemons found here`,
+    remedy:
+      `with content.engine ${engine} (agent --engine ${engine}), ${why}. ` +
+      'doctor --adopt prints the configuration; see docs/kubo.md',
+  };
+}

@@ -1,0 +1,124 @@
+/**
+ * Finds the copies that ipfs-cluster followers hold. A follower keeps every pin that is not
+ * restricted to services, whatever the leader's plan says, so these copies are shown but never
+ * counted. Only linked members are asked, and one that does not answer is left out.
+ */
+import { z } from 'zod';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { FederationRecord } from '../../catalog/query-federation.ts';
+import { ownState } from '../../daemons/cluster/rest.ts';
+import { createDaemonClient, type DaemonClient, readAnswer } from '../../daemons/daemon-client.ts';
+import { repoStat } from '../../daemons/kubo/kubo-rpc.ts';
+import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { Node } from '../../node/node.ts';
+import { withDeadline } from '../../system/deadline.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { cid as cidSchema } from '../../wire/fields.ts';
+
+const askMsMax: Ms = 1000;
+const roundMs: Ms = 5000;
+/** The pause between rounds grows with the cluster, so that the total rate does not. */
+const perMemberMs: Ms = 500;
+const askedMax = 32;
+/** The request is a CID, or `*` for the totals. The answer is JSON. */
+const request = 'follower-copies';
+const totalsSchema = z.object({ pins: z.int().min(0), bytes: z.number().min(0) });
+const stateSchema = z.object({ state: z.string().max(64) });
+
+export interface FollowerCopy {
+  readonly node: string;
+  /** ipfs-cluster's state of the pin there, such as `pinned` or `pinning`. */
+  readonly state: string;
+  /** The pin's size once it is pinned, if that is known. */
+  readonly bytes: number | null;
+}
+
+export interface FollowerTotals {
+  readonly node: string;
+  readonly pins: number;
+  /** The size of its kubo's repo. */
+  readonly bytes: number;
+}
+
+export interface FollowerCopiesDeps {
+  readonly node: () => Pick<Node, 'self' | 'mesh' | 'peers' | 'directory'> | null;
+  readonly daemons: () => Daemons;
+  readonly record: () => FederationRecord | null;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export function createFollowerCopies(deps: FollowerCopiesDeps) {
+  let totals: readonly FollowerTotals[] = [];
+  let dueMs = 0;
+
+  function call<T>(type: string, work: (client: DaemonClient, signal: AbortSignal) => Promise<T>) {
+    const endpoint = deps.daemons().one(type).endpoint();
+    if (endpoint === null) throw new AgentError('unavailable', `${type} is not running`);
+    const client = createDaemonClient(endpoint);
+    return withDeadline(askMsMax, type, (signal) => work(client, signal)).finally(client.close);
+  }
+
+  async function answer(asked: string): Promise<string> {
+    const type = 'ipfs_cluster_follow';
+    if (asked !== '*') {
+      const cid = cidSchema.parse(asked);
+      return JSON.stringify({ state: await call(type, (to, signal) => ownState(to, cid, signal)) });
+    }
+    const pins = deps.daemons().one(type).view().finding?.facts.pinset_pinned ?? 0;
+    return JSON.stringify({ pins, bytes: (await call('ipfs', repoStat)).RepoSize });
+  }
+
+  async function askAll<T>(schema: z.ZodType<T>, asked: string): Promise<(T & { node: string })[]> {
+    const node = deps.node();
+    const followers = deps.record()?.peers.filter(({ kind }) => kind === 'ipfs_cluster_follow');
+    if (node === null || followers === undefined || followers.length === 0) return [];
+    const { self, mesh, directory } = node;
+    const linked = new Set(mesh.links().flatMap((link) => (link.connected ? link.peerId : [])));
+    const ask = async ({ node: peer }: { readonly node: string }) => {
+      const how = { timeoutMs: askMsMax };
+      const text =
+        peer === self
+          ? await answer(asked)
+          : Buffer.from(await mesh.request(peer, request, Buffer.from(asked), how)).toString();
+      return { node: directory.nameOf(peer), ...readAnswer(schema, text, request) };
+    };
+    const reachable = followers.filter((one) => one.node === self || linked.has(one.node));
+    const answers = await Promise.allSettled(reachable.slice(0, askedMax).map(ask));
+    return answers
+      .flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
+      .sort((a, b) => a.node.localeCompare(b.node));
+  }
+
+  const rounds = createReconcileLoop({
+    periodMs: roundMs,
+    gatherMs: 0,
+    apartMs: roundMs,
+    run: async () => {
+      if (performance.now() < dueMs) return 0;
+      const members = deps.node()?.directory.configuration().members.length ?? 0;
+      dueMs = performance.now() + members * perMemberMs;
+      totals = await askAll(totalsSchema, '*');
+      return 0;
+    },
+    onFailure: (error) => deps.onFailure("the followers' copies were not counted", error),
+  });
+
+  return {
+    start: (): void => {
+      deps
+        .node()
+        ?.peers.serve(request, 'member', async (_from, body) =>
+          Buffer.from(await answer(Buffer.from(body).toString())),
+        );
+      rounds.start();
+    },
+    stop: rounds.stop,
+    /** As of the last round. */
+    totals: () => totals,
+    of: async (pin: { readonly cid: CidText; readonly bytes: number | null }) =>
+      (await askAll(stateSchema, pin.cid))
+        .filter(({ state }) => state !== 'unpinned' && state !== 'remote')
+        .map((one): FollowerCopy => ({ ...one, bytes: one.state === 'pinned' ? pin.bytes : null })),
+  };
+}
