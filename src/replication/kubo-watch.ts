@@ -32,7 +32,7 @@ async function refusalOf(endpoint: Endpoint, claim: Claim): Promise<string | nul
     claimKubo(client, claim, signal),
   ).finally(client.close);
   if (owner === claim.node) return null;
-  return `the kubo at ${endpoint.url} already stores the copies of ${owner}; each node needs its own`;
+  return `the kubo at ${endpoint.url} already stores the copies of ${owner}`;
 }
 
 export function createKuboWatch(deps: KuboWatchDeps) {

@@ -9,6 +9,7 @@ import {
 } from '../../src/content/embedded/embedded-engine.ts';
 import type { EmbeddedOptions } from '../../src/content/embedded/worker-protocol.ts';
 import type { KuboLink } from '../../src/content/kubo/kubo-link.ts';
+import { contentConformance } from '../conformance/content.ts';
 import { type ForeignKubo, startKubo } from './foreign-daemons.ts';
 
 export const pinName = 'bellwether:test';
@@ -68,3 +69,12 @@ export async function openLab() {
 export function introduce(...engines: ContentEngine[]): void {
   for (const engine of engines) engine.setProviders(engines.map((one) => one.provider()));
 }
+
+/** Runs the conformance suite on three engines of this kind, each with its own kubo. */
+export const conformanceOnKubo = (name: 'kubo' | 'ipfs-cluster'): void =>
+  contentConformance(name, async () => {
+    const lab = await openLab();
+    const start = async (node: string) =>
+      lab.engine(node, name, linkTo((await lab.kubo(node)).url));
+    return { engines: await Promise.all(['a', 'b', 'c'].map(start)), close: lab.close };
+  });

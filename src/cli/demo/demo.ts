@@ -106,9 +106,7 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
       const leading = cluster.node(stage.leader.name);
       const inKubo = options.engine !== 'embedded';
       if (options.daemons || inKubo) {
-        say(
-          `waiting for kubo ${options.engine === 'kubo' ? '' : 'and ipfs-cluster '}on every node ...`,
-        );
+        say('waiting for the daemons of every node ...');
         const seen = await Promise.all(cluster.nodes.map(allWork));
         if (!options.json) io.out(`${daemonsText(stage, seen)}\n`);
       }

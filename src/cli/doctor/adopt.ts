@@ -1,7 +1,7 @@
 /**
  * Finds existing daemon installations (folders, processes and systemd units) and proposes a
- * `daemons:` section and an engine. It changes nothing. It proposes `managed` only for an idle folder that keeps
- * its addresses and peers that way, so never for ipfs-cluster.
+ * `daemons:` section and an engine. It changes nothing. It proposes `managed` only for an idle
+ * folder that keeps its addresses and peers that way, so never for ipfs-cluster.
  */
 import { existsSync } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
@@ -235,7 +235,7 @@ export function proposalOf(installs: readonly Install[]) {
   }
   const { engine, why } = engineFor(installs);
   const content = engine === 'embedded' ? {} : { content: { engine } };
-  if (engine !== 'embedded') notes.push(`content.engine ${engine}: ${why}`);
+  if (engine !== 'embedded') notes.unshift(`content.engine ${engine}: ${why}`);
   const yaml = installs.length === 0 ? '' : stringify({ ...content, daemons });
   return { ...content, daemons, notes, yaml };
 }

@@ -1,8 +1,8 @@
 /**
  * The ipfs-cluster engine leaves the pin of a root in kubo to the machine's cluster peer, which
- * follows the allocations that the leader writes. The agent pins only a wrapper (pin-keeper.ts), and
- * only while the peer has no pin: after an add, while the peer is down, or after it unpinned a copy
- * that the leader has not released.
+ * follows the allocations that the leader writes. The agent pins only a wrapper (pin-keeper.ts),
+ * and only while the peer has no pin: after an add, while the peer is down, or after it unpinned a
+ * copy that the leader has not released.
  */
 import type { CID } from 'multiformats/cid';
 import type { KuboApi } from '../kubo/kubo-api.ts';

@@ -81,7 +81,7 @@ function roleSettings(role: Role): JsonObject {
 
 /**
  * kubo's default limit is 10 GB, and ipfs-cluster allocates no pin to a full repo. The embedded
- * engine keeps the same blocks on this disk, so beside it kubo collects garbage before it fills half.
+ * engine keeps the same blocks on this disk, so kubo then collects garbage before it fills half.
  */
 const diskSettings = (diskBytes: number, isStore: boolean): JsonObject => ({
   'Datastore.StorageMax': `${diskBytes}B`,

@@ -94,7 +94,7 @@ export function engineWarnings(
     {
       code: 'store-unavailable',
       detail: `this node's copies are unavailable: ${kuboDown}`,
-      remedy: 'check daemons.ipfs and `daemon status ipfs`',
+      remedy: 'see `daemon status ipfs`; each node needs a running kubo of its own',
     },
   ];
 }

@@ -101,7 +101,7 @@ test('what a unit starts stays theirs, and the proposal is a configuration that 
       auth: { type: 'bearer', file: join(home, '.lotus/token') },
     },
   });
-  expect(parse(yaml)).toEqual({ daemons });
+  expect(parse(yaml)).toEqual({ content: { engine: 'kubo' }, daemons });
   const file = join(home, 'config.yaml');
   writeFileSync(file, `role: worker\n${yaml}`);
   expect(loadConfig({ file, env: {}, flags: {} }).daemons.ipfs).toMatchObject({ mode: 'external' });
