@@ -3,14 +3,19 @@
  */
 import { basename, resolve } from 'node:path';
 import { AgentError } from '../base/error.ts';
+import { carType } from '../http/media-type.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { Client } from './client/client.ts';
 import { askUntil } from './client/poll.ts';
 import { ExitError } from './exit-code.ts';
 import { bytesOf, counted, type Tree, tarOf } from './local-tree.ts';
+import { clean } from './table.ts';
 
 export interface Added {
   readonly cid: string;
+  /** Agents of release 0.1.0 send neither of these. */
+  readonly given?: string;
+  readonly roots?: readonly string[];
   readonly name: string;
   readonly bytes: number;
   readonly blocks: number;
@@ -25,15 +30,20 @@ export interface UploadOptions {
   readonly name?: string | undefined;
   readonly min?: number | undefined;
   readonly max?: number | undefined;
+  readonly profile?: string | undefined;
+  /** The file is a CAR whose DAGs are to be stored. */
+  readonly car?: boolean | undefined;
   readonly onBytes?: (count: number) => void;
 }
 
+const fileType = ({ car }: UploadOptions): string => (car ? carType : 'application/octet-stream');
+
 export function upload(client: Client, path: string, tree: Tree, options: UploadOptions) {
-  const { name = basename(resolve(path)), min, max, onBytes = () => undefined } = options;
+  const { name = basename(resolve(path)), min, max, profile, onBytes = () => undefined } = options;
   const body = tree.isFolder ? tarOf(path, tree, onBytes) : bytesOf(path, onBytes);
-  const type = tree.isFolder ? 'application/x-tar' : 'application/octet-stream';
+  const type = tree.isFolder ? 'application/x-tar' : fileType(options);
   return client.call<Added>('POST', '/v1/content', {
-    query: { name, min, max, bytes: tree.bytes },
+    query: { name, min, max, profile, bytes: tree.bytes },
     stream: { type, body },
   });
 }
@@ -44,10 +54,10 @@ export function uploadStream(
   source: AsyncIterable<Uint8Array>,
   options: UploadOptions,
 ) {
-  const { name = 'stdin', min, max, onBytes = () => undefined } = options;
+  const { name = 'stdin', min, max, profile, onBytes = () => undefined } = options;
   return client.call<Added>('POST', '/v1/content', {
-    query: { name, min, max },
-    stream: { type: 'application/octet-stream', body: counted(source, onBytes) },
+    query: { name, min, max, profile },
+    stream: { type: fileType(options), body: counted(source, onBytes) },
   });
 }
 
@@ -67,24 +77,42 @@ export async function pinSince(
 export const hasCopies = ({ verified, min }: PinReport): boolean =>
   verified !== null && verified >= min;
 
+/** Why a copy does not arrive, or null. */
+export function obstacleOf({ copies }: PinReport): string | null {
+  const stuck = copies.find(({ status }) => status?.lastError && status.state !== 'pinned');
+  return stuck === undefined ? null : `${stuck.node}: ${stuck.status?.lastError}`;
+}
+
 /** Waits until a pin has its minimum of verified copies, or throws after the deadline. */
 export async function waitForCopies(
   client: Client,
-  added: Added,
+  added: Pick<Added, 'cid' | 'index'> & Partial<Pick<Added, 'min'>>,
   deadlineMs: number,
+  onReport: (pin: PinReport) => void = () => undefined,
 ): Promise<PinReport> {
-  const { cid, min } = added;
   const pin = await askUntil<PinAnswer | null>(null, {
     // A follower may be behind, and lack the pin or show its earlier policy.
-    ask: () => pinSince(client, added),
+    ask: async () => {
+      const now = await pinSince(client, added);
+      if (now !== null && !('detail' in now)) onReport(now);
+      return now;
+    },
     done: (now) => now !== null && ('detail' in now || hasCopies(now)),
     limitMs: deadlineMs,
   });
   if (pin !== null && 'detail' in pin) throw new AgentError('not-found', pin.detail);
   if (pin !== null && hasCopies(pin)) return pin;
+  const obstacle = pin === null ? null : obstacleOf(pin);
   throw new ExitError(
     'not now',
-    `${cid} has ${pin?.verified ?? 'no known'} verified copies after ${deadlineMs / 1000} s, ` +
-      `${min} wanted; it goes on`,
+    `${added.cid} has ${pin?.verified ?? 'no known'} verified copies after ${deadlineMs / 1000} s, ` +
+      `${pin?.min ?? added.min ?? 'more'} wanted; it goes on${obstacle === null ? '' : ` (${clean(obstacle)})`}`,
   );
 }
+
+/** For `--wait` without a value. */
+const waitMsDefault = 3_600_000;
+
+/** How long a command's `--wait` option lets it wait; 0 if it is not given. */
+export const waitLimitMs = ({ wait = 0 }: { readonly wait?: true | number }): number =>
+  wait === true ? waitMsDefault : wait;

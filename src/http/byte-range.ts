@@ -1,7 +1,8 @@
 /**
- * `Range` requests (RFC 9110). One byte range is served as a partial response. An invalid range,
- * several ranges or a failed `If-Range` get the whole file.
+ * Sends a file's bytes. One byte range (RFC 9110) is served as a partial response. An invalid
+ * range, several ranges or a failed `If-Range` get the whole file.
  */
+import { Readable } from 'node:stream';
 import type { Span } from '../content/api.ts';
 import { ProblemError } from './problem.ts';
 import type { Exchange } from './route.ts';
@@ -9,7 +10,7 @@ import type { Exchange } from './route.ts';
 const oneRange = /^bytes=(?:(\d+)-(\d*)|-(\d+))$/i;
 
 /** The requested span, or undefined for the whole file. Throws 416 if it is out of range. */
-export function spanOf({ request, reply }: Exchange, etag: string, size: number): Span | undefined {
+function spanOf({ request, reply }: Exchange, etag: string, size: number): Span | undefined {
   const { method, headers } = request;
   const range = oneRange.exec(headers.range ?? '');
   const ifRange = headers['if-range'] ?? etag;
@@ -25,6 +26,47 @@ export function spanOf({ request, reply }: Exchange, etag: string, size: number)
   throw new ProblemError('bad-request', text, { status: 416 });
 }
 
-/** `Content-Range` of the answer. */
-export const rangeText = ({ offset, length }: Span, size: number): string =>
-  `bytes ${offset}-${offset + length - 1}/${size}`;
+/** Reads one chunk ahead, so that a failure is still a proper answer and not a broken stream. */
+export async function started(source: AsyncIterable<Uint8Array>): Promise<Readable> {
+  const iterator = source[Symbol.asyncIterator]();
+  const first = await iterator.next();
+  async function* rest(): AsyncIterable<Uint8Array> {
+    let ended = first.done === true;
+    try {
+      if (first.done !== true) yield first.value;
+      while (!ended) {
+        const next = await iterator.next();
+        ended = next.done === true;
+        if (next.done !== true) yield next.value;
+      }
+    } finally {
+      if (!ended) await iterator.return?.();
+    }
+  }
+  const bytes = Readable.from(rest(), { objectMode: false });
+  // A generator that never started does not run its `finally`.
+  bytes.once('close', () => void iterator.return?.());
+  return bytes;
+}
+
+/** Answers with the file, or with the part of it that the request names. */
+export async function sendBytes(
+  exchange: Exchange,
+  { etag, type, size }: { readonly etag: string; readonly type: string; readonly size: number },
+  read: (span?: Span) => AsyncIterable<Uint8Array>,
+): Promise<unknown> {
+  const { request, reply } = exchange;
+  const span = spanOf(exchange, etag, size);
+  // For HEAD, do not open a stream: it would be read to its end, perhaps from other nodes.
+  const source = request.method === 'HEAD' ? null : await started(read(span));
+  if (span)
+    reply
+      .code(206)
+      .header('content-range', `bytes ${span.offset}-${span.offset + span.length - 1}/${size}`);
+  return reply
+    .header('etag', etag)
+    .header('accept-ranges', 'bytes')
+    .header('content-length', String(span?.length ?? size))
+    .header('content-type', type)
+    .send(source);
+}

@@ -26,3 +26,6 @@ export function mediaTypeOf(path: string): string {
   const ending = /\.([a-z0-9]+)$/i.exec(path)?.[1]?.toLowerCase() ?? '';
   return byEnding[ending] ?? 'application/octet-stream';
 }
+
+export const carType = 'application/vnd.ipld.car';
+export const rawType = 'application/vnd.ipld.raw';

@@ -92,10 +92,7 @@ export function createAdding(deps: AddingDeps): Adding {
     const { bytes, blocks } = item;
     // Clear any expiry of an earlier pin, which must not apply to content that is added now.
     const put = pinPut(item.cid, { name, min, max, expiresAtMs: null }, { bytes, blocks });
-    const pin = withGiven(
-      put,
-      options.profile === 'unixfs-v0-2015' ? cidV0Text(item.cid) : undefined,
-    );
+    const pin = withGiven(put, item.given);
     const metadata = metadataCommand({
       cid: item.cid,
       name,
@@ -178,9 +175,12 @@ export function createAdding(deps: AddingDeps): Adding {
     added,
     active: () => active,
     add: (entries, options) =>
-      run(options, async (seen, onProgress) => [
-        await engine.add(watch(entries, seen), onProgress, options.profile),
-      ]),
+      run(options, async (seen, onProgress) => {
+        const item = await engine.add(watch(entries, seen), onProgress, options.profile);
+        return [
+          options.profile === 'unixfs-v0-2015' ? { ...item, given: cidV0Text(item.cid) } : item,
+        ];
+      }),
     addCar: (car, options) => run(options, (_seen, onProgress) => engine.addCar(car, onProgress)),
   };
 }

@@ -3,7 +3,8 @@ import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import { importProfileDefault, importProfiles } from '../../content/import-profile.ts';
 import { cidReferenceOf } from '../../http/cid-reference.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -17,16 +18,22 @@ import {
 import { repeated, waitMs, wholeNumber } from '../option-values.ts';
 import { createProgress } from '../progress.ts';
 import { clean, sizeOf } from '../table.ts';
-import { type UploadOptions, upload, uploadStream, waitForCopies } from '../upload.ts';
+import { type UploadOptions, upload, uploadStream, waitForCopies, waitLimitMs } from '../upload.ts';
 
-/** For `--wait` without a value. */
-const waitMsDefault = 3_600_000;
 const hiddenShownMax = 20;
 
+/** Whether the profile is one that is to give the CID that kubo gives. */
+const isLikeKubo = ({ profile = importProfileDefault }: UploadOptions): boolean =>
+  profile !== importProfileDefault;
+
 /** Names what the user may not expect to be left out, or to be stored. */
-function tellOf({ io }: Context, path: string, { skipped, hidden }: Tree): void {
+function tellOf({ io, options }: Context, path: string, { skipped, hidden }: Tree): void {
   for (const each of skipped)
     io.err(`bellwether: left out ${clean(each)}: neither a file nor a folder\n`);
+  if (skipped.length > 0 && isLikeKubo(options))
+    io.err(
+      'bellwether: ipfs add stores symbolic links, so its CID differs; add --car keeps them\n',
+    );
   if (hidden.length === 0) return;
   const more = hidden.length - hiddenShownMax;
   const names = hidden.slice(0, hiddenShownMax).join(', ') + (more > 0 ? ` and ${more} more` : '');
@@ -36,24 +43,28 @@ function tellOf({ io }: Context, path: string, { skipped, hidden }: Tree): void 
 /** A null tree stands for standard input. */
 async function addOne(context: Context, path: string, tree: Tree | null): Promise<void> {
   const { client, io, options, print } = context;
-  const { wait = 0 } = options as { wait?: true | number };
-  const limitMs = wait === true ? waitMsDefault : wait;
+  const limitMs = waitLimitMs(options);
   if (tree !== null) tellOf(context, path, tree);
   const progress = createProgress(io, path, tree?.bytes ?? null);
-  const { name, min, max } = options as UploadOptions;
-  const how = { name, min, max, onBytes: progress.add };
+  const { name, min, max, profile, car } = options as UploadOptions;
+  const how = { name, min, max, profile, car, onBytes: progress.add };
   const sending = tree ? upload(client, path, tree, how) : uploadStream(client, process.stdin, how);
   const added = await sending.finally(() => {
     progress.end();
     // After a refusal, an open pipe would keep the process alive.
     if (tree === null) process.stdin.destroy();
   });
-  const pin = limitMs > 0 ? await waitForCopies(client, added, limitMs) : null;
+  const { cid, given = cid, roots = [cid] } = added;
+  const waiting = limitMs > 0 ? roots : [];
+  const [pin] = await Promise.all(
+    waiting.map((root) => waitForCopies(client, { ...added, cid: root }, limitMs)),
+  );
   print({ ...added, verified: pin?.verified ?? null, hidden: tree?.hidden ?? [] }, () => {
     const wanted = `${added.min} to ${added.max} copies`;
     const copies = pin ? `${pin.verified} copies verified` : `pinned for ${wanted}`;
-    const what = `${added.files} files, ${sizeOf(added.bytes)}, ${copies}`;
-    return `${added.cid}  ${clean(added.name)}  ${what}\n`;
+    const count = car ? `${added.blocks} blocks` : `${added.files} files`;
+    const others = roots.slice(1).map((root) => `${root}  ${clean(added.name)}  another root\n`);
+    return `${given}  ${clean(added.name)}  ${count}, ${sizeOf(added.bytes)}, ${copies}\n${others.join('')}`;
   });
 }
 
@@ -65,20 +76,32 @@ async function add(context: Context): Promise<void> {
     throw new ExitError('usage', '- is given twice, but standard input can be read only once');
   // List all paths first, so that a wrong one stops the command before anything is sent.
   const listed: [string, Tree | null][] = [];
-  for (const path of paths)
-    listed.push([path, path === '-' ? null : await treeOf(path, context.options as TreeFilter)]);
+  const { options } = context;
+  // `ipfs add` leaves hidden files out.
+  const filter: TreeFilter = { hidden: !isLikeKubo(options), ...options };
+  for (const path of paths) {
+    const tree = path === '-' ? null : await treeOf(path, filter);
+    if (options.car === true && tree?.isFolder)
+      throw new ExitError('usage', `${path} is a folder, but --car takes a CAR file`);
+    listed.push([path, tree]);
+  }
   for (const [path, tree] of listed) await addOne(context, path, tree);
 }
 
 async function get({ client, io, args: [what = ''], options, print }: Context): Promise<void> {
   const { cid, spelling, names } = cidReferenceOf(what);
-  const path = ['/v1/content', cid, ...names.map(encodeURIComponent)].join('/');
-  const name = basename(names.at(-1) ?? (spelling.includes('/') ? cid : spelling));
+  const isCar = options.car === true;
+  const start = isCar
+    ? ['/ipfs', spelling.startsWith('Qm') ? spelling : cid]
+    : ['/v1/content', cid];
+  const path = [...start, ...names.map(encodeURIComponent)].join('/');
+  const name =
+    basename(names.at(-1) ?? (spelling.includes('/') ? cid : spelling)) + (isCar ? '.car' : '');
   // A stored file named `-` is not standard output.
   const target = (options.output as string | undefined) ?? (name === '-' ? './-' : name);
   if (target !== '-' && existsSync(target))
     throw new ExitError('failure', `${target} already exists; give another name with --output`);
-  const { headers, body } = await client.open(path);
+  const { headers, body } = await client.open(path, isCar ? { query: { format: 'car' } } : {});
   if (target === '-') {
     await pipeline(body, process.stdout, { end: false });
     return;
@@ -124,6 +147,16 @@ export function addContentCommands(program: Command, act: Act): void {
       'wait until the minimum of copies is verified (default: at most 1h)',
       waitMs,
     )
+    .addOption(
+      new Option('--car', 'the paths are CAR files: store their DAGs').conflicts('profile'),
+    )
+    .addOption(
+      new Option(
+        '--profile <name>',
+        'how files become blocks; unixfs-v0-2015 gives the CID of ipfs add, kubo-cidv1 that of ipfs add --cid-version=1',
+      ).choices(importProfiles),
+    )
+    .option('--hidden', 'include names that start with a dot (default, except with a kubo profile)')
     .option('--no-hidden', 'leave out files and folders whose name starts with a dot')
     .option(
       '--exclude <glob>',
@@ -136,5 +169,6 @@ export function addContentCommands(program: Command, act: Act): void {
     .description('download a file or folder')
     .argument('<cid>', 'CID, /ipfs/CID, ipfs://CID or gateway URL, optionally with a path')
     .option('-o, --output <path>', 'output path; - writes to standard output (a folder as tar)')
+    .option('--car', 'download the whole DAG of pinned content as a CAR file')
     .action(act(get));
 }

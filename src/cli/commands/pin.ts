@@ -1,13 +1,14 @@
 /** The `pin` commands: set each CID's replication policy and show where its copies are. */
 import type { Command } from 'commander';
-import { cidOf } from '../../http/cid-reference.ts';
+import { cidOf, cidReferenceOf } from '../../http/cid-reference.ts';
+import type { ShownPin } from '../../http/pin-listing.ts';
 import type { PinReport } from '../../replication/pin-reports.ts';
 import type { Client } from '../client/client.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
-import { durationMsOrNever, keyValue, wholeNumber } from '../option-values.ts';
+import { durationMsOrNever, keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
 import { ageOf, asOf, clean, sizeOf, tableOf } from '../table.ts';
-import { pinSince } from '../upload.ts';
+import { obstacleOf, pinSince, waitForCopies, waitLimitMs } from '../upload.ts';
 
 interface Written {
   readonly cid: string;
@@ -21,9 +22,24 @@ const staleMsMax = 5000;
 /** How long `pin add` waits for the pin's status. */
 const pinnedMsMax = 3000;
 
+const tellEveryMs = 1000;
+
 const cidHelp = 'CID, /ipfs/CID, ipfs://CID or gateway URL';
 
+/** Agents of release 0.1.0 send no `given`. */
+type Pin = PinReport & { readonly given?: string };
+
+/** The CID as it was given, if that is another spelling. */
+const spellingOf = ({ cid, given = cid }: Pin): string | null => (given === cid ? null : given);
+
 const pinPath = (cid: string | undefined): string => `/v1/pins/${cidOf(cid ?? '')}`;
+
+/** The same with the CID as it was written, which the agent keeps for listings. */
+function givenPath(text: string): string {
+  const path = pinPath(text);
+  const { spelling } = cidReferenceOf(text.trim());
+  return /^\w+$/.test(spelling) ? `/v1/pins/${spelling}` : path;
+}
 
 /** The expiry is sent as a duration, because this machine's clock may be wrong. */
 const endIn = (ms: number) => (Number.isFinite(ms) ? { expiresInMs: ms } : { expiresAt: null });
@@ -50,10 +66,11 @@ const labelsText = ({ labels }: PinReport): string =>
     .join(', ');
 
 /** One pin with its copies; labels and expiry only if it has them. */
-export function pinText(pin: PinReport): string {
+export function pinText(pin: Pin): string {
   const labels = labelsText(pin);
   const head =
     `${pin.cid}  ${clean(pin.name)}\n` +
+    (spellingOf(pin) === null ? '' : `given as ${clean(pin.given ?? '')}\n`) +
     `size ${sizeOf(pin.bytes)}, copies verified ${copiesText(pin)}, version ${pin.version}\n` +
     (labels === '' ? '' : `labels ${clean(labels)}\n`) +
     (pin.expiresAt === null ? '\n' : `ends ${pin.expiresAt}\n\n`);
@@ -69,8 +86,8 @@ export function pinText(pin: PinReport): string {
 }
 
 /** One row per pin; the label and expiry columns appear only when needed. */
-export function pinsText(pins: readonly PinReport[]): string {
-  const columns: [string, (pin: PinReport) => string | null][] = [
+export function pinsText(pins: readonly Pin[]): string {
+  const columns: [string, (pin: Pin) => string | null][] = [
     ['CID', ({ cid }) => cid],
     ['NAME', ({ name }) => name],
     ['SIZE', ({ bytes }) => sizeOf(bytes)],
@@ -80,6 +97,7 @@ export function pinsText(pins: readonly PinReport[]): string {
   if (pins.some(({ expiresAt }) => expiresAt !== null))
     columns.push(['ENDS', ({ expiresAt }) => expiresAt]);
   if (pins.some((pin) => labelsText(pin) !== '')) columns.push(['LABELS', labelsText]);
+  if (pins.some(spellingOf)) columns.push(['GIVEN AS', spellingOf]);
   return tableOf(
     columns.map(([heading]) => heading),
     pins.map((pin) => columns.map(([, cell]) => cell(pin))),
@@ -102,7 +120,7 @@ async function pinAsWritten(client: Client, written: Written): Promise<PinReport
 function surprisesText(pin: PinReport): string {
   const { expiresAt, verified } = pin;
   const end = `the pin expires at ${expiresAt}; use --expire-in never to keep it\n`;
-  const origin = 'members copy from each other, not from public IPFS';
+  const origin = 'the nodes ask members, their kubos and content.gateways; --wait shows progress';
   const none = `${copiesText(pin)} copies yet: ${origin}\n`;
   return (expiresAt === null ? '' : end) + (verified === 0 ? none : '');
 }
@@ -115,26 +133,87 @@ function warnIfStale({ io }: Context, ages: readonly (number | null)[]): void {
   io.err(`bellwether: this node's copy, ${age}; newer changes may be missing\n`);
 }
 
+interface Filters {
+  readonly state?: string;
+  readonly name?: string;
+  readonly node?: string;
+  readonly label?: readonly string[];
+}
+
 interface Page {
-  readonly pins: readonly PinReport[];
+  readonly pins: readonly ShownPin[];
   readonly next: string | null;
   readonly staleMs: number | null;
 }
 
-async function list(context: Context): Promise<void> {
-  const { client, print } = context;
-  const pins: PinReport[] = [];
+/** Yields the pins that match the command's filters, page by page. */
+async function* pagesOf(context: Context): AsyncGenerator<readonly ShownPin[]> {
+  const { state, name, node, label = [] } = context.options as Filters;
+  const labels = new URLSearchParams(label.map((each): [string, string] => ['label', each]));
+  const path = label.length === 0 ? '/v1/pins' : `/v1/pins?${labels}`;
   const ages: (number | null)[] = [];
   for (let after: string | undefined, more = true; more; ) {
-    const page: Page = await client.call('GET', '/v1/pins', { query: { after, limit: pageSize } });
-    pins.push(...page.pins);
+    const query = { after, limit: pageSize, state, name, node };
+    const page: Page = await context.client.call('GET', path, { query });
+    yield page.pins;
     ages.push(page.staleMs);
     more = page.next !== null;
     after = page.next ?? undefined;
   }
   warnIfStale(context, ages);
-  print(pins, () => pinsText(pins));
 }
+
+async function list(context: Context): Promise<void> {
+  const pins: ShownPin[] = [];
+  for await (const page of pagesOf(context)) pins.push(...page);
+  context.print(pins, () => pinsText(pins));
+}
+
+async function exportPins(context: Context): Promise<void> {
+  const { pinLineOf } = await import('../pin-list.ts');
+  for await (const page of pagesOf(context)) context.io.out(page.map(pinLineOf).join(''));
+}
+
+function progressText(pin: PinReport): string {
+  const copies = pin.copies.map(({ node, status }) => {
+    if (status?.state !== 'fetching') return `${node} ${status?.state ?? 'queued'}`;
+    const total = status.bytesTotal === null ? '' : ` of ${sizeOf(status.bytesTotal)}`;
+    return `${node} ${sizeOf(status.bytesDone)}${total}`;
+  });
+  return clean([`${copiesText(pin)} copies verified`, ...copies].join(', '));
+}
+
+/** Waits for the pin's copies. Progress is one line on a terminal, else a line for each change. */
+async function watchCopies(
+  { client, io }: Context,
+  written: Written,
+  limitMs: number,
+): Promise<PinReport> {
+  const erase = io.watched ? '\r\x1b[K' : '';
+  const told = { text: '', atMs: -Infinity, obstacle: '' };
+  const tell = (pin: PinReport): void => {
+    const obstacle = obstacleOf(pin) ?? told.obstacle;
+    if (obstacle !== told.obstacle) io.err(`${erase}bellwether: ${clean(obstacle)}\n`);
+    told.obstacle = obstacle;
+    const [text, atMs] = [progressText(pin), performance.now()];
+    if (io.watched) io.err(`${erase}${text.slice(0, (process.stderr.columns || 80) - 1)}`);
+    else if (text !== told.text && atMs - told.atMs >= tellEveryMs) {
+      io.err(`${text}\n`);
+      Object.assign(told, { text, atMs });
+    }
+  };
+  return waitForCopies(client, written, limitMs, tell).finally(() => io.err(erase));
+}
+
+const withFilters = (command: Command): Command =>
+  command
+    .option(
+      '--state <state>',
+      'pinned, under-replicated, or with a copy that is queued, fetching, failed or unavailable',
+    )
+    .option('--name <text>', 'whose name contains this text, in any case')
+    .option('--label <key[=value]>', 'with this label; repeat for each label', repeated)
+    .option('--node <name>', 'that this node holds or is to hold');
 
 export function addPinCommands(program: Command, act: Act): void {
   const pin = program.command('pin').description('manage pins and their replication');
@@ -151,18 +230,33 @@ export function addPinCommands(program: Command, act: Act): void {
       'expire after this time, such as 30d, or never',
       durationMsOrNever,
     )
+    .option(
+      '--wait [duration]',
+      'wait until the minimum of copies is verified (default: at most 1h)',
+      waitMs,
+    )
     .option('--confirm-many', 'confirm a short expiry after many recent removals')
     .action(
-      act(async ({ client, args: [cid], options, print }) => {
+      act(async (context) => {
+        const {
+          client,
+          args: [cid = ''],
+          options,
+          print,
+        } = context;
         const { name, min, max, label: labels, expireIn } = options;
         const end = typeof expireIn === 'number' ? endIn(expireIn) : {};
-        const done = await client.write<Written>('PUT', pinPath(cid), {
+        const done = await client.write<Written>('PUT', givenPath(cid), {
           query: confirmation(options),
           json: { name, min, max, labels, ...end },
         });
-        const now = await pinAsWritten(client, done);
+        const limitMs = waitLimitMs(options);
+        const now = await (limitMs > 0
+          ? watchCopies(context, done, limitMs)
+          : pinAsWritten(client, done));
         print({ ...done, expiresAt: now?.expiresAt, verified: now?.verified }, () => {
-          const text = `pinned ${done.cid}, version ${done.version}\n`;
+          const copies = limitMs > 0 ? `, ${now?.verified} copies verified` : '';
+          const text = `pinned ${done.cid}, version ${done.version}${copies}\n`;
           return now === null ? text : text + surprisesText(now);
         });
       }),
@@ -179,7 +273,21 @@ export function addPinCommands(program: Command, act: Act): void {
         print(done, () => `unpinned ${done.cid}\n`);
       }),
     );
-  pin.command('ls').description('list pins and their copies').action(act(list));
+  withFilters(pin.command('ls').description('list pins and their copies')).action(act(list));
+  pin
+    .command('import')
+    .description('pin all CIDs of a list; it is safe to repeat')
+    .argument(
+      '[file]',
+      'CIDs, or the output of ipfs pin ls, ipfs-cluster-service state export or pin export; - for standard input',
+    )
+    .option('--from-kubo', "take the recursive pins of the kubo on the agent's machine")
+    .option('--min <copies>', "repair below this many, in place of the list's factors", wholeNumber)
+    .option('--max <copies>', "trim above this many, in place of the list's factors", wholeNumber)
+    .action(act(async (context) => (await import('../pin-import.ts')).importPins(context)));
+  withFilters(
+    pin.command('export').description('print the pins as JSON lines that pin import reads'),
+  ).action(act(exportPins));
   pin
     .command('status')
     .description('show the copies of one pin, node by node')

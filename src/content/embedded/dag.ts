@@ -32,7 +32,7 @@ function linksIn(value: unknown): DagLink[] {
   const stack = [value];
   while (stack.length > 0) {
     const next = stack.pop();
-    if (next instanceof CID) links.push({ cid: next.toV1(), bytes: null });
+    if (next instanceof CID) links.push({ cid: next, bytes: null });
     else if (typeof next === 'object' && next !== null && !(next instanceof Uint8Array))
       for (const inner of Object.values(next).reverse()) stack.push(inner);
   }
@@ -45,7 +45,7 @@ function decodeLinks(cid: CID, bytes: Uint8Array): DagLink[] {
   try {
     if (codec !== 'dag-pb') return linksIn((codec === 'dag-cbor' ? decodeCbor : decodeJson)(bytes));
     return decodePb(bytes).Links.map(({ Hash, Tsize }) => ({
-      cid: Hash.toV1(),
+      cid: Hash,
       bytes: Tsize ?? null,
     }));
   } catch (cause) {
@@ -66,18 +66,22 @@ const inlineBytesMax = 128;
  * The blocks that this block needs. An identity CID contains its block, so its own links take its
  * place. Throws `bad-request` if the block is invalid or can't be supported.
  */
-export function linksOf(cid: CID, bytes: Uint8Array): DagLink[] {
+export function writtenLinksOf(cid: CID, bytes: Uint8Array): DagLink[] {
   mustBeSupported(cid);
   if (cid.code === rawCode) return [];
   return decodeLinks(cid, bytes).flatMap((link) => {
     mustBeSupported(link.cid);
     const inline = inlineBytes(link.cid);
     if (inline === null) return link;
-    if (inline.length <= inlineBytesMax) return linksOf(link.cid, inline);
+    if (inline.length <= inlineBytesMax) return writtenLinksOf(link.cid, inline);
     const why = `links to an identity CID of more than ${inlineBytesMax} bytes`;
     throw new AgentError('bad-request', `block ${cidText(cid)} ${why}`);
   });
 }
+
+/** The same, with every CID as version 1. */
+export const linksOf = (cid: CID, bytes: Uint8Array): DagLink[] =>
+  writtenLinksOf(cid, bytes).map((link) => ({ ...link, cid: link.cid.toV1() }));
 
 export interface DagList {
   readonly keys: BlockKey[];

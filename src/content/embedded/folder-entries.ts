@@ -4,9 +4,9 @@
  */
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
+import { type exporter, type UnixFSEntry, walkPath } from 'ipfs-unixfs-exporter';
 import { varint } from 'multiformats';
-import type { CID } from 'multiformats/cid';
+import { CID } from 'multiformats/cid';
 
 export type Source = Parameters<typeof exporter>[1];
 export type Directory = Extract<UnixFSEntry, { type: 'directory' }>;
@@ -16,8 +16,14 @@ interface Child {
   readonly cid: CID;
 }
 
-interface Cancel {
-  readonly signal: AbortSignal;
+/** Lets the exporter read blocks from `load`. It may bring CIDs of its own library version. */
+export function sourceOf(load: (cid: CID) => Promise<Uint8Array>): Source {
+  const source = {
+    async *get(cid: CID): AsyncGenerator<Uint8Array> {
+      yield await load(CID.decode(cid.bytes));
+    },
+  };
+  return source as unknown as Source;
 }
 
 /** In a sharded directory each name follows a prefix, so none starts with U+FEFF. */
@@ -40,24 +46,20 @@ async function flatChildren(directory: Directory, source: Source): Promise<Child
   });
 }
 
-export async function* childrenOf(
-  directory: Directory,
-  source: Source,
-  { signal }: Cancel,
-): AsyncIterable<Child> {
-  yield* isSharded(directory)
-    ? directory.entries({ signal })
-    : await flatChildren(directory, source);
+export async function* childrenOf(directory: Directory, source: Source): AsyncIterable<Child> {
+  yield* isSharded(directory) ? directory.entries() : await flatChildren(directory, source);
 }
 
-/** For a missing name it returns null, or throws the exporter's `NotFoundError`. */
+/** For a missing name it returns undefined, or throws the exporter's `NotFoundError`. */
 export async function childOf(
   directory: Directory,
   name: string,
   source: Source,
-  { signal }: Cancel,
-): Promise<UnixFSEntry | null> {
-  if (isSharded(directory)) return exporter(`${directory.cid}/${name}`, source, { signal });
-  const child = (await flatChildren(directory, source)).find((each) => each.name === name);
-  return child === undefined ? null : exporter(child.cid, source, { signal });
+): Promise<CID | undefined> {
+  if (!isSharded(directory))
+    return (await flatChildren(directory, source)).find((each) => each.name === name)?.cid;
+  let found: CID | undefined;
+  for await (const step of walkPath(`${directory.cid}/${name}`, source))
+    found = CID.decode(step.cid.bytes);
+  return found;
 }

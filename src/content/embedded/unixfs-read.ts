@@ -6,7 +6,7 @@
 import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError, asAgentError } from '../../base/error.ts';
+import { AgentError } from '../../base/error.ts';
 import type { BlockPlace, Listing, Span } from '../api.ts';
 import {
   type BlockKey,
@@ -22,8 +22,9 @@ import type { BlockExchange, FetchSession } from './block-exchange.ts';
 import type { BlockStore } from './block-store.ts';
 import { type BlockLoader, carOf } from './car-file.ts';
 import { fileBytes, sizeOf } from './file-bytes.ts';
-import { childOf, childrenOf, type Directory, type Source } from './folder-entries.ts';
+import { childrenOf, type Directory, type Source, sourceOf } from './folder-entries.ts';
 import type { PinTable } from './pin-table.ts';
+import { readError, resolvePath } from './resolve-path.ts';
 import { createStallGuard } from './stall-guard.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
@@ -100,14 +101,16 @@ function createLoader(
 
 /** One block of the pin `root`; without a root, only a block that a local pin needs. */
 export async function readBlock(
-  deps: ReadDeps & { readonly table: Pick<PinTable, 'refers'> },
+  deps: ReadDeps & { readonly table: Pick<PinTable, 'refers' | 'find'> },
   where: BlockPlace,
   options: ReadOptions,
 ): Promise<Uint8Array> {
   const cid = parseCid(where.cid, 'cid');
   if (where.root !== null) return createLoader(deps, cid, options)(cid);
   const key = blockKey(cid);
-  const bytes = deps.table.refers(key) ? await deps.sound.read(key) : null;
+  // A root here that the cluster does not pin is about to be unpinned.
+  const isInner = deps.table.refers(key) && deps.table.find(cidText(cid)) === null;
+  const bytes = isInner ? await deps.sound.read(key) : null;
   if (bytes === null) throw new AgentError('not-found', `no pin here has block ${where.cid}`);
   return bytes;
 }
@@ -134,26 +137,6 @@ export function exportCar(deps: ReadDeps, cids: readonly CidText[], options: Rea
   return carOf(roots, (root) => createLoader(deps, root, options), goesOn);
 }
 
-function createSource(deps: ReadDeps, root: CID, options: ReadOptions): Source {
-  const load = createLoader(deps, root, options);
-  const source = {
-    async *get(cid: CID): AsyncGenerator<Uint8Array> {
-      yield await load(cid.toV1());
-    },
-  };
-  return source as unknown as Source;
-}
-
-/** Maps the exporter's errors to error codes by name. */
-function readError(thrown: unknown, shown: string): AgentError {
-  const name = thrown instanceof Error ? thrown.name : '';
-  if (name === 'NotFoundError' || name === 'BadPathError' || name === 'NoPropError')
-    return new AgentError('not-found', `${shown} does not exist`, { cause: thrown });
-  if (name === 'NotUnixFSError' || name === 'NotAFileError')
-    return new AgentError('bad-request', `${shown} is not UnixFS`, { cause: thrown });
-  return asAgentError(thrown);
-}
-
 const shownPath = (cid: CidText, names: readonly string[]): string => [cid, ...names].join('/');
 
 async function entryAt(
@@ -164,14 +147,14 @@ async function entryAt(
   const root = parseCid(where.cid, 'cid');
   const names = readNames(where.path);
   const shown = shownPath(where.cid, names);
-  const source = createSource(deps, root, options);
+  const loadAny = createLoader(deps, root, options);
+  const load: BlockLoader = async (cid) => {
+    options.signal.throwIfAborted();
+    return loadAny(cid.toV1());
+  };
+  const source = sourceOf(load);
   try {
-    let entry = await exporter(root, source, { signal: options.signal });
-    for (const name of names) {
-      const child = entry.type === 'directory' && (await childOf(entry, name, source, options));
-      if (!child) throw new AgentError('not-found', `${shown} does not exist`);
-      entry = child;
-    }
+    const entry = await exporter(await resolvePath(root, names, load), source);
     return { entry, source, shown };
   } catch (thrown) {
     throw readError(thrown, shown);
@@ -238,7 +221,7 @@ function leafSizes(directory: Directory, store: BlockStore): Map<BlockKey, numbe
 async function listBelow(directory: Directory, prefix: string, listed: Listed): Promise<void> {
   const { source, options, found } = listed;
   const leaves = leafSizes(directory, listed.store);
-  for await (const child of childrenOf(directory, source, options)) {
+  for await (const child of childrenOf(directory, source)) {
     const path = prefix === '' ? child.name : `${prefix}/${child.name}`;
     if (found.length >= listingsMax)
       throw new AgentError('too-large', `more than ${listingsMax} entries`);

@@ -1,13 +1,14 @@
 /**
- * Routes that upload and download content: a file as bytes, a folder as tar. Both directions stream
- * with backpressure, and a client that disconnects cancels the work.
+ * Routes that upload and download content: a file as bytes, a folder as tar, a DAG as a CAR. Both
+ * directions stream with backpressure, and a client that disconnects cancels the work.
  */
 import { PassThrough, Readable } from 'node:stream';
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
-import { rangeText, spanOf } from '../byte-range.ts';
+import { importProfiles } from '../../content/import-profile.ts';
+import { sendBytes } from '../byte-range.ts';
 import { cidReferenceOf } from '../cid-reference.ts';
 import {
   appliedOf,
@@ -17,23 +18,30 @@ import {
   pinName,
   wholeNumber,
 } from '../fields.ts';
-import { mediaTypeOf } from '../media-type.ts';
+import { carType, mediaTypeOf } from '../media-type.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 import { pathInside, readTar, writeTar } from '../tar-folder.ts';
+import { wrongField } from '../validation.ts';
 
 const fileType = 'application/octet-stream';
 const tarType = 'application/x-tar';
+const bodyTypes = [fileType, tarType, carType];
 
 const copies = wholeNumber(1, 100).optional();
 const addQuery = z.strictObject({
   name: pinName,
   min: copies,
   max: copies,
+  profile: z.enum(importProfiles).optional(),
   /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
   bytes: wholeNumber(0).optional(),
 });
 const added = z.object({
   cid: z.string(),
+  /** The CID as IPFS tools print it: `Qm…` for a CIDv0. */
+  given: z.string(),
+  /** Every CID that was pinned; a CAR may have several roots. */
+  roots: z.array(z.string()),
   name: z.string(),
   bytes: z.int(),
   blocks: z.int(),
@@ -99,29 +107,6 @@ async function* whole(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Ar
   }
 }
 
-/** Reads one chunk ahead, so that a failure is still a proper answer and not a broken stream. */
-async function started(source: AsyncIterable<Uint8Array>): Promise<Readable> {
-  const iterator = source[Symbol.asyncIterator]();
-  const first = await iterator.next();
-  async function* rest(): AsyncIterable<Uint8Array> {
-    let ended = first.done === true;
-    try {
-      if (first.done !== true) yield first.value;
-      while (!ended) {
-        const next = await iterator.next();
-        ended = next.done === true;
-        if (next.done !== true) yield next.value;
-      }
-    } finally {
-      if (!ended) await iterator.return?.();
-    }
-  }
-  const bytes = Readable.from(rest(), { objectMode: false });
-  // A generator that never started does not run its `finally`.
-  bytes.once('close', () => void iterator.return?.());
-  return bytes;
-}
-
 /**
  * Passes the body on as a separate stream, and drains the request if the reader stops early. Many
  * clients send the whole body before they read the response, and then reuse the connection.
@@ -141,31 +126,40 @@ async function reading<T>(request: Readable, use: (body: Readable) => Promise<T>
 }
 
 async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, reply }: Exchange) {
-  const isTar = request.headers['content-type']?.toLowerCase().startsWith(tarType) === true;
+  const type = request.headers['content-type']?.toLowerCase() ?? '';
+  const [isTar, isCar] = [type.startsWith(tarType), type.startsWith(carType)];
   const length = Number(request.headers['content-length']);
   const source = request.body;
   if (!(source instanceof Readable))
-    throw new AgentError('bad-request', `the body is missing: send ${fileType} or ${tarType}`);
-  const { min, max } = query;
+    throw new AgentError('bad-request', `the body is missing: send ${bodyTypes.join(' or ')}`);
+  const { name, min, max, profile } = query;
   checkCopies('query', query);
+  if (isCar && profile !== undefined)
+    throw wrongField('query.profile', profile, 'It takes none for a CAR, whose blocks are final');
+  const bytesTotal = query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null);
+  const options = {
+    name,
+    bytesTotal,
+    min,
+    max,
+    profile,
+    idempotencyKey: idempotencyKeyOf(request),
+  };
   const {
     task,
     item: stored,
+    roots,
     result,
   } = await reading(source, (body) =>
-    agent.add(isTar ? oneFolder(readTar(body)) : oneFile(body), {
-      name: query.name,
-      bytesTotal: query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null),
-      min,
-      max,
-      idempotencyKey: idempotencyKeyOf(request),
-    }),
+    isCar
+      ? agent.addCar(whole(body), options)
+      : agent.add(isTar ? oneFolder(readTar(body)) : oneFile(body), options),
   ).catch(withoutWrapper);
   const { version, index, value } = appliedOf(result);
   // An existing pin keeps the fields that were left out; the batch's first result has them.
   const [policy] = (value as { values: [{ min: number; max: number }] }).values;
   reply.code(201).header('location', `/v1/pins/${stored.cid}`);
-  return { ...stored, name: query.name, ...policy, version, index, task };
+  return { given: stored.cid, ...stored, roots, name, ...policy, version, index, task };
 }
 
 /**
@@ -190,24 +184,15 @@ async function get(
   if (at.list) return { cid, path, items };
   guard(exchange);
   const [only] = items;
-  // For HEAD, do not open a stream: it would be read to its end, perhaps from other nodes.
-  const isHead = request.method === 'HEAD';
   if (items.length === 1 && only?.path === '' && only.type === 'file') {
-    const span = spanOf(exchange, etag, only.bytes);
-    const source = isHead ? null : await started(agent.cat(cid, path, span));
-    if (span) reply.code(206).header('content-range', rangeText(span, only.bytes));
-    return reply
-      .header('etag', etag)
-      .header('accept-ranges', 'bytes')
-      .header('content-length', String(span?.length ?? only.bytes))
-      .header('content-type', mediaTypeOf(path))
-      .send(source);
+    const file = { etag, type: mediaTypeOf(path), size: only.bytes };
+    return sendBytes(exchange, file, (span) => agent.cat(cid, path, span));
   }
   // Resolving each path from the root would decode the whole folder once per file.
   const read = ({ cid: own, path: below }: Listing) =>
     own ? agent.cat(own, '') : agent.cat(cid, path === '' ? below : `${path}/${below}`);
   reply.header('etag', etag).header('content-type', tarType);
-  return reply.send(isHead ? null : writeTar(items, read));
+  return reply.send(request.method === 'HEAD' ? null : writeTar(items, read));
 }
 
 export function createContentRoutes(agent: Agent): Route[] {
@@ -216,10 +201,10 @@ export function createContentRoutes(agent: Agent): Route[] {
     route({
       method: 'POST',
       url: '/v1/content',
-      summary: 'Stores a file, or a folder sent as tar, and pins it',
+      summary: 'Stores a file, a folder sent as tar, or the DAGs of a CAR, and pins it',
       access: 'write',
       query: addQuery,
-      streams: [fileType, tarType],
+      streams: bodyTypes,
       headers: { 'Idempotency-Key': 'A repeat with the same content pins it only once' },
       answers: {
         201: { description: 'Stored here and its pin is committed', schema: added },

@@ -5,13 +5,12 @@
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
+import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { CatalogStats } from '../../catalog/query-records.ts';
-import type { PinReport } from '../../replication/pin-reports.ts';
 import type { Command } from '../../wire/command.ts';
-import { cidOf } from '../cid-reference.ts';
+import { cidOf, cidReferenceOf } from '../cid-reference.ts';
 import {
   after,
   appliedOf,
@@ -29,9 +28,11 @@ import {
   timeoutMsDefault,
   withFreshness,
 } from '../fields.ts';
+import { listPins, pinFilter, pinNow } from '../pin-listing.ts';
 import { ProblemError } from '../problem.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 import { wrongField } from '../validation.ts';
+import { createKuboPinsRoute } from './kubo-pins.ts';
 
 /** An expiry this soon counts as a removal for the mass-unpin guard. */
 const soonMs: Ms = 3_600_000;
@@ -59,6 +60,8 @@ type PinRequestBody = z.infer<typeof pinRequest>;
 
 const pinReport = z.object({
   cid: z.string(),
+  /** The CID as it was written when the pin was made. */
+  given: z.string(),
   name: z.string(),
   bytes: z.int().nullable(),
   blocks: z.int().nullable(),
@@ -83,20 +86,14 @@ const writeHeaders = {
   'If-Match': 'The version in quotes that the pin must have',
 };
 
-/** The pin as it is, or null. */
-async function pinNow(agent: Agent, cid: string): Promise<PinReport | null> {
-  try {
-    return await agent.pin(cid);
-  } catch (thrown) {
-    if (thrown instanceof AgentError && thrown.code === 'not-found') return null;
-    throw thrown;
-  }
-}
+const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
+
+const recordOf = async (agent: Agent, cid: string): Promise<PinRecord | null> =>
+  (await agent.query('pins.get', { cid }, local)).value as PinRecord | null;
 
 /** Makes the leader count this as a removal if the pin exists and would last beyond `untilMs`. */
 async function countedOf(agent: Agent, cid: string, expected: number | null, untilMs: Ms) {
-  const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
-  const pin = (await agent.query('pins.get', { cid }, local)).value as PinRecord | null;
+  const pin = await recordOf(agent, cid);
   if (pin === null || (expected ?? pin.version) !== pin.version) return {};
   if (pin.expiresAtMs !== null && pin.expiresAtMs <= untilMs) return {};
   const { counts } = (await agent.query('stats', {}, local)).value as CatalogStats;
@@ -141,7 +138,10 @@ export function createPinRoutes(agent: Agent): Route[] {
     const counted = isRemoval ? await countedOf(agent, cid, expected, atMs) : {};
     const { name, min, max, labels } = wanted;
     const policy = { name, min, max, labels, expiresAtMs: atMs };
-    const command = pinPut(cid, policy, { expectedVersion: expected, ...counted });
+    const put = pinPut(cid, policy, { expectedVersion: expected, ...counted });
+    // New labels replace the one that holds the spelling.
+    const old = labels === undefined ? null : await recordOf(agent, cid);
+    const command = withGiven(put, old?.labels[givenLabel] ?? cidReferenceOf(text).spelling);
     // The pin count changes between retries, so it is not part of the request's identity.
     const asked = { pin: cid, wanted, expected };
     const result = appliedOf(await proposeFor(agent, request, command, query.timeoutMs, asked));
@@ -149,22 +149,24 @@ export function createPinRoutes(agent: Agent): Route[] {
   }
 
   return [
+    createKuboPinsRoute(agent),
     route({
       method: 'GET',
       url: '/v1/pins',
       summary: 'Pins in the order of their CIDs, with their copies',
       access: 'read',
-      query: z.strictObject({ after, limit }),
+      query: z.strictObject({ after, limit, ...pinFilter.shape }),
       answers: {
         200: {
-          description: 'A page; `next` goes into `after`, null at the end',
+          description:
+            'A page, which a filter may leave empty; `next` goes into `after`, null at the end',
           schema: z.object({ pins: z.array(pinReport), next: z.string().nullable(), ...freshness }),
         },
       },
       handle: async ({ query }, { reply }) => {
         // Read first, so that the response is at least as new as it claims.
         const fresh = agent.freshness();
-        const page = await agent.pins(query.after ?? null, query.limit);
+        const page = await listPins(agent, query);
         return withFreshness(reply, fresh, page);
       },
     }),

@@ -1,0 +1,94 @@
+// Imports a CAR of 2 GB into one agent and reports how much its peak memory rises above that at
+// rest. The CAR is made while it is sent: raw leaves of 1 MiB below one dag-cbor root.
+import { createHash } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { encode } from '@ipld/dag-cbor';
+import { varint } from 'multiformats';
+import { CID } from 'multiformats/cid';
+import { create } from 'multiformats/hashes/digest';
+import { request } from 'undici';
+import { createCluster, getJson, until } from '../test/e2e/cluster.ts';
+import { median, row } from './figures.mjs';
+
+const leafBytes = 1024 * 1024;
+const leaves = 2048;
+const addedMbMax = 150;
+
+const cidOf = (codec, bytes) =>
+  CID.createV1(codec, create(0x12, createHash('sha256').update(bytes).digest()));
+const leafOf = (i) => Buffer.alloc(leafBytes, `leaf ${i} `);
+
+function section(...parts) {
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  return [varint.encodeTo(length, new Uint8Array(varint.encodingLength(length))), ...parts];
+}
+
+function* carOf(links) {
+  const block = encode(links);
+  const root = cidOf(0x71, block);
+  yield* section(encode({ version: 1, roots: [root] }));
+  yield* section(root.bytes, block);
+  for (const [i, link] of links.entries()) yield* section(link.bytes, leafOf(i));
+}
+
+const megabytes = (pid, field) =>
+  (Number(new RegExp(`${field}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) *
+    1024) /
+  1e6;
+
+async function measure(links) {
+  const cluster = await createCluster({ names: ['master-1'] });
+  try {
+    cluster.startAll();
+    await cluster.leader();
+    const node = cluster.node('master-1');
+    await until(
+      'the content engine',
+      async () => (await getJson(`${node.url}/v1/status`))?.replication,
+    );
+    writeFileSync(`/proc/${node.pid()}/clear_refs`, '5'); // resets the peak
+    const [before, beganMs] = [megabytes(node.pid(), 'VmRSS'), performance.now()];
+    const { statusCode, body } = await request(`${node.url}/v1/content?name=bench&min=1`, {
+      method: 'POST',
+      headers: {
+        authorization: `Bearer ${cluster.token('master-1')}`,
+        'content-type': 'application/vnd.ipld.car',
+      },
+      body: carOf(links),
+    });
+    const answer = await body.json();
+    if (statusCode !== 201 || answer.blocks !== leaves + 1) throw new Error(JSON.stringify(answer));
+    return {
+      addedMb: megabytes(node.pid(), 'VmHWM') - before,
+      seconds: (performance.now() - beganMs) / 1000,
+    };
+  } finally {
+    await cluster.stop();
+  }
+}
+
+export async function run({ rounds, say }) {
+  const links = Array.from({ length: leaves }, (_, i) => cidOf(0x55, leafOf(i)));
+  const results = [];
+  for (let round = 1; round <= rounds; round++) {
+    results.push(await measure(links));
+    say(`round ${round}: ${JSON.stringify(results.at(-1))}`);
+  }
+  const addedMb = Math.max(...results.map((each) => each.addedMb));
+  const seconds = median(results.map((each) => each.seconds));
+  const ok = addedMb < addedMbMax;
+  const rows = [
+    row({ what: 'import of a 2 GiB CAR: most memory added', unit: 'MB', ours: addedMb }),
+    row({
+      what: 'import of a 2 GiB CAR',
+      unit: 'MB/s',
+      ours: (leaves * leafBytes) / 1e6 / seconds,
+    }),
+  ];
+  return {
+    rows,
+    rounds,
+    ok,
+    profileText: `${ok ? 'Within' : 'Over'} the limit of ${addedMbMax} MB.`,
+  };
+}

@@ -1,0 +1,120 @@
+/** `pin import`: streams a list of pins to the agent in batches, and reports its bad lines. */
+import { createReadStream } from 'node:fs';
+import { AgentError, systemCode } from '../base/error.ts';
+import { systemReason } from '../base/system-reason.ts';
+import { cidOf } from '../http/cid-reference.ts';
+import type { Context } from './command.ts';
+import { ExitError } from './exit-code.ts';
+import { type ListedPin, linesOf, readPinLine } from './pin-list.ts';
+import { clean } from './table.ts';
+
+const batchPinsMax = 1000;
+/** Half of what a request and a log entry can hold. */
+const batchBytesMax = 512 * 1024;
+const badKeptMax = 1000;
+/** How often progress is printed when standard error is no terminal. */
+const tellEveryMs = 5000;
+
+interface BatchAnswer {
+  readonly results: readonly { readonly ok: boolean; readonly detail?: string }[];
+}
+
+async function* fileBytes(path: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* createReadStream(path);
+  } catch (cause) {
+    const exit = systemCode(cause) === 'ENOENT' ? 'not found' : 'failure';
+    throw new ExitError(exit, `${path}: ${systemReason(cause)}`, { cause });
+  }
+}
+
+async function sourceOf({
+  client,
+  args: [path],
+  options,
+}: Context): Promise<AsyncIterable<Uint8Array>> {
+  if ((path === undefined) !== (options.fromKubo === true))
+    throw new ExitError('usage', 'give one of: a file, - for standard input, or --from-kubo');
+  if (path === undefined) return (await client.open('/v1/kubo/pins')).body;
+  return path === '-' ? process.stdin : fileBytes(path);
+}
+
+export async function importPins(context: Context): Promise<void> {
+  const { client, io, options, print } = context;
+  const { min, max } = options as Pick<ListedPin, 'min' | 'max'>;
+  if (min !== undefined && max !== undefined && min > max)
+    throw new ExitError('usage', `--min ${min} is above --max ${max}`);
+  const copies = min === undefined && max === undefined ? {} : { min, max };
+  const counts = { pinned: 0, skipped: 0, bad: 0 };
+  const errors: { line: number; detail: string }[] = [];
+  const batch = new Map<string, { line: number; pin: ListedPin }>();
+  const erase = io.watched ? '\r\x1b[K' : '';
+  let batchBytes = 0;
+  let toldMs = performance.now();
+
+  function refuse(line: number, detail: string): void {
+    if (counts.bad++ < badKeptMax) errors.push({ line, detail });
+    io.err(`${erase}bellwether: line ${line}: ${clean(detail)}\n`);
+  }
+
+  async function send(): Promise<void> {
+    const items = [...batch.values()];
+    batch.clear();
+    batchBytes = 0;
+    if (items.length === 0) return;
+    const json = { pin: items.map(({ pin }) => ({ ...pin, ...copies })) };
+    const { results } = await client.write<BatchAnswer>('POST', '/v1/pins/batch', { json });
+    for (const [i, { line }] of items.entries())
+      if (results[i]?.ok) counts.pinned += 1;
+      else refuse(line, results[i]?.detail ?? 'the agent gave no result');
+    if (!io.watched && performance.now() - toldMs < tellEveryMs) return;
+    toldMs = performance.now();
+    io.err(`${erase}${counts.pinned} pins imported${io.watched ? '' : '\n'}`);
+  }
+
+  function read(text: string, line: number): ListedPin | null {
+    try {
+      const pin = readPinLine(text, Date.now());
+      if (pin === 'skipped') counts.skipped += 1;
+      return typeof pin === 'string' ? null : pin;
+    } catch (thrown) {
+      if (!(thrown instanceof AgentError)) throw thrown;
+      refuse(line, thrown.message);
+      return null;
+    }
+  }
+
+  let line = 0;
+  try {
+    for await (const text of linesOf(await sourceOf(context))) {
+      line += 1;
+      const pin = read(text, line);
+      if (pin === null) continue;
+      const cid = cidOf(pin.cid);
+      const earlier = batch.get(cid);
+      if (earlier !== undefined) counts.skipped += 1;
+      // A later line for the same CID changes only the fields that it has.
+      const fields = Object.entries(pin).filter(([, value]) => value !== undefined);
+      batch.set(cid, {
+        line,
+        pin: { ...earlier?.pin, ...Object.fromEntries(fields), cid: pin.cid },
+      });
+      batchBytes += Buffer.byteLength(JSON.stringify(pin)) + 200;
+      if (batch.size >= batchPinsMax || batchBytes >= batchBytesMax) await send();
+    }
+    await send();
+  } catch (thrown) {
+    if (counts.pinned > 0)
+      io.err(
+        `${erase}bellwether: stopped after ${counts.pinned} pins; it is safe to run this again\n`,
+      );
+    throw thrown;
+  }
+  io.err(erase);
+  const { pinned, skipped, bad } = counts;
+  print(
+    { ...counts, errors },
+    () => `${pinned} pins imported, ${skipped} lines skipped, ${bad} bad\n`,
+  );
+  if (bad > 0) throw new ExitError('failure', `${bad} of ${line} lines were not imported`);
+}

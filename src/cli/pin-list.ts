@@ -1,0 +1,155 @@
+/**
+ * The text formats of `pin import` and `pin export`. Each line is read on its own, and is one of:
+ * - a CID, or a line of `ipfs pin ls`: CID, type and an optional name;
+ * - a JSON object of `ipfs pin ls --stream --enc=json`;
+ * - a JSON object of `ipfs-cluster-service state export`, which is also what `pin export` writes.
+ */
+import { z } from 'zod';
+import { AgentError } from '../base/error.ts';
+import { cidOf } from '../http/cid-reference.ts';
+import type { ShownPin } from '../http/pin-listing.ts';
+import { briefly, firstIssues } from '../wire/decode-checked.ts';
+
+/** An item of `POST /v1/pins/batch`. An existing pin keeps the fields that are left out. */
+export interface ListedPin {
+  readonly cid: string;
+  readonly name?: string | undefined;
+  readonly min?: number | undefined;
+  readonly max?: number | undefined;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  readonly expiresAt?: string | undefined;
+}
+
+/** `blank` is an empty line or a comment. `skipped` is a valid line that needs no pin. */
+type PinLine = ListedPin | 'blank' | 'skipped';
+
+const copiesMax = 100;
+/** ipfs-cluster's values for "on every peer" and "never expires". */
+const everywhere = -1;
+const never = '0001-01-01T00:00:00Z';
+/** ipfs-cluster's pin types. The parts of a sharded pin are covered by the pin of its root. */
+const dataType = 2;
+const shardingTypes = [8, 16];
+
+const factor = z.int().min(everywhere).max(copiesMax).nullish();
+const clusterPin = z.object({
+  cid: z.union([z.string(), z.object({ '/': z.string() }).transform((link) => link['/'])]),
+  name: z.string().max(512).nullish(),
+  replication_factor_min: factor,
+  replication_factor_max: factor,
+  metadata: z
+    .record(z.string().max(63), z.string().max(255))
+    .refine((labels) => Object.keys(labels).length <= 64, 'at most 64 keys fit')
+    .nullish(),
+  expire_at: z.iso.datetime({ offset: true }).nullish(),
+  mode: z.string().nullish(),
+  type: z.int().nullish(),
+});
+const kuboPin = z.object({
+  Cid: z.string(),
+  Type: z.string().default('recursive'),
+  Name: z.string().default(''),
+});
+
+const refuse = (why: string): AgentError => new AgentError('bad-request', why);
+
+function kuboLine(cid: string, type: string, name: string): PinLine {
+  cidOf(cid);
+  if (type === 'indirect') return 'skipped';
+  if (type === 'direct')
+    throw refuse(`${cid} is a direct pin, but pins here are recursive; pin add pins its whole DAG`);
+  if (type !== 'recursive')
+    throw refuse(
+      `after the CID comes recursive, direct or indirect, not ${JSON.stringify(type.slice(0, 40))}`,
+    );
+  if (name.length > 512) throw refuse('the name is longer than 512 characters');
+  return { cid, name: name || undefined };
+}
+
+function clusterLine(pin: z.infer<typeof clusterPin>, nowMs: number): PinLine {
+  const {
+    replication_factor_min: min,
+    replication_factor_max: max,
+    metadata,
+    expire_at: end,
+  } = pin;
+  if (shardingTypes.includes(pin.type ?? dataType)) return 'skipped';
+  // Older releases write the Unix epoch for "never".
+  const expiresAt = end && Date.parse(end) > 0 ? end : undefined;
+  if (expiresAt !== undefined && Date.parse(expiresAt) <= nowMs) return 'skipped';
+  kuboLine(pin.cid, pin.mode || 'recursive', '');
+  return {
+    cid: pin.cid,
+    name: pin.name || undefined,
+    min: min && min !== everywhere ? min : undefined,
+    max: max === everywhere ? copiesMax : max || undefined,
+    labels: metadata && Object.keys(metadata).length > 0 ? metadata : undefined,
+    expiresAt,
+  };
+}
+
+function checked<T>(schema: z.ZodType<T>, value: unknown): T {
+  const parsed = schema.safeParse(value, briefly);
+  if (parsed.success) return parsed.data;
+  throw refuse(firstIssues(parsed.error));
+}
+
+/** Reads one line. Throws `bad-request` with the reason. */
+export function readPinLine(line: string, nowMs: number): PinLine {
+  const text = line.trim();
+  if (text === '' || text.startsWith('#')) return 'blank';
+  if (!/^[[{]/.test(text)) {
+    const [, cid = '', type = 'recursive', name = ''] =
+      /^(\S+)(?:\s+([^#\s]\S*)\s*(.*))?/s.exec(text) ?? [];
+    return kuboLine(cid, type, name);
+  }
+  let value: object;
+  try {
+    value = JSON.parse(text) as object;
+  } catch {
+    throw refuse('it is not valid JSON; each line needs one whole object');
+  }
+  if (!('Cid' in value)) return clusterLine(checked(clusterPin, value), nowMs);
+  const { Cid, Type, Name } = checked(kuboPin, value);
+  return kuboLine(Cid, Type, Name);
+}
+
+export const pinLineOf = ({ given, cid, name, min, max, labels, expiresAt }: ShownPin): string =>
+  `${JSON.stringify({
+    cid: given ?? cid,
+    name,
+    replication_factor_min: min,
+    replication_factor_max: max,
+    metadata: labels,
+    expire_at: expiresAt ?? never,
+    mode: 'recursive',
+    type: dataType,
+    max_depth: -1,
+  })}\n`;
+
+const lineCharactersMax = 100_000;
+
+/** Windows PowerShell redirects output as UTF-16. */
+function encodingOf([first, second]: Uint8Array): string {
+  if (first === 0xff && second === 0xfe) return 'utf-16le';
+  return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
+}
+
+/** Splits a stream at LF, CRLF or CR. Throws `too-large` for a line that can be no pin. */
+export async function* linesOf(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  let decoder: InstanceType<typeof TextDecoder> | null = null;
+  let rest = '';
+  for await (const chunk of source) {
+    decoder ??= new TextDecoder(encodingOf(chunk));
+    // A CR at the end of a chunk may be half of a CRLF.
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split(/\r\n|\n|\r(?!$)/);
+    rest = lines.pop() ?? '';
+    yield* lines;
+    if (rest.length > lineCharactersMax)
+      throw new AgentError(
+        'too-large',
+        `a line has more than ${lineCharactersMax} characters; the list needs one pin per line`,
+      );
+  }
+  if (rest !== '') yield rest + (decoder?.decode() ?? '');
+}

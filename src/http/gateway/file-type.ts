@@ -1,0 +1,35 @@
+/** Finds the media type of a served file from its name, or else from its first bytes. */
+import { fileTypeFromBuffer } from 'file-type';
+import mime from 'mime';
+
+/** Enough for every signature that `file-type` knows. */
+export const headBytes = 4100;
+
+function textOf(head: Uint8Array): string | null {
+  try {
+    // The head may end inside a character.
+    const text = new TextDecoder('utf-8', { fatal: true }).decode(head, { stream: true });
+    return text.includes('\0') ? null : text;
+  } catch {
+    return null;
+  }
+}
+
+async function sniffed(head: Uint8Array): Promise<string> {
+  const text = textOf(head);
+  if (text !== null && /^\s*(<\?xml[^>]*>\s*)?<svg[\s>]/i.test(text)) return 'image/svg+xml';
+  if (text !== null && /^\s*<(!doctype html|html|head|body)[\s>]/i.test(text)) return 'text/html';
+  if (text !== null && !/^(%PDF-|<\?xml)/.test(text)) return 'text/plain';
+  const found = await fileTypeFromBuffer(head).catch(() => undefined);
+  return found?.mime ?? 'application/octet-stream';
+}
+
+export async function fileTypeOf(
+  name: string,
+  readHead: () => Promise<Uint8Array>,
+): Promise<string> {
+  // `.ts` names both video and TypeScript.
+  const named = /\.(?!m?ts$)[^.]+$/i.test(name) ? mime.getType(name) : null;
+  const type = named ?? (await sniffed(await readHead()));
+  return type.startsWith('text/') ? `${type}; charset=utf-8` : type;
+}

@@ -1,0 +1,71 @@
+/**
+ * Decides which blocks the gateway may read. A request starts at a pin of the cluster, or at a
+ * block inside one; everything else is refused without a fetch. Verifying clients ask for a DAG
+ * block by block, so the links of served blocks are remembered with their pin. That lets a node
+ * serve them although it holds no copy.
+ */
+import type { CID } from 'multiformats/cid';
+import type { Agent } from '../../agent/api.ts';
+import type { CidText } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { type BlockKey, blockKey, cidText, inlineBytes } from '../../content/cid-text.ts';
+import { linksOf } from '../../content/embedded/dag.ts';
+import { timeoutMsDefault } from '../fields.ts';
+
+const rememberedMax = 50_000;
+const pinCidCharactersMax = 128;
+
+/** The blocks at and below the CID of one request. */
+export interface Blocks {
+  load(cid: CID): Promise<Uint8Array>;
+  /** Lets later requests start at the links of this block. */
+  rememberLinks(cid: CID, bytes: Uint8Array): void;
+}
+
+/** Returns a function that opens a CID, or throws `not-found`. */
+export function createPinnedBlocks(
+  agent: Pick<Agent, 'query' | 'block'>,
+): (start: CID) => Promise<Blocks> {
+  const pinOf = new Map<BlockKey, CidText>();
+
+  async function isPinned(cid: CidText): Promise<boolean> {
+    if (cid.length > pinCidCharactersMax) return false;
+    const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
+    return (await agent.query('pins.get', { cid }, local)).value !== null;
+  }
+
+  async function rootOf(start: CID): Promise<CidText | null> {
+    const cid = cidText(start);
+    for (const root of [cid, pinOf.get(blockKey(start))])
+      if (root !== undefined && (await isPinned(root))) return root;
+    // Clients probe a gateway with the empty identity CID.
+    if (inlineBytes(start)?.length === 0) return null;
+    await agent.block({ cid, root: null }).catch((thrown: unknown) => {
+      if (!(thrown instanceof AgentError) || thrown.code !== 'not-found') throw thrown;
+      throw new AgentError('not-found', `${start} is not pinned; only pinned content is served`);
+    });
+    return null;
+  }
+
+  function remember(links: readonly { readonly cid: CID }[], root: CidText): void {
+    for (const { cid } of links) {
+      const key = blockKey(cid);
+      pinOf.delete(key);
+      pinOf.set(key, root);
+    }
+    for (const oldest of pinOf.keys()) {
+      if (pinOf.size <= rememberedMax) break;
+      pinOf.delete(oldest);
+    }
+  }
+
+  return async (start) => {
+    const root = await rootOf(start);
+    return {
+      load: async (cid) => inlineBytes(cid) ?? agent.block({ cid: cidText(cid), root }),
+      rememberLinks: (cid, bytes) => {
+        if (root !== null) remember(linksOf(cid, bytes), root);
+      },
+    };
+  };
+}

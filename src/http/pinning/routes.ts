@@ -1,0 +1,116 @@
+/** The routes of the IPFS Pinning Service API. All of them need the token, also on loopback. */
+import { z } from 'zod';
+import type { Agent } from '../../agent/api.ts';
+import { pinNow } from '../pin-listing.ts';
+import { type Exchange, type Route, route } from '../route.ts';
+import { createPinRequests, type PinRequest } from './requests.ts';
+import {
+  type ListQuery,
+  listQuery,
+  type Pin,
+  type PinStatus,
+  pinBody,
+  pinStatus,
+} from './schemas.ts';
+import { filterOf, progressOf } from './status.ts';
+
+const asksAtOnce = 32;
+const params = z.object({ requestid: z.string() });
+const accepted = { 202: { description: 'The request is committed', schema: pinStatus } };
+const unknown = { 404: { description: 'There is no such request' } };
+
+export function createPinningRoutes(agent: Agent): Route[] {
+  const requests = createPinRequests(agent);
+
+  /** The API demands one delegate. Without a kubo it is this node, which no client can dial. */
+  function delegates(): string[] {
+    const kubo = agent.daemons.views().find(({ type }) => type === 'ipfs');
+    return [`/p2p/${kubo?.finding?.facts.peer_id ?? agent.mesh()?.peerId}`];
+  }
+
+  async function statusOf({ id, createdMs, cid, pin }: PinRequest): Promise<PinStatus> {
+    const created = new Date(createdMs).toISOString();
+    const progress = progressOf(await pinNow(agent, cid));
+    return { requestid: id, created, pin, delegates: delegates(), ...progress };
+  }
+
+  async function list(query: ListQuery): Promise<{ count: number; results: PinStatus[] }> {
+    const matches = filterOf(query);
+    const wanted = new Set(query.status ?? ['pinned']);
+    const results: PinStatus[] = [];
+    let count = 0;
+    for await (const page of requests.pages()) {
+      const matching = page.filter(matches);
+      for (let at = 0; at < matching.length; at += asksAtOnce) {
+        const some = await Promise.all(matching.slice(at, at + asksAtOnce).map(statusOf));
+        const found = some.filter(({ status }) => wanted.has(status));
+        count += found.length;
+        results.push(...found.slice(0, query.limit - results.length));
+      }
+    }
+    return { count, results };
+  }
+
+  async function add({ reply }: Exchange, pin: Pin, replaced?: string): Promise<PinStatus> {
+    const request = await requests.add(pin, replaced);
+    reply.code(202);
+    return statusOf(request);
+  }
+
+  return [
+    route({
+      method: 'GET',
+      url: '/pinning/pins',
+      summary: 'Pinning Service API: requests, newest first; by default those that are pinned',
+      access: 'local-write',
+      query: listQuery,
+      answers: {
+        200: {
+          description: '`count` includes the matches beyond `limit`',
+          schema: z.object({ count: z.int(), results: z.array(pinStatus) }),
+        },
+      },
+      handle: ({ query }) => list(query),
+    }),
+    route({
+      method: 'POST',
+      url: '/pinning/pins',
+      summary: 'Pinning Service API: requests a pin',
+      access: 'write',
+      body: pinBody,
+      answers: accepted,
+      handle: ({ body }, exchange) => add(exchange, body),
+    }),
+    route({
+      method: 'GET',
+      url: '/pinning/pins/{requestid}',
+      summary: 'Pinning Service API: one request',
+      access: 'local-write',
+      params,
+      answers: { 200: { description: 'The request', schema: pinStatus }, ...unknown },
+      handle: async ({ params }) => statusOf(await requests.get(params.requestid)),
+    }),
+    route({
+      method: 'POST',
+      url: '/pinning/pins/{requestid}',
+      summary: 'Pinning Service API: replaces a request by a new one',
+      access: 'write',
+      params,
+      body: pinBody,
+      answers: { ...accepted, ...unknown },
+      handle: ({ params, body }, exchange) => add(exchange, body, params.requestid),
+    }),
+    route({
+      method: 'DELETE',
+      url: '/pinning/pins/{requestid}',
+      summary: 'Pinning Service API: removes a request, and its pin if nothing else needs that',
+      access: 'write',
+      params,
+      answers: { 202: { description: 'The removal is committed' }, ...unknown },
+      handle: async ({ params }, { reply }) => {
+        await requests.remove(params.requestid);
+        return reply.code(202).send();
+      },
+    }),
+  ];
+}

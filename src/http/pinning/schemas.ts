@@ -1,0 +1,64 @@
+/** The objects and the list filters of the IPFS Pinning Service API, version 1.0.0. */
+import { z } from 'zod';
+import { cidField, wholeNumber } from '../fields.ts';
+
+const pinBytesMax = 32 * 1024;
+
+export const statuses = ['queued', 'pinning', 'pinned', 'failed'] as const;
+
+const name = z.string().max(255);
+const meta = z
+  .record(z.string(), z.string())
+  .refine((pairs) => Object.keys(pairs).length <= 1000, 'It takes at most 1000 keys');
+
+const pinFields = z.object({
+  cid: cidField,
+  name: name.optional(),
+  origins: z.array(z.string()).max(20).optional(),
+  meta: meta.optional(),
+});
+export type Pin = z.infer<typeof pinFields>;
+
+export const pinBody = pinFields.refine(
+  (pin) => Buffer.byteLength(JSON.stringify(pin)) <= pinBytesMax,
+  `It takes at most ${pinBytesMax} bytes`,
+);
+
+export const pinStatus = z.object({
+  requestid: z.string(),
+  status: z.enum(statuses),
+  created: z.string(),
+  pin: pinFields,
+  delegates: z.array(z.string()),
+  info: z.record(z.string(), z.string()),
+});
+export type PinStatus = z.infer<typeof pinStatus>;
+
+/** A list with commas. Some clients repeat the parameter instead. */
+const listOf = <Item extends z.ZodType>(item: Item, max: number) =>
+  z.preprocess((given) => String(given).split(','), z.array(item).max(max));
+
+function parsedJson(given: unknown): unknown {
+  try {
+    return JSON.parse(String(given));
+  } catch {
+    return given; // the schema refuses it
+  }
+}
+
+const time = z.iso.datetime({
+  offset: true,
+  error: 'It takes a time such as 2030-01-31T12:00:00Z',
+});
+
+export const listQuery = z.object({
+  cid: listOf(cidField, 10).optional(),
+  name: name.optional(),
+  match: z.enum(['exact', 'iexact', 'partial', 'ipartial']).default('exact'),
+  status: listOf(z.enum(statuses), 10).optional(),
+  before: time.optional(),
+  after: time.optional(),
+  limit: wholeNumber(1, 1000).default(10),
+  meta: z.preprocess(parsedJson, meta).optional(),
+});
+export type ListQuery = z.infer<typeof listQuery>;
