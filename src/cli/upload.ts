@@ -103,10 +103,12 @@ export async function waitForCopies(
   if (pin !== null && 'detail' in pin) throw new AgentError('not-found', pin.detail);
   if (pin !== null && hasCopies(pin)) return pin;
   const obstacle = pin === null ? null : obstacleOf(pin);
+  const why = obstacle === null ? '' : ` (${clean(obstacle)})`;
+  const { cid, min = pin?.min ?? 'more' } = added;
   throw new ExitError(
     'not now',
-    `${added.cid} has ${pin?.verified ?? 'no known'} verified copies after ${deadlineMs / 1000} s, ` +
-      `${pin?.min ?? added.min ?? 'more'} wanted; it goes on${obstacle === null ? '' : ` (${clean(obstacle)})`}`,
+    `${cid} has ${pin?.verified ?? 'no known'} verified copies after ${deadlineMs / 1000} s, ` +
+      `${min} wanted; it goes on${why}`,
   );
 }
 

@@ -4,7 +4,6 @@ import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
-import { importProfileDefault, importProfiles } from '../../content/import-profile.ts';
 import { cidReferenceOf } from '../../http/cid-reference.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -23,8 +22,8 @@ import { type UploadOptions, upload, uploadStream, waitForCopies, waitLimitMs } 
 const hiddenShownMax = 20;
 
 /** Whether the profile is one that is to give the CID that kubo gives. */
-const isLikeKubo = ({ profile = importProfileDefault }: UploadOptions): boolean =>
-  profile !== importProfileDefault;
+const isLikeKubo = ({ profile }: UploadOptions): boolean =>
+  profile === 'unixfs-v0-2015' || profile === 'kubo-cidv1';
 
 /** Names what the user may not expect to be left out, or to be stored. */
 function tellOf({ io, options }: Context, path: string, { skipped, hidden }: Tree): void {
@@ -64,7 +63,8 @@ async function addOne(context: Context, path: string, tree: Tree | null): Promis
     const copies = pin ? `${pin.verified} copies verified` : `pinned for ${wanted}`;
     const count = car ? `${added.blocks} blocks` : `${added.files} files`;
     const others = roots.slice(1).map((root) => `${root}  ${clean(added.name)}  another root\n`);
-    return `${given}  ${clean(added.name)}  ${count}, ${sizeOf(added.bytes)}, ${copies}\n${others.join('')}`;
+    const what = `${count}, ${sizeOf(added.bytes)}, ${copies}`;
+    return `${given}  ${clean(added.name)}  ${what}\n${others.join('')}`;
   });
 }
 
@@ -150,11 +150,10 @@ export function addContentCommands(program: Command, act: Act): void {
     .addOption(
       new Option('--car', 'the paths are CAR files: store their DAGs').conflicts('profile'),
     )
-    .addOption(
-      new Option(
-        '--profile <name>',
-        'how files become blocks; unixfs-v0-2015 gives the CID of ipfs add, kubo-cidv1 that of ipfs add --cid-version=1',
-      ).choices(importProfiles),
+    .option(
+      '--profile <name>',
+      'unixfs-v1-2025 (default), unixfs-v0-2015 (the CID of ipfs add) ' +
+        'or kubo-cidv1 (that of ipfs add --cid-version=1)',
     )
     .option('--hidden', 'include names that start with a dot (default, except with a kubo profile)')
     .option('--no-hidden', 'leave out files and folders whose name starts with a dot')

@@ -279,7 +279,8 @@ export function addPinCommands(program: Command, act: Act): void {
     .description('pin all CIDs of a list; it is safe to repeat')
     .argument(
       '[file]',
-      'CIDs, or the output of ipfs pin ls, ipfs-cluster-service state export or pin export; - for standard input',
+      'CIDs, or the output of ipfs pin ls, ipfs-cluster-service state export or pin export; ' +
+        '- for standard input',
     )
     .option('--from-kubo', "take the recursive pins of the kubo on the agent's machine")
     .option('--min <copies>', "repair below this many, in place of the list's factors", wholeNumber)

@@ -1,9 +1,15 @@
 /** Follows a path through UnixFS folders and through the links of dag-cbor and dag-json blocks. */
-import { exporter } from 'ipfs-unixfs-exporter';
+import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import { CID } from 'multiformats/cid';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { BlockLoader } from './car-file.ts';
 import { childOf, sourceOf } from './folder-entries.ts';
+
+/** A decoded block: a file, a folder, raw bytes or an object. */
+export type Entry = UnixFSEntry;
+
+export const loadEntry = (cid: CID, load: BlockLoader): Promise<Entry> =>
+  exporter(cid, sourceOf(load));
 
 /** Maps the exporter's errors to error codes by name. */
 export function readError(thrown: unknown, shown: string): AgentError {

@@ -6,10 +6,11 @@ const entriesMax = 10_000;
 const escaped = (text: string): string =>
   text.replace(/[&<>"']/g, (one) => `&#${one.charCodeAt(0)};`);
 
-/** `./` keeps a name such as `javascript:x` or `..` from being read as anything but a name. */
-const rowOf = (name: string, cid: CID): string =>
-  `<tr><td><a href="./${escaped(encodeURIComponent(name.toWellFormed()))}"><bdi>${escaped(name)}</bdi></a>` +
-  `<td><code>${cid}</code>\n`;
+/** `./` keeps a name such as `javascript:x` from being read as a URL. */
+function rowOf(name: string, cid: CID): string {
+  const link = `./${escaped(encodeURIComponent(name.toWellFormed()))}`;
+  return `<tr><td><a href="${link}"><bdi>${escaped(name)}</bdi></a><td><code>${cid}</code>\n`;
+}
 
 export async function folderPage(
   path: string,

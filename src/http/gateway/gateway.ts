@@ -4,20 +4,24 @@
  * allows another origin to read it.
  */
 import { buffer } from 'node:stream/consumers';
-import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import { CID } from 'multiformats/cid';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import { blockKey, dagCborCode, parseCid } from '../../content/cid-text.ts';
 import { fileBytes, sizeOf } from '../../content/embedded/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '../../content/embedded/folder-entries.ts';
-import { readError, resolvePath } from '../../content/embedded/resolve-path.ts';
+import {
+  type Entry,
+  loadEntry,
+  readError,
+  resolvePath,
+} from '../../content/embedded/resolve-path.ts';
+import { carStream } from '../../content/embedded/scoped-car.ts';
 import { sendBytes, started } from '../byte-range.ts';
 import { cidReferenceOf } from '../cid-reference.ts';
 import { carType, rawType } from '../media-type.ts';
 import { pathInside } from '../tar-folder.ts';
 import { wrongField } from '../validation.ts';
-import { carStream } from './car-stream.ts';
 import { fileTypeOf, headBytes } from './file-type.ts';
 import { folderPage } from './folder-page.ts';
 import { type Blocks, createPinnedBlocks } from './pinned-blocks.ts';
@@ -38,8 +42,7 @@ interface Found extends GatewayRequest {
   readonly proof: readonly CID[];
 }
 
-const entryOf = ({ blocks }: Found, cid: CID): Promise<UnixFSEntry> =>
-  exporter(cid, sourceOf(blocks.load));
+const entryOf = ({ blocks }: Found, cid: CID): Promise<Entry> => loadEntry(cid, blocks.load);
 
 /** Sends a 304 if the client has this version; otherwise what `send` makes. */
 async function unlessCached({ request, reply }: Found, etag: string, send: () => Promise<unknown>) {
@@ -101,13 +104,10 @@ async function sendCar(found: Found): Promise<unknown> {
   const bytes = await entityBytes(found);
   const scope = bytes === null ? query['dag-scope'] : 'entity';
   const dups = query['car-dups'] ?? (/;\s*dups=y/.test(request.headers.accept ?? '') ? 'y' : 'n');
-  const etag =
-    `W/"${found.url.slice('/ipfs/'.length)}.car.${scope}.${bytes?.join('-') ?? ''}.${dups}"`.replaceAll(
-      ',',
-      '%2C',
-    );
+  const variant = [found.url, 'car', scope, ...(bytes ?? []), dups].join('.');
+  const etag = `W/"${variant}"`;
   return unlessCached(found, etag, async () => {
-    const car = carStream(found.blocks, found, { scope, bytes, hasDuplicates: dups === 'y' });
+    const car = carStream(found.blocks.load, found, { scope, bytes, hasDuplicates: dups === 'y' });
     const body = request.method === 'HEAD' ? undefined : await started(car);
     nameAs(found, 'attachment', query.filename ?? `${target}.car`);
     reply.header('accept-ranges', 'none');
@@ -115,7 +115,7 @@ async function sendCar(found: Found): Promise<unknown> {
   });
 }
 
-function sendFile(found: Found, file: UnixFSEntry, name: string): Promise<unknown> {
+function sendFile(found: Found, file: Entry, name: string): Promise<unknown> {
   const { filename, download } = found.query;
   const [etag, size] = [`"${file.cid}"`, sizeOf(file)];
   const read = ({ offset: start, length } = { offset: 0, length: size }) =>
@@ -130,7 +130,7 @@ function sendFile(found: Found, file: UnixFSEntry, name: string): Promise<unknow
   });
 }
 
-async function indexOf(found: Found): Promise<UnixFSEntry | null> {
+async function indexOf(found: Found): Promise<Entry | null> {
   try {
     const cid = await resolvePath(found.target, ['index.html'], found.blocks.load);
     const entry = await entryOf(found, cid);

@@ -3,13 +3,12 @@
  * requested scope, depth first. A client can therefore verify each block as it arrives.
  */
 import { encode } from '@ipld/dag-cbor';
-import { exporter } from 'ipfs-unixfs-exporter';
 import { varint } from 'multiformats';
 import type { CID } from 'multiformats/cid';
-import { type BlockKey, blockKey, dagPbCode, inlineBytes } from '../../content/cid-text.ts';
-import { writtenLinksOf } from '../../content/embedded/dag.ts';
-import { sourceOf } from '../../content/embedded/folder-entries.ts';
-import type { Blocks } from './pinned-blocks.ts';
+import { type BlockKey, blockKey, dagPbCode, inlineBytes } from '../cid-text.ts';
+import type { BlockLoader } from './car-file.ts';
+import { writtenLinksOf } from './dag.ts';
+import { loadEntry } from './resolve-path.ts';
 
 const readAhead = 4;
 /** Beyond this many blocks, one that occurs again may be sent again. */
@@ -32,10 +31,7 @@ interface Step {
 /** The rest of a file or of a sharded folder, without the folder's entries. */
 async function entitySteps(step: Step, block: Uint8Array, { bytes }: CarScope): Promise<Step[]> {
   if (step.cid.code !== dagPbCode) return [];
-  const entry = await exporter(
-    step.cid,
-    sourceOf(async () => block),
-  );
+  const entry = await loadEntry(step.cid, async () => block);
   if (entry.type !== 'file' && entry.type !== 'directory') return [];
   const { unixfs, node } = entry;
   if (unixfs.type === 'hamt-sharded-directory') {
@@ -70,7 +66,7 @@ function headOf(head: Uint8Array, bytesAfter: number): Uint8Array {
 }
 
 export async function* carStream(
-  { load }: Blocks,
+  load: BlockLoader,
   { target, proof }: { readonly target: CID; readonly proof: readonly CID[] },
   wanted: CarScope,
 ): AsyncGenerator<Uint8Array> {

@@ -1,0 +1,67 @@
+/** The lines that `pin import` reads. */
+import { Readable } from 'node:stream';
+import { expect, test } from 'vitest';
+import { linesOf, readPinLine } from '../../../src/cli/pin-list.ts';
+
+const cid = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG';
+const nowMs = Date.parse('2026-01-01T00:00:00Z');
+const exported = (fields: object): string =>
+  JSON.stringify({
+    replication_factor_min: -1,
+    replication_factor_max: -1,
+    name: '',
+    mode: 'recursive',
+    expire_at: '0001-01-01T00:00:00Z',
+    metadata: null,
+    cid,
+    type: 2,
+    ...fields,
+  });
+const full = {
+  name: 'site',
+  replication_factor_min: 1,
+  replication_factor_max: 4,
+  metadata: { team: 'a' },
+  expire_at: '2030-01-01T01:00:00.123456789+01:00',
+};
+
+test.each([
+  [`  ${cid}\t`, { cid }],
+  [`${cid} # a remark`, { cid }],
+  [`${cid} recursive my  holiday`, { cid, name: 'my  holiday' }],
+  [`{"Cid":"${cid}","Name":"","Type":"recursive"}`, { cid }],
+  [`${cid} indirect`, 'skipped'],
+  ['# pins', 'blank'],
+  [exported({}), { cid, max: 100 }],
+  [exported({ cid: { '/': cid }, replication_factor_max: 0 }), { cid }],
+  [
+    exported(full),
+    { cid, name: 'site', min: 1, max: 4, labels: { team: 'a' }, expiresAt: full.expire_at },
+  ],
+  [exported({ expire_at: '2025-01-01T00:00:00Z' }), 'skipped'],
+  [exported({ type: 16 }), 'skipped'],
+])('%s is read', (line, wanted) => {
+  expect(readPinLine(line, nowMs)).toEqual(wanted);
+});
+
+test.each([
+  [cid.slice(0, -3), 'It takes a CID'],
+  [`${cid} ${cid}`, 'after the CID comes'],
+  [`${cid} direct`, 'direct pin'],
+  [exported({ mode: 'direct' }), 'direct pin'],
+  [exported({}).slice(0, -5), 'not valid JSON'],
+  [exported({ metadata: { long: 'x'.repeat(256) } }), 'metadata'],
+])('%s is refused', (line, why) => {
+  expect(() => readPinLine(line, nowMs)).toThrow(why);
+});
+
+test.each(['utf8', 'utf16le'] as const)(
+  'lines in %s are split wherever chunks end',
+  async (encoding) => {
+    const bytes = Buffer.from('\ufeffä\r\nb\n\nc\rd', encoding);
+    for (let at = 2; at < bytes.length; at++) {
+      const chunks = Readable.from([bytes.subarray(0, at), bytes.subarray(at)]);
+      expect(await Readable.from(linesOf(chunks)).toArray()).toEqual(['ä', 'b', '', 'c', 'd']);
+    }
+  },
+);

@@ -1,0 +1,87 @@
+/** A user's CAR is pinned whole or not at all. */
+import { Readable } from 'node:stream';
+import { encode } from '@ipld/dag-cbor';
+import { varint } from 'multiformats';
+import { CID } from 'multiformats/cid';
+import { identity } from 'multiformats/hashes/identity';
+import { sha256 } from 'multiformats/hashes/sha2';
+import { afterAll, expect, test } from 'vitest';
+import { createEnginePlace } from './engine-fixture.ts';
+
+const place = await createEnginePlace();
+afterAll(() => place.close());
+
+const blockOf = async (code: number, bytes: Uint8Array) => ({
+  cid: CID.createV1(code, await sha256.digest(bytes)),
+  bytes,
+});
+type Block = Awaited<ReturnType<typeof blockOf>>;
+
+const lengthOf = (length: number) =>
+  varint.encodeTo(length, new Uint8Array(varint.encodingLength(length)));
+const section = (...parts: Uint8Array[]) =>
+  Buffer.concat([lengthOf(Buffer.concat(parts).length), ...parts]);
+const carOf = (roots: Block[], blocks: Block[]): Buffer =>
+  Buffer.concat([
+    section(encode({ version: 1, roots: roots.map(({ cid }) => cid) })),
+    ...blocks.map(({ cid, bytes }) => section(cid.bytes, bytes)),
+  ]);
+
+/** Wraps a CARv1, with padding before it and an index after it. */
+function version2(car: Buffer): Buffer {
+  const header = Buffer.alloc(40 + 9);
+  header.writeBigUInt64LE(60n, 16);
+  header.writeBigUInt64LE(BigInt(car.length), 24);
+  header.writeBigUInt64LE(BigInt(60 + car.length), 32);
+  return Buffer.concat([section(encode({ version: 2 })), header, car, Buffer.alloc(50, 1)]);
+}
+
+const leaf = await blockOf(0x55, Buffer.from('leaf'));
+const other = await blockOf(0x55, Buffer.from('other'));
+const inline = CID.createV1(0x71, identity.digest(encode([leaf.cid])));
+const root = await blockOf(0x71, encode({ deep: [{ inline }] }));
+const foreign = await blockOf(0x78, Buffer.from('a git object'));
+const invalid = await blockOf(0x71, Buffer.from('no cbor'));
+const whole = carOf([root, other], [root, other, leaf]);
+
+const { engine } = await place.openHere('refusing');
+const add = (car: Buffer, to = engine) =>
+  to.addCar(Readable.from([car.subarray(0, 55), car.subarray(55)]), () => undefined);
+
+test.each([
+  ['1', whole],
+  ['2', version2(whole)],
+])(
+  'all roots of a CARv%s are pinned, with the links inside identity CIDs',
+  async (version, car) => {
+    const { engine: own } = await place.openHere(`v${version}`);
+    expect(await add(car, own)).toMatchObject([
+      { cid: `${root.cid}`, blocks: 2 },
+      { cid: `${other.cid}`, blocks: 1 },
+    ]);
+    await own.collectGarbage();
+    expect(await own.verify(`${root.cid}`)).toMatchObject({ blocks: 2 });
+    const read = (cid: CID) => own.block({ cid: `${cid}`, root: null }, { timeoutMs: 1000 });
+    expect(Buffer.from(await read(leaf.cid)).toString()).toBe('leaf');
+    await own.unpin(`${root.cid}`);
+    await expect(read(leaf.cid)).rejects.toMatchObject({ code: 'not-found' });
+  },
+);
+
+test.each([
+  ['is empty', Buffer.alloc(0), 'cut off or is no CAR'],
+  ['is cut inside a block', whole.subarray(0, -2), 'cut off'],
+  ['is cut between blocks', carOf([other, root], [other, root]), 'cut off or partial'],
+  ['holds a wrong block', carOf([root], [root, { ...leaf, bytes: other.bytes }]), 'does not match'],
+  ['lacks its root', carOf([root], [leaf]), 'lacks its root'],
+  ['names no root', carOf([], [leaf]), 'names 0 roots'],
+  ['has an unknown codec', carOf([foreign], [foreign]), 'codec 0x78'],
+  ['has an invalid block', carOf([invalid], [invalid]), 'not valid dag-cbor'],
+  ['claims a huge block', Buffer.concat([whole, lengthOf(2 ** 31), leaf.cid.bytes]), 'claims'],
+])('a CAR that %s leaves nothing behind', async (_what, car, why) => {
+  await expect(add(car)).rejects.toMatchObject({
+    code: 'bad-request',
+    message: expect.stringContaining(why),
+  });
+  expect([await engine.pins(), (await engine.usage()).blocks]).toEqual([[], 0]);
+});
