@@ -15,6 +15,7 @@ const benches = {
   transfer: () => import('./transfer.mjs'),
   'status-load': () => import('./status-load.mjs'),
   get: () => import('./get.mjs'),
+  'car-import': () => import('./car-import.mjs'),
   gossip: () => import('./gossip.mjs'),
   scale: () => import('./scale.mjs'),
   limits: () => import('./limits.mjs'),

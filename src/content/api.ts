@@ -30,6 +30,8 @@ export interface Listing {
 
 export interface AddedItem {
   readonly cid: CidText;
+  /** The `Qm…` spelling, if the root is a CIDv0. */
+  readonly given?: string;
   /** Bytes of the file, or of all files below the directory. */
   readonly bytes: number;
   readonly blocks: number;

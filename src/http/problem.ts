@@ -92,7 +92,7 @@ export const typeRefusal = (): ProblemError =>
   new ProblemError(
     'bad-request',
     'Content-Type: it takes application/json; for POST /v1/content ' +
-      'application/octet-stream or application/x-tar',
+      'application/octet-stream, application/x-tar or application/vnd.ipld.car',
     { status: 415 },
   );
 
@@ -178,7 +178,21 @@ export function problemAnswer(problem: Problem): {
 /** Sends the problem document; the connection is closed where the request body wasn't read. */
 export function sendProblem(reply: FastifyReply, problem: Problem): FastifyReply {
   const { headers, body } = problemAnswer(problem);
-  if (!isApi(reply.request.url)) return reply.code(problem.status).headers(headers).send(body);
+  const { url } = reply.request;
+  if (url.startsWith('/pinning/')) {
+    // The Pinning Service API has its own error format.
+    const reason = problem.code.toUpperCase().replaceAll('-', '_');
+    reply.code(problem.status).headers(headers).type('application/json');
+    return reply.send({ error: { reason, details: problem.detail } });
+  }
+  // A browser asks for the token only after a Basic challenge.
+  const basic = url.startsWith('/ipfs/') &&
+    problem.status === 401 && { 'www-authenticate': 'Basic realm="Bellwether"' };
+  if (!isApi(url))
+    return reply
+      .code(problem.status)
+      .headers({ ...headers, ...basic })
+      .send(body);
   const { 'content-type': _, ...others } = headers;
   return sendDetail(reply.headers(others), problem);
 }

@@ -12,9 +12,11 @@ import { AgentError, systemCode } from '../base/error.ts';
 import { createAccess } from './access.ts';
 import { createCompatRoutes } from './compat/routes.ts';
 import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
+import { createGatewayRoutes } from './gateway/routes.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
 import { openApiOf } from './openapi.ts';
+import { createPinningRoutes } from './pinning/routes.ts';
 import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
 import { createReadGate } from './read-gate.ts';
 import { type Route, route } from './route.ts';
@@ -98,6 +100,8 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createContentRoutes(agent),
     ...createPinRoutes(agent),
     ...createPinBatchRoutes(agent),
+    ...createGatewayRoutes(agent),
+    ...createPinningRoutes(agent),
     ...createIndexRoutes(agent),
     ...createIdentityRoutes(agent),
     ...createNetworkKeyRoutes(agent),

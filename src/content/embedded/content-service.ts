@@ -175,7 +175,8 @@ export async function openContentService(
       store.release(row.id);
       deps.onPinChange(statusOf(present(table.find(cid), 'the pin just made')));
     });
-    return { cid, bytes: list.bytes, blocks: list.keys.length, files: 0, isNew };
+    const given = root.version === 0 && { given: root.toString() };
+    return { cid, ...given, bytes: list.bytes, blocks: list.keys.length, files: 0, isNew };
   }
 
   const add: ContentService['add'] = (entries, onProgress, profile) =>

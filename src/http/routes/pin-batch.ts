@@ -6,11 +6,12 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
+import { withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { CatalogStats } from '../../catalog/query-records.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { cidOf } from '../cid-reference.ts';
+import { cidOf, cidReferenceOf } from '../cid-reference.ts';
 import {
   appliedOf,
   checkCopies,
@@ -71,7 +72,8 @@ function pinChange({ cid, ...wanted }: z.infer<typeof pinItem>, agent: Agent): C
   checkCopies('body', wanted);
   const { atMs, isSoon } = endOf(wanted, agent.clusterWallMs);
   const { name, min, max, labels } = wanted;
-  const command = pinPut(contentCidOf(cid), { name, min, max, labels, expiresAtMs: atMs });
+  const put = pinPut(contentCidOf(cid), { name, min, max, labels, expiresAtMs: atMs });
+  const command = withGiven(put, cidReferenceOf(cid).spelling);
   return { command, endsAtMs: isSoon ? (atMs ?? null) : null };
 }
 

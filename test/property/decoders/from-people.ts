@@ -2,6 +2,7 @@
 import { Readable } from 'node:stream';
 import { decode as decodeCbor } from 'cborg';
 import { AgentError } from '../../../src/base/error.ts';
+import { readPinLine } from '../../../src/cli/pin-list.ts';
 import { readNames } from '../../../src/content/entry-path.ts';
 import { contentCidOf } from '../../../src/http/fields.ts';
 import { isTooDeep, lossOf } from '../../../src/http/json-body.ts';
@@ -56,6 +57,7 @@ export const fromPeople: Decoders = {
   decodeJoinToken: asText(decodeJoinToken),
   parseNetworkKey: asText(parseNetworkKey),
   parseCid: asText(contentCidOf),
+  readPinLine: asText((line) => readPinLine(line, 1)),
   readJsonBody: asText(readJsonBody),
 };
 

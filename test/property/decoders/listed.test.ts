@@ -23,7 +23,7 @@ const sources = readdirSync(src, { recursive: true, withFileTypes: true })
 
 /** What makes values of bytes or text. */
 const raw =
-  /\b(JSON\.parse|decodeCbor|fromCbor|fromPeer|parseYaml|privateKeyFromProtobuf|CID\.(parse|decode)|tar\.extract|CarBlockIterator\.fromIterable|read(Big)?U?Int\d*[BL]E|TextDecoder)\b|from '@ipld\/dag-pb'/;
+  /\b(JSON\.parse|decodeCbor|fromCbor|fromPeer|parseYaml|privateKeyFromProtobuf|CID\.(parse|decode)|tar\.extract|CarBlockIterator\.fromIterable|createDecoder|read(Big)?U?Int\d*[BL]E|TextDecoder)\b|from '@ipld\/dag-pb'/;
 
 /** Files with such calls outside `wire`, and the decoder that goes through them. */
 const fuzzed: Readonly<Record<string, string>> = {
@@ -37,6 +37,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'node/trust/network-key-ring.ts': 'readKeyRing',
   'node/trust/succession.ts': 'followStatement',
   'catalog/dump.ts': 'restoreCatalog',
+  'cli/pin-list.ts': 'readPinLine',
   'content/embedded/car-file.ts': 'readCar',
   'content/cid-text.ts': 'parseCid',
   'content/embedded/dag.ts': 'linksOf',
@@ -48,6 +49,8 @@ const fuzzed: Readonly<Record<string, string>> = {
   'daemons/process.ts': 'readProcessNote',
   'http/cid-reference.ts': 'parseCid',
   'http/compat/cluster-config.ts': 'readClusterConfig',
+  'http/gateway/gateway.ts': 'parseCid',
+  'http/pinning/schemas.ts': 'answerRequest',
   'http/json-body.ts': 'readJsonBody',
   'http/tar-folder.ts': 'readArchive',
   'mesh/identity.ts': 'loadIdentity',
@@ -76,6 +79,8 @@ const own: Readonly<Record<string, string>> = {
   'consensus/follower.ts': 'configurations and openings, each by its decoder',
   'consensus/takeover.ts': 'openings of terms, looked at when the entry came (follow.ts)',
   'content/embedded/block-server.ts': 'names that this very module gave to bitswap',
+  'content/embedded/folder-entries.ts': 'CIDs that the exporter has decoded',
+  'http/gateway/file-type.ts': 'only whether the first bytes of a file are text',
   'http/compat/backends.ts': 'facts that an adapter wrote',
   'replication/plan/placement.ts': 'a hash that was computed here',
   'store/catalog-protocol.ts': 'results of a thread of this process',

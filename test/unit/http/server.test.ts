@@ -182,8 +182,10 @@ describe('the port for administration is open neither to the network nor to any 
     for (const { method, url } of writes) {
       const path = url.replace('{type}', 'embeddings').replace(/\{\w+\}/g, 'x');
       const answer = await server.inject({ method, url: path, headers: auth });
-      expect([path, answer.statusCode, answer.json().code]).toEqual([path, 403, 'forbidden']);
-      expect(answer.json().detail).toContain('leader at http://127.0.0.1:9099 on master-1');
+      // The Pinning Service API has its own error format.
+      const { error, code = error.reason.toLowerCase(), detail = error.details } = answer.json();
+      expect([path, answer.statusCode, code]).toEqual([path, 403, 'forbidden']);
+      expect(detail).toContain('leader at http://127.0.0.1:9099 on master-1');
     }
     expect(agent.proposals).toEqual([]);
     expect((await server.inject('/v1/index/embeddings')).statusCode).toBe(200);

@@ -168,11 +168,11 @@ describe('pins', () => {
 
   test('content that no node can hold is refused, and can be removed', async () => {
     const { call } = setUp();
-    const path = '/v1/pins/bafyreigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua';
+    const path = '/v1/pins/baf4beigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua';
     const refused = await call('PUT', path);
     expect([refused.statusCode, refused.json().detail]).toEqual([
       400,
-      expect.stringContaining('dag-pb or raw'),
+      expect.stringContaining('codec 0x78; dag-pb, raw'),
     ]);
     expect((await call('DELETE', path)).statusCode).toBe(404);
   });
