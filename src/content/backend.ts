@@ -59,7 +59,7 @@ function openOld(deps: StorageDeps, options: EmbeddedOptions, kubo: KuboApi | nu
     remove: async (cid) => {
       await ofKubo?.keeper.release(parseCid(cid, 'cid'));
       const row = table.find(cid);
-      if (row !== null) table.remove(row.id);
+      if (row !== null) await table.remove(row.id);
     },
     collect: async () => {
       await collectGarbage(storage);

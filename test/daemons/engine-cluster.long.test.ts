@@ -1,0 +1,159 @@
+/**
+ * Agents with real daemons: the engine ipfs-cluster with managed and with external peers, mixed
+ * engines, a kubo that two agents share, and a kubo that dies.
+ */
+import { join } from 'node:path';
+import { afterEach, describe, expect, test } from 'vitest';
+import { cidText, parseCid } from '../../src/content/cid-text.ts';
+import { run } from '../../src/system/run.ts';
+import { createCluster, getJson } from '../e2e/cluster.ts';
+import { addFile } from './add-file.ts';
+import { daemonBinary } from './binaries.ts';
+import { createDaemonCluster } from './daemon-cluster.ts';
+import { userOf } from './engine-cluster.ts';
+import { startService } from './foreign-daemons.ts';
+import { conformanceOnKubo, openLab } from './kubo-engines.ts';
+
+conformanceOnKubo('ipfs-cluster');
+
+const poll = <T>(ask: () => Promise<T>) => expect.poll(ask, { timeout: 60_000, interval: 250 });
+const v1 = (cid: string): string => cidText(parseCid(cid, 'cid'));
+
+/** The states that `ipfs-cluster-ctl status` shows for a CID, sorted. */
+async function ctlStates(url: string, cid: string): Promise<string[]> {
+  const host = `/ip4/127.0.0.1/tcp/${new URL(url).port}`;
+  const args = ['--host', host, '--enc', 'json', 'status', cid];
+  const text = await run(daemonBinary('ipfs-cluster-ctl'), args, { timeoutMs: 20_000 });
+  const peers: Record<string, { status: string }> = JSON.parse(text).peer_map;
+  return Object.values(peers)
+    .map(({ status }) => status)
+    .sort();
+}
+
+describe('agents', () => {
+  const ends: (() => Promise<void>)[] = [];
+  afterEach(async () => {
+    for (const end of ends.splice(0).reverse()) await end();
+  });
+
+  test('with ipfs-cluster, the peers pin what the leader allocates', async () => {
+    const names = ['master-1', 'master-2', 'worker-1'];
+    const engine = 'ipfs-cluster';
+    const cluster = await createDaemonCluster({ names, workersMayLead: true, engine });
+    ends.push(cluster.end);
+    const user = userOf(cluster);
+    cluster.startAll();
+    for (const name of names) await cluster.runs(name, 'ipfs_cluster_service');
+    const api = (await cluster.daemon('master-1', 'ipfs_cluster_service'))?.url ?? '';
+    const cids = [
+      await user.ipfs('master-1', 'add', '-Q', user.file(1, 700_000)),
+      await user.ipfs('master-1', 'add', '-Q', '--cid-version=1', user.file(2, 700_000)),
+    ];
+    for (const cid of cids) await user.pin('master-2', cid, 2);
+    const added = await addFile(cluster, 'worker-1', 'hello', { min: 2, max: 2 });
+    for (const cid of [...cids.map(v1), added]) {
+      const holders = await user.holders('master-2', cid, 2);
+      await poll(() => ctlStates(api, cid)).toEqual(['pinned', 'pinned', 'remote']);
+      for (const holder of holders) expect(await user.kuboPins(holder)).toContain(cid);
+    }
+    expect(await user.ipfs('master-1', 'cat', added)).toBe('hello'.repeat(1000));
+    for (const name of names)
+      await poll(async () => (await user.kuboPins(name)).join()).not.toContain('bellwether:');
+
+    for (const cid of [...cids, added]) await user.unpin('master-2', cid);
+    for (const cid of [...cids.map(v1), added])
+      await poll(() => ctlStates(api, cid)).toEqual(['unpinned', 'unpinned', 'unpinned']);
+    for (const name of names)
+      await poll(async () => (await user.kuboPins(name)).sort()).toEqual(
+        name === 'master-1' ? [...cids].sort() : [],
+      );
+  });
+
+  test("a follower's copies are shown", async () => {
+    const names = ['master-1', 'leecher-1'];
+    const engine = 'ipfs-cluster';
+    const cluster = await createDaemonCluster({ names, workersMayLead: false, engine });
+    ends.push(cluster.end);
+    cluster.startAll();
+    await cluster.runs('leecher-1', 'ipfs_cluster_follow');
+    const cid = await addFile(cluster, 'master-1', 'hello', { min: 1, max: 1 });
+    const api = (await cluster.daemon('master-1', 'ipfs_cluster_service'))?.url ?? '';
+    await fetch(`${api}/pins/${cid}?replication=-1`, { method: 'POST' });
+    await poll(async () => (await userOf(cluster).report('master-1', cid))?.followerCopies).toEqual(
+      [{ node: 'leecher-1', state: 'pinned', bytes: 5000 }],
+    );
+    await poll(() => cluster.status('master-1')).toMatchObject({
+      federation: { followers: [{ node: 'leecher-1', pins: 1, bytes: expect.any(Number) }] },
+    });
+  });
+
+  test("an operator's own ipfs-cluster peer gets the allocations", async () => {
+    const lab = await openLab();
+    ends.push(lab.close);
+    const kubo = await lab.kubo('own');
+    const peer = await startService({ folder: join(lab.base, 'service'), kubo: kubo.url });
+    ends.push(peer.end);
+    const cluster = await createCluster({
+      names: ['master-1'],
+      daemons: {
+        ipfs: { mode: 'external', url: kubo.url },
+        ipfs_cluster_service: { mode: 'external', url: peer.url },
+      },
+      configOf: () => ({ content: { engine: 'ipfs-cluster' } }),
+    });
+    ends.push(cluster.stop);
+    cluster.startAll();
+    await cluster.leader();
+    const cid = await addFile(cluster, 'master-1', 'hello', { min: 1, max: 1 });
+    await poll(() => ctlStates(peer.url, cid)).toEqual(['pinned']);
+    await poll(() => kubo.ipfs('pin', 'ls', '--names')).not.toContain('bellwether:');
+    await kubo.ipfs('pin', 'rm', cid);
+    await poll(() => kubo.ipfs('pin', 'ls')).toContain(`${cid} recursive`);
+    await userOf(cluster).unpin('master-1', cid);
+    await poll(() => kubo.ipfs('pin', 'ls')).not.toContain(cid);
+  });
+
+  test('mixed engines work, a shared kubo is one copy, and a dead one is unavailable', async () => {
+    const lab = await openLab();
+    ends.push(lab.close);
+    const [shared, side] = await Promise.all([lab.kubo('shared'), lab.kubo('side')]);
+    const cluster = await createCluster({
+      names: ['master-1', 'master-2', 'worker-1'],
+      configOf: (name) => ({
+        content: { engine: name === 'worker-1' ? 'embedded' : 'kubo' },
+        daemons: {
+          unresponsiveMs: 2000,
+          ipfs: { mode: 'external', url: name === 'worker-1' ? side.url : shared.url },
+        },
+      }),
+    });
+    ends.push(cluster.stop);
+    const user = userOf(cluster);
+    cluster.startAll();
+    await cluster.leader();
+    const refused = async (): Promise<string[]> => {
+      const pages = cluster.nodes.map(({ url }) => getJson<object>(`${url}/status`));
+      const texts = (await Promise.all(pages)).map((page) => JSON.stringify(page));
+      return cluster.nodes.flatMap(({ name }, i) =>
+        texts[i]?.includes('already stores the copies of') ? name : [],
+      );
+    };
+    await poll(refused).toHaveLength(1);
+    const owner = (await refused())[0] === 'master-1' ? 'master-2' : 'master-1';
+
+    const cid = await side.ipfs('add', '-Q', user.file(3, 700_000));
+    await user.pin('worker-1', cid, 3);
+    expect(await user.holders('worker-1', cid, 2)).toEqual([owner, 'worker-1']);
+    expect(await shared.ipfs('pin', 'ls', '--names', cid)).toContain('bellwether:');
+
+    await shared.end();
+    const copy = async () =>
+      (await user.report('worker-1', cid))?.copies.find(({ node }) => node === owner);
+    await poll(copy).toMatchObject({
+      verified: false,
+      status: { state: 'unavailable', lastError: expect.stringContaining('kubo is') },
+    });
+    await shared.restart();
+    expect(await user.holders('worker-1', cid, 2)).toEqual([owner, 'worker-1']);
+  });
+});
