@@ -1,8 +1,10 @@
 // 100 MB of files added on one agent and replicated to two more, all as whole processes: bytes that
 // are verified on the targets per second from the moment the add was accepted, whether anybody was
-// elected meanwhile, and how late the event loops were.
+// elected meanwhile, and how late the event loops were. Then the time until 100 MB have a second
+// copy, with the engine kubo and with ipfs-cluster.
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { addParts } from '../src/cli/demo/content.ts';
 import { copiesOn, mastersVote, pageOf, pinOf, until } from '../src/cli/demo/wait.ts';
@@ -10,14 +12,17 @@ import { treeOf } from '../src/cli/local-tree.ts';
 import { startFive } from './cluster.mjs';
 import { median, rounded, row } from './figures.mjs';
 import { metricsOf } from './metrics.mjs';
+import { startIpfsCluster, startKuboEngine } from './peers/ipfs-cluster.mjs';
+
+export const peers = ['kubo', 'ipfs-cluster'];
 
 const files = 20;
 const fileBytes = 5_000_000;
 const copies = 3;
 
-function makeFiles(folder) {
+function makeFiles(folder, count = files) {
   mkdirSync(folder, { recursive: true });
-  for (let i = 0; i < files; i++)
+  for (let i = 0; i < count; i++)
     writeFileSync(join(folder, `file-${i}.bin`), randomBytes(fileBytes));
   return folder;
 }
@@ -79,6 +84,46 @@ async function oneRound({ cluster, leader, place }, round) {
   };
 }
 
+/** MB/s until both nodes hold new content: from the start of an add, and from a pin request. */
+async function secondCopies(start, rounds, say) {
+  const folder = mkdtempSync(join(tmpdir(), 'bellwether-files-'));
+  const nodes = await start();
+  const speedOf = async (begin) => {
+    const beganMs = performance.now();
+    const cid = await begin();
+    await until('two copies', 120_000, async () => (await nodes.hasTwo(cid)) || null, 25);
+    return (files * fileBytes) / 1e3 / (performance.now() - beganMs);
+  };
+  const all = [];
+  try {
+    await speedOf(() => nodes.add(makeFiles(join(folder, 'warm-up'), 2)));
+    for (let round = 1; round <= rounds; round++) {
+      const path = join(folder, 'files');
+      makeFiles(path);
+      const added = await speedOf(() => nodes.add(path));
+      const cid = await nodes.ipfs('add', '-Q', '-r', makeFiles(path));
+      const pinned = await speedOf(() => nodes.pin(cid).then(() => cid));
+      all.push({ added, pinned });
+      say(`${start.name}, round ${round}: ${JSON.stringify(all.at(-1))}`);
+    }
+  } finally {
+    await nodes.end();
+    rmSync(folder, { recursive: true });
+  }
+  return (way) => median(all.map((round) => round[way]));
+}
+
+export async function compareKubo(rounds, say) {
+  const ours = await secondCopies(startKuboEngine, rounds, say);
+  const theirs = await secondCopies(startIpfsCluster, rounds, say);
+  return Object.entries({
+    added: 'engine kubo: a second copy, from the start of the add',
+    pinned: 'engine kubo: a second copy of what `ipfs add` stored, from the pin request',
+  }).map(([way, what]) =>
+    row({ what, unit: 'MB/s', ours: ours(way), peer: theirs(way), peerName: 'ipfs-cluster' }),
+  );
+}
+
 export async function run({ rounds, say }) {
   const five = await startFive(say);
   const all = [];
@@ -110,6 +155,7 @@ export async function run({ rounds, say }) {
       ours: most((l) => l.p99Ms),
     }),
     row({ what: 'elections meanwhile', unit: '1', ours: Math.max(...all.map((r) => r.elections)) }),
+    ...(await compareKubo(rounds, say)),
   ];
   return { rows, rounds, all, profileText: all.map((each) => JSON.stringify(each)).join('\n') };
 }

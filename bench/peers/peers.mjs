@@ -5,7 +5,13 @@ import { delimiter } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const installer = fileURLToPath(new URL('../../scripts/install-peers', import.meta.url));
+const daemonInstaller = fileURLToPath(new URL('../../scripts/install-daemons', import.meta.url));
+const daemons = {
+  kubo: { command: ['ipfs', '--version'], version: /version (\S+)/ },
+  'ipfs-cluster': { command: ['ipfs-cluster-service', '--version'], version: /version (\S+)/ },
+};
 const asked = {
+  ...daemons,
   etcd: { command: ['etcd', '--version'], version: /etcd Version: (\S+)/ },
   redis: { command: ['redis-server', '--version'], version: /v=(\S+)/ },
   wrk: { command: ['wrk', '--version'], version: /^wrk (\S+)/ },
@@ -24,10 +30,12 @@ function versionOf(name) {
 /** Makes sure that these can be started by name; answers their versions, or null if it can't. */
 export function preparePeers(names) {
   if (names.length === 0) return {};
-  const { status, stdout } = spawnSync(installer, names, {
-    stdio: ['ignore', 'pipe', 'inherit'],
-    encoding: 'utf8',
-  });
+  const how = { stdio: ['ignore', 'pipe', 'inherit'], encoding: 'utf8' };
+  const areDaemons = names.every((name) => name in daemons);
+  if (areDaemons && spawnSync(daemonInstaller, [], how).status !== 0) return null;
+  const { status, stdout } = areDaemons
+    ? spawnSync(daemonInstaller, ['--print-dir'], how)
+    : spawnSync(installer, names, how);
   if (status !== 0) return null;
   // Where it has built some of them.
   const folder = stdout.trim();

@@ -61,6 +61,8 @@ export function createKuboWatch(deps: KuboWatchDeps) {
       const why = `kubo is ${state}${detail === undefined ? '' : `: ${detail.slice(0, 400)}`}`;
       return { state: 'down', why };
     }
+    // A node that has not applied its own admission may not know the member that has the kubo.
+    if (claimed === null && deps.claim?.isMember(deps.claim.node) === false) return link;
     const why = await refusal(endpoint);
     if (why !== null) return { state: 'down', why };
     const { peer_count: peers, agents_repo: ownsRepo } = finding?.facts ?? {};

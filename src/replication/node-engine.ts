@@ -9,6 +9,7 @@ import { contentWarnings } from '../node/config/warnings.ts';
 import { listenOf } from '../node/membership/membership.ts';
 import { databaseRoom } from '../node/replica/snapshot-transfer.ts';
 import type { ReplicationDeps } from './api.ts';
+import { createPeerRecovery } from './federation/peer-recovery.ts';
 import { createKuboWatch, kuboStarting } from './kubo-watch.ts';
 
 /**
@@ -40,8 +41,15 @@ export function createNodeEngine(
     pinName: `${pinNamePrefix}${node.member.clusterId}`,
     link: kuboStarting,
   });
+  const recover = createPeerRecovery(deps.daemons);
   const engine = createEmbeddedEngine(
-    { report },
+    {
+      report: (reported) => {
+        report(reported);
+        if (reported.type === 'content-pin-lost' && name === 'ipfs-cluster')
+          recover(reported.cid).catch((error) => deps.onFailure('a pin was not recovered', error));
+      },
+    },
     {
       dir: folder.contentDir,
       listen: listenOf(config, config.content.port),

@@ -167,11 +167,12 @@ export async function failedPins(client: DaemonClient, signal: AbortSignal): Pro
   return (await client.lines(pinSchema, ask)).filter(isOurs).map((failed) => failed.cid);
 }
 
-/** Peers that could not fetch it try again now. */
-export const recover = (client: DaemonClient, of: string, signal: AbortSignal) =>
+/** Peers that could not fetch it try again now. With `local`, only this peer does. */
+export const recover = (client: DaemonClient, of: string, signal: AbortSignal, local?: true) =>
   client.json(pinSchema, {
     method: 'POST',
     path: `/pins/${encodeURIComponent(of)}/recover`,
+    query: { local },
     signal,
   });
 

@@ -84,7 +84,9 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
       deps.node()?.peers.serve(request, 'member', async () => {
         const own = await withKubo((client) => ownAddresses(client, AbortSignal.timeout(askMsMax)));
         if (own === null) throw new AgentError('unavailable', 'kubo is not running');
-        return Buffer.from(own.slice(0, addressesMax).join(' '));
+        // A public kubo also has long relay and browser addresses, which would crowd these out.
+        const plain = own.filter((address) => !/certhash|p2p-circuit/.test(address));
+        return Buffer.from(plain.slice(0, addressesMax).join(' '));
       });
       rounds.start();
     },
