@@ -11,6 +11,7 @@ import {
   type PinStatus,
   pinBody,
   pinStatus,
+  statuses,
 } from './schemas.ts';
 import { filterOf, progressOf } from './status.ts';
 
@@ -36,7 +37,9 @@ export function createPinningRoutes(agent: Agent): Route[] {
 
   async function list(query: ListQuery): Promise<{ count: number; results: PinStatus[] }> {
     const matches = filterOf(query);
-    const wanted = new Set(query.status ?? ['pinned']);
+    // Without any filter only successful pins are listed. A search finds requests in every status.
+    const isSearch = (query.cid ?? query.name ?? query.meta) !== undefined;
+    const wanted = new Set(query.status ?? (isSearch ? statuses : ['pinned']));
     const results: PinStatus[] = [];
     let count = 0;
     for await (const page of requests.pages()) {
@@ -53,15 +56,17 @@ export function createPinningRoutes(agent: Agent): Route[] {
 
   async function add({ reply }: Exchange, pin: Pin, replaced?: string): Promise<PinStatus> {
     const request = await requests.add(pin, replaced);
+    const now = await statusOf(request);
     reply.code(202);
-    return statusOf(request);
+    // This node may not have applied the new pin yet, which would read as a removed one.
+    return now.status === 'failed' ? { ...now, status: 'queued', info: {} } : now;
   }
 
   return [
     route({
       method: 'GET',
       url: '/pinning/pins',
-      summary: 'Pinning Service API: requests, newest first; by default those that are pinned',
+      summary: 'Pinning Service API: requests, newest first; without a filter the pinned ones',
       access: 'local-write',
       query: listQuery,
       answers: {

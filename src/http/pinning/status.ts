@@ -21,7 +21,7 @@ export function progressOf(pin: PinReport | null): Pick<PinStatus, 'status' | 'i
     ...(bytes !== null && { raw_size: String(bytes) }),
     ...(expiresAt !== null && { pinned_until: expiresAt }),
   };
-  if (held >= Math.max(1, Math.min(min, allocations.length))) return { status: 'pinned', info };
+  if (held >= Math.min(min, allocations.length || min)) return { status: 'pinned', info };
   if (states.every((state) => state === 'queued')) return { status: 'queued', info };
   return { status: states.every((state) => state === 'failed') ? 'failed' : 'pinning', info };
 }

@@ -73,7 +73,7 @@ function setUp(bench = createBench()) {
   }
   const remove = async ({ requestid }: PinStatus) =>
     (await call('DELETE', `/pinning/pins/${requestid}`)).statusCode;
-  return { bench, port, pinOf, call, request, remove };
+  return { agent, bench, port, pinOf, call, request, remove };
 }
 
 test('a pin goes with the last of its requests, also if two nodes take them at once', async () => {
@@ -114,6 +114,12 @@ test('a replacement is one step, and keeps the pin if the CID stays', async () =
   expect([pinOf(a), pinOf(b)?.cid, bench.entries.length]).toEqual([null, b, length + 1]);
 });
 
+test('a request is queued on a node that has not applied its pin yet', async () => {
+  const { agent, request } = setUp();
+  agent.pin = () => Promise.reject(new AgentError('not-found', 'no pin'));
+  expect((await request({ cid: a })).status).toBe('queued');
+});
+
 test('a listing is newest first, counts beyond its limit and takes every filter', async () => {
   const { call, request } = setUp();
   const old = await request({ cid: a, name: 'Old', meta: { app: 'x', n: '1' } });
@@ -126,7 +132,7 @@ test('a listing is newest first, counts beyond its limit and takes every filter'
   const all = 'status=pinned,pinning';
   expect(await names('')).toEqual([2, 'new', 'Old']);
   expect(await names(`${all}&limit=2`)).toEqual([3, 'new', 'bold']);
-  expect(await names(`${all}&name=old&match=ipartial`)).toEqual([2, 'bold', 'Old']);
+  expect(await names('name=old&match=ipartial')).toEqual([2, 'bold', 'Old']);
   expect(await names(`${all}&name=old`)).toEqual([0]);
   expect(await names(`${all}&cid=${b},${CID.parse(v0).toV1()}`)).toEqual([1, 'bold']);
   expect(await names(`meta=${encodeURIComponent('{"app":"x"}')}`)).toEqual([1, 'Old']);
