@@ -44,7 +44,8 @@ async function measure(links) {
     const node = cluster.node('master-1');
     await until(
       'the content engine',
-      async () => (await getJson(`${node.url}/v1/status`))?.replication,
+      async () => (await getJson(`${node.url}/v1/status`))?.replication ?? null,
+      { deadlineMs: 30_000 },
     );
     writeFileSync(`/proc/${node.pid()}/clear_refs`, '5'); // resets the peak
     const [before, beganMs] = [megabytes(node.pid(), 'VmRSS'), performance.now()];

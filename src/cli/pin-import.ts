@@ -12,6 +12,8 @@ const batchPinsMax = 1000;
 /** Half of what a request and a log entry can hold. */
 const batchBytesMax = 512 * 1024;
 const badKeptMax = 1000;
+/** After this many bad lines without a good one, the input is taken for something else. */
+const badAtStartMax = 100;
 /** How often progress is printed when standard error is no terminal. */
 const tellEveryMs = 5000;
 
@@ -89,6 +91,11 @@ export async function importPins(context: Context): Promise<void> {
     for await (const text of linesOf(await sourceOf(context))) {
       line += 1;
       const pin = read(text, line);
+      if (counts.bad >= badAtStartMax && counts.pinned + counts.skipped + batch.size === 0)
+        throw new ExitError(
+          'usage',
+          `the first ${counts.bad} lines are bad; this is no list of pins`,
+        );
       if (pin === null) continue;
       const cid = cidOf(pin.cid);
       const earlier = batch.get(cid);

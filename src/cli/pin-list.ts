@@ -27,9 +27,8 @@ const copiesMax = 100;
 /** ipfs-cluster's values for "on every peer" and "never expires". */
 const everywhere = -1;
 const never = '0001-01-01T00:00:00Z';
-/** ipfs-cluster's pin types. The parts of a sharded pin are covered by the pin of its root. */
-const dataType = 2;
-const shardingTypes = [8, 16];
+/** The parts of a sharded pin are covered by the pin of its root. Old releases write numbers. */
+const shardingTypes: readonly unknown[] = ['clusterdag-pin', 'shard-pin', 8, 16];
 
 const factor = z.int().min(everywhere).max(copiesMax).nullish();
 const clusterPin = z.object({
@@ -43,7 +42,7 @@ const clusterPin = z.object({
     .nullish(),
   expire_at: z.iso.datetime({ offset: true }).nullish(),
   mode: z.string().nullish(),
-  type: z.int().nullish(),
+  type: z.union([z.string(), z.int()]).nullish(),
 });
 const kuboPin = z.object({
   Cid: z.string(),
@@ -73,7 +72,7 @@ function clusterLine(pin: z.infer<typeof clusterPin>, nowMs: number): PinLine {
     metadata,
     expire_at: end,
   } = pin;
-  if (shardingTypes.includes(pin.type ?? dataType)) return 'skipped';
+  if (shardingTypes.includes(pin.type)) return 'skipped';
   // Older releases write the Unix epoch for "never".
   const expiresAt = end && Date.parse(end) > 0 ? end : undefined;
   if (expiresAt !== undefined && Date.parse(expiresAt) <= nowMs) return 'skipped';
@@ -123,7 +122,7 @@ export const pinLineOf = ({ given, cid, name, min, max, labels, expiresAt }: Sho
     metadata: labels,
     expire_at: expiresAt ?? never,
     mode: 'recursive',
-    type: dataType,
+    type: 'pin',
     max_depth: -1,
   })}\n`;
 

@@ -56,10 +56,14 @@ const pins = async (...filters: string[]): Promise<ShownPin[]> =>
 
 /** Asks the leecher, which holds no copies, once it knows the pin. */
 const gateway = (path: string): Promise<Response> =>
-  until(`the leecher serves ${path}`, async () => {
-    const response = await fetch(`${cluster.node('leecher-1').url}/ipfs/${path}`);
-    return response.ok ? response : null;
-  }, { deadlineMs: 15_000 });
+  until(
+    `the leecher serves ${path}`,
+    async () => {
+      const response = await fetch(`${cluster.node('leecher-1').url}/ipfs/${path}`);
+      return response.ok ? response : null;
+    },
+    { deadlineMs: 15_000 },
+  );
 
 async function carFrom(cid: string): Promise<string> {
   const response = await fetch(`${kubo.url}/api/v0/dag/export?arg=${cid}`, { method: 'POST' });
@@ -160,6 +164,43 @@ test('ipfs pin remote adds, lists and removes, and leaves a pin that was made an
   expect(await remote('ls')).toBe('');
   const left = (await pins()).map(({ given }) => given);
   expect([left.includes(site), left.includes(part)]).toEqual([true, false]);
+});
+
+test("a pinning request names the node's kubo, which dials the request's origins", async () => {
+  const origin = await startKubo(at('origin'));
+  try {
+    const origins = ['nonsense', `/ip4/127.0.0.1/tcp/${origin.swarm}/p2p/${origin.peerId}`];
+    const answer = await fetch(`${cluster.node('master-1').url}/pinning/pins`, {
+      method: 'POST',
+      headers: {
+        authorization: `Bearer ${cluster.token('master-1')}`,
+        'content-type': 'application/json',
+      },
+      body: JSON.stringify({ cid: await ipfs(['add', '-Q'], 'far away', 'origin'), origins }),
+    });
+    expect(await answer.json()).toMatchObject({
+      delegates: [`/ip4/127.0.0.1/tcp/${kubo.swarm}/p2p/${kubo.peerId}`],
+    });
+    const isLinked = async () => (await ipfs(['swarm', 'peers'])).includes(origin.peerId) || null;
+    await until('the kubos are connected', isLinked, { deadlineMs: 15_000 });
+  } finally {
+    await origin.end();
+  }
+});
+
+test('a real ipfs-cluster reads pin export, and pin import reads its state export', async () => {
+  const env = { IPFS_CLUSTER_PATH: at('service') };
+  const service = (...args: string[]) => execa(daemonBinary('ipfs-cluster-service'), args, { env });
+  const cid = await ipfs(['add', '-Qn'], 'in the state');
+  await firstWord('pin', 'add', cid, '--name=state', '--min=1', '--max=4', '--label=from=cluster');
+  const { out: exported } = await run('pin', 'export', '--name=state');
+  writeFileSync(at('ours.json'), exported);
+  await service('init');
+  await service('state', 'import', '--force', at('ours.json'));
+  await service('state', 'export', '--file', at('theirs.json'));
+  await firstWord('pin', 'rm', cid);
+  expect(await firstWord('pin', 'import', at('theirs.json'))).toBe('1');
+  expect((await run('pin', 'export', '--name=state')).out).toBe(exported);
 });
 
 test("pin import takes kubo's pins, and reads what pin export wrote", async () => {

@@ -147,7 +147,9 @@ async function scanCar(source: AsyncIterable<Uint8Array>, keep: KeepBlock, rules
   const { exactly } = reader;
   reader.exactly = async (length, seek) => {
     if (length >= 0 && length <= sectionBytesMax) return exactly(length, seek);
-    throw refuse(`a section claims ${length} bytes; a block may have ${sectionBytesMax}`);
+    throw refuse(
+      `it is no CAR file, or has a block over ${sectionBytesMax} bytes: one claims ${length}`,
+    );
   };
   try {
     const decoder = createDecoder(reader);

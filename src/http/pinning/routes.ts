@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { pinNow } from '../pin-listing.ts';
 import { type Exchange, type Route, route } from '../route.ts';
+import { createProviderHints } from './provider-hints.ts';
 import { createPinRequests, type PinRequest } from './requests.ts';
 import {
   type ListQuery,
@@ -22,17 +23,12 @@ const unknown = { 404: { description: 'There is no such request' } };
 
 export function createPinningRoutes(agent: Agent): Route[] {
   const requests = createPinRequests(agent);
-
-  /** The API demands one delegate. Without a kubo it is this node, which no client can dial. */
-  function delegates(): string[] {
-    const kubo = agent.daemons.views().find(({ type }) => type === 'ipfs');
-    return [`/p2p/${kubo?.finding?.facts.peer_id ?? agent.mesh()?.peerId}`];
-  }
+  const hints = createProviderHints(agent);
 
   async function statusOf({ id, createdMs, cid, pin }: PinRequest): Promise<PinStatus> {
     const created = new Date(createdMs).toISOString();
     const progress = progressOf(await pinNow(agent, cid));
-    return { requestid: id, created, pin, delegates: delegates(), ...progress };
+    return { requestid: id, created, pin, delegates: await hints.delegates(), ...progress };
   }
 
   async function list(query: ListQuery): Promise<{ count: number; results: PinStatus[] }> {
@@ -56,6 +52,7 @@ export function createPinningRoutes(agent: Agent): Route[] {
 
   async function add({ reply }: Exchange, pin: Pin, replaced?: string): Promise<PinStatus> {
     const request = await requests.add(pin, replaced);
+    hints.dial(pin.origins ?? []);
     const now = await statusOf(request);
     reply.code(202);
     // This node may not have applied the new pin yet, which would read as a removed one.

@@ -56,7 +56,9 @@ export const createKuboPinsRoute = (agent: Agent): Route =>
     handle: async (_input, { reply }) => {
       const left = new AbortController();
       reply.raw.once('close', () => left.abort());
-      const pins = await recursivePins(agent, left.signal);
+      const all = await recursivePins(agent, left.signal);
+      // The kubo engine's own pins are copies, not the user's.
+      const pins = all.filter(({ Name }) => !Name.startsWith('bellwether:'));
       return reply.type('application/x-ndjson').send(Readable.from(textOf(pins)));
     },
   });

@@ -14,7 +14,7 @@ const exported = (fields: object): string =>
     expire_at: '0001-01-01T00:00:00Z',
     metadata: null,
     cid,
-    type: 2,
+    type: 'pin',
     ...fields,
   });
 const full = {
@@ -39,6 +39,7 @@ test.each([
     { cid, name: 'site', min: 1, max: 4, labels: { team: 'a' }, expiresAt: full.expire_at },
   ],
   [exported({ expire_at: '2025-01-01T00:00:00Z' }), 'skipped'],
+  [exported({ type: 'shard-pin' }), 'skipped'],
   [exported({ type: 16 }), 'skipped'],
 ])('%s is read', (line, wanted) => {
   expect(readPinLine(line, nowMs)).toEqual(wanted);
