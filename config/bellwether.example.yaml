@@ -39,6 +39,8 @@ timing:
   # repairGraceMs: 600000 # delay before a dead node's copies are replaced
 
 content:
+  engine: embedded # where copies are stored: embedded, kubo or ipfs-cluster (docs/kubo.md)
+  gateways: [] # trustless gateways that pins may fetch from, such as https://trustless-gateway.link
   storeBytesMax: null # most bytes of blocks on this node; null: the whole disk
   reserveBytes: 268435456 # disk space that content leaves free; more if the catalog exceeds 96 MiB
   port: 0 # port for block transfers; 0: any free port; set it behind a firewall or NAT

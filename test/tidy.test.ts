@@ -31,7 +31,7 @@ const layers: Record<string, readonly string[]> = {
   'mesh/pnet': ['base', 'wire'],
   mesh: ['base', 'wire', 'system'],
   store: ['base', 'wire', 'system', 'consensus', 'catalog'],
-  content: ['base', 'wire', 'system', 'mesh/pnet'],
+  content: ['base', 'wire', 'system', 'mesh/pnet', 'daemons'],
   daemons: ['base', 'wire', 'system'],
   node: [...belowNode, 'daemons'],
   health: [...belowNode, 'daemons', 'node'],

@@ -81,6 +81,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   let health: HealthWatch | null = null;
   let maintenance: Maintenance | null = null;
   let contentStarting: Promise<void> = Promise.resolve();
+  let kuboDown: string | null = null;
   let fatal = false;
   let startFailed = false;
 
@@ -200,6 +201,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       replication: () => replication?.summary() ?? null,
       daemons: daemons.views,
       federation: daemons.page,
+      kuboDown: () => kuboDown,
       events: events.newest,
       holdsContent: () => (replication?.provider() ?? null) !== null,
       maintenanceState: () => maintenance?.maintenanceState ?? null,
@@ -261,6 +263,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     const made = createReplication({
       node: started,
       config,
+      daemons,
       folder,
       clock,
       metrics,
@@ -272,6 +275,9 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       onEngine: engineEvents(started.refusalLog, event),
       trace: (text, data) => logger.debug(data, text),
       onProvider: () => announceNow(),
+      onKubo: (link) => {
+        kuboDown = link.state === 'down' ? link.why : null;
+      },
       onFailure,
     });
     contentStarting = made
@@ -293,7 +299,10 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),
     ls: async (cid, path) => content().ls(cid, path),
-    pin: async (cid) => content().pin(cid),
+    pin: async (cid) => {
+      const pin = await content().pin(cid);
+      return { ...pin, followerCopies: await daemons.followerCopies(pin) };
+    },
     pins: async (after, limit) => content().pins(after, limit),
     tasks: () => replication?.tasks() ?? [],
     token: folder.token,

@@ -21,6 +21,11 @@ import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import { sendingKeyText } from '../node/trust/network-key-ring.ts';
 import { createFederation, type FederationNode } from '../replication/federation/federation.ts';
+import {
+  createFollowerCopies,
+  type FollowerCopy,
+  type FollowerTotals,
+} from '../replication/federation/follower-copies.ts';
 import { createKuboPeering } from '../replication/federation/kubo-peering.ts';
 import { createMirror, type MirrorState } from '../replication/federation/mirror.ts';
 import { createPinGuard } from '../replication/federation/pin-guard.ts';
@@ -48,12 +53,15 @@ export interface FederationPage {
   }[];
   readonly leaderService: string | null;
   readonly mirror: MirrorState;
+  /** What the followers hold besides the planned copies. */
+  readonly followers: readonly FollowerTotals[];
 }
 
 export interface DaemonServices extends Daemons {
   /** Starts the federation and the mirror. Call it once the node has joined. */
   joined(): void;
   page(): FederationPage | null;
+  followerCopies(pin: { cid: CidText; bytes: number | null }): Promise<FollowerCopy[]>;
   /** The cluster that this node's follower follows, and the URL of its configuration. */
   follows(): { readonly clusterName: string; readonly url: string };
   /** The configuration for followers. Throws `unavailable` before there is a federation. */
@@ -71,6 +79,7 @@ function templateUrlOf(statusUrl: string | null, token: string): string {
 
 export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const { config, clock, node } = deps;
+  const kuboIsStore = config.content.engine !== 'embedded';
   const common = { node, event: deps.event, onFailure: deps.onFailure };
   const nowMs = (): number => clock.now().monoMs;
   const federation = createFederation({
@@ -98,6 +107,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     onFailure: deps.onFailure,
     adapters: {
       role: config.role,
+      kuboIsStore,
       swarmHost: config.meshHost,
       federation,
       foreignPeers,
@@ -108,6 +118,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const peering = createKuboPeering({
     ...common,
     options: config.daemons.ipfs ?? {},
+    kuboIsStore,
     daemons: () => daemons,
   });
   const mirror = createMirror({
@@ -119,7 +130,14 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     hold: federation.pinsets.hold,
     announceChange: guard.announceChange,
     car: deps.car,
+    kuboIsStore,
     bytesFreeOf: (peer) => deps.health()?.of(peer).record?.resources?.diskFreeBytes ?? null,
+  });
+
+  const followers = createFollowerCopies({
+    ...common,
+    daemons: () => daemons,
+    record: federation.record,
   });
 
   const nameOf = (peer: string): string => node()?.directory.nameOf(peer) ?? peer;
@@ -131,9 +149,11 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       guard.start();
       peering.start();
       mirror.start();
+      followers.start();
     },
+    followerCopies: followers.of,
     stop: async (how) => {
-      await Promise.all([mirror.stop(), guard.stop(), peering.stop()]);
+      await Promise.all([mirror.stop(), guard.stop(), peering.stop(), followers.stop()]);
       await federation.stop();
       await daemons.stop(how);
     },
@@ -150,6 +170,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
         })),
         leaderService: federation.leaderService(),
         mirror: mirror.state(),
+        followers: followers.totals(),
       };
     },
     follows: () => {

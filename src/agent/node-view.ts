@@ -8,6 +8,7 @@ import type { Clock } from '../base/clock.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Config } from '../node/config/config.ts';
+import { engineWarnings } from '../node/config/engine.ts';
 import { warningsOf } from '../node/config/warnings.ts';
 import type { Node } from '../node/node.ts';
 import { clusterWallMs } from '../node/replica/cluster-clock.ts';
@@ -49,6 +50,8 @@ export interface NodeViewDeps {
   readonly statusUrl: () => string | null;
   readonly health: HealthWatch;
   readonly replication: () => ReplicationSummary | null;
+  /** Why this machine's kubo can't be used, or null. */
+  readonly kuboDown: () => string | null;
   readonly holdsContent: () => boolean;
   readonly daemons: () => readonly DaemonView[];
   readonly maintenanceState: () => MaintenanceState | null;
@@ -164,6 +167,7 @@ export function createNodeView(
       refusalLog: node.refusalLog,
       warnings: [
         ...warningsOf(deps.config, members, zoneAtStart, undialable),
+        ...engineWarnings(deps.config, deps.kuboDown()),
         ...incidentWarnings(deps.events(), deps.clock.wallMs()),
         ...(directory.isMember(node.self) ? [] : revokedWarnings(deps.events())),
       ],
@@ -171,6 +175,7 @@ export function createNodeView(
       addresses: node.mesh.addresses(),
       statusUrl: deps.statusUrl(),
       holdsContent: deps.holdsContent(),
+      engine: deps.config.content.engine,
       daemons: deps.daemons(),
       federation: deps.federation(),
       replication: deps.replication(),

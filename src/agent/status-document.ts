@@ -6,6 +6,7 @@ import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Status } from '../consensus/api.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { MemberHealth } from '../health/api.ts';
+import type { EngineName } from '../node/config/engine.ts';
 import type { Warning } from '../node/config/warnings.ts';
 import type { Stray } from '../node/membership/strays.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
@@ -130,7 +131,7 @@ export type StatusPage = Mode & {
   readonly log: Readonly<
     Record<'firstIndex' | 'lastIndex' | 'commitIndex' | 'appliedIndex', LogIndex>
   >;
-  readonly content: { readonly engine: 'embedded' };
+  readonly content: { readonly engine: EngineName };
   readonly replication: ReplicationSummary | null;
   /** The number of rows in each index. */
   readonly index: Readonly<Record<string, number>>;

@@ -12,6 +12,7 @@ import type { MemberHealth } from '../health/api.ts';
 import { canVote, failureTolerance } from '../health/failure-tolerance.ts';
 import { gradeOf } from '../health/rules/grade.ts';
 import { recordLastsMs } from '../health/rules/publish-schedule.ts';
+import type { EngineName } from '../node/config/engine.ts';
 import type { Warning } from '../node/config/warnings.ts';
 import type { MemberFile } from '../node/datadir/data-folder.ts';
 import type { Stray } from '../node/membership/strays.ts';
@@ -54,6 +55,7 @@ export interface StatusInput {
   readonly statusUrl: string | null;
   /** This node's content host runs. */
   readonly holdsContent: boolean;
+  readonly engine: EngineName;
   readonly replication: ReplicationSummary | null;
   readonly draining: ReadonlySet<PeerId>;
   readonly paused: Pause | null;
@@ -201,10 +203,11 @@ const daemonRow = (view: DaemonView, score: number | null): DaemonRow => ({
   cooldownMsRemaining: view.cooldownMsRemaining,
 });
 
-/** Whether a managed ipfs-cluster daemon stores mirrored pins in a kubo on the public network. */
-export const publishesContent = (daemons: readonly DaemonView[]): boolean =>
+/** Whether this node's copies, or mirrored pins, are in a kubo on the public network. */
+export const publishesContent = (daemons: readonly DaemonView[], engine = 'embedded'): boolean =>
   daemons.some(({ type, finding }) => type === 'ipfs' && finding?.facts.network === 'public') &&
-  daemons.some(({ type, mode }) => type.startsWith('ipfs_cluster_') && mode === 'managed');
+  (engine !== 'embedded' ||
+    daemons.some(({ type, mode }) => type.startsWith('ipfs_cluster_') && mode === 'managed'));
 
 /** This node's certificate, and the peers that it refused because of theirs. */
 function trustPart(input: StatusInput): TrustSection {
@@ -290,11 +293,11 @@ export function statusPage(input: StatusInput): StatusPage {
       commitIndex: consensus.commitIndex,
       appliedIndex: consensus.appliedIndex,
     },
-    content: { engine: 'embedded' },
+    content: { engine: input.engine },
     replication: input.replication,
     index: input.index,
     federation: input.federation,
-    publishesContent: publishesContent(input.daemons),
+    publishesContent: publishesContent(input.daemons, input.engine),
     daemons: Object.fromEntries(
       input.daemons.map((one) => [one.type, daemonRow(one, scores.get(one.type) ?? null)]),
     ),

@@ -4,6 +4,8 @@ import type { CidText, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { BlockPlace, ContentEngine, Provider, Span } from '../content/api.ts';
 import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
+import type { KuboLink } from '../content/kubo/kubo-link.ts';
+import type { Daemons } from '../daemons/local-daemons.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
@@ -31,6 +33,7 @@ export interface ReplicationDeps {
     | 'certificate'
   >;
   readonly config: Config;
+  readonly daemons: Pick<Daemons, 'one'>;
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   readonly folder: Pick<DataFolder, 'contentDir' | 'catalogDir'>;
@@ -44,6 +47,7 @@ export interface ReplicationDeps {
   readonly onEngine: (event: EngineEvent) => void;
   /** Writes a log line at `debug`. */
   readonly trace: (type: string, data: Record<string, unknown>) => void;
+  readonly onKubo: (link: KuboLink) => void;
   readonly onProvider: (provider: Provider) => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }

@@ -17,6 +17,7 @@ import {
   decodeNodeMessage,
   encodeNodeMessage,
 } from '../wire/node-message.ts';
+import type { FollowerCopy } from './federation/follower-copies.ts';
 import type { Copy, Observed } from './leader/observed.ts';
 import type { NodeView } from './plan/observed.ts';
 
@@ -195,4 +196,6 @@ export interface PinReport {
     verified: boolean | null;
     ageMs: Ms | null;
   }[];
+  /** Copies on ipfs-cluster followers, which are not counted. Listings omit them. */
+  readonly followerCopies?: readonly FollowerCopy[];
 }

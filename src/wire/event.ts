@@ -126,6 +126,9 @@ type ReplicationEvents = Record<
   'order-refused': Order;
   'content-died': { error: string; restartInMs: Ms };
   'content-refused': { error: string };
+  'content-pin-lost': { cid: string };
+  'content-engine-changed': { copies: number };
+  'content-failure': { error: string };
   'content-found': { blocks: number };
   'content-restarted': Provider;
   'content-moved': Provider;

@@ -82,6 +82,8 @@ export function pinText(pin: Pin): string {
     ageOf(ageMs),
     status?.lastError ?? '',
   ]);
+  for (const { node, state, bytes } of pin.followerCopies ?? [])
+    rows.push([`${node} (follower)`, state, 'not counted', sizeOf(bytes), null, '']);
   return head + tableOf(['NODE', 'STATE', 'VERIFIED', 'DONE', 'REPORTED', 'LAST ERROR'], rows);
 }
 

@@ -16,12 +16,14 @@ import {
   pinPageMax,
   type StoredItem,
 } from '../api.ts';
+import { type BackendDeps, openBackend } from '../backend.ts';
 import { blockKey, cidText, parseCid, wantedCid } from '../cid-text.ts';
 import type { ImportProfile } from '../import-profile.ts';
+import type { KuboLink } from '../kubo/kubo-link.ts';
 import { createBlockExchange } from './block-exchange.ts';
 import { readWholeCar } from './car-file.ts';
 import { createContentHost, type RefusedPeer } from './content-host.ts';
-import { createSameFolder, openStorage, type StorageDeps } from './content-storage.ts';
+import { createSameFolder } from './content-storage.ts';
 import { listDag } from './dag.ts';
 import { createCollector, discardHolder } from './gc.ts';
 import { openHostKey } from './host-key.ts';
@@ -56,6 +58,7 @@ export interface ContentService {
   setProviders(providers: readonly Provider[]): void;
   /** Applies to new connections. */
   setNetworkKeys(keys: NetworkKeys): void;
+  setKubo(link: KuboLink): void;
   add(
     entries: AsyncIterable<ImportEntry>,
     onProgress: (bytes: number) => void,
@@ -83,8 +86,7 @@ export interface ContentService {
   stop(): Promise<void>;
 }
 
-export interface ServiceDeps extends StorageDeps {
-  readonly onPinChange: (status: PinStatus) => void;
+export interface ServiceDeps extends BackendDeps {
   readonly onRefused: (refused: RefusedPeer) => void;
   /** Reports how many block files a new or outdated table did not list. */
   readonly onFound: (blocks: number) => void;
@@ -97,7 +99,8 @@ export async function openContentService(
   deps: ServiceDeps,
   options: EmbeddedOptions,
 ): Promise<ContentService> {
-  const { db, files, store, table, generation, monoMs } = openStorage(deps, options);
+  const backend = openBackend(deps, options);
+  const { db, files, store, table, generation, monoMs } = backend.storage;
   const checkFolder = createSameFolder(options.dir);
   const found = await adoptOrphans({ db, store, files, generation, nowMs: Date.now() });
   const openedMs = monoMs();
@@ -105,7 +108,7 @@ export async function openContentService(
   const { networkKey: given } = options;
   let keys = typeof given === 'string' ? onlyNetworkKey(given) : given;
   const host = await createContentHost(
-    { store, onRefused: deps.onRefused },
+    { store: backend.served, onRefused: deps.onRefused },
     {
       privateKey: await openHostKey(options.dir, (detail) =>
         deps.onDamage({ what: 'host-key', detail }),
@@ -122,12 +125,13 @@ export async function openContentService(
   const onDamage = (detail: string): void => deps.onDamage({ what: 'block', detail });
   const sound = createVerifiedBlocks({ table, store, onLost, onDamage });
   const exchange = createBlockExchange({ host, monoMs, random: Math.random });
+  const { forPins, forReads } = await backend.exchanges(exchange, host.requests);
   const runner = createPinRunner(
     {
       table,
       store,
       sound,
-      exchange,
+      exchange: forPins,
       wallMs: Date.now,
       random: Math.random,
       onChange: deps.onPinChange,
@@ -154,7 +158,12 @@ export async function openContentService(
   }, addressCheckMs);
 
   const possession = createPossession({ table, store, sound, onLost });
-  const reading = { store, sound, exchange, waiting: new Set<() => void>() };
+  const reading = {
+    store,
+    sound: backend.forReads(sound),
+    exchange: forReads,
+    waiting: new Set<() => void>(),
+  };
   let adds = 0;
   let lastHolder = 0;
   /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
@@ -171,7 +180,12 @@ export async function openContentService(
       isNew = table.find(cid) === null;
       const [row] = table.ensure([cid], Date.now());
       if (row === undefined || row.state === 'pinned') return;
-      await table.complete(row.id, list.keys, list.bytes, Date.now());
+      await table
+        .complete(row.id, list.keys, list.bytes, Date.now())
+        .catch(async (thrown: unknown) => {
+          if (isNew) await table.remove(row.id);
+          throw thrown;
+        });
       store.release(row.id);
       deps.onPinChange(statusOf(present(table.find(cid), 'the pin just made')));
     });
@@ -208,6 +222,7 @@ export async function openContentService(
 
   /** Runs an import under a holder of its own. If it fails, its blocks are discarded. */
   async function holding<T>(work: (holder: number) => Promise<T>): Promise<T> {
+    await backend.ready();
     if (adds >= addsMax) throw new AgentError('overloaded', `${addsMax} adds are under way`);
     adds += 1;
     lastHolder -= 1; // holders of adds and exports are negative, those of pins positive
@@ -263,8 +278,9 @@ export async function openContentService(
     return collecting;
   }
 
-  return {
+  const service: ContentService = {
     provider,
+    setKubo: backend.setKubo,
     setProviders: (providers) => {
       host.setMembers(providers.map(({ peerId }) => peerId));
       if (exchange.setProviders(providers)) runner.hurry();
@@ -308,10 +324,12 @@ export async function openContentService(
     stop: async () => {
       clearInterval(addressTimer);
       exchange.stop();
+      await backend.stop();
       await runner.stop();
       await host.stop();
       await store.settle(0);
       db.close();
     },
   };
+  return backend.complete(service, runner);
 }

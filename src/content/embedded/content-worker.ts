@@ -174,6 +174,7 @@ function handlersOf(service: ContentService): OperationHandlers {
       service.ls(where, { timeoutMs, signal: new AbortController().signal }),
     setProviders: (providers) => done(() => service.setProviders(providers)),
     setNetworkKeys: (keys) => done(() => service.setNetworkKeys(keys)),
+    setKubo: (link) => done(() => service.setKubo(link)),
     pin: (cids) => done(() => service.pin(cids)),
     unpin: async (cid) => {
       await service.unpin(cid);
@@ -214,6 +215,7 @@ async function run(): Promise<void> {
         onRefused,
         onFound: (blocks) => post({ type: 'found', blocks }),
         onDamage: (damage) => post({ type: 'damage', damage }),
+        onBackend: (event) => post({ type: 'backend', event }),
         onMoved: (provider) => post({ type: 'moved', provider }),
       },
       workerData as EmbeddedOptions,

@@ -14,7 +14,9 @@ import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { AddEntry, ContentEngine, PinStatus, Provider } from '../api.ts';
+import type { BackendEvent } from '../backend.ts';
 import { cidText, parseCid } from '../cid-text.ts';
+import type { KuboLink } from '../kubo/kubo-link.ts';
 import type { RefusedPeer } from './content-host.ts';
 import { spawnContentWorker } from './content-thread.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
@@ -35,6 +37,7 @@ const restartPauseMsMax: Ms = 300_000;
 const stopMsMax: Ms = 10_000;
 
 export type EngineEvent =
+  | BackendEvent
   | { readonly type: 'content-died'; readonly error: string; readonly restartInMs: Ms }
   | { readonly type: 'content-refused'; readonly error: string }
   | { readonly type: 'content-stranger'; readonly count: number; readonly last: RefusedPeer }
@@ -67,7 +70,10 @@ async function* asEntry(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddE
   yield { path: 'car', content };
 }
 
-export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions): ContentEngine {
+export function createEmbeddedEngine(
+  deps: EngineDeps,
+  options: EmbeddedOptions,
+): ContentEngine & { setKubo(link: KuboLink): void } {
   const pending = new Map<number, Pending>();
   const listeners = new Set<(status: PinStatus) => void>();
   const deathsMs: Ms[] = [];
@@ -76,7 +82,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
   let ready: Promise<void> | null = null;
   let provider: Provider | null = null;
   let providers: readonly Provider[] = [];
-  let { networkKey } = options;
+  let { networkKey, kubo } = options;
   let lastId = 0;
   let stopping = false;
   let refusal: AgentError | null = null;
@@ -110,6 +116,8 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       deps.report({ ...message, type: 'content-found' });
     } else if (message.type === 'damage') {
       deps.report({ ...message, type: 'content-damage' });
+    } else if (message.type === 'backend') {
+      deps.report(message.event);
     } else if (message.type === 'moved') {
       provider = message.provider;
       deps.report({ ...message, type: 'content-moved' });
@@ -159,7 +167,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
     };
     let made: ReturnType<typeof spawnContentWorker>;
     try {
-      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey });
+      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo });
     } catch (thrown) {
       // The system cannot create a thread now.
       dead(errorText(thrown));
@@ -178,6 +186,7 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
       });
       worker = made;
     });
+    if (kubo !== undefined) await call('setKubo', [kubo.link]);
     if (providers.length > 0) await call('setProviders', [providers]);
   }
 
@@ -255,7 +264,12 @@ export function createEmbeddedEngine(deps: EngineDeps, options: EmbeddedOptions)
   }
 
   return {
-    name: 'embedded',
+    name: kubo?.engine ?? 'embedded',
+    setKubo: (link) => {
+      kubo &&= { ...kubo, link };
+      // A thread that is not up gets the link when it is.
+      call('setKubo', [link]).catch(() => undefined);
+    },
     start: () => {
       ready ??= open();
       return ready;

@@ -9,7 +9,9 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
 import type { BlockPlace, Listing, PinStatus, Provider, StoredItem } from '../api.ts';
+import type { BackendEvent } from '../backend.ts';
 import type { ImportProfile } from '../import-profile.ts';
+import type { KuboLink, KuboOptions } from '../kubo/kubo-link.ts';
 import type { RefusedPeer } from './content-host.ts';
 import type { FilePart } from './unixfs-read.ts';
 
@@ -37,6 +39,10 @@ export interface EmbeddedOptions {
   readonly roomFor?: DatabaseSpace;
   /** Limit on the bytes of all blocks; null: only the disk limits them. @default null */
   readonly storeBytesMax?: number | null;
+  /** Set if this machine has a kubo. */
+  readonly kubo?: KuboOptions | undefined;
+  /** Base URLs of trustless gateways that pins may fetch from. @default none */
+  readonly gateways?: readonly string[];
   /** A pin's attempt ends after this long without a block. @default 120_000 */
   readonly stallMs?: Ms;
   /** Longest pause between attempts. @default 300_000 */
@@ -55,6 +61,7 @@ export interface Operations {
   exportCar(cids: readonly CidText[], timeoutMs: Ms, port: MessagePort): null;
   setProviders(providers: readonly Provider[]): null;
   setNetworkKeys(keys: NetworkKeys): null;
+  setKubo(link: KuboLink): null;
   pin(cids: readonly CidText[]): null;
   unpin(cid: CidText): null;
   pins(after?: CidText | null, limit?: number): PinStatus[];
@@ -104,6 +111,7 @@ export type FromWorker =
   | { readonly type: 'strangers'; readonly count: number; readonly last: RefusedPeer }
   /** The block table was lost or outdated, and this many block files were re-indexed. */
   | { readonly type: 'found'; readonly blocks: number }
+  | { readonly type: 'backend'; readonly event: BackendEvent }
   | { readonly type: 'damage'; readonly damage: Damage }
   | { readonly type: 'pins'; readonly statuses: readonly PinStatus[] };
 

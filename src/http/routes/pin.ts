@@ -76,6 +76,10 @@ const pinReport = z.object({
   verified: z.int().nullable(),
   checking: z.int().nullable(),
   copies: z.array(z.record(z.string(), z.unknown())),
+  /** Copies on ipfs-cluster followers, which are not counted. Listings omit them. */
+  followerCopies: z
+    .array(z.object({ node: z.string(), state: z.string(), bytes: z.int().nullable() }))
+    .optional(),
 });
 const written = z.object({ cid: z.string(), version: z.int().nullable(), index: z.int() });
 const cidParams = z.object({ cid: cidField });

@@ -16,6 +16,7 @@ import { savedText } from '../../system/saved-text.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { certificateFile } from '../datadir/file-names.ts';
 import { asTyped, type Given, isSection, listOf, unitHint } from './as-typed.ts';
+import { withEngine } from './engine.ts';
 import { type Config, completeConfig, configSchema, crossFieldIssues } from './schema.ts';
 import { parseConfigYaml } from './yaml.ts';
 
@@ -202,12 +203,13 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
     if (!text || type === 'object' || (type === 'integer' && isServiceLink(text))) continue;
     take({ value: { [field]: text }, source: {} }, variableOf(field));
   }
-  const { startDaemon, ...named } = flags;
+  const { startDaemon, engine, ...named } = flags;
   take({ value: named, source: {} }, 'on the command line');
   if (startDaemon !== undefined) values.daemons = withManaged(values.daemons, startDaemon, issues);
   values.data ??= defaultData(env);
   // Any other value is reported with the remaining validation issues.
   if (typeof values.data !== 'string') return { values, origin, issues };
+  Object.assign(values, withEngine(values, values.data, engine));
   const granted = certified?.(values.data) ?? null;
   for (const [field, value] of Object.entries(granted ?? certifiedDefaults(values.data)))
     if (!origin.has(field)) values[field] = value;

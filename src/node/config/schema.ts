@@ -18,6 +18,7 @@ import {
   multiaddrProblem,
   peerAddress,
 } from './addresses.ts';
+import { type EngineName, engineIssues, engines } from './engine.ts';
 
 function range(what: string, min: number, max: number) {
   const error = `must be ${what}, ${min} to ${max}`;
@@ -65,6 +66,13 @@ const timingSchema = z.strictObject({
 });
 
 const contentSchema = z.strictObject({
+  /** Where this node stores its copies. @default the last `--engine`, else embedded */
+  engine: z.enum(engines, { error: `must be one of ${engines.join(', ')}` }).optional(),
+  /** Trustless gateways that pins may fetch blocks from. @default none */
+  gateways: z
+    .array(z.url({ protocol: /^https?$/, error: 'must be an http or https URL' }))
+    .max(16)
+    .optional(),
   /** At most this many bytes of blocks here; null: what the disk holds. @default null */
   storeBytesMax: z.int().min(1_048_576).nullable().optional(),
   /** Bytes of the disk that content leaves free, at least. @default 268435456 */
@@ -143,6 +151,8 @@ export interface Config
   readonly log: { readonly keepEntries: number; readonly cutEntries: number };
   readonly timing: AgentTiming;
   readonly content: {
+    readonly engine: EngineName;
+    readonly gateways: readonly string[];
     readonly storeBytesMax: number | null;
     readonly reserveBytes: number;
     readonly port: number;
@@ -169,6 +179,8 @@ export function completeConfig(raw: RawConfig): Config {
     httpHost: bareHost(raw.httpHost),
     timing: completeTiming(raw.timing),
     content: {
+      engine: content.engine ?? 'embedded',
+      gateways: content.gateways ?? [],
       storeBytesMax: content.storeBytesMax ?? null,
       reserveBytes: content.reserveBytes ?? 268_435_456,
       port: content.port ?? 0,
@@ -204,6 +216,7 @@ export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[]
     );
   if (config.httpPort !== 0 && config.httpPort === config.meshPort)
     issues.push(`httpPort and meshPort are both ${config.httpPort}`);
+  issues.push(...engineIssues(config.content.engine, config.daemons));
   for (const type of daemonTypes) {
     const options = config.daemons[type];
     if (options !== undefined) issues.push(...daemonIssues(type, options));

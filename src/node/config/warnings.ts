@@ -14,6 +14,8 @@ export interface Warning {
     | 'only-master'
     | 'no-master'
     | 'content-not-announced'
+    | 'stored-twice'
+    | 'store-unavailable'
     | 'not-dialable'
     | 'zone-not-certified';
   readonly detail: string;

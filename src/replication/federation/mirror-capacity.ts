@@ -20,6 +20,8 @@ export interface MirrorCapacityDeps {
   /** The last reported free space on a node's data disk; null if it has not reported. */
   readonly bytesFreeOf: (node: PeerId) => number | null;
   readonly nowMs: () => Ms;
+  /** There is then no second copy, and placement has checked the space for the only one. */
+  readonly kuboIsStore?: boolean;
 }
 
 export type MirrorCapacity = ReturnType<typeof createMirrorCapacity>;
@@ -57,6 +59,7 @@ export function createMirrorCapacity(deps: MirrorCapacityDeps) {
   }
 
   function left(node: PeerId): number {
+    if (deps.kuboIsStore) return Number.POSITIVE_INFINITY;
     const bytesFree = (own?.node === node ? own.bytesFree : null) ?? deps.bytesFreeOf(node);
     return (bytesFree ?? Number.POSITIVE_INFINITY) - reserveBytes - (coming.get(node) ?? 0);
   }

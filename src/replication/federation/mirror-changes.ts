@@ -45,6 +45,8 @@ export interface MirrorChangesDeps {
   readonly daemons: () => Daemons;
   readonly record: () => FederationRecord | null;
   readonly car: (cid: CidText) => AsyncIterable<Uint8Array>;
+  /** The holders' engines then put the blocks into their kubos, so the leader need not. */
+  readonly kuboIsStore?: boolean;
   /** Lets every node note its users' kubo pin of a CID, which the change may remove. */
   readonly announceChange: (cid: string) => Promise<void>;
   readonly capacity: Pick<MirrorCapacity, 'lacking'>;
@@ -120,7 +122,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     // It may have been added after the list was read.
     if ((await readPin(to, cid)) !== null) return;
     const kubo = kuboNow();
-    if (kubo !== null) await bring(kubo, cid);
+    if (kubo !== null && !deps.kuboIsStore) await bring(kubo, cid);
     await deps.announceChange(cid);
     // Read the pin again, because the import may have taken hours.
     const wanted = await newest(to.node, cid);

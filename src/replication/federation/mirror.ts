@@ -9,6 +9,7 @@ import type { Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { Endpoint } from '../../daemons/api.ts';
 import { allocations, type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { withDeadline } from '../../system/deadline.ts';
@@ -76,12 +77,12 @@ export function createMirror(deps: MirrorDeps): Mirror {
     onFailure: reportFailure('blocks for an ipfs-cluster peer were not imported again'),
   });
 
-  function clientFor(url: string): DaemonClient {
+  function clientFor(endpoint: Endpoint): DaemonClient {
+    const { url } = endpoint;
     if (service?.url === url) return service.client;
     service?.client
       .close()
       .catch((error: unknown) => deps.onFailure('closing the client of the service', error));
-    const endpoint = { url, authorization: null, tls: null };
     service = { url, client: createDaemonClient(endpoint) };
     return service.client;
   }
@@ -117,9 +118,9 @@ export function createMirror(deps: MirrorDeps): Mirror {
   async function mirror(
     node: MirrorNode,
     record: FederationRecord,
-    url: string,
+    endpoint: Endpoint,
   ): Promise<MirrorState> {
-    const client = clientFor(url);
+    const client = clientFor(endpoint);
     const to = { client, node };
     const list = (signal: AbortSignal) => allocations(client, signal);
     const have = await withDeadline(listMsMax, 'the pinset', list, stop);
@@ -187,13 +188,13 @@ export function createMirror(deps: MirrorDeps): Mirror {
       return { ...waiting, code: 'no-trusted-service', detail };
     }
     const daemon = deps.daemons().one('ipfs_cluster_service');
-    const url = daemon.endpoint()?.url;
-    if (daemon.view().state !== 'running' || url === undefined) {
+    const endpoint = daemon.endpoint();
+    if (daemon.view().state !== 'running' || endpoint === null) {
       const detail = `the leader's ipfs-cluster-service is ${daemon.view().state}`;
       return { ...waiting, code: 'no-trusted-service', detail };
     }
     try {
-      return await mirror(node, record, url);
+      return await mirror(node, record, endpoint);
     } catch (thrown) {
       const detail = asAgentError(thrown).message;
       return { ...waiting, code: 'service-unreachable', detail };

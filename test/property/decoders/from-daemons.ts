@@ -27,6 +27,8 @@ const client: DaemonClient = {
       .split('\n')
       .filter((line) => line !== '')
       .map((line) => readAnswer(schema, line, 'GET /')),
+  each: async (schema, ask, visit) => (await client.lines(schema, ask)).forEach(visit),
+  bytes: async () => Buffer.from(answer),
   status: async () => 200,
   close: async () => undefined,
 };
