@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { pinNow } from '../pin-listing.ts';
 import { type Exchange, type Route, route } from '../route.ts';
+import { createProviderHints } from './provider-hints.ts';
 import { createPinRequests, type PinRequest } from './requests.ts';
 import {
   type ListQuery,
@@ -11,6 +12,7 @@ import {
   type PinStatus,
   pinBody,
   pinStatus,
+  statuses,
 } from './schemas.ts';
 import { filterOf, progressOf } from './status.ts';
 
@@ -21,22 +23,19 @@ const unknown = { 404: { description: 'There is no such request' } };
 
 export function createPinningRoutes(agent: Agent): Route[] {
   const requests = createPinRequests(agent);
-
-  /** The API demands one delegate. Without a kubo it is this node, which no client can dial. */
-  function delegates(): string[] {
-    const kubo = agent.daemons.views().find(({ type }) => type === 'ipfs');
-    return [`/p2p/${kubo?.finding?.facts.peer_id ?? agent.mesh()?.peerId}`];
-  }
+  const hints = createProviderHints(agent);
 
   async function statusOf({ id, createdMs, cid, pin }: PinRequest): Promise<PinStatus> {
     const created = new Date(createdMs).toISOString();
     const progress = progressOf(await pinNow(agent, cid));
-    return { requestid: id, created, pin, delegates: delegates(), ...progress };
+    return { requestid: id, created, pin, delegates: await hints.delegates(), ...progress };
   }
 
   async function list(query: ListQuery): Promise<{ count: number; results: PinStatus[] }> {
     const matches = filterOf(query);
-    const wanted = new Set(query.status ?? ['pinned']);
+    // Without any filter only successful pins are listed. A search finds requests in every status.
+    const isSearch = (query.cid ?? query.name ?? query.meta) !== undefined;
+    const wanted = new Set(query.status ?? (isSearch ? statuses : ['pinned']));
     const results: PinStatus[] = [];
     let count = 0;
     for await (const page of requests.pages()) {
@@ -53,15 +52,18 @@ export function createPinningRoutes(agent: Agent): Route[] {
 
   async function add({ reply }: Exchange, pin: Pin, replaced?: string): Promise<PinStatus> {
     const request = await requests.add(pin, replaced);
+    hints.dial(pin.origins ?? []);
+    const now = await statusOf(request);
     reply.code(202);
-    return statusOf(request);
+    // This node may not have applied the new pin yet, which would read as a removed one.
+    return now.status === 'failed' ? { ...now, status: 'queued', info: {} } : now;
   }
 
   return [
     route({
       method: 'GET',
       url: '/pinning/pins',
-      summary: 'Pinning Service API: requests, newest first; by default those that are pinned',
+      summary: 'Pinning Service API: requests, newest first; without a filter the pinned ones',
       access: 'local-write',
       query: listQuery,
       answers: {
