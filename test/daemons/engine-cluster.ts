@@ -6,6 +6,9 @@ import { bytesOf } from '../conformance/content.ts';
 import { type Cluster, getJson, until } from '../e2e/cluster.ts';
 import { ipfsIn } from './foreign-daemons.ts';
 
+/** `ipfs init` pins it. */
+const emptyFolder = 'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn';
+
 export function userOf(cluster: Cluster) {
   const repoOf = (name: string): string => join(cluster.node(name).data, 'daemons/ipfs/home');
   const ipfs = (name: string, ...args: string[]) => ipfsIn(repoOf(name), ...args);
@@ -50,7 +53,8 @@ export function userOf(cluster: Cluster) {
     /** The recursive pins of a node's kubo, each as `CID` or `CID NAME`. */
     kuboPins: async (name: string): Promise<string[]> => {
       const lines = await ipfs(name, 'pin', 'ls', '--type', 'recursive', '--names');
-      return lines.split('\n').map((line) => line.replace(' recursive', '').trim());
+      const pins = lines.split('\n').map((line) => line.replace(' recursive', '').trim());
+      return pins.filter((pin) => pin !== emptyFolder);
     },
   };
 }
