@@ -8,6 +8,7 @@ import { CarWriter } from '@ipld/car/writer';
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
+import { swept } from '../../system/buffer-sweeper.ts';
 import {
   type BlockKey,
   blockKey,
@@ -201,7 +202,7 @@ export async function readWholeCar(
   source: AsyncIterable<Uint8Array>,
   keep: KeepBlock,
 ): Promise<CID[]> {
-  const { roots, links } = await scanCar(source, keep, {
+  const { roots, links } = await scanCar(swept(source), keep, {
     sectionBytesMax: 2 * 1024 * 1024, // larger blocks can't be exchanged with IPFS nodes
     blocksMax: 2_000_000,
     checkRoots: (listed) => {

@@ -8,6 +8,7 @@ import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import { importProfiles } from '../../content/import-profile.ts';
+import { swept } from '../../system/buffer-sweeper.ts';
 import { sendBytes } from '../byte-range.ts';
 import { cidReferenceOf } from '../cid-reference.ts';
 import {
@@ -152,7 +153,7 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     result,
   } = await reading(source, (body) =>
     isCar
-      ? agent.addCar(whole(body), options)
+      ? agent.addCar(swept(whole(body)), options)
       : agent.add(isTar ? oneFolder(readTar(body)) : oneFile(body), options),
   ).catch(withoutWrapper);
   const { version, index, value } = appliedOf(result);

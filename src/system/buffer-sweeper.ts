@@ -1,0 +1,24 @@
+/**
+ * Keeps a fast stream's garbage small. Buffers lie outside V8's heap, so each thread lets 64 MB and
+ * more of dead ones pile up before it collects. A minor collection frees them in about 1 ms.
+ */
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+
+const sweepBytes = 8 * 1024 * 1024;
+
+let collect: ((how: { type: 'minor' }) => void) | undefined;
+
+/** Passes the chunks on, and collects this thread's young garbage after every few megabytes. */
+export async function* swept(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let bytes = 0;
+  for await (const chunk of source) {
+    bytes += chunk.length;
+    yield chunk;
+    if (bytes < sweepBytes) continue;
+    bytes = 0;
+    if (collect === undefined) setFlagsFromString('--expose-gc');
+    collect ??= runInNewContext('gc') as typeof collect;
+    collect?.({ type: 'minor' });
+  }
+}
