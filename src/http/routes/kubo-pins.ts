@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import { createDaemonClient } from '../../daemons/daemon-client.ts';
+import { pinNamePrefix } from '../../daemons/kubo/kubo-pins.ts';
 import { rpc } from '../../daemons/kubo/kubo-rpc.ts';
 import { type Route, route } from '../route.ts';
 
@@ -58,7 +59,7 @@ export const createKuboPinsRoute = (agent: Agent): Route =>
       reply.raw.once('close', () => left.abort());
       const all = await recursivePins(agent, left.signal);
       // The kubo engine's own pins are copies, not the user's.
-      const pins = all.filter(({ Name }) => !Name.startsWith('bellwether:'));
+      const pins = all.filter(({ Name }) => !Name.startsWith(pinNamePrefix));
       return reply.type('application/x-ndjson').send(Readable.from(textOf(pins)));
     },
   });
