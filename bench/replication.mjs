@@ -91,8 +91,10 @@ async function secondCopies(start, rounds, say) {
   const speedOf = async (begin) => {
     const beganMs = performance.now();
     const cid = await begin();
+    const acceptedMs = performance.now();
     await until('two copies', 120_000, async () => (await nodes.hasTwo(cid)) || null, 25);
-    return (files * fileBytes) / 1e3 / (performance.now() - beganMs);
+    const speed = (fromMs) => (files * fileBytes) / 1e3 / (performance.now() - fromMs);
+    return [speed(beganMs), speed(acceptedMs)];
   };
   const all = [];
   try {
@@ -100,10 +102,10 @@ async function secondCopies(start, rounds, say) {
     for (let round = 1; round <= rounds; round++) {
       const path = join(folder, 'files');
       makeFiles(path);
-      const added = await speedOf(() => nodes.add(path));
+      const [added, copied] = await speedOf(() => nodes.add(path));
       const cid = await nodes.ipfs('add', '-Q', '-r', makeFiles(path));
-      const pinned = await speedOf(() => nodes.pin(cid).then(() => cid));
-      all.push({ added, pinned });
+      const [pinned] = await speedOf(() => nodes.pin(cid).then(() => cid));
+      all.push({ added, copied, pinned });
       say(`${start.name}, round ${round}: ${JSON.stringify(all.at(-1))}`);
     }
   } finally {
@@ -116,12 +118,14 @@ async function secondCopies(start, rounds, say) {
 export async function compareKubo(rounds, say) {
   const ours = await secondCopies(startKuboEngine, rounds, say);
   const theirs = await secondCopies(startIpfsCluster, rounds, say);
-  return Object.entries({
-    added: 'engine kubo: a second copy, from the start of the add',
-    pinned: 'engine kubo: a second copy of what `ipfs add` stored, from the pin request',
-  }).map(([way, what]) =>
-    row({ what, unit: 'MB/s', ours: ours(way), peer: theirs(way), peerName: 'ipfs-cluster' }),
-  );
+  const compared = (what, way, theirWay = way) =>
+    row({ what, unit: 'MB/s', ours: ours(way), peer: theirs(theirWay), peerName: 'ipfs-cluster' });
+  return [
+    compared('engine kubo: a second copy, from the start of the add', 'added'),
+    // An add of ipfs-cluster writes to both nodes at once, so its copying shows only in a pin.
+    compared('engine kubo: a second copy, from the accepted add', 'copied', 'pinned'),
+    compared('engine kubo: a second copy of what `ipfs add` stored, from the pin', 'pinned'),
+  ];
 }
 
 export async function run({ rounds, say }) {

@@ -6,6 +6,7 @@ import type { ContentEngine } from '../../src/content/api.ts';
 import { blockKey, cidText, parseCid } from '../../src/content/cid-text.ts';
 import { bytesOf, entriesOf, pinHere, pinStatus, readAll } from '../conformance/content.ts';
 import { serve } from '../http-server.ts';
+import { createFaultProxy } from './fault-proxy.ts';
 import type { ForeignKubo } from './foreign-daemons.ts';
 import { introduce, type Lab, linkTo, openLab, pinName } from './kubo-engines.ts';
 
@@ -139,6 +140,33 @@ test("a pin is fetched from the IPFS network through a member's kubo; a read is 
   engine.setKubo(linkTo(kubo.url));
 });
 
+test('kubo fetches a large DAG from its peers itself, and the proofs agree', async () => {
+  const peer = await lab.kubo('peer');
+  await kubo.ipfs('swarm', 'connect', `/ip4/127.0.0.1/tcp/${peer.swarm}/p2p/${peer.peerId}`);
+  const file = join(lab.base, 'large');
+  writeFileSync(file, bytesOf(15, 1_500_000));
+  const cid = v1(await peer.ipfs('add', '-Q', '-w', file));
+  const proxy = await createFaultProxy(kubo.url);
+  engine.setKubo(linkTo(proxy.url, true));
+  const status = await pinHere(engine, cid);
+  expect(status.blocks).toBe(8);
+  // Only the folder and the file's node are read, a few times each, and none of the six leaves.
+  const read = proxy.asked.filter(({ path }) => path.includes('block/get'));
+  expect(new Set(read.map(({ path }) => parseCid(/arg=(\w+)/.exec(path)?.[1] ?? '', 'cid')).map(blockKey)).size).toBe(2);
+  engine.setKubo(linkTo(kubo.url));
+  await Promise.all([proxy.close(), peer.end()]);
+  expect(await pinHere(plain, cid)).toMatchObject({ blocks: 8, bytesDone: status.bytesDone });
+  for (let i = 0; i < 8; i++)
+    expect(await engine.prove(cid, i, 'nonce')).toBe(await plain.prove(cid, i, 'nonce'));
+});
+
+test("if kubo's peers lack a DAG, it comes from the members", async () => {
+  const cid = await add(plain, 16, 1_500_000);
+  engine.setKubo(linkTo(kubo.url, true));
+  expect(await pinHere(engine, cid)).toMatchObject({ blocks: 3, attempts: 0 });
+  engine.setKubo(linkTo(kubo.url));
+});
+
 test("content beyond kubo's StorageMax is refused, unless kubo has it already", async () => {
   const there = v1(await ipfsAdd(11, 3_000_000));
   const large = await add(plain, 12, 3_000_000);
@@ -147,7 +175,7 @@ test("content beyond kubo's StorageMax is refused, unless kubo has it already", 
   await poll(async () => (await engine.usage()).bytesFree).toBeLessThan(2_000_000);
   const failed = pinStatus(engine, large, ({ state }) => state === 'failed');
   engine.pin(large);
-  expect((await failed).lastError).toMatch(/^disk-full: \d+ bytes do not fit/);
+  expect((await failed).lastError).toMatch(/^disk-full: 30\d{5} bytes do not fit/);
   await engine.unpin(large);
   await pinHere(engine, there);
   await kubo.ipfs('config', 'Datastore.StorageMax', '10GB');

@@ -18,6 +18,7 @@ export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
     counts: (pinned, name) =>
       own.counts(pinned, name) || (pinned.version === 1 && rootOf(pinned).equals(pinned)),
     isKept,
+    target: async (root) => ((await own.isKept(root)) ? null : wrapperOf(root)),
     keep: async (root) => {
       if (!(await isKept(root))) await kubo.addPin(wrapperOf(root), pinName);
     },

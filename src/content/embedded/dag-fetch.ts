@@ -25,8 +25,30 @@ export interface FetchProgress {
   readonly blocks: number;
 }
 
+/** Has the store fetch and hold a whole DAG by its own means. Resolves to false if it did not. */
+export type Pull = (
+  root: CID,
+  how: {
+    readonly holder: number;
+    /** As the root claims. */
+    readonly bytesTotal: number;
+    /** Whether the root was in the store's kubo already. */
+    readonly isLocal: boolean;
+    readonly signal: AbortSignal;
+    /** null: it is working, but has no new figures. */
+    onProgress(done: Omit<FetchProgress, 'bytesTotal'> | null): void;
+  },
+) => Promise<boolean>;
+
+/** What a store in kubo can do faster than the walks. */
+export interface Shortcuts {
+  readonly pull?: Pull;
+  /** Whether the block is known to have no links. */
+  isLeaf?(key: BlockKey): boolean;
+}
+
 export interface DagFetchDeps {
-  readonly store: BlockStore;
+  readonly store: BlockStore & Shortcuts;
   readonly sound: VerifiedBlocks;
   readonly exchange: BlockExchange;
 }
@@ -61,6 +83,9 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
   const active = new Set<Promise<void>>();
   let [bytesDone, blocks, inHand] = [0, 0, 0];
   let bytesTotal: number | null = null;
+  /** The estimate of the bytes to store, until it has been checked against the free space. */
+  let unchecked: number | null = null;
+  let rootIsLocal = false;
   let failure: { readonly error: unknown } | null = null;
 
   function follow(cid: CID, bytes: Uint8Array): void {
@@ -68,9 +93,13 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
     if (blocks === 0) {
       bytesTotal = claimedTotal(bytes, links);
       const hereBytes = store.has(blockKey(cid)) ? bytes.length : 0;
-      // A root that the user put into the store's kubo usually has its DAG there too.
-      if (bytesTotal !== null && !isInStore(bytes))
-        store.ensureSpace(missingBytes(store, bytesTotal, links) - hereBytes);
+      if (bytesTotal !== null) unchecked = missingBytes(store, bytesTotal, links) - hereBytes;
+      rootIsLocal = isInStore(bytes);
+    }
+    // Blocks that a user put into the store's kubo need no space.
+    if (unchecked !== null && !isInStore(bytes)) {
+      store.ensureSpace(unchecked - bytesDone);
+      unchecked = null;
     }
     for (let i = links.length - 1; i >= 0; i--) {
       const link = links[i];
@@ -125,6 +154,21 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
     }
   }
 
+  async function pull(root: CID, total: number): Promise<boolean> {
+    if (store.pull === undefined) return false;
+    await store.flush(options.holder);
+    return store.pull(root, {
+      holder: options.holder,
+      bytesTotal: total,
+      isLocal: rootIsLocal,
+      signal,
+      onProgress: (done) => {
+        guard.moved();
+        if (done !== null) options.onProgress({ ...done, bytesTotal: total });
+      },
+    });
+  }
+
   async function run(root: CID): Promise<boolean> {
     stack.push({ cid: root, bytes: null });
     for (launch(); active.size > 0; launch()) {
@@ -132,7 +176,9 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
       // Several may have ended at once; none of their failures may be lost.
       if (failure !== null) throw failure.error;
       signal.throwIfAborted();
-      if (blocks === 1 && (bytesTotal ?? 0) > bytesMax) return false;
+      if (blocks > 1 || stack.length === 0 || bytesTotal === null) continue;
+      if (bytesTotal > bytesMax) return false;
+      if (await pull(root, bytesTotal)) return true;
     }
     return true;
   }

@@ -22,12 +22,16 @@ const lockedMsMax: Ms = 600_000;
 const startMsMax: Ms = 30_000;
 /** Requests that wait for the IPFS network have their own connections. */
 const waitingMax = 512;
+/** Enough that long pin calls leave some for blocks. */
+const usualMax = 32;
 
 const pinSchema = z.object({ Cid: z.string(), Name: z.string().default('') });
 const pinningSchema = z.object({
   Progress: z.number().optional(),
+  Bytes: z.number().optional(),
   Pins: z.array(z.string()).nullish(),
 });
+const sizeSchema = z.object({ Size: z.int().min(0) });
 const diskSchema = z.object({
   diskinfo: z.object({ free_space: z.number(), total_space: z.number() }),
 });
@@ -50,6 +54,13 @@ async function* carOf(blocks: readonly Block[]): AsyncGenerator<Uint8Array> {
   }
 }
 
+interface Pinning {
+  readonly stallMs?: Ms;
+  readonly signal?: AbortSignal;
+  /** Older kubos report no bytes. An error from here ends the call. */
+  readonly onProgress?: (blocks: number, bytes: number) => void;
+}
+
 type Work<T> = (client: DaemonClient, signal: AbortSignal, onPart: () => void) => Promise<T>;
 
 export type KuboApi = ReturnType<typeof createKuboApi>;
@@ -62,7 +73,7 @@ export function createKuboApi(first: KuboLink) {
   function open() {
     if (link.state !== 'up') throw new AgentError('unavailable', link.why);
     clients ??= {
-      usual: createDaemonClient(link.endpoint),
+      usual: createDaemonClient(link.endpoint, usualMax),
       waiting: createDaemonClient(link.endpoint, waitingMax),
     };
     return clients;
@@ -80,8 +91,8 @@ export function createKuboApi(first: KuboLink) {
     changed = new AbortController();
   }
 
-  const call = <T>(work: Work<T>, msMax = silentMsMax): Promise<T> =>
-    withDeadline(msMax, 'kubo', async (signal, onPart) => work(open().usual, signal, onPart));
+  const call = <T>(work: Work<T>, msMax = silentMsMax, stop?: AbortSignal): Promise<T> =>
+    withDeadline(msMax, 'kubo', async (signal, onPart) => work(open().usual, signal, onPart), stop);
 
   const getBlock = (client: DaemonClient, cid: CID, offline: boolean, signal: AbortSignal) =>
     client
@@ -95,18 +106,23 @@ export function createKuboApi(first: KuboLink) {
         throw thrown;
       });
 
-  /** Idle time counts from the last block that kubo visited: it waits for missing ones. */
-  const addPin = (cid: CID, name: string): Promise<void> =>
-    call(async (client, signal, onPart) => {
+  /** Returns the number of blocks that kubo visited. It waits for missing ones, until it stalls. */
+  const addPin = (cid: CID, name: string, how: Pinning = {}): Promise<number> => {
+    const work: Work<number> = async (client, signal, onPart) => {
       let [visited, isPinned] = [0, false];
       const ask = { ...rpc('pin/add', signal), query: { arg: `${cid}`, name, progress: true } };
-      await client.each(pinningSchema, ask, ({ Progress = 0, Pins }) => {
-        if (Progress > visited) onPart();
-        visited = Progress;
+      await client.each(pinningSchema, ask, ({ Progress = 0, Bytes = 0, Pins }) => {
         isPinned ||= (Pins?.length ?? 0) > 0;
+        if (Progress <= visited) return;
+        visited = Progress;
+        onPart();
+        how.onProgress?.(visited, Bytes);
       });
-      if (!isPinned) throw new AgentError('unavailable', `kubo did not confirm its pin of ${cid}`);
-    }, 4 * silentMsMax);
+      if (isPinned) return visited;
+      throw new AgentError('unavailable', `kubo did not confirm its pin of ${cid}`);
+    };
+    return call(work, how.stallMs ?? 4 * silentMsMax, how.signal);
+  };
 
   async function space(client: DaemonClient, signal: AbortSignal) {
     const repo = await repoStat(client, signal);
@@ -131,7 +147,12 @@ export function createKuboApi(first: KuboLink) {
     },
     /** A block from kubo's repo, not verified; null if it is not there. */
     block: (cid: CID) => call((client, signal) => getBlock(client, cid, true, signal)),
-    /** The same from kubo's peers. It waits until the signal aborts. */
+    blockSize: (cid: CID) =>
+      call(async (client, signal) => {
+        const ask = { ...rpc('block/stat', signal), query: { arg: `${cid}`, offline: true } };
+        return (await client.json(sizeSchema, ask)).Size;
+      }),
+    /** A block from kubo's peers. It waits until the signal aborts. */
     networkBlock: async (cid: CID, signal: AbortSignal) =>
       getBlock(open().waiting, cid, false, signal),
     putBlocks: (blocks: readonly Block[]) =>

@@ -7,16 +7,18 @@
 import { join } from 'node:path';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
-import { parseCid } from '../cid-text.ts';
+import { type BlockKey, parseCid } from '../cid-text.ts';
 import { createClusterKeeper } from '../cluster/cluster-keeper.ts';
 import type { BlockStore } from '../embedded/block-store.ts';
 import { openStorage, reserveOf, type StorageDeps } from '../embedded/content-storage.ts';
+import type { Shortcuts } from '../embedded/dag-fetch.ts';
 import type { PinTable } from '../embedded/pin-table.ts';
 import type { EmbeddedOptions } from '../embedded/worker-protocol.ts';
 import { isInStore } from '../sources/block-source.ts';
 import type { KuboApi } from './kubo-api.ts';
 import { createKuboBlocks, type KuboBlocks } from './kubo-blocks.ts';
 import { type KuboOptions, kuboFolder } from './kubo-link.ts';
+import { createKuboPull } from './kubo-pull.ts';
 import { createPinKeeper } from './pin-keeper.ts';
 
 /** kubo's garbage is not collected this soon after a write. Its pin may still be incomplete. */
@@ -59,6 +61,17 @@ export function openKuboStorage(
     freeBytes = Math.min(diskFree, belowLimit + reserveOf(options));
   }
 
+  async function adopt(holder: number, key: BlockKey, bytes: number): Promise<void> {
+    inner.store.hold(holder, key);
+    if (!blocks.whileFound(key, bytes, () => inner.store.adopt(holder, key))) return;
+    adopted += 1;
+    if (adopted % adoptedMax === 0) await inner.store.flush(holder);
+  }
+
+  const bytesFree = (): number =>
+    kubo.link().state === 'up' && freeBytes !== null ? inner.store.bytesFree() : 0;
+  const pulls = createKuboPull({ kubo, keeper, pinName, bytesFree, adopt });
+
   const put: BlockStore['put'] = async (holder, key, bytes) => {
     kubo.assertUp();
     if (freeBytes === null) await measure();
@@ -66,19 +79,20 @@ export function openKuboStorage(
     writers.set(holder, performance.now());
     const { storeBytesMax = null } = options;
     const fits = inner.store.totals().bytes + bytes.length <= (storeBytesMax ?? Infinity);
-    const adopt = (): boolean => inner.store.adopt(holder, key);
-    if (fits && isInStore(bytes) && blocks.whileFound(key, bytes.length, adopt)) {
-      adopted += 1;
-      if (adopted % adoptedMax === 0) await inner.store.flush(holder);
-      return;
-    }
+    if (fits && isInStore(bytes)) return adopt(holder, key, bytes.length);
     const isNew = !inner.store.has(key);
     await inner.store.put(holder, key, bytes);
     if (isNew && freeBytes !== null) freeBytes -= bytes.length;
   };
 
-  const store: BlockStore = {
+  const store: BlockStore & Shortcuts = {
     ...inner.store,
+    isLeaf: pulls.isLeaf,
+    pull: async (root, how) => {
+      const isWhole = await pulls.pull(root, how);
+      if (isWhole && !how.isLocal && freeBytes !== null) freeBytes -= how.bytesTotal;
+      return isWhole;
+    },
     put,
     hold: (holder, key) => {
       if (!ended.has(holder)) inner.store.hold(holder, key);
@@ -87,8 +101,7 @@ export function openKuboStorage(
       kubo.assertUp();
       if (freeBytes !== null) inner.store.ensureSpace(bytes);
     },
-    bytesFree: () =>
-      kubo.link().state === 'up' && freeBytes !== null ? inner.store.bytesFree() : 0,
+    bytesFree,
     forget: async (key) => {
       await blocks.evictCorrupt(key);
       await inner.store.forget(key);
@@ -97,6 +110,7 @@ export function openKuboStorage(
       if (ended.size >= endedMax) ended.clear();
       if (holder < 0) ended.add(holder);
       writers.delete(holder);
+      pulls.forget(holder);
       inner.store.release(holder);
     },
   };

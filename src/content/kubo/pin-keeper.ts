@@ -52,6 +52,8 @@ export interface PinKeeper {
   /** Whether this recursive pin in kubo protects one of our copies. */
   counts(pinned: CID, name: string): boolean;
   isKept(root: CID): Promise<boolean>;
+  /** The CID to put our pin on; null if we have one. */
+  target(root: CID): Promise<CID | null>;
   /** Pins the root, whose blocks must be in kubo, unless it is kept already. */
   keep(root: CID): Promise<void>;
   /** Removes our pins of the root. */
@@ -70,19 +72,23 @@ export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
     return bytes !== null && isVersion0Block(bytes);
   }
 
+  async function target(root: CID): Promise<CID | null> {
+    const pins = await pinsOf(root);
+    if (pins.some(({ pin }) => pin?.name === pinName)) return null;
+    const free = pins.filter(({ pin }) => pin === null).map(({ cid }) => cid);
+    const version0 = (await prefersVersion0(root)) ? free.find((cid) => cid.version === 0) : null;
+    const chosen = version0 ?? free[0];
+    if (chosen !== undefined) return chosen;
+    throw new AgentError('conflict', `others hold every pin that kubo can have for ${root}`);
+  }
+
   return {
     counts: (_pinned, name) => name === pinName,
     isKept: async (root) => (await pinsOf(root)).some(({ pin }) => pin?.name === pinName),
+    target,
     keep: async (root) => {
-      const version = (await prefersVersion0(root)) ? 0 : 1;
-      const pins = await pinsOf(root);
-      if (pins.some(({ pin }) => pin?.name === pinName)) return;
-      const free = pins.filter(({ pin }) => pin === null).map(({ cid }) => cid);
-      const cid = free.find((one) => one.version === version && rootOf(one).equals(one.toV1()));
-      const chosen = cid ?? free[0];
-      if (chosen === undefined)
-        throw new AgentError('conflict', `others hold every pin that kubo can have for ${root}`);
-      await kubo.addPin(chosen, pinName);
+      const cid = await target(root);
+      if (cid !== null) await kubo.addPin(cid, pinName);
     },
     release: async (root) => {
       for (const { cid, pin } of await pinsOf(root))

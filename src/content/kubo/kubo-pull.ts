@@ -1,0 +1,108 @@
+/**
+ * The fast way into kubo: kubo pins the DAG itself, with blocks from its repo and its peers, whose
+ * hashes it checks. The agent then reads only the inner nodes and enters all blocks in its table.
+ * Reading every block over the RPC API would take several times longer.
+ *
+ * If kubo gets no further, or its count of blocks differs, the agent fetches the DAG as usual.
+ */
+import type { CID } from 'multiformats/cid';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { type BlockKey, blockKey, matchesKey, rawCode } from '../cid-text.ts';
+import { type DagLink, linksOf } from '../embedded/dag.ts';
+import type { Pull } from '../embedded/dag-fetch.ts';
+import type { KuboApi } from './kubo-api.ts';
+import { type PinKeeper, rootOf } from './pin-keeper.ts';
+
+/** Smaller DAGs gain nothing. */
+const bytesMin = 1024 * 1024;
+const stallMs: Ms = 2000;
+/** After a stall, kubo's peers are probably not the holders. They are not tried for this long. */
+const restMs: Ms = 30_000;
+const askedMax = 16;
+
+export interface PullDeps {
+  readonly kubo: KuboApi;
+  readonly keeper: PinKeeper;
+  readonly pinName: string;
+  readonly bytesFree: () => number;
+  /** Enters a block that kubo has in the table. */
+  readonly adopt: (holder: number, key: BlockKey, bytes: number) => Promise<void>;
+}
+
+export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: PullDeps) {
+  /** For each holder, the blocks other than raw ones that are known to have no links. */
+  const leaves = new Map<number, Set<BlockKey>>();
+  let bytesUnderWay = 0;
+  let restEndsMs = 0;
+
+  /** A block that is as large as its parent says its whole subtree is has no links. */
+  async function inspect({ cid, bytes: claimed }: DagLink) {
+    const size = await kubo.blockSize(cid);
+    if (cid.code === rawCode || size === claimed) return { cid, size, links: [] };
+    const bytes = await kubo.block(cid);
+    if (bytes === null || !(await matchesKey(blockKey(cid), bytes)))
+      throw new AgentError('damaged', `block ${cid} is missing or corrupt in kubo`);
+    return { cid, size, links: linksOf(cid, bytes) };
+  }
+
+  /** Enters the DAG's blocks and returns their number. */
+  async function enter(root: CID, { holder, signal, onProgress }: Parameters<Pull>[1]) {
+    const own = new Set<BlockKey>();
+    leaves.set(holder, own);
+    const seen = new Set([blockKey(root)]);
+    const stack: DagLink[] = [{ cid: root, bytes: null }];
+    while (stack.length > 0) {
+      signal.throwIfAborted();
+      for (const { cid, size, links } of await Promise.all(stack.splice(-askedMax).map(inspect))) {
+        await adopt(holder, blockKey(cid), size);
+        if (links.length === 0 && cid.code !== rawCode) own.add(blockKey(cid));
+        for (const link of links) {
+          if (!seen.has(blockKey(link.cid))) stack.push(link);
+          seen.add(blockKey(link.cid));
+        }
+      }
+      onProgress(null);
+    }
+    return seen.size;
+  }
+
+  async function pinAndEnter(root: CID, how: Parameters<Pull>[1]): Promise<boolean> {
+    const target = await keeper.target(root);
+    if (target === null) return false;
+    const visited = await kubo.addPin(target, pinName, {
+      stallMs,
+      signal: how.signal,
+      onProgress: (blocks, bytesDone) => {
+        if (bytesDone > how.bytesTotal + bytesMin || bytesFree() === 0)
+          throw new AgentError('too-large', `${root} is larger than it claims`);
+        how.onProgress({ blocks, bytesDone });
+      },
+    });
+    const wrappers = rootOf(target).equals(target.toV1()) ? 0 : 1;
+    return (await enter(root, how)) === visited - wrappers;
+  }
+
+  const pull: Pull = async (root, how) => {
+    const { bytesTotal, isLocal, holder } = how;
+    const link = kubo.link();
+    const mayAsk = link.state === 'up' && link.hasPeers && performance.now() >= restEndsMs;
+    if (!(isLocal || mayAsk) || bytesTotal < bytesMin) return false;
+    if (bytesUnderWay + bytesTotal > bytesFree()) return false;
+    bytesUnderWay += bytesTotal;
+    // The usual fetch meets any lasting cause of a failure again, and reports it.
+    const isWhole = await pinAndEnter(root, how).catch(() => {
+      if (!how.signal.aborted) restEndsMs = performance.now() + restMs;
+      return false;
+    });
+    bytesUnderWay -= bytesTotal;
+    if (!isWhole) leaves.delete(holder);
+    return isWhole;
+  };
+
+  return {
+    pull,
+    isLeaf: (key: BlockKey): boolean => [...leaves.values()].some((own) => own.has(key)),
+    forget: (holder: number): void => void leaves.delete(holder),
+  };
+}
