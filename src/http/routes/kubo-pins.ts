@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import { createDaemonClient } from '../../daemons/daemon-client.ts';
+import { isAgents } from '../../daemons/kubo/kubo-pins.ts';
 import { rpc } from '../../daemons/kubo/kubo-rpc.ts';
 import { type Route, route } from '../route.ts';
 
@@ -25,11 +26,12 @@ async function recursivePins(agent: Agent, left: AbortSignal): Promise<Line[]> {
   const signal = AbortSignal.any([left, AbortSignal.timeout(listMsMax)]);
   const query = { type: 'recursive', stream: true, names: true };
   try {
-    return await client.lines(lineSchema, {
+    const pins = await client.lines(lineSchema, {
       ...rpc('pin/ls', signal),
       query,
       bytesMax: listBytesMax,
     });
+    return pins.filter(({ Name }) => !isAgents({ name: Name }));
   } finally {
     await client.close();
   }
