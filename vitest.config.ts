@@ -10,6 +10,9 @@ const root = import.meta.dirname;
 const needsFlag = process.arch === 'x64' && process.versions.node.startsWith('24.');
 const execArgv = needsFlag ? ['--no-memory-protection-keys'] : [];
 
+// Only the search tests load the embedding model. Agents inherit this.
+process.env.BELLWETHER_INDEX_EMBEDDER = 'none';
+
 /** Tests of modules. The timeouts only end a test that hangs. */
 const modules: Options = {
   // Every worker thread of a store strips the types of its sources. The cache does that only once.

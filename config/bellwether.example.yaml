@@ -45,6 +45,18 @@ content:
   reserveBytes: 268435456 # disk space that content leaves free; more if the catalog exceeds 96 MiB
   port: 0 # port for block transfers; 0: any free port; set it behind a firewall or NAT
 
+index:
+  enabled: true # false: this node neither indexes nor searches
+  embedder: local # local, none, or the URL of an OpenAI-compatible API
+  model: null # the model's name at that API or in modelDir; null: Xenova/all-MiniLM-L6-v2
+  modelDir: null # folder with the model; null: download it when first needed
+  apiKeyFile: null # file with the API's key
+  fileBytesMax: 33554432 # the text of a larger file is not indexed
+
+mcp:
+  enabled: true # masters and workers serve the Model Context Protocol at /mcp
+  port: 9998 # or the next free one
+
 log:
   keepEntries: 10000      # entries kept for lagging members; older state comes as a snapshot
   cutEntries: 20000       # applied entries between log compactions

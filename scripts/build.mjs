@@ -18,6 +18,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
 import { fillCache } from './code-cache.mjs';
+import { copyNative } from './copy-native.mjs';
 import { planting } from './planting.mjs';
 import { agentRuns, sweep } from './sweep.ts';
 
@@ -150,11 +151,16 @@ const { metafile, outputFiles } = await build({
     bellwether: 'src/cli/main.ts',
     [`catalog-worker-${id}`]: 'src/store/catalog-worker.ts',
     [`content-worker-${id}`]: 'src/content/embedded/content-worker.ts',
+    [`extract-process-${id}`]: 'src/search/extract/extract-process.ts',
+    [`embed-process-${id}`]: 'src/search/embed/embed-process.ts',
+    [`index-process-${id}`]: 'src/search/local/index-process.ts',
     ...(asked.entry === undefined ? {} : { [parse(asked.entry).name]: asked.entry }),
   },
   outdir,
   outExtension: { '.js': '.mjs' },
   bundle: true,
+  // Native code cannot be bundled. It is copied, and search works without it.
+  external: ['onnxruntime-node', 'usearch'],
   splitting: true,
   chunkNames: 'chunk-[hash]',
   platform: 'node',
@@ -200,4 +206,5 @@ sweep(
   await agentRuns(),
 );
 emptyCache(made);
+if (outdir === 'dist') copyNative(root, made);
 if (outdir === 'dist') await fillCache(made);

@@ -72,6 +72,7 @@ async function run(command, args) {
 
 const wanted = createHash('sha256')
   .update(readFileSync(join(root, 'package-lock.json')))
+  .update(readFileSync(join(root, 'native/package-lock.json')))
   .digest('hex');
 const stamp = join(root, 'node_modules/.bellwether-lock');
 const node24 = join(root, 'node_modules/.bin/node');
@@ -93,6 +94,8 @@ async function install() {
     '--no-fund',
     '--loglevel=error',
   ]);
+  const quiet = ['--no-save', '--no-audit', '--no-fund', '--loglevel=error'];
+  await run('npm', ['install', '--prefix', 'native', '--ignore-scripts', ...quiet]);
   if (!existsSync(node24)) {
     // What npm's configuration says of all packages: this one is nothing without its script.
     console.error("Node 24 is missing: running the install script of the package 'node' ...");

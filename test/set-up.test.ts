@@ -26,6 +26,7 @@ let children: ChildProcess[];
 
 /** Says when it begins, and ends when there is a file `go`, or when the test is over. */
 const slowNpm = `#!/bin/sh
+[ "$2" != --prefix ] || exit 0
 echo "begin $1" >>npm.log
 until rm go 2>/dev/null || [ ! -e npm.log ]; do sleep 0.05; done
 mkdir -p node_modules/.bin
@@ -45,7 +46,9 @@ beforeEach(() => {
   children = [];
   cpSync(scripts, join(root, 'scripts'), { recursive: true });
   for (const folder of ['bin', 'src']) mkdirSync(join(root, folder));
-  writeFileSync(join(root, 'package-lock.json'), '{}');
+  mkdirSync(join(root, 'native'));
+  for (const folder of ['.', 'native'])
+    writeFileSync(join(root, folder, 'package-lock.json'), '{}');
   writeFileSync(join(root, 'bin/npm'), slowNpm, { mode: 0o755 });
 });
 
@@ -145,6 +148,7 @@ test('an npm that ignores install scripts is asked for the one of Node', async (
   await says("running the install script of the package 'node'");
   expect(npmLog()).toEqual([
     expect.stringMatching(/^install /),
+    expect.stringMatching(/^install --prefix native --ignore-scripts/),
     expect.stringMatching(/^rebuild node --ignore-scripts=false/),
   ]);
 });

@@ -19,10 +19,11 @@ const pureLayers: Record<string, readonly string[]> = {
   'health/rules': ['base', 'wire', 'daemons/supervise'],
   'replication/plan': ['base', 'wire', 'catalog'],
   'daemons/supervise': ['base'],
+  'search/plan': ['base', 'wire', 'search'],
 };
 const pure = Object.keys(pureLayers);
 const belowNode = ['base', 'wire', 'system', 'consensus', 'catalog', 'store', 'mesh', 'content'];
-const features = ['daemons', 'node', 'health', 'replication', 'operations'];
+const features = ['daemons', 'node', 'health', 'replication', 'operations', 'search'];
 
 /** A layer may import from itself and from the layers named here, with their subfolders. */
 const layers: Record<string, readonly string[]> = {
@@ -37,9 +38,11 @@ const layers: Record<string, readonly string[]> = {
   health: [...belowNode, 'daemons', 'node'],
   replication: [...belowNode, 'daemons', 'node', 'health'],
   operations: [...belowNode, 'daemons', 'node', 'health', 'replication'],
+  search: [...belowNode, 'node', 'health'],
+  mcp: ['base', 'system', 'daemons', 'search'],
   agent: [...belowNode, ...features],
-  http: ['base', 'wire', 'system', 'catalog', 'mesh', 'content', ...features, 'agent'],
-  cli: ['base', 'wire', 'system', ...features, 'agent', 'http', 'sim'],
+  http: ['base', 'wire', 'system', 'catalog', 'mesh', 'content', ...features, 'agent', 'mcp'],
+  cli: ['base', 'wire', 'system', ...features, 'agent', 'http', 'mcp', 'sim'],
   sim: pure,
 };
 

@@ -26,6 +26,7 @@ import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import { createRecovery, type EpochOrder } from '../operations/recovery/recovery.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
+import { type Search, startSearch } from '../search/search.ts';
 import { type EventStore, openEventStore } from '../store/event-store.ts';
 import { createSystemClock } from '../system/system-clock.ts';
 import { version } from '../system/version.ts';
@@ -33,6 +34,7 @@ import type { Command } from '../wire/command.ts';
 import type { Agent, Fresh, Readiness } from './api.ts';
 import { createDaemonServices } from './daemon-services.ts';
 import { createNodeView, type NodeView } from './node-view.ts';
+import type { StatusPage } from './status-document.ts';
 
 const transferTimeoutMs: Ms = 1500;
 const ownProposalTimeoutMs: Ms = 10_000;
@@ -78,6 +80,8 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   let announceTimer: NodeJS.Timeout | null = null;
   let eventStore: EventStore | null = null;
   let replication: Replication | null = null;
+  let search: Search | null = null;
+  let mcp: StatusPage['mcp'] = null;
   let health: HealthWatch | null = null;
   let maintenance: Maintenance | null = null;
   let contentStarting: Promise<void> = Promise.resolve();
@@ -150,6 +154,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     onConsensusEvent: createConsensusEventSink({ clock, metrics, events, propose: proposeAside }),
     onChanged: () => {
       replication?.onApplied();
+      search?.onApplied();
       maintenance?.maintenanceState.trigger();
     },
     onFailure,
@@ -201,6 +206,8 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       replication: () => replication?.summary() ?? null,
       daemons: daemons.views,
       federation: daemons.page,
+      indexing: () => searching().status(),
+      mcp: () => mcp,
       kuboDown: () => kuboDown,
       events: events.newest,
       holdsContent: () => (replication?.provider() ?? null) !== null,
@@ -223,6 +230,18 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     });
     const { maintenanceState } = maintenance;
     replication = startContent(started, maintenanceState, health);
+    search = startSearch({
+      node: started,
+      config: config.index,
+      dataDir: folder.path,
+      clock,
+      health,
+      content: replication,
+      isPaused: () => maintenanceState.pause() !== null,
+      isDraining: maintenanceState.isDraining,
+      event,
+      onFailure,
+    });
     maintenanceState.start();
     daemons.joined();
     announceNow();
@@ -243,12 +262,14 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       ?.stop()
       .catch((error: unknown) => onFailure('the last health record was not published', error));
     await contentStarting;
+    // Jobs that wait for content or for a commit end when those stop.
+    const searchStopped = search?.stop();
     await maintenance?.maintenanceState.stop();
     await replication
       ?.stop()
       .catch((error: unknown) => onFailure('content did not stop cleanly', error));
     const leave = fatal || startFailed || (storeReturn?.follows() ?? false);
-    await Promise.all([starter.stop(), daemons.stop({ leave })]);
+    await Promise.all([starter.stop(), daemons.stop({ leave }), searchStopped]);
     await eventStore?.close();
     metrics.stop();
     folder.release();
@@ -293,7 +314,17 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     return replication;
   };
 
+  const searching = (): Search => {
+    running();
+    if (search === null) throw new AgentError('unavailable', 'the agent has not joined');
+    return search;
+  };
+
   return {
+    search: searching,
+    setMcp: (state) => {
+      mcp = state;
+    },
     add: async (entries, how) => content().add(entries, how),
     addCar: async (car, how) => content().addCar(car, how),
     block: async (where) => content().block(where),

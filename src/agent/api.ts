@@ -14,6 +14,7 @@ import type { Recovery } from '../operations/recovery/api.ts';
 import type { AddOptions, AddResult } from '../replication/add.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { Task } from '../replication/tasks.ts';
+import type { SearchApi } from '../search/api.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import type { Resources } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
@@ -42,6 +43,10 @@ export interface Agent {
   stop(reason: string): Promise<void>;
   /** Sets the URL of the HTTP API and announces it to the other members. */
   setStatusUrl(url: string): void;
+  /** Sets what the status page says about the MCP port. */
+  setMcp(state: StatusPage['mcp']): void;
+  /** Throws `unavailable` before the agent has joined. */
+  search(): SearchApi;
   status(): Promise<StatusPage>;
   /** How fresh this node's catalog is. Answered from memory. */
   freshness(): { readonly appliedIndex: LogIndex; readonly staleMs: Ms | null };

@@ -56,6 +56,8 @@ export interface NodeViewDeps {
   readonly daemons: () => readonly DaemonView[];
   readonly maintenanceState: () => MaintenanceState | null;
   readonly federation: () => FederationPage | null;
+  readonly indexing: () => Promise<StatusPage['indexing']>;
+  readonly mcp: () => StatusPage['mcp'];
   readonly events: () => readonly AgentEvent[];
 }
 
@@ -149,6 +151,7 @@ export function createNodeView(
 
   async function input(): Promise<StatusInput> {
     const index = await indexCounts();
+    const indexing = await deps.indexing();
     const records = await deps.maintenanceState()?.read();
     const { members, voters } = directory.configuration();
     const undialable = members
@@ -180,6 +183,8 @@ export function createNodeView(
       federation: deps.federation(),
       replication: deps.replication(),
       index,
+      indexing,
+      mcp: deps.mcp(),
     };
   }
 

@@ -1,6 +1,6 @@
 /**
- * The type of `GET /status` and of its member rows. These fields are public (docs/http-api.md): they
- * can be added but never renamed or removed. Times are RFC 3339 text.
+ * The type of `GET /status` and of its member rows. These fields are public (docs/http-api.md):
+ * they can be added but never renamed or removed. Times are RFC 3339 text.
  */
 import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Status } from '../consensus/api.ts';
@@ -14,6 +14,7 @@ import type { OwnClash } from '../node/trust/identity-clash.ts';
 import type { RefusalReport } from '../node/trust/refusal-log.ts';
 import type { LastRefusal } from '../node/trust/verifier.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
+import type { IndexingStatus } from '../search/api.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
 import type { FederationPage } from './daemon-services.ts';
@@ -133,8 +134,9 @@ export type StatusPage = Mode & {
   >;
   readonly content: { readonly engine: EngineName };
   readonly replication: ReplicationSummary | null;
-  /** The number of rows in each index. */
+  /** The number of rows in each index, without the reserved ones. */
   readonly index: Readonly<Record<string, number>>;
+  readonly indexing: IndexingStatus;
   readonly federation: FederationPage | null;
   readonly publishesContent: boolean;
   readonly daemons: Readonly<Record<string, DaemonRow>>;
@@ -144,7 +146,8 @@ export type StatusPage = Mode & {
     readonly reasons: HealthGossip['reasons'];
     readonly components: HealthGossip['components'];
   };
-  readonly mcp: null;
+  /** null if this node serves no MCP. */
+  readonly mcp: { readonly running: boolean; readonly port: number | null } | null;
   readonly paused: {
     readonly by: string;
     readonly reason: string;

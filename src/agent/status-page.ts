@@ -59,6 +59,8 @@ export interface StatusInput {
   readonly replication: ReplicationSummary | null;
   readonly draining: ReadonlySet<PeerId>;
   readonly paused: Pause | null;
+  readonly indexing: StatusPage['indexing'];
+  readonly mcp: StatusPage['mcp'];
   readonly index: Readonly<Record<string, number>>;
   readonly daemons: readonly DaemonView[];
   readonly federation: FederationPage | null;
@@ -307,7 +309,8 @@ export function statusPage(input: StatusInput): StatusPage {
       reasons: own.record?.reasons ?? [],
       components: own.record?.components ?? [],
     },
-    mcp: null,
+    indexing: input.indexing,
+    mcp: input.mcp,
     paused: pausedPart(input.paused),
   };
 }

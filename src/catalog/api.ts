@@ -6,6 +6,7 @@
  */
 import type { LogIndex } from '../base/brand.ts';
 import type { Entry } from '../wire/entry.ts';
+import type { RowName } from './index-changes.ts';
 import type { RestoreFixup } from './restore-fixup.ts';
 
 export interface AppliedResult {
@@ -25,6 +26,8 @@ export interface Catalog {
    * The last entry applied through this object that was not only shared-index writes; 0 if none.
    */
   changedIndex(): LogIndex;
+  /** The searchable rows that have changed since the last call. */
+  changedRows(): RowName[];
   /** Incremental digest over all rows, 64 hex digits: equal states have equal digests. */
   digest(): string;
   /** The whole state as chunks of at most 64 KiB, in a deterministic, engine-independent format. */

@@ -5,6 +5,7 @@
 import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { IndexWrite } from '../wire/index-write.ts';
+import { isReserved, kindOf } from '../wire/reserved-keys.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
 import type { IndexRow } from './schema.ts';
 
@@ -42,9 +43,9 @@ function put(context: ApplyContext, { index: type, key, value, expectedVersion }
     if (!expected(expectedVersion, old?.version ?? 0))
       return conflict(context, `${type} ${key}`, old?.version ?? 0);
     tables.index.put(row, old);
-  } else tables.counters.add(`index.${type}`, 1);
-  if (type === 'content_metadata')
-    tables.search.put(key, decodeCbor(value) as Record<string, unknown>);
+    if (old !== null) tables.changes.note(old);
+  } else count(context, row, 1);
+  tables.changes.note(row);
   return done(context, index);
 }
 
@@ -59,10 +60,18 @@ function remove(context: ApplyContext, { index: type, key, expectedVersion }: Re
   return done(context, null);
 }
 
-function drop({ tables }: ApplyContext, row: IndexRow): void {
-  tables.index.remove(row);
-  tables.counters.add(`index.${row.type}`, -1);
-  if (row.type === 'content_metadata') tables.search.remove(row.key);
+function drop(context: ApplyContext, row: IndexRow): void {
+  context.tables.index.remove(row);
+  context.tables.changes.note(row);
+  count(context, row, -1);
+}
+
+function count({ tables: { counters } }: ApplyContext, row: IndexRow, delta: 1 | -1): void {
+  counters.add(`index.${row.type}`, delta);
+  if (!isReserved(row.key)) return;
+  counters.add(`reserved.${row.type}`, delta);
+  const kind = kindOf(row.type, row.key);
+  if (kind !== null) counters.add(`indexing.${kind}`, delta);
 }
 
 /**

@@ -58,6 +58,7 @@ export function openCatalog(
     if (memoryAt !== applied) {
       applyEntry.reset();
       tables.counters.load();
+      if (meta.counted() !== applied) tables.counters.recount();
       tables.digest.load(meta.digest());
       memoryAt = applied;
     }
@@ -88,6 +89,7 @@ export function openCatalog(
   return {
     appliedIndex: () => meta.applied(),
     changedIndex: () => applyEntry.changedIndex(),
+    changedRows: tables.changes.take,
     digest: () => meta.digest(),
     recomputedDigest: () => recomputeDigest(tables),
     apply: (entries) => {
@@ -127,6 +129,8 @@ export function openCatalog(
 
 export interface Meta {
   applied(): LogIndex;
+  /** The applied index when the counters were last saved. Release 0.1.0 keeps fewer of them. */
+  counted(): LogIndex;
   digest(): string;
   set(applied: LogIndex, digest: string): void;
 }
@@ -134,12 +138,13 @@ export interface Meta {
 function createMeta(db: DatabaseSync): Meta {
   const get = db.prepare('SELECT value FROM meta WHERE key = ?');
   const put = db.prepare(
-    `INSERT INTO meta (key, value) VALUES ('applied', ?), ('digest', ?)
+    `INSERT INTO meta (key, value) VALUES ('applied', ?1), ('counted', ?1), ('digest', ?2)
      ON CONFLICT (key) DO UPDATE SET value = excluded.value`,
   );
   const text = (key: string): string | null => (get.get(key)?.value as string | undefined) ?? null;
   return {
     applied: () => Number(text('applied') ?? 0),
+    counted: () => Number(text('counted') ?? 0),
     digest: () => text('digest') ?? emptyDigest,
     set: (applied, digest) => {
       put.run(String(applied), digest);

@@ -6,6 +6,7 @@
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { indexTypes } from '../wire/command.ts';
+import { indexingKinds, reservedPrefix } from '../wire/reserved-keys.ts';
 import { statement } from './query.ts';
 
 export interface Counters {
@@ -19,6 +20,9 @@ export interface Counters {
   /** Counts everything again from the rows. */
   recount(): void;
 }
+
+const rowsBelow = (type: string, prefix: string): string =>
+  `index_rows WHERE type = '${type}' AND key >= '${prefix}' AND key < '${prefix.slice(0, -1)}0'`;
 
 /** Where each total comes from. */
 const sources: ReadonlyMap<string, string> = new Map([
@@ -39,6 +43,10 @@ const sources: ReadonlyMap<string, string> = new Map([
   ['statements.revocation', "statements WHERE kind = 'revocation'"],
   ['statements.authority', "statements WHERE kind <> 'revocation'"],
   ...indexTypes.map((type) => [`index.${type}`, `index_rows WHERE type = '${type}'`] as const),
+  ...indexTypes.map((type) => [`reserved.${type}`, rowsBelow(type, reservedPrefix)] as const),
+  ...Object.entries(indexingKinds).map(
+    ([kind, type]) => [`indexing.${kind}`, rowsBelow(type, `${reservedPrefix}${kind}/`)] as const,
+  ),
 ]);
 
 const countAll = [...sources]

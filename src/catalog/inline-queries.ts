@@ -7,6 +7,7 @@ export const inlineQueries: ReadonlySet<string> = new Set([
   'pins.get',
   'tombstones.get',
   'index.counts',
+  'indexing.counts',
   'ballots.get',
   'operations',
   'tokens.refusal',

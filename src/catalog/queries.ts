@@ -14,7 +14,14 @@ import {
   tokensList,
   tokensRefusal,
 } from './query-identity.ts';
-import { indexCounts, indexGet, indexList, searchText } from './query-index.ts';
+import {
+  indexCounts,
+  indexGet,
+  indexGetMany,
+  indexingCounts,
+  indexKeys,
+  indexList,
+} from './query-index.ts';
 import { operations } from './query-operations.ts';
 import {
   allocationsCount,
@@ -43,7 +50,9 @@ export const queries: Readonly<Record<string, Query>> = {
   'index.get': indexGet,
   'index.list': indexList,
   'index.counts': indexCounts,
-  'search.text': searchText,
+  'index.getMany': indexGetMany,
+  'index.keys': indexKeys,
+  'indexing.counts': indexingCounts,
   'ballots.list': ballotsList,
   'ballots.get': ballotsGet,
   'takeovers.list': takeoversList,

@@ -1,10 +1,12 @@
-/** Queries about the shared index and its full text. */
+/** Queries about the shared index. */
+import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
 import { indexTypes } from '../wire/command.ts';
-import { defineQuery, pageArgs, pageOf, statement } from './query.ts';
+import { indexingKinds, isReserved, reservedPrefix } from '../wire/reserved-keys.ts';
+import { defineQuery, pageArgs, pageLimitMax, pageOf, statement } from './query.ts';
 
 export interface IndexRecord {
   readonly key: string;
@@ -22,82 +24,89 @@ const indexRecord = (row: Record<string, unknown>): IndexRecord => ({
   updatedAtMs: Number(row.at_ms),
 });
 
-/** The row, or null. */
-export const indexGet = defineQuery(z.object({ index, key: z.string() }), (db, args) => {
-  const row = statement(db, 'SELECT * FROM index_rows WHERE type = ? AND key = ?').get(
-    args.index,
-    args.key,
-  );
+function rowOf(db: DatabaseSync, type: string, key: string): IndexRecord | null {
+  const row = statement(db, 'SELECT * FROM index_rows WHERE type = ? AND key = ?').get(type, key);
   return row === undefined ? null : indexRecord(row);
-});
-
-/** Keys in order, those with the prefix only. */
-export const indexList = defineQuery(
-  z.object({ index, prefix: z.string().max(512).nullable().default(null), ...pageArgs }),
-  (db, args) => {
-    const prefix = args.prefix ?? '';
-    const { after } = args;
-    if (after !== null && !after.startsWith(prefix))
-      throw new AgentError('bad-request', 'query: `after` is not below the prefix');
-    const { items, next } = pageOf(
-      db,
-      `SELECT * FROM index_rows WHERE type = ? AND key ${after === null ? '>=' : '>'} ?
-       AND key < ? ORDER BY key LIMIT ?`,
-      {
-        args: [args.index, after ?? prefix, `${prefix}\u{10ffff}`],
-        limit: args.limit,
-        item: indexRecord,
-        keyOf: (record) => record.key,
-        bytesOf: (row) => (row.value as Uint8Array).length,
-      },
-    );
-    return { entries: items, next };
-  },
-);
-
-/** Rows per index. */
-export const indexCounts = defineQuery(z.object({}), (db) => {
-  const counts: Record<string, number> = Object.fromEntries(indexTypes.map((type) => [type, 0]));
-  const rows = statement(
-    db,
-    "SELECT name, value FROM counters WHERE name LIKE 'index.%' ORDER BY name",
-  ).all();
-  for (const row of rows) counts[String(row.name).slice('index.'.length)] = Number(row.value);
-  return counts;
-});
-
-/** Words of the query, each a literal: FTS5's own syntax is not for callers. */
-function literalWords(text: string, mode: 'all' | 'any'): string {
-  const words = text.match(/[\p{L}\p{N}]+/gu) ?? [];
-  return words
-    .slice(0, 32)
-    .map((word) => `"${word}"*`)
-    .join(mode === 'all' ? ' AND ' : ' OR ');
 }
 
+/** The row, or null. */
+export const indexGet = defineQuery(z.object({ index, key: z.string() }), (db, args) =>
+  rowOf(db, args.index, args.key),
+);
+
+/** One item per key, in the order asked; null where there is no row. */
+export const indexGetMany = defineQuery(
+  z.object({ index, keys: z.array(z.string()).max(pageLimitMax) }),
+  (db, args) => ({ entries: args.keys.map((key) => rowOf(db, args.index, key)) }),
+);
+
+const listArgs = z.object({
+  index,
+  prefix: z.string().max(512).nullable().default(null),
+  /** Includes reserved rows, as a reserved prefix does. */
+  derived: z.boolean().default(false),
+  ...pageArgs,
+});
+
+const above = (prefix: string): string => `${prefix}\u{10ffff}`;
+
 /**
- * Full text over content_metadata, best first by BM25 (a name counts three times); ties by key.
- * `score` is higher for a better match.
+ * Selects a page as two ranges of the key, before and after the reserved rows, so that skipping
+ * millions of those costs nothing.
  */
-export const searchText = defineQuery(
-  z.object({
-    text: z.string().min(1).max(1000),
-    mode: z.enum(['all', 'any']).default('all'),
-    limit: z.int().min(1).max(200).default(20),
-  }),
-  (db, { text, mode, limit }) => {
-    const match = literalWords(text, mode);
-    if (match === '') return { hits: [] };
-    const rows = statement(
-      db,
-      `SELECT found.score AS score, index_rows.* FROM
-         (SELECT rowid AS doc, bm25(search_text, 3.0, 1.0, 1.0, 1.0) AS score FROM search_text
-          WHERE search_text MATCH ? ORDER BY score, doc LIMIT ?) AS found
-       CROSS JOIN search_docs ON search_docs.doc = found.doc
-       CROSS JOIN index_rows ON index_rows.type = 'content_metadata'
-         AND index_rows.key = search_docs.key
-       ORDER BY found.score, index_rows.key`,
-    ).all(match, limit);
-    return { hits: rows.map((row) => ({ ...indexRecord(row), score: -Number(row.score) })) };
-  },
+function pageQuery(columns: string, { prefix, after, ...asked }: z.output<typeof listArgs>) {
+  const from = prefix ?? '';
+  if (after !== null && !after.startsWith(from))
+    throw new AgentError('bad-request', 'query: `after` is not below the prefix');
+  const skipped =
+    asked.derived || isReserved(from) ? ['', ''] : [reservedPrefix, above(reservedPrefix)];
+  const range = (low: string, high: string): string =>
+    `SELECT ${columns} FROM index_rows
+     WHERE type = ?1 AND key >= ${low} AND key < ${high} AND key IS NOT ?6`;
+  return {
+    sql: `${range('?2', 'min(?3, ?4)')} UNION ALL ${range('max(?2, ?5)', '?3')}
+          ORDER BY key LIMIT ?7`,
+    args: [asked.index, after ?? from, above(from), ...skipped, after],
+    limit: asked.limit,
+  };
+}
+
+/** Rows in key order, those with the prefix only. */
+export const indexList = defineQuery(listArgs, (db, args) => {
+  const { sql, ...page } = pageQuery('*', args);
+  const { items, next } = pageOf(db, sql, {
+    ...page,
+    item: indexRecord,
+    keyOf: (record) => record.key,
+    bytesOf: (row) => (row.value as Uint8Array).length,
+  });
+  return { entries: items, next };
+});
+
+/** The same without the values. */
+export const indexKeys = defineQuery(listArgs, (db, args) => {
+  const { sql, ...page } = pageQuery('key', args);
+  const item = (row: Record<string, unknown>): string => String(row.key);
+  const { items, next } = pageOf(db, sql, { ...page, item, keyOf: (key) => key });
+  return { keys: items, next };
+});
+
+const counter = (db: DatabaseSync, name: string): number =>
+  Number(statement(db, 'SELECT value FROM counters WHERE name = ?').get(name)?.value ?? 0);
+
+/** Rows per index, without the reserved ones. */
+export const indexCounts = defineQuery(z.object({}), (db) =>
+  Object.fromEntries(
+    indexTypes.map((type) => [
+      type,
+      counter(db, `index.${type}`) - counter(db, `reserved.${type}`),
+    ]),
+  ),
+);
+
+/** Rows per kind that indexing has written. */
+export const indexingCounts = defineQuery(z.object({}), (db) =>
+  Object.fromEntries(
+    Object.keys(indexingKinds).map((kind) => [kind, counter(db, `indexing.${kind}`)]),
+  ),
 );

@@ -1,7 +1,8 @@
 /**
  * The tables of the catalog. All replicas must agree on the state tables, which are in the digest
- * and in every dump. Derived tables (allocated, counters, full text) follow from them, and a
- * restore rebuilds them. Rows are keyed without rowids, so that nothing depends on insertion order.
+ * and in every dump. Derived tables (allocated, counters) follow from them, and a restore rebuilds
+ * them. Rows are keyed without rowids, so that nothing depends on insertion order. `search_docs`
+ * and `search_text` are unused; release 0.1.0 needs them to open the file.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { AgentError } from '../base/error.ts';

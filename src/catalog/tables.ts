@@ -3,9 +3,9 @@
  * every state table; the order of `state` is the order of dumps.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import { decode as decodeCbor } from '../wire/cbor.ts';
 import { type Counters, createCounters } from './counters.ts';
 import { createSetDigest, emptyDigest, type SetDigest } from './digest.ts';
+import { createIndexChanges, type IndexChanges } from './index-changes.ts';
 import type {
   BallotRow,
   CertificateRow,
@@ -27,7 +27,6 @@ import type {
   TombstoneRow,
 } from './schema.ts';
 import { specs } from './schema.ts';
-import { createSearchText, type SearchText } from './search-text.ts';
 import { createTable, type Row, type Table } from './table.ts';
 
 export interface Tables {
@@ -52,7 +51,7 @@ export interface Tables {
   readonly state: readonly Table<Row>[];
   readonly counters: Counters;
   readonly digest: SetDigest;
-  readonly search: SearchText;
+  readonly changes: IndexChanges;
   /** Maintains `allocated`, the derived index from a peer to its pins. */
   allocate(peer: string, cid: string): void;
   release(peer: string, cid: string): void;
@@ -68,14 +67,11 @@ export function createTables(db: DatabaseSync): Tables {
   const table = <R extends Row>(name: keyof typeof specs): Table<R> =>
     createTable<R>(db, digest, specs[name]);
   const counters = createCounters(db);
-  const search = createSearchText(db);
   const insertAllocated = db.prepare(
     'INSERT INTO allocated (peer, cid) VALUES (?, ?) ON CONFLICT DO NOTHING',
   );
   const removeAllocated = db.prepare('DELETE FROM allocated WHERE peer = ? AND cid = ?');
   const pins = table<PinRow>('pins');
-  const index = table<IndexRow>('index');
-  const metadata = index.select("WHERE type = 'content_metadata' ORDER BY key");
   const allocate = (peer: string, cid: string): void => {
     insertAllocated.run(peer, cid);
   };
@@ -83,7 +79,7 @@ export function createTables(db: DatabaseSync): Tables {
     members: table<MemberRow>('members'),
     pins,
     tombstones: table<TombstoneRow>('tombstones'),
-    index,
+    index: table<IndexRow>('index'),
     sessions: table<SessionRow>('sessions'),
     results: table<SessionResultRow>('results'),
     idempotency: table<IdempotencyRow>('idempotency'),
@@ -105,7 +101,7 @@ export function createTables(db: DatabaseSync): Tables {
     state,
     counters,
     digest,
-    search,
+    changes: createIndexChanges(),
     allocate,
     release: (peer, cid) => {
       removeAllocated.run(peer, cid);
@@ -113,14 +109,11 @@ export function createTables(db: DatabaseSync): Tables {
     clear: () => {
       for (const one of state) one.clear();
       db.exec('DELETE FROM allocated; DELETE FROM counters');
-      search.clear();
       digest.load(emptyDigest);
     },
     rebuildDerived: () => {
       counters.recount();
       for (const row of pins.rows()) for (const peer of peersOf(row)) allocate(peer, row.cid);
-      for (const row of metadata.iterate() as IterableIterator<IndexRow>)
-        search.put(row.key, decodeCbor(row.value) as Record<string, unknown>);
     },
   };
 }

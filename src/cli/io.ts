@@ -2,6 +2,8 @@
  * The output streams and environment of a command; tests replace them. Results go to `out`, and
  * progress, notices and errors to `err`, so that a pipe sees only results.
  */
+import { once } from 'node:events';
+
 export interface Io {
   out(text: string): void;
   err(text: string): void;
@@ -16,3 +18,8 @@ export const processIo: Io = {
   watched: process.stderr.isTTY === true,
   env: process.env,
 };
+
+/** Resolves once standard output has room, so that a slow reader bounds what is held in memory. */
+export async function drained(): Promise<void> {
+  if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
+}

@@ -5,7 +5,8 @@ import { systemReason } from '../base/system-reason.ts';
 import { cidOf } from '../http/cid-reference.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
-import { type ListedPin, linesOf, readPinLine } from './pin-list.ts';
+import { linesOf } from './lines.ts';
+import { type ListedPin, readPinLine } from './pin-list.ts';
 import { clean } from './table.ts';
 
 const batchPinsMax = 1000;
@@ -15,6 +16,7 @@ const badKeptMax = 1000;
 /** After this many bad lines without a good one, the input is taken for something else. */
 const badAtStartMax = 100;
 /** How often progress is printed when standard error is no terminal. */
+const lineBytesMax = 100_000;
 const tellEveryMs = 5000;
 
 interface BatchAnswer {
@@ -86,11 +88,11 @@ export async function importPins(context: Context): Promise<void> {
     }
   }
 
-  let line = 0;
   try {
-    for await (const text of linesOf(await sourceOf(context))) {
-      line += 1;
-      const pin = read(text, line);
+    const lines = linesOf(await sourceOf(context), lineBytesMax);
+    for await (const { number: line, text, error } of lines) {
+      if (error !== null) refuse(line, error);
+      const pin = error === null ? read(text, line) : null;
       if (counts.bad >= badAtStartMax && counts.pinned + counts.skipped + batch.size === 0)
         throw new ExitError(
           'usage',
@@ -123,5 +125,5 @@ export async function importPins(context: Context): Promise<void> {
     { ...counts, errors },
     () => `${pinned} pins imported, ${skipped} lines skipped, ${bad} bad\n`,
   );
-  if (bad > 0) throw new ExitError('failure', `${bad} of ${line} lines were not imported`);
+  if (bad > 0) throw new ExitError('failure', `${bad} lines were not imported`);
 }

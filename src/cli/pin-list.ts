@@ -125,30 +125,3 @@ export const pinLineOf = ({ given, cid, name, min, max, labels, expiresAt }: Sho
     type: 'pin',
     max_depth: -1,
   })}\n`;
-
-const lineCharactersMax = 100_000;
-
-/** Windows PowerShell redirects output as UTF-16. */
-function encodingOf([first, second]: Uint8Array): string {
-  if (first === 0xff && second === 0xfe) return 'utf-16le';
-  return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
-}
-
-/** Splits a stream at LF, CRLF or CR. Throws `too-large` for a line that can be no pin. */
-export async function* linesOf(source: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  let decoder: InstanceType<typeof TextDecoder> | null = null;
-  let rest = '';
-  for await (const chunk of source) {
-    decoder ??= new TextDecoder(encodingOf(chunk));
-    // A CR at the end of a chunk may be half of a CRLF.
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split(/\r\n|\n|\r(?!$)/);
-    rest = lines.pop() ?? '';
-    yield* lines;
-    if (rest.length > lineCharactersMax)
-      throw new AgentError(
-        'too-large',
-        `a line has more than ${lineCharactersMax} characters; the list needs one pin per line`,
-      );
-  }
-  if (rest !== '') yield rest + (decoder?.decode() ?? '');
-}

@@ -33,17 +33,22 @@ export interface UploadOptions {
   readonly profile?: string | undefined;
   /** The file is a CAR whose DAGs are to be stored. */
   readonly car?: boolean | undefined;
+  readonly index?: boolean | undefined;
   readonly onBytes?: (count: number) => void;
 }
 
 const fileType = ({ car }: UploadOptions): string => (car ? carType : 'application/octet-stream');
+
+/** The default is left out, since agents of release 0.1.0 refuse the field. */
+const indexOf = ({ index }: UploadOptions): string | undefined =>
+  index === false ? 'false' : undefined;
 
 export function upload(client: Client, path: string, tree: Tree, options: UploadOptions) {
   const { name = basename(resolve(path)), min, max, profile, onBytes = () => undefined } = options;
   const body = tree.isFolder ? tarOf(path, tree, onBytes) : bytesOf(path, onBytes);
   const type = tree.isFolder ? 'application/x-tar' : fileType(options);
   return client.call<Added>('POST', '/v1/content', {
-    query: { name, min, max, profile, bytes: tree.bytes },
+    query: { name, min, max, profile, index: indexOf(options), bytes: tree.bytes },
     stream: { type, body },
   });
 }
@@ -56,7 +61,7 @@ export function uploadStream(
 ) {
   const { name = 'stdin', min, max, profile, onBytes = () => undefined } = options;
   return client.call<Added>('POST', '/v1/content', {
-    query: { name, min, max, profile },
+    query: { name, min, max, profile, index: indexOf(options) },
     stream: { type: fileType(options), body: counted(source, onBytes) },
   });
 }

@@ -3,7 +3,7 @@
  * least a second apart, so it is null at first.
  */
 import { statfs } from 'node:fs/promises';
-import { cpus, freemem, loadavg, totalmem } from 'node:os';
+import { availableParallelism, cpus, freemem, loadavg, totalmem } from 'node:os';
 import type { Resources } from '../wire/health-record.ts';
 import { createGpuProbe } from './gpu.ts';
 
@@ -47,6 +47,7 @@ export function createResources(dataFolder: string): () => Promise<Resources> {
       diskFreeBytes: disk.bavail * disk.bsize,
       load: [one, five, fifteen],
       gpu: gpus.read(),
+      capacity: { cores: availableParallelism(), memoryBytes: totalmem() },
     };
   };
 }

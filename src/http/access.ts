@@ -72,6 +72,9 @@ function passwordOf(header: string | undefined): string | undefined {
   return text.includes(':') ? text.slice(text.indexOf(':') + 1) : undefined;
 }
 
+export const tokenOf = ({ headers: { authorization } }: FastifyRequest): string | undefined =>
+  bearerOf(authorization) ?? passwordOf(authorization);
+
 export function createAccess(rules: AccessRules): Access {
   // The listen name is part of the URL that this agent advertises.
   const own = isIP(rules.host) === 0 ? [rules.host] : [];
@@ -102,8 +105,7 @@ export function createAccess(rules: AccessRules): Access {
   }
 
   function checkToken(request: FastifyRequest): void {
-    const { authorization } = request.headers;
-    const given = bearerOf(authorization) ?? passwordOf(authorization);
+    const given = tokenOf(request);
     if (given !== undefined && timingSafeEqual(hash('sha256', given, 'buffer'), wanted)) return;
     throw new AgentError(
       'unauthorized',

@@ -26,12 +26,14 @@ import { createDaemonRoutes } from './routes/daemon.ts';
 import { createEventRoutes } from './routes/event.ts';
 import { createFederationRoutes } from './routes/federation.ts';
 import { createIdentityRoutes } from './routes/identity.ts';
+import { createIndexingRoutes } from './routes/indexing.ts';
 import { createNetworkKeyRoutes } from './routes/network-key.ts';
 import { createOperationRoutes } from './routes/operation.ts';
 import { createPinRoutes } from './routes/pin.ts';
 import { createPinBatchRoutes } from './routes/pin-batch.ts';
 import { createProbeRoutes } from './routes/probe.ts';
 import { createRecoveryRoutes } from './routes/recovery.ts';
+import { createSearchRoutes } from './routes/search.ts';
 import { createIndexRoutes } from './routes/shared-index.ts';
 import { createStatusRoutes } from './routes/status.ts';
 import { validatorOf } from './validation.ts';
@@ -103,6 +105,8 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createGatewayRoutes(agent),
     ...createPinningRoutes(agent),
     ...createIndexRoutes(agent),
+    ...createSearchRoutes(agent),
+    ...createIndexingRoutes(agent),
     ...createIdentityRoutes(agent),
     ...createNetworkKeyRoutes(agent),
     ...createAuthorityRoutes(agent),

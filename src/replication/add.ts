@@ -39,6 +39,8 @@ export interface AddOptions {
   /** With a key, the pin is created once and a retry gets the first result. */
   readonly idempotencyKey: string | null;
   readonly profile?: ImportProfile | undefined;
+  /** One more command to commit with each root's pin. */
+  readonly alongside?: ((cid: CidText) => SimpleCommand) | undefined;
 }
 
 export interface AddingDeps {
@@ -109,7 +111,8 @@ export function createAdding(deps: AddingDeps): Adding {
     const there = await deps.metadataOf(item.cid);
     // A row that a user wrote lacks this field, and is kept.
     const isTheirs = there !== null && !Object.hasOwn(there, 'addedAtMs');
-    return isTheirs ? [pin] : [pin, metadata];
+    const more = options.alongside?.(item.cid) ?? [];
+    return (isTheirs ? [pin] : [pin, metadata]).concat(more);
   }
 
   /** Commits the pins of roots that are stored here. `tookMs` is how long the storing took. */

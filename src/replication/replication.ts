@@ -160,7 +160,14 @@ export function createReplication(deps: ReplicationDeps): Replication {
     periodMs: 10_000,
     gatherMs: 500,
     apartMs: 1000,
-    run: () => updatePeerRows({ node, mayAct: mayChange, query, propose }),
+    run: () =>
+      updatePeerRows({
+        node,
+        healthOf: (peer) => deps.health.of(peer).record,
+        mayAct: mayChange,
+        query,
+        propose,
+      }),
     onFailure: (error) => deps.onFailure('peer_lists was not updated', error),
   });
   const reports = createPinReports({
@@ -314,6 +321,10 @@ export function createReplication(deps: ReplicationDeps): Replication {
     blocks: async (cids) => {
       await started();
       return exportBlocks(engine, cids, readTimeoutMs);
+    },
+    held: async (cids) => {
+      const pins = engineRuns(engine) ? await engine.pinsOf(cids) : [];
+      return pins.filter(({ state }) => state === 'pinned').map(({ cid }) => cid);
     },
     tasks: tasks.list,
     provider: () => (engineRuns(engine) ? engine.provider() : null),

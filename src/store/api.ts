@@ -4,6 +4,7 @@
  */
 import type { LogIndex } from '../base/brand.ts';
 import type { AppliedResult } from '../catalog/api.ts';
+import type { RowName } from '../catalog/index-changes.ts';
 import type { RestoreFixup } from '../catalog/restore-fixup.ts';
 import type { PersistJob, Restored, SnapshotMeta } from '../consensus/api.ts';
 import type { Entry } from '../wire/entry.ts';
@@ -59,6 +60,10 @@ export interface CatalogStore {
   apply(entries: readonly Entry[]): Promise<AppliedResult[]>;
   /** A named query (catalog/queries.ts) on a reader thread. */
   query(name: string, args: unknown): Promise<{ value: unknown; appliedIndex: LogIndex }>;
+  /** The database file, which others may open to read. An installation replaces it. */
+  path(): string;
+  /** Names the searchable rows that each apply has changed; null after an installation. */
+  onRowsChanged(listener: (rows: readonly RowName[] | null) => void): void;
   /** See `Catalog.revive`. Returns the number of pins whose expiry was postponed. */
   revive(how: RestoreFixup): Promise<number>;
   digest(): Promise<string>;

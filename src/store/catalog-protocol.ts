@@ -6,6 +6,7 @@ import { assert } from '../base/assert.ts';
 import type { LogIndex } from '../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode, systemCode } from '../base/error.ts';
 import type { AppliedResult } from '../catalog/api.ts';
+import type { RowName } from '../catalog/index-changes.ts';
 import type { RestoreFixup } from '../catalog/restore-fixup.ts';
 import type { Entry } from '../wire/entry.ts';
 import { packEntries } from '../wire/entry-block.ts';
@@ -51,6 +52,7 @@ export interface Applied {
   /** See `packResults`. */
   readonly results: Uint8Array;
   readonly changedIndex: LogIndex;
+  readonly changedRows: readonly RowName[];
 }
 
 export interface Opened {

@@ -219,6 +219,7 @@ async function openNamed(
   });
   const exclusive = createBoundedMutex();
   const inline = createInlineQueries(writer, readers.any);
+  let onRowsChanged: Parameters<CatalogStore['onRowsChanged']>[0] = () => undefined;
 
   const apply: CatalogStore['apply'] = (entries) =>
     exclusive(async () => {
@@ -230,6 +231,7 @@ async function openNamed(
       const answer = (await writer.ask(request, transferOf(request.block))) as Applied;
       applied = last;
       changed = answer.changedIndex;
+      onRowsChanged(answer.changedRows);
       return unpackResults(answer.results, request.previousIndex + 1);
     });
 
@@ -249,6 +251,7 @@ async function openNamed(
       const { appliedIndex } = (await writer.ask({ type: 'switch', path: path() })) as Opened;
       assert(appliedIndex === index, `${path()} holds ${appliedIndex} after installing ${index}`);
       applied = index;
+      onRowsChanged(null);
       readers.moveTo(path());
       await measure();
       await removeOthers(dir, current.value());
@@ -258,6 +261,10 @@ async function openNamed(
   return {
     appliedIndex: () => applied,
     changedIndex: () => changed,
+    path,
+    onRowsChanged: (listener) => {
+      onRowsChanged = listener;
+    },
     apply,
     query: async (name, args) => {
       const request = { type: 'query', name, args } as const;

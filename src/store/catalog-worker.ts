@@ -159,7 +159,12 @@ function createThread(input: WorkerInput) {
       case 'apply': {
         const entries = unpackEntries(request.block, request.previousIndex);
         const results = packResults(now.catalog.apply(entries));
-        return { results, changedIndex: now.catalog.changedIndex() } satisfies Applied;
+        const { changedIndex, changedRows } = now.catalog;
+        return {
+          results,
+          changedIndex: changedIndex(),
+          changedRows: changedRows(),
+        } satisfies Applied;
       }
       case 'revive':
         return now.catalog.revive(request.how);

@@ -145,6 +145,8 @@ type FederationEvents = Record<
   'kubo-pin-restored': { cid: CidText };
 };
 
+type SearchEvents = { 'indexing-failed': { cid: CidText; detail: string } };
+
 type WithDaemon<Events> = { [Type in keyof Events]: { daemon: string } & Events[Type] };
 
 type DaemonEvents = WithDaemon<{
@@ -181,6 +183,7 @@ export type EventData = AgentEvents &
   OperationEvents &
   ReplicationEvents &
   FederationEvents &
+  SearchEvents &
   DaemonEvents;
 
 export type EventType = keyof EventData;

@@ -36,6 +36,8 @@ export const resourcesSchema = z.looseObject({
   load: z.array(z.number()).length(3),
   /** null where no driver tells. */
   gpu: gpuSchema.nullable(),
+  /** What the machine has. Release 0.1.0 leaves it out. */
+  capacity: z.object({ cores: z.int().min(0), memoryBytes: bytes }).optional(),
 });
 export type Resources = z.infer<typeof resourcesSchema>;
 

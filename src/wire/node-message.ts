@@ -17,6 +17,7 @@ import type {
   RestartLockRequest,
 } from './federation-message.ts';
 import { cid, hex32, peerId } from './fields.ts';
+import type { IndexerAnswer } from './indexer-message.ts';
 import { certificateSchema } from './member.ts';
 import type {
   BallotsAnswer,
@@ -228,6 +229,7 @@ export function encodeNodeMessage(
     | Reach
     | ReachAnswer
     | DialBackAnswer
+    | IndexerAnswer
     | Electable
     | SafetyQuestion
     | SafetyAnswer

@@ -4,7 +4,7 @@
  * too, but each of five agents then takes seconds to start).
  */
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, readdirSync, statSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, statSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -35,6 +35,10 @@ export function programIn(dir: string): string {
     const { status, stderr } = spawnSync(nodeBinary(), [join(root, 'scripts/build.mjs')]);
     if (status !== 0) throw new Error(`the bundle could not be built: ${stderr}`);
   }
-  cpSync(join(root, 'dist'), join(dir, 'program'), { recursive: true });
+  const native = join(root, 'dist/node_modules');
+  const filter = (path: string): boolean => path !== native;
+  cpSync(join(root, 'dist'), join(dir, 'program'), { recursive: true, filter });
+  const link = join(dir, 'program/node_modules');
+  if (existsSync(native) && !existsSync(link)) symlinkSync(native, link);
   return join(dir, 'program/bellwether.mjs');
 }

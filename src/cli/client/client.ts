@@ -28,7 +28,7 @@ const failedProbesMax = { call: 1, stream: 2 };
 export type Verb = 'GET' | 'PUT' | 'POST' | 'DELETE';
 
 export interface CallOptions {
-  readonly query?: Readonly<Record<string, string | number | undefined>>;
+  readonly query?: Readonly<Record<string, string | number | readonly string[] | undefined>>;
   readonly headers?: Readonly<Record<string, string>>;
   /** Sent as JSON. */
   readonly json?: unknown;
@@ -170,7 +170,7 @@ export function createClient(
     const text = options.jsonText ?? (json === undefined ? null : JSON.stringify(json));
     const at = new URL(path, url);
     for (const [name, value] of Object.entries(query))
-      if (value !== undefined) at.searchParams.set(name, String(value));
+      for (const one of [value ?? []].flat()) at.searchParams.append(name, String(one));
     // The URL has dropped the segments `.` and `..`, which are valid index keys.
     const target = { origin: at.origin, path: `${path.split('?', 1).join()}${at.search}` };
     const headers: Record<string, string> = { ...options.headers };

@@ -18,6 +18,7 @@ import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
+import { serveMcp } from '../mcp-service.ts';
 import {
   agentArguments,
   checkServiceFlags,
@@ -181,6 +182,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   const url = statusUrlOf(config.httpHost, number, networkInterfaces());
   agent.setStatusUrl(url);
   io.err(`${config.nodeId} (${config.role}) answers on ${url}\n`);
+  const closeMcp = await serveMcp(agent, config, url, io);
   const started = agent.start().then(
     () => {
       setFlagsFromString('--semi-space-growth-factor=2');
@@ -199,7 +201,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
     process.exit(exitCodes.failure);
   }, stopMsMax).unref();
   await agent.stop(end.reason);
-  await port.close();
+  await Promise.all([port.close(), closeMcp()]);
   // What follows, such as a new epoch, has no time limit.
   clearTimeout(hangs);
   if (end.thrown) return reportError(end.thrown, io, false);
@@ -221,6 +223,7 @@ export function withAgentOptions(command: Command): Command {
     .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
     .option('--http-host <address>', 'listen address of the HTTP API (default: 127.0.0.1)')
     .option('--http-port <port>', 'port of the HTTP API (default: 9099)')
+    .option('--mcp-port <port>', 'port of the MCP server (default: 9998, or the next free one)')
     .option('--open-probes', 'serve /livez, /readyz, /leader and /metrics without a token')
     .option('--mesh-host <address>', 'listen address of the mesh (default: 0.0.0.0)')
     .option('--mesh-port <port>', 'port of the mesh (default: 4101)')

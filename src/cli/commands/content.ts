@@ -45,8 +45,8 @@ async function addOne(context: Context, path: string, tree: Tree | null): Promis
   const limitMs = waitLimitMs(options);
   if (tree !== null) tellOf(context, path, tree);
   const progress = createProgress(io, path, tree?.bytes ?? null);
-  const { name, min, max, profile, car } = options as UploadOptions;
-  const how = { name, min, max, profile, car, onBytes: progress.add };
+  const { name, min, max, profile, car, index } = options as UploadOptions;
+  const how = { name, min, max, profile, car, index, onBytes: progress.add };
   const sending = tree ? upload(client, path, tree, how) : uploadStream(client, process.stdin, how);
   const added = await sending.finally(() => {
     progress.end();
@@ -155,6 +155,7 @@ export function addContentCommands(program: Command, act: Act): void {
       'unixfs-v1-2025 (default), unixfs-v0-2015 (the CID of ipfs add) ' +
         'or kubo-cidv1 (that of ipfs add --cid-version=1)',
     )
+    .option('--no-index', 'do not extract, embed or search its text')
     .option('--hidden', 'include names that start with a dot (default, except with a kubo profile)')
     .option('--no-hidden', 'leave out files and folders whose name starts with a dot')
     .option(

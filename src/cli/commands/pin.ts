@@ -226,6 +226,7 @@ export function addPinCommands(program: Command, act: Act): void {
     .option('--name <name>', 'name of the pin')
     .option('--min <copies>', 'repair below this many', wholeNumber)
     .option('--max <copies>', 'trim above this many', wholeNumber)
+    .option('--index', 'make its content searchable')
     .option('--label <key=value>', 'replace the labels; repeat for each label', keyValue)
     .option(
       '--expire-in <duration>',
@@ -249,7 +250,7 @@ export function addPinCommands(program: Command, act: Act): void {
         const { name, min, max, label: labels, expireIn } = options;
         const end = typeof expireIn === 'number' ? endIn(expireIn) : {};
         const done = await client.write<Written>('PUT', givenPath(cid), {
-          query: confirmation(options),
+          query: { ...confirmation(options), index: options.index ? 'true' : undefined },
           json: { name, min, max, labels, ...end },
         });
         const limitMs = waitLimitMs(options);

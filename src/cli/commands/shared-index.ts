@@ -12,6 +12,8 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs, wholeNumber } from '../option-values.ts';
 import { asOf, tableOf } from '../table.ts';
+import { addIndexTransferCommands } from './index-transfer.ts';
+import { addIndexingCommands } from './search.ts';
 
 interface Written {
   readonly key: string;
@@ -127,7 +129,8 @@ async function get({ client, args: [type, key], options, print }: Context): Prom
 
 async function list({ client, args: [type = ''], options, print }: Context): Promise<void> {
   const { prefix, limit, after } = options as Record<string, string | undefined>;
-  const query = { prefix, limit, after, consistency: consistencyOf(options) };
+  const derived = options.derived === true ? 'true' : undefined;
+  const query = { prefix, limit, after, derived, consistency: consistencyOf(options) };
   const path = `/v1/index/${encodeURIComponent(type)}`;
   const page = await client.call<Page & Fresh>('GET', path, { query });
   print(page, () => {
@@ -178,6 +181,7 @@ export function addIndexCommands(program: Command, act: Act): void {
     .description('list entries in key order')
     .argument('<type>', typeHelp)
     .option('--prefix <text>', 'only keys that start with it')
+    .option('--derived', 'include the rows that indexing wrote')
     .option('--limit <count>', 'maximum number of entries, up to 1000', wholeNumber, 100)
     .option('--after <key>', 'continue after this key')
     .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
@@ -195,4 +199,6 @@ export function addIndexCommands(program: Command, act: Act): void {
         print(done, () => `removed ${done.key}\n`);
       }),
     );
+  addIndexTransferCommands(index, act);
+  addIndexingCommands(index, act);
 }

@@ -1,11 +1,12 @@
 /**
  * The interactive demo. It starts five agents, replicates the given files, and prints the leader,
- * the copies and commands to try. Ctrl-C stops every process that it started.
+ * the copies, a search and commands to try. Ctrl-C stops every process that it started.
  */
 
 import { join } from 'node:path';
+import { errorText } from '../../base/error.ts';
 import type { DaemonView } from '../../daemons/api.ts';
-import { findBinary } from '../../daemons/binaries.ts';
+import { findBinary, shippedFile } from '../../daemons/binaries.ts';
 import type { PinReport } from '../../replication/pin-reports.ts';
 import { copiesText, holdersText } from '../commands/pin.ts';
 import { exitCodes } from '../exit-code.ts';
@@ -17,6 +18,7 @@ import { addParts, partsOf, waitForPins } from './content.ts';
 import { allWork } from './daemons-script.ts';
 import { nodeRows, onStage, type Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';
+import { demoWords, searchText } from './search.ts';
 import { actingLeader, votersOf } from './wait.ts';
 import { demoTiming, lockDemo } from './workspace.ts';
 
@@ -73,6 +75,7 @@ export function tryText(
   { first, leader, leecher }: Readonly<Record<'first' | 'leader' | 'leecher', Seen>>,
   cid: string,
   heir: string,
+  words: string,
 ): string {
   const program = programText();
   const url = ` --url ${first.statusUrl}`;
@@ -80,6 +83,7 @@ export function tryText(
   return [
     'Try, in another terminal:',
     `  ${program} status${url}`,
+    `  ${program} search ${words} --url ${leecher.statusUrl}`,
     `  ${program} pin status ${cid}${url}`,
     `  ${program} get ${cid} -o back --url ${leecher.statusUrl}`,
     `  ${program} index put knowledge_graph hello '{"to":"world"}'${token}`,
@@ -130,7 +134,11 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
         const voters = (await votersOf(seen.leader)) ?? [];
         const heir = voters.findLast((voter) => voter !== name) ?? 'master-2';
         const kubo = inKubo ? kuboText(stage, reports) : '';
-        io.out(`${pinsText(reports)}\n${kubo}${tryText(seen, reports[0]?.cid ?? 'CID', heir)}`);
+        io.out(`${pinsText(reports)}\n${kubo}`);
+        say('indexing; the first run downloads the embedding model (23 MB) ...\n');
+        const words = demoWords(parts, options.files === shippedFile('docs'));
+        const found = await searchText(cluster, words).catch((thrown) => `${errorText(thrown)}\n`);
+        io.out(`${found}\n${tryText(seen, reports[0]?.cid ?? 'CID', heir, words)}`);
       }
       const signal = await stage.untilInterrupted();
       say(`\n${signal}: ending the five agents ...`);

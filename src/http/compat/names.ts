@@ -6,6 +6,7 @@ import type { StatusPage } from '../../agent/status-document.ts';
 import { type DaemonType, type DaemonView, daemonTypes, type Endpoint } from '../../daemons/api.ts';
 import type { MeshReport } from '../../health/api.ts';
 import type { MeshHealing } from '../../mesh/api.ts';
+import type { SearchApi } from '../../search/api.ts';
 import type { Resources } from '../../wire/health-record.ts';
 import type { Role } from '../../wire/member.ts';
 
@@ -57,6 +58,7 @@ export interface ApiDaemon {
 export interface CompatDeps {
   readonly role: Role;
   status(): Promise<StatusPage>;
+  search(): Pick<SearchApi, 'totals'>;
   resources(): Resources | null;
   /** null before the node has joined. */
   mesh(): MeshReport | null;

@@ -4,6 +4,7 @@
  */
 import type { DaemonView } from '../../daemons/api.ts';
 import { holdersOf, listeningPorts } from '../../daemons/port-table.ts';
+import type { IndexTotals } from '../../search/api.ts';
 import { asOf, backendOf, isResponsive, statusOf } from './backends.ts';
 import { type BackendName, backendNames, type CompatDeps } from './names.ts';
 import { type Page, pageOf } from './page.ts';
@@ -139,14 +140,35 @@ function replicationStatus({ under_replicated: short }: Overview['replication'])
 const clusterPeersOf = ({ service }: Snapshot): number =>
   statusOf(service) === 'running' ? peerCountOf(service) : 0;
 
-export function overviewOf(snapshot: Snapshot): Overview {
+/** A node without a search index knows only the number of rows. */
+function searchSections({ page, at }: Snapshot, totals: IndexTotals | null) {
+  const { embeddings = 0, knowledge_graph: rows = 0 } = page.index;
+  const { nodes = rows, edges = rows === 0 ? 0 : null } = totals?.graph ?? {};
+  const state = { status: 'available', last_updated: at };
+  return {
+    vector_index: {
+      total_collections: totals?.collections.length ?? Math.min(1, embeddings),
+      total_vectors: totals?.collections.reduce((sum, one) => sum + one.vectors, 0) ?? embeddings,
+      index_size_mb: totals === null ? null : totals.bytes / 1e6,
+      ...state,
+    },
+    knowledge_graph: {
+      total_entities: nodes,
+      total_relationships: edges,
+      graph_size: nodes + (edges ?? 0),
+      ...state,
+    },
+  };
+}
+
+export function overviewOf(snapshot: Snapshot, totals: IndexTotals | null): Overview {
   const { page, backends, at, service } = snapshot;
   const tally = tallyOf(backends);
   const alerts = alertsOf(snapshot);
   const replication = replicationOf(snapshot);
+  const search = searchSections(snapshot, totals);
   const { libp2p } = backends;
   const peers = count(libp2p.detailed_info.total_peers);
-  const { embeddings = 0, knowledge_graph: entities = 0 } = page.index;
   return {
     timestamp: at,
     overall_health: tally.health,
@@ -160,20 +182,7 @@ export function overviewOf(snapshot: Snapshot): Overview {
       discovery_active: libp2p.detailed_info.discovery_active === true,
     },
     vfs: { status: 'unavailable' },
-    vector_index: {
-      total_collections: embeddings > 0 ? 1 : 0,
-      total_vectors: embeddings,
-      index_size_mb: null,
-      status: 'available',
-      last_updated: at,
-    },
-    knowledge_graph: {
-      total_entities: entities,
-      total_relationships: null,
-      graph_size: entities,
-      status: 'available',
-      last_updated: at,
-    },
+    ...search,
     pinsets: {
       total_pins: replication.total_pins,
       storage_backends: Object.entries(backends)
@@ -190,8 +199,8 @@ export function overviewOf(snapshot: Snapshot): Overview {
       total_backends: tally.total,
       cluster_peers: clusterPeersOf(snapshot),
       libp2p_peers: peers,
-      vector_collections: embeddings > 0 ? 1 : 0,
-      kg_entities: entities,
+      vector_collections: search.vector_index.total_collections,
+      kg_entities: search.knowledge_graph.total_entities,
       total_pins: replication.total_pins,
       replication_efficiency: replication.replication_efficiency,
       under_replicated_pins: replication.under_replicated,

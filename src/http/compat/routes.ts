@@ -111,7 +111,19 @@ function createReads(deps: CompatDeps): Route[] {
       summary: 'Everything the dashboard shows',
       access: 'read',
       answers: answer('The overview', overview),
-      handle: async () => ({ success: true, data: overviewOf(await takeSnapshot(deps)) }),
+      handle: async () => {
+        const snapshot = await takeSnapshot(deps);
+        const { index, indexing } = await deps.status();
+        // An agent with nothing to search starts no index for this page.
+        const isEmpty = !index.embeddings && !index.knowledge_graph && indexing.indexed === 0;
+        const totals = isEmpty
+          ? null
+          : await deps
+              .search()
+              .totals()
+              .catch(() => null);
+        return { success: true, data: overviewOf(snapshot, totals) };
+      },
     }),
     route({
       method: 'GET',

@@ -18,13 +18,13 @@ import type { IndexRecord } from '../../catalog/query-index.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { CatalogStats } from '../../catalog/query-records.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
+import { reservedPrefix } from '../../wire/reserved-keys.ts';
 import { contentCidOf, refusalOf, timeoutMsDefault } from '../fields.ts';
 import type { Pin } from './schemas.ts';
 
-/** A row of this index means nothing to search unless it has a vector. */
-const index = 'embeddings';
-const requestPrefix = '$pinning/request/';
-const cidPrefix = '$pinning/cid/';
+const index = 'content_metadata';
+const requestPrefix = `${reservedPrefix}pinning/request/`;
+const cidPrefix = `${reservedPrefix}pinning/cid/`;
 const lastMs = 99_999_999_999_999;
 const attemptsMax = 20;
 

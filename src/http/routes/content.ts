@@ -8,6 +8,7 @@ import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import { importProfiles } from '../../content/import-profile.ts';
+import { requestIndexing } from '../../search/plan/rows.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { sendBytes } from '../byte-range.ts';
 import { cidReferenceOf } from '../cid-reference.ts';
@@ -34,6 +35,7 @@ const addQuery = z.strictObject({
   min: copies,
   max: copies,
   profile: z.enum(importProfiles).optional(),
+  index: z.stringbool().default(true),
   /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
   bytes: wholeNumber(0).optional(),
 });
@@ -144,6 +146,7 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     min,
     max,
     profile,
+    alongside: query.index && agent.search().isEnabled ? requestIndexing : undefined,
     idempotencyKey: idempotencyKeyOf(request),
   };
   const {

@@ -31,6 +31,7 @@ async function recursivePins(agent: Agent, left: AbortSignal): Promise<Line[]> {
       query,
       bytesMax: listBytesMax,
     });
+    // The kubo engine's own pins are copies, not the user's.
     return pins.filter(({ Name }) => !isAgents({ name: Name }));
   } finally {
     await client.close();
@@ -58,9 +59,7 @@ export const createKuboPinsRoute = (agent: Agent): Route =>
     handle: async (_input, { reply }) => {
       const left = new AbortController();
       reply.raw.once('close', () => left.abort());
-      const all = await recursivePins(agent, left.signal);
-      // The kubo engine's own pins are copies, not the user's.
-      const pins = all.filter(({ Name }) => !Name.startsWith('bellwether:'));
+      const pins = await recursivePins(agent, left.signal);
       return reply.type('application/x-ndjson').send(Readable.from(textOf(pins)));
     },
   });

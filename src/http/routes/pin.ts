@@ -9,6 +9,7 @@ import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { CatalogStats } from '../../catalog/query-records.ts';
+import { requestIndexing } from '../../search/plan/rows.ts';
 import type { Command } from '../../wire/command.ts';
 import { cidOf, cidReferenceOf } from '../cid-reference.ts';
 import {
@@ -32,6 +33,7 @@ import { listPins, pinFilter, pinNow } from '../pin-listing.ts';
 import { ProblemError } from '../problem.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 import { wrongField } from '../validation.ts';
+import { checkIndexing } from './indexing.ts';
 import { createKuboPinsRoute } from './kubo-pins.ts';
 
 /** An expiry this soon counts as a removal for the mass-unpin guard. */
@@ -85,6 +87,7 @@ const written = z.object({ cid: z.string(), version: z.int().nullable(), index: 
 const cidParams = z.object({ cid: cidField });
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
 const countedQuery = writeQuery.extend({ confirmMany: z.stringbool().default(false) });
+const putQuery = countedQuery.extend({ index: z.stringbool().default(false) });
 const writeHeaders = {
   'Idempotency-Key': 'A repeat with the same key answers the result of the first, on any node',
   'If-Match': 'The version in quotes that the pin must have',
@@ -131,7 +134,7 @@ export function createPinRoutes(agent: Agent): Route[] {
   async function put(
     text: string,
     wanted: PinRequestBody,
-    query: z.infer<typeof countedQuery>,
+    query: z.infer<typeof putQuery>,
     { request }: Exchange,
   ) {
     const cid = contentCidOf(text);
@@ -145,7 +148,11 @@ export function createPinRoutes(agent: Agent): Route[] {
     const put = pinPut(cid, policy, { expectedVersion: expected, ...counted });
     // New labels replace the one that holds the spelling.
     const old = labels === undefined ? null : await recordOf(agent, cid);
-    const command = withGiven(put, old?.labels[givenLabel] ?? cidReferenceOf(text).spelling);
+    const pin = withGiven(put, old?.labels[givenLabel] ?? cidReferenceOf(text).spelling);
+    if (query.index) checkIndexing(agent);
+    const command: Command = query.index
+      ? { type: 'batch', commands: [pin, requestIndexing(cid)] }
+      : pin;
     // The pin count changes between retries, so it is not part of the request's identity.
     const asked = { pin: cid, wanted, expected };
     const result = appliedOf(await proposeFor(agent, request, command, query.timeoutMs, asked));
@@ -201,7 +208,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       summary: 'Pins a CID, or changes its policy',
       access: 'write',
       params: cidParams,
-      query: countedQuery,
+      query: putQuery,
       body: pinRequest.nullish(),
       headers: { ...writeHeaders, 'If-None-Match': '* : it must not be pinned yet' },
       answers: { 200: { description: 'Committed and applied', schema: written } },
@@ -212,7 +219,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       url: '/v1/pins',
       summary: 'Pins a CID named in the body',
       access: 'write',
-      query: countedQuery,
+      query: putQuery,
       body: z.strictObject({ cid: cidField, ...policy }),
       headers: writeHeaders,
       answers: { 200: { description: 'Committed and applied', schema: written } },

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { type Command, indexTypes, type SimpleCommand } from '../../wire/command.ts';
+import { isReserved, reservedPrefix } from '../../wire/reserved-keys.ts';
 import {
   after,
   appliedOf,
@@ -29,6 +30,10 @@ const operationsMax = 1000;
 const keyCharactersMax = 512;
 
 const key = z.string().min(1).max(keyCharactersMax);
+const ownKey = key.refine(
+  (text) => !isReserved(text),
+  `Keys that begin with ${reservedPrefix} are reserved for the agents`,
+);
 const value = z.record(z.string(), z.unknown());
 const entry = z.object({
   key: z.string(),
@@ -42,7 +47,7 @@ const keyParams = z.object({ type: z.enum(indexTypes), key });
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
 const written = z.object({ key: z.string(), version: z.int().nullable(), index: z.int() });
 /** Without it every version matches. 0: the entry must not exist. null is refused. */
-const inBody = { key, expectedVersion: z.int({ error: noNumber }).min(0).optional() };
+const inBody = { key: ownKey, expectedVersion: z.int({ error: noNumber }).min(0).optional() };
 const operation = z.discriminatedUnion('op', [
   z.strictObject({ op: z.literal('put'), value, ...inBody }),
   z.strictObject({ op: z.literal('rm'), ...inBody }),
@@ -108,11 +113,12 @@ export function createIndexRoutes(agent: Agent): Route[] {
     route({
       method: 'GET',
       url: '/v1/index/{type}',
-      summary: 'Entries of one index in the order of their keys',
+      summary: 'Entries of one index in the order of their keys; reserved ones only with `derived`',
       access: 'read',
       params: typeParams,
       query: z.strictObject({
         prefix: z.string().max(keyCharactersMax).optional(),
+        derived: z.stringbool().default(false),
         after,
         limit,
         consistency,
@@ -126,7 +132,13 @@ export function createIndexRoutes(agent: Agent): Route[] {
       },
       handle: async ({ params, query }, { reply }) => {
         const { prefix = null, after: from = null, limit: most } = query;
-        const args = { index: params.type, prefix, after: from, limit: most };
+        const args = {
+          index: params.type,
+          prefix,
+          after: from,
+          limit: most,
+          derived: query.derived,
+        };
         const fresh = await agent.query('index.list', args, query);
         return withFreshness(reply, fresh, foundPage.parse(fresh.value));
       },
@@ -193,7 +205,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
       url: '/v1/index/{type}/{key}',
       summary: 'Writes one entry; the body is its value, a JSON object',
       access: 'write',
-      params: keyParams,
+      params: keyParams.extend({ key: ownKey }),
       query: writeQuery,
       body: value,
       headers: writeHeaders,
@@ -221,7 +233,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
       url: '/v1/index/{type}/{key}',
       summary: 'Removes one entry',
       access: 'write',
-      params: keyParams,
+      params: keyParams.extend({ key: ownKey }),
       query: writeQuery,
       headers: writeHeaders,
       answers: {

@@ -10,7 +10,8 @@ type Schema = z.core.JSONSchema.BaseSchema;
 
 const isDuration = (key: string): boolean => /Ms(Min|Max)?$/.test(key);
 const isSize = (key: string): boolean => /Bytes(Max)?$|^storageMax$/.test(key);
-const isPath = (key: string): boolean => /^(data|folder|binary|snapshot|file)$|File$/.test(key);
+const isPath = (key: string): boolean =>
+  /^(data|folder|binary|snapshot|file)$|(File|Dir)$/.test(key);
 
 /** How a key's unit is written, for an error message; empty if it has none. */
 export function unitHint(key: string): string {

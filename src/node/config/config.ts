@@ -90,6 +90,8 @@ function defaults(): Record<string, unknown> {
     workersMayLead: true,
     timing: {},
     content: {},
+    index: {},
+    mcp: {},
     log: {},
     daemons: {},
   };
@@ -203,8 +205,21 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
     if (!text || type === 'object' || (type === 'integer' && isServiceLink(text))) continue;
     take({ value: { [field]: text }, source: {} }, variableOf(field));
   }
-  const { startDaemon, engine, ...named } = flags;
+  /** Sets one key of a section, and keeps its other keys. */
+  const takeIn = (section: string, key: string, value: unknown, from: string): void => {
+    const others = values[section];
+    if (!isSection(others) || value === undefined || value === '') return;
+    take({ value: { [section]: { ...others, [key]: value } }, source: {} }, from);
+  };
+  for (const section of ['index', 'mcp'] as const)
+    for (const key of Object.keys(configSchema.shape[section].shape)) {
+      const variable = variableOf(`${section}_${key}`);
+      const text = env[variable]?.trimEnd() ?? '';
+      if (key !== 'port' || !isServiceLink(text)) takeIn(section, key, text, variable);
+    }
+  const { startDaemon, mcpPort, engine, ...named } = flags;
   take({ value: named, source: {} }, 'on the command line');
+  takeIn('mcp', 'port', mcpPort, 'on the command line');
   if (startDaemon !== undefined) values.daemons = withManaged(values.daemons, startDaemon, issues);
   values.data ??= defaultData(env);
   // Any other value is reported with the remaining validation issues.

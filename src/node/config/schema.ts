@@ -19,6 +19,7 @@ import {
   peerAddress,
 } from './addresses.ts';
 import { type EngineName, engineIssues, engines } from './engine.ts';
+import { indexIssues, indexSchema, mcpSchema } from './search-schema.ts';
 
 function range(what: string, min: number, max: number) {
   const error = `must be ${what}, ${min} to ${max}`;
@@ -136,6 +137,8 @@ export const configSchema = z.strictObject({
   workersMayLead: z.boolean(),
   timing: timingSchema,
   content: contentSchema,
+  index: indexSchema,
+  mcp: mcpSchema,
   log: logSchema,
   /** The daemons on this machine. @default all off */
   daemons: daemonsSchema,
@@ -216,6 +219,7 @@ export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[]
     );
   if (config.httpPort !== 0 && config.httpPort === config.meshPort)
     issues.push(`httpPort and meshPort are both ${config.httpPort}`);
+  issues.push(...indexIssues(config.index));
   issues.push(...engineIssues(config.content.engine, config.daemons));
   for (const type of daemonTypes) {
     const options = config.daemons[type];

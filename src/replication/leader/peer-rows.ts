@@ -21,6 +21,7 @@ const proposeTimeoutMs = 5000;
 
 export interface PeerRowsDeps {
   readonly node: Pick<Node, 'directory' | 'peers'>;
+  readonly healthOf: (peer: PeerId) => PeerDetails['health'];
   readonly mayAct: () => unknown;
   readonly query: (name: string, args: unknown) => Promise<unknown>;
   readonly propose: (
@@ -49,7 +50,9 @@ export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
     after = page.next;
   } while (after !== null);
   const readMs = performance.now() - begunMs;
-  const details = members.flatMap((member) => detailsOf(directory, member.peerId));
+  const details = members.flatMap((member) =>
+    detailsOf(directory, member.peerId, deps.healthOf(member.peerId)),
+  );
   for (const command of planPeerLists({ rows, facts: details, members: ids })) {
     if (deps.mayAct() === null) break;
     // A member that keeps changing is rate-limited and gets its newest row in a later round.
@@ -60,7 +63,11 @@ export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
 }
 
 /** A member's details; empty until it has reported them. */
-function detailsOf(directory: Directory, peer: PeerId): PeerDetails[] {
+function detailsOf(
+  directory: Directory,
+  peer: PeerId,
+  health: PeerDetails['health'],
+): PeerDetails[] {
   const { certificate, addresses, statusUrl, version, content } = directory.infoOf(peer);
   if (certificate === null || version === null || addresses.length === 0) return [];
   return [
@@ -74,6 +81,7 @@ function detailsOf(directory: Directory, peer: PeerId): PeerDetails[] {
       contentAddresses: content?.addresses ?? [],
       statusUrl,
       version,
+      health,
     },
   ];
 }

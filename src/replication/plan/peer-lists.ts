@@ -1,9 +1,10 @@
 /**
- * Plans changes to the `peer_lists` index. A row holds only a node's identity and addresses, so a
- * healthy, idle cluster writes nothing. Ages, latencies and scores travel by gossip instead.
+ * Plans changes to the `peer_lists` index. A row holds only what rarely changes about a node, so a
+ * healthy, idle cluster writes nothing. Ages, latencies, usage and scores travel by gossip instead.
  */
 import type { LogIndex, PeerId } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
+import type { HealthGossip } from '../../wire/health-record.ts';
 import type { Role } from '../../wire/member.ts';
 
 export interface PeerDetails {
@@ -17,6 +18,8 @@ export interface PeerDetails {
   readonly contentAddresses: readonly string[];
   readonly statusUrl: string | null;
   readonly version: string;
+  /** Its last health record, or null. */
+  readonly health: Pick<HealthGossip, 'resources' | 'daemons'> | null;
 }
 
 export interface PeerRow {
@@ -33,6 +36,7 @@ const tidy = (addresses: readonly string[]): string[] =>
 
 /** The row of a peer; equal details give equal rows. */
 export function peerValue(facts: PeerDetails): Record<string, unknown> {
+  const { resources = null, daemons = [] } = facts.health ?? {};
   return {
     name: facts.name,
     role: facts.role,
@@ -42,12 +46,20 @@ export function peerValue(facts: PeerDetails): Record<string, unknown> {
     contentAddresses: tidy(facts.contentAddresses),
     statusUrl: facts.statusUrl,
     version: facts.version,
+    capabilities: facts.contentPeer === null ? [] : ['content'],
+    resources: resources && {
+      ...resources.capacity,
+      gpus: resources.gpu?.gpu_devices.map(({ name }) => name) ?? [],
+    },
+    daemons: daemons
+      .filter(({ mode }) => mode !== 'off')
+      .map(({ type, mode, state, version }) => ({ type, mode, state, version })),
   };
 }
 
 /** A peer ID of an Ed25519 key, which every node has. */
 const peerIdText = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/;
-/** What `peerValue` writes, in order. */
+/** The fields that `peerValue` writes, in order, without those that release 0.1.0 left out. */
 const fieldsWritten = 'addresses,contentAddresses,contentPeer,name,role,statusUrl,version,zone';
 
 /**
@@ -55,7 +67,8 @@ const fieldsWritten = 'addresses,contentAddresses,contentPeer,name,role,statusUr
  * their programs, and the leader does not remove them.
  */
 export function isWrittenByLeader({ key, value }: PeerRow): boolean {
-  return peerIdText.test(key) && Object.keys(value).sort().join() === fieldsWritten;
+  const { capabilities: _c, resources: _r, daemons: _d, ...older } = value;
+  return peerIdText.test(key) && Object.keys(older).sort().join() === fieldsWritten;
 }
 
 /** Equal as JSON, whatever the order of keys; unknown keys of a stored row count as a change. */
@@ -69,6 +82,11 @@ function sameValue(a: unknown, b: unknown): boolean {
     left.every(([key, value], at) => key === right[at]?.[0] && sameValue(value, right[at]?.[1]))
   );
 }
+
+const lastHealthIn = ({ value: { resources = null, daemons = [] } }: PeerRow): object => ({
+  resources,
+  daemons,
+});
 
 const byKey = ([a]: [string, unknown], [b]: [string, unknown]): number => (a < b ? -1 : 1);
 
@@ -87,7 +105,9 @@ export function planPeerLists(input: {
     if (!input.members.has(facts.peer)) continue;
     const row = rows.get(facts.peer);
     const value = peerValue(facts);
-    if (row !== undefined && sameValue(row.value, value)) continue;
+    // A new leader may not have heard the member's health yet.
+    const kept = facts.health === null && row !== undefined ? lastHealthIn(row) : {};
+    if (row !== undefined && sameValue(row.value, { ...value, ...kept })) continue;
     commands.push({
       type: 'index.put',
       index: 'peer_lists',

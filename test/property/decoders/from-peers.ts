@@ -33,6 +33,7 @@ import {
   decodeSummary,
 } from '../../../src/wire/gossip.ts';
 import { readIndexWrites } from '../../../src/wire/index-write.ts';
+import { indexerAnswerSchema } from '../../../src/wire/indexer-message.ts';
 import {
   decodeClashNotice,
   decodeInstanceQuestion,
@@ -50,6 +51,7 @@ const { decodeNodeMessage } = nodeMessages;
 const schemas = Object.entries<unknown>({
   ...nodeMessages,
   ...enrolments,
+  indexerAnswerSchema,
   ...federationMessages,
   ...operationMessages,
 }).filter((entry): entry is [string, z.ZodType] => entry[1] instanceof z.ZodType);

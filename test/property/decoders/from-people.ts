@@ -2,6 +2,7 @@
 import { Readable } from 'node:stream';
 import { decode as decodeCbor } from 'cborg';
 import { AgentError } from '../../../src/base/error.ts';
+import { linesOf } from '../../../src/cli/lines.ts';
 import { readPinLine } from '../../../src/cli/pin-list.ts';
 import { readNames } from '../../../src/content/entry-path.ts';
 import { contentCidOf } from '../../../src/http/fields.ts';
@@ -9,6 +10,9 @@ import { isTooDeep, lossOf } from '../../../src/http/json-body.ts';
 import { createHttpServer } from '../../../src/http/server.ts';
 import { readTar } from '../../../src/http/tar-folder.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
+import { extract } from '../../../src/search/extract/extract-text.ts';
+import { mediaTypeOf } from '../../../src/search/extract/media-type.ts';
+import { linkTarget } from '../../../src/search/plan/links.ts';
 import { decodeJoinToken } from '../../../src/wire/join-token.ts';
 import { parseNetworkKey } from '../../../src/wire/network-key.ts';
 import { createFakeAgent, token } from '../../unit/http/fake-agent.ts';
@@ -58,6 +62,11 @@ export const fromPeople: Decoders = {
   parseNetworkKey: asText(parseNetworkKey),
   parseCid: asText(contentCidOf),
   readPinLine: asText((line) => readPinLine(line, 1)),
+  extractText: async (bytes) => {
+    await extract(bytes, await mediaTypeOf('', bytes));
+  },
+  readLinks: asText((link) => linkTarget(link, { cid: 'c', path: 'a/b' }, new Set())),
+  readLines: (bytes) => Readable.from(linesOf(Readable.from([bytes]), 1000)).toArray(),
   readJsonBody: asText(readJsonBody),
 };
 

@@ -97,6 +97,7 @@ test('writes, reads, status and events of one node; all of it survives a restart
       'replication',
       'index',
       'federation',
+      'indexing',
       'daemons',
       'health',
       'mcp',

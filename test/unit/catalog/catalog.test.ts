@@ -167,18 +167,6 @@ describe('batches', () => {
     });
     expect(catalog.recomputedDigest()).toBe(catalog.digest());
   });
-
-  test('a refused batch takes its words out of the full text again', () => {
-    const { db, run } = createBench();
-    const metadata = (key: string, expectedVersion: number | null) =>
-      ({ ...put(key, { name: 'walrus' }), index: 'content_metadata', expectedVersion }) as const;
-    run({ type: 'batch', commands: [metadata('a', null), metadata('b', 99)] });
-    expect(ask(db, 'search.text', { text: 'walrus' })).toEqual({ hits: [] });
-    run({ type: 'batch', commands: [metadata('a', null), metadata('b', null)] });
-    expect(ask(db, 'search.text', { text: 'walrus' })).toMatchObject({
-      hits: [{ key: 'a' }, { key: 'b' }],
-    });
-  });
 });
 
 describe('idempotency keys', () => {

@@ -30,7 +30,7 @@ describe('dump and restore', () => {
     for (const [name, args] of [
       ['stats', {}],
       ['allocations.forPeer', { peer: 'p1' }],
-      ['search.text', { text: 'walrus' }],
+      ['index.counts', {}],
       ['pins.list', {}],
     ] as const)
       expect(ask(other, name, args)).toEqual(ask(db, name, args));

@@ -8,7 +8,6 @@ import { expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/prng.ts';
 import { type Command, decodeResult, type Envelope } from '../../../src/wire/command.ts';
 import { readIndexWrites } from '../../../src/wire/index-write.ts';
-import { ask } from './ask.ts';
 import { createBench, put, sessionA, sessionB } from './log-writer.ts';
 
 test('the short way and the decoder agree', () => {
@@ -56,8 +55,7 @@ test('the short way and the decoder agree', () => {
   for (const text of rows)
     expect(long.db.prepare(text).all()).toEqual(short.db.prepare(text).all());
   expect(short.catalog.recomputedDigest()).toBe(short.catalog.digest());
-  const found = [short, long].map(({ db }) => ask(db, 'search.text', { text: 'word', limit: 50 }));
-  expect(found[0]).toEqual(found[1]);
+  expect(short.catalog.changedRows()).toEqual(long.catalog.changedRows());
 });
 
 test('results of more sessions than stay in memory', () => {

@@ -88,8 +88,7 @@ describe('pins', () => {
       return { type: 'index.put', index: 'content_metadata', key, value, expectedVersion: null };
     };
     const found = () => {
-      const { hits } = ask(db, 'search.text', { text: 'walrus' }) as { hits: { key: string }[] };
-      return hits.map(({ key }) => key).sort();
+      return (ask(db, 'index.keys', { index: 'content_metadata' }) as { keys: string[] }).keys;
     };
     const counted = () =>
       db.prepare("SELECT value FROM counters WHERE name = 'index.content_metadata'").get()?.value;

@@ -130,56 +130,34 @@ test('expired pins, oldest first', () => {
   });
 });
 
-describe('full text', () => {
-  const metadata = (key: string, value: Record<string, unknown>) =>
-    ({ ...put(key, value), index: 'content_metadata' }) as const;
-  const keys = (found: unknown): string[] =>
-    (found as { hits: { key: string }[] }).hits.map(({ key }) => key);
+describe('reserved rows', () => {
+  const keys = ['#first', '$bw', '$bw/edge/c/0', '$bw/edge/c/1', '$bw0', '$other', 'last'];
+  const own = keys.filter((key) => !key.startsWith('$bw/'));
+  const filled = () => {
+    const bench = createBench();
+    for (const key of keys) bench.run(put(key, {}));
+    return bench;
+  };
 
-  test('finds names, text and labels; names first; follows changes and removals', () => {
-    const { db, run } = createBench();
-    run(metadata('a', { name: 'Walrus facts', text: 'they swim' }));
-    run(metadata('b', { name: 'sea', text: 'one walrus and much water, water, water' }));
-    run(metadata('c', { name: 'x', labels: { animal: 'walrus' } }));
-    run(metadata('d', { name: 'y', labels: ['walrus', 4] }));
-    expect(keys(ask(db, 'search.text', { text: 'walrus' })).sort()).toEqual(['a', 'b', 'c', 'd']);
-    expect(keys(ask(db, 'search.text', { text: 'WALRUS' }))[0]).toBe('a');
-    expect(keys(ask(db, 'search.text', { text: 'walrus water' }))).toEqual(['b']);
-    expect(keys(ask(db, 'search.text', { text: 'swim water', mode: 'any' })).sort()).toEqual([
-      'a',
-      'b',
-    ]);
-    run(metadata('b', { name: 'empty' }));
-    run({ type: 'index.rm', index: 'content_metadata', key: 'a', expectedVersion: null });
-    expect(keys(ask(db, 'search.text', { text: 'walrus' })).sort()).toEqual(['c', 'd']);
+  test.each([1, 2, 100])('are listed only when asked for, in pages of %i', (limit) => {
+    const { db } = filled();
+    const listed = (more: object) =>
+      walk(db, 'index.list', { index: 'knowledge_graph', limit, ...more }, keysOf);
+    expect(listed({})).toEqual(own);
+    expect(listed({ prefix: '$b' })).toEqual(['$bw', '$bw0']);
+    expect(listed({ derived: true })).toEqual(keys);
+    expect(listed({ prefix: '$bw/' })).toEqual(['$bw/edge/c/0', '$bw/edge/c/1']);
   });
 
-  test.each(['"', 'AND', 'a" OR "b', 'name:', '*', '^', 'NEAR(a b)', '()', '-x', '\u0000'])(
-    'takes %j literally',
-    (text) => {
-      const { db, run } = createBench();
-      run(metadata('a', { name: 'nothing of it' }));
-      expect(() => ask(db, 'search.text', { text })).not.toThrow();
-    },
-  );
-
-  test('leaves no rowid behind that Node 26 would refuse at every later write', () => {
-    const { db, run } = createBench();
-    const last = db.prepare('SELECT last_insert_rowid() AS id');
-    last.setReadBigInts(true);
-    const names = ['a', 'b', 'c', 'd'];
-    // In one transaction, so that their deletions are noted in one row.
-    run({ type: 'batch', commands: names.map((name) => metadata(name, { name })) });
-    for (const key of names) {
-      run({ type: 'index.rm', index: 'content_metadata', key, expectedVersion: null });
-      expect(last.get()?.id).toBeLessThan(Number.MAX_SAFE_INTEGER);
-    }
-  });
-
-  test('odd values are no error', () => {
-    const { db, run } = createBench();
-    run(metadata('a', { name: 5, text: null, labels: { a: 1, b: [] } }));
-    expect(ask(db, 'search.text', { text: 'anything' })).toEqual({ hits: [] });
+  test('are counted apart, also if release 0.1.0 applied them', () => {
+    const { db } = filled();
+    const counts = () => [ask(db, 'index.counts'), ask(db, 'indexing.counts')];
+    expect(counts()).toMatchObject([{ knowledge_graph: 5 }, { edge: 2, file: 0 }]);
+    db.exec(`DELETE FROM counters WHERE name LIKE 'reserved.%' OR name LIKE 'indexing.%';
+      DELETE FROM meta WHERE key = 'counted'`);
+    const { log } = createBench();
+    openCatalog(db).apply([{ ...log.raw('empty', new Uint8Array()), index: keys.length + 2 }]);
+    expect(counts()).toMatchObject([{ knowledge_graph: 5 }, { edge: 2 }]);
   });
 });
 
@@ -190,7 +168,6 @@ test('wrong arguments are refused by name', () => {
     ['pins.list', { limit: 1001 }],
     ['pins.get', {}],
     ['index.get', { index: 'nonsense', key: 'a' }],
-    ['search.text', { text: '' }],
     ['allocations.forPeer', { peer: 5 }],
   ] as const)
     expect(() => ask(db, name, args)).toThrow(expect.objectContaining({ code: 'bad-request' }));
@@ -221,7 +198,8 @@ test('no page reads a whole table', () => {
     'tombstones.get': [{ cid: cidOf(1) }],
     'index.get': [{ index: 'embeddings', key: 'a' }],
     'index.list': [{ index: 'embeddings' }, { index: 'embeddings', after: 'a' }],
-    'search.text': [{ text: 'word' }],
+    'index.keys': [{ index: 'embeddings', prefix: '$bw/vector/' }],
+    'index.getMany': [{ index: 'embeddings', keys: ['a'] }],
     'ballots.get': [{ term: 1 }],
     'tokens.refusal': [{ id: 'a', hash: 'b', peer: 'p', atMs: 1 }],
     'allocations.count': [{ peer: 'p' }],
@@ -235,12 +213,7 @@ test('no page reads a whole table', () => {
     const steps = prepare(`EXPLAIN QUERY PLAN ${sql}`).all();
     for (const { detail } of steps) {
       const step = String(detail);
-      if (small.test(step) || step.includes('VIRTUAL TABLE') || step.includes('CO-ROUTINE'))
-        continue;
-      if (sql.includes('search_text')) {
-        expect(step).toMatch(/^SEARCH|^SCAN found|TEMP B-TREE/);
-        continue;
-      }
+      if (small.test(step) || step.includes('CO-ROUTINE')) continue;
       // A partial index is scanned in the order of the page, after its cursor.
       expect(step, sql).not.toMatch(/^SCAN|TEMP B-TREE/);
     }

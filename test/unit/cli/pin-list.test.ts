@@ -1,7 +1,6 @@
 /** The lines that `pin import` reads. */
-import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { linesOf, readPinLine } from '../../../src/cli/pin-list.ts';
+import { readPinLine } from '../../../src/cli/pin-list.ts';
 
 const cid = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG';
 const nowMs = Date.parse('2026-01-01T00:00:00Z');
@@ -55,14 +54,3 @@ test.each([
 ])('%s is refused', (line, why) => {
   expect(() => readPinLine(line, nowMs)).toThrow(why);
 });
-
-test.each(['utf8', 'utf16le'] as const)(
-  'lines in %s are split wherever chunks end',
-  async (encoding) => {
-    const bytes = Buffer.from('\ufeffä\r\nb\n\nc\rd', encoding);
-    for (let at = 2; at < bytes.length; at++) {
-      const chunks = Readable.from([bytes.subarray(0, at), bytes.subarray(at)]);
-      expect(await Readable.from(linesOf(chunks)).toArray()).toEqual(['ä', 'b', '', 'c', 'd']);
-    }
-  },
-);

@@ -14,6 +14,7 @@ import { type DaemonType, daemonTypes } from '../../../src/daemons/api.ts';
 import type { LeaderAnswer } from '../../../src/node/replica/leadership.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
 import type { PinReport } from '../../../src/replication/pin-reports.ts';
+import type { SearchApi } from '../../../src/search/api.ts';
 import type { Command, CommandResult } from '../../../src/wire/command.ts';
 import type { Role } from '../../../src/wire/member.ts';
 import { createFakeDaemons } from './compat/fake-daemons.ts';
@@ -148,6 +149,8 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       events.push(event);
       for (const listener of listeners) listener(event);
     },
+    setMcp: () => undefined,
+    search: () => ({ isEnabled: true, totals: async () => null }) as unknown as SearchApi,
     start: async () => undefined,
     stop: async () => undefined,
     status: async () =>
@@ -165,6 +168,7 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
           bytesFree: 1000,
         },
         index: { embeddings: 2, knowledge_graph: 3, content_metadata: 4 },
+        indexing: { pending: 0, indexed: 0, failed: 0 },
         health: {
           state: 'healthy',
           score: 100,

@@ -89,7 +89,9 @@ test('a pin goes with the last of its requests, also if two nodes take them at o
     202, 404,
   ]);
   expect(one.pinOf(a)).toBeNull();
-  expect(ask(one.bench.db, 'index.list', { index: 'embeddings' })).toMatchObject({ entries: [] });
+  expect(
+    ask(one.bench.db, 'index.list', { index: 'content_metadata', derived: true }),
+  ).toMatchObject({ entries: [] });
 });
 
 test('a pin that was made another way, before or after the request, stays as it is', async () => {

@@ -14,6 +14,7 @@ const written = (id: string): Record<string, unknown> => {
     zone: 'a',
     addresses: [],
     statusUrl: null,
+    health: null,
     contentPeer: null,
     contentAddresses: [],
     version: '0.1.0',
@@ -46,6 +47,7 @@ test('the leader removes its own rows of former members, and nobody else’s', a
   const facts = { certificate: null, version: null, addresses: [] };
   await updatePeerRows({
     node: nodeOf([peer('A')], () => facts),
+    healthOf: () => null,
     mayAct: () => ({}),
     query: async () => ({ entries: rows, next: null }),
     propose: async (command) => {
@@ -73,6 +75,7 @@ test('who moves all the time fills no log, and its last place gets in', async ()
   const round = () =>
     updatePeerRows({
       node: nodeOf([peer('A'), peer('B')], factsOf, pace),
+      healthOf: () => null,
       mayAct: () => ({}),
       query: async () => ({ entries: [...rows.values()], next: null }),
       propose: async (command) => {

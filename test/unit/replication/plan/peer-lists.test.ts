@@ -4,6 +4,7 @@ import {
   peerValue,
   planPeerLists,
 } from '../../../../src/replication/plan/peer-lists.ts';
+import { healthGossipSchema } from '../../../../src/wire/health-record.ts';
 
 const facts = (extra: Partial<PeerDetails> = {}): PeerDetails => ({
   peer: 'p1',
@@ -13,6 +14,7 @@ const facts = (extra: Partial<PeerDetails> = {}): PeerDetails => ({
   addresses: ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'],
   contentPeer: null,
   contentAddresses: [],
+  health: null,
   statusUrl: 'http://127.0.0.1:1',
   version: '0.1.0',
   ...extra,
@@ -37,6 +39,28 @@ describe('peer_lists', () => {
     expect(planPeerLists({ rows, facts: [moved], members })).toMatchObject([
       { type: 'index.put', expectedVersion: 9, value: { addresses: ['/ip4/10.0.0.9/tcp/1'] } },
     ]);
+  });
+
+  test('a row has the machine and its daemons; usage and missing health write nothing', () => {
+    const healthAt = (memoryPercent: number) =>
+      healthGossipSchema.parse({
+        type: 'health',
+        score: 100,
+        reasons: [],
+        resources: {
+          ...{ cpuPercent: 1, diskPercent: 1, diskFreeBytes: 1, load: [0, 0, 0], gpu: null },
+          memoryPercent,
+          capacity: { cores: 4, memoryBytes: 8e9 },
+        },
+        daemons: [{ type: 'ipfs', mode: 'managed', state: 'running', score: 90, version: '1' }],
+      });
+    const rows = [row(peerValue(facts({ health: healthAt(10) })))];
+    expect(rows[0]?.value).toMatchObject({
+      resources: { cores: 4, memoryBytes: 8e9, gpus: [] },
+      daemons: [{ type: 'ipfs', state: 'running' }],
+    });
+    for (const health of [healthAt(20), null])
+      expect(planPeerLists({ rows, facts: [facts({ health })], members })).toEqual([]);
   });
 
   test('rows of strangers go, silent members keep theirs', () => {

@@ -1,0 +1,40 @@
+/**
+ * Collects the keys of changed rows that search may care about, so that a node can follow its
+ * catalog without scanning it. The list may name rows that did not change, such as those of a
+ * refused batch.
+ */
+import { isReserved, kindOf } from '../wire/reserved-keys.ts';
+import type { IndexRow } from './schema.ts';
+
+/** `TYPE KEY`. */
+export type RowName = string;
+
+export interface IndexChanges {
+  note(row: IndexRow): void;
+  /** The rows noted since the last call. */
+  take(): RowName[];
+}
+
+/** The CBOR text `from`. Every edge has it, and looking for it is cheaper than decoding a value. */
+const edgeMark = Buffer.from('\x64from', 'latin1');
+
+/** False only for rows that search certainly ignores. */
+function maySearch({ type, key, value }: IndexRow): boolean {
+  if (type === 'knowledge_graph')
+    return Buffer.from(value.buffer, value.byteOffset, value.length).includes(edgeMark);
+  return isReserved(key) ? kindOf(type, key) !== null : type === 'embeddings';
+}
+
+export function createIndexChanges(): IndexChanges {
+  let names: RowName[] = [];
+  return {
+    note: (row) => {
+      if (maySearch(row)) names.push(`${row.type} ${row.key}`);
+    },
+    take: () => {
+      const taken = names;
+      names = [];
+      return taken;
+    },
+  };
+}

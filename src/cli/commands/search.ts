@@ -1,0 +1,102 @@
+/** The `search` command, and the `index` commands about indexing. */
+import { type Command, Option } from 'commander';
+import type { IndexingReport } from '../../http/routes/indexing.ts';
+import { type FileHits, type Hit, type Problem, searchModes } from '../../search/api.ts';
+import type { Act, Context } from '../command.ts';
+import { repeated, wholeNumber } from '../option-values.ts';
+import { clean, sizeOf, tableOf } from '../table.ts';
+
+const placeOf = ({ cid, path }: Problem | Hit): string => (path === '' ? cid : `${cid}/${path}`);
+
+export function hitsText(hits: readonly Hit[]): string {
+  const lines = hits.map((hit, at) => {
+    const type = hit.mediaType === null ? '' : `  (${hit.mediaType})`;
+    const title = `${at + 1}. ${hit.name || '(no name)'}${type}`;
+    return [title, placeOf(hit), hit.snippet].filter(Boolean).map(clean).join('\n   ');
+  });
+  return `${lines.join('\n\n') || 'no hits'}\n`;
+}
+
+async function search({ client, io, args, options, print }: Context): Promise<void> {
+  const { mode, limit, mediaType, label } = options as Record<string, string | undefined>;
+  const consistency = options.linearizable === true ? 'linearizable' : undefined;
+  const query = { q: args.join(' '), mode, limit, mediaType, label, consistency };
+  const answer = await client.call<FileHits & { notice: string | null }>('GET', '/v1/search', {
+    query,
+  });
+  if (answer.notice !== null) io.err(`bellwether: ${clean(answer.notice)}\n`);
+  print(answer, () => hitsText(answer.hits));
+}
+
+function statusText({ embedder, totals, ...report }: IndexingReport): string {
+  const model = [embedder.name, embedder.state, embedder.detail].filter(Boolean).join(', ');
+  const lines = [
+    `${report.indexed} files indexed, ${report.failed} failed, ${report.pending} pins pending`,
+    `embedder: ${clean(model)}`,
+  ];
+  if (totals !== null)
+    lines.push(
+      `graph: ${totals.graph.nodes} nodes, ${totals.graph.edges} edges`,
+      `rows with an unusable vector: ${totals.unusable.count}`,
+      `search index on this node: ${sizeOf(totals.bytes)}`,
+    );
+  const problems = (list: readonly Problem[]) => list.map((one) => [placeOf(one), one.error]);
+  const tables: Parameters<typeof tableOf>[] = [
+    [
+      ['COLLECTION', 'DIMENSIONS', 'VECTORS'],
+      totals?.collections.map(({ name, dimensions, vectors }) => [name, dimensions, vectors]) ?? [],
+    ],
+    [['FAILED', 'WHY'], problems(report.failures)],
+    [['TO BE RETRIED', 'WHY'], problems(report.retrying)],
+    [['UNUSABLE VECTOR', 'WHY'], totals?.unusable.rows.map(({ key, error }) => [key, error]) ?? []],
+  ];
+  const filled = tables.filter(([, rows]) => rows.length > 0).map((table) => tableOf(...table));
+  return [`${lines.join('\n')}\n`, ...filled].join('\n');
+}
+
+async function rebuild({ client, args: [cid], print }: Context): Promise<void> {
+  let queued = 0;
+  let after: string | undefined;
+  do {
+    const page = await client.write<{ queued: number; next: string | null }>(
+      'POST',
+      '/v1/indexing/rebuild',
+      { json: { cid, after } },
+    );
+    queued += page.queued;
+    after = page.next ?? undefined;
+  } while (after !== undefined);
+  print({ queued }, () => `${queued} pins queued; 'bellwether index status' shows the progress\n`);
+}
+
+export function addSearchCommand(program: Command, act: Act): void {
+  program
+    .command('search')
+    .description('find files by their words and their meaning')
+    .argument('<words...>')
+    .addOption(new Option('--mode <mode>', 'how to match (default: hybrid)').choices(searchModes))
+    .option('--limit <count>', 'maximum number of hits, up to 200 (default: 10)', wholeNumber)
+    .option('--media-type <type>', "only this type, such as application/pdf or 'text/*'")
+    .option('--label <key=value>', 'only pins with this label; repeat for each', repeated)
+    .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
+    .action(act(search));
+}
+
+export function addIndexingCommands(index: Command, act: Act): void {
+  index
+    .command('status')
+    .description('show the progress of indexing, and what failed and why')
+    .option('--limit <count>', 'maximum number of failures, up to 1000', wholeNumber, 100)
+    .action(
+      act(async ({ client, options, print }) => {
+        const query = { limit: options.limit as number };
+        const report = await client.call<IndexingReport>('GET', '/v1/indexing', { query });
+        print(report, () => statusText(report));
+      }),
+    );
+  index
+    .command('rebuild')
+    .description('index one pin anew, or all pins, including those that were never indexed')
+    .argument('[cid]')
+    .action(act(rebuild));
+}

@@ -1,0 +1,50 @@
+/** Keeps the MCP port open for as long as the agent is a master or a worker. */
+import type { Agent } from '../agent/api.ts';
+import { errorText } from '../base/error.ts';
+import type { McpPort } from '../http/mcp-port.ts';
+import type { Config } from '../node/config/config.ts';
+import { createMutex } from '../system/mutex.ts';
+import { createClient } from './client/client.ts';
+import type { Io } from './io.ts';
+
+/** `url` is that of the agent's HTTP API. Returns the function that closes the port. */
+export async function serveMcp(
+  agent: Agent,
+  config: Config,
+  url: string,
+  io: Io,
+): Promise<() => Promise<void>> {
+  const { openMcpPort } = await import('../http/mcp-port.ts');
+  const inTurn = createMutex();
+  let isWanted = config.mcp.enabled;
+  let open: McpPort | null = null;
+
+  async function follow(): Promise<void> {
+    const serves = isWanted && (agent.role === 'master' || agent.role === 'worker');
+    if (!serves) await open?.close();
+    open = serves ? (open ?? (await openPort())) : null;
+    agent.setMcp(serves ? { running: open !== null, port: open?.port ?? null } : null);
+  }
+
+  const openPort = (): Promise<McpPort | null> =>
+    openMcpPort({
+      host: config.httpHost,
+      port: config.mcp.port,
+      names: config.httpHosts,
+      token: agent.token,
+      openProbes: false,
+      clientFor: (token) => createClient(url, token),
+    }).catch((thrown: unknown) => {
+      io.err(`bellwether: the MCP port stays closed: ${errorText(thrown)}\n`);
+      return null;
+    });
+
+  agent.onEvent(({ type }) => {
+    if (type === 'role-changed' || type === 'started') void inTurn(follow);
+  });
+  await inTurn(follow);
+  return () => {
+    isWanted = false;
+    return inTurn(follow);
+  };
+}

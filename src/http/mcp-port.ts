@@ -1,0 +1,54 @@
+/** The MCP port: `/mcp` behind the access rules of the HTTP port. */
+
+import type { AddressInfo } from 'node:net';
+import Fastify, { type FastifyInstance } from 'fastify';
+import { AgentError, systemCode } from '../base/error.ts';
+import type { AgentClient } from '../mcp/api.ts';
+import { type AccessRules, createAccess, tokenOf } from './access.ts';
+import { problemOf, sendProblem } from './problem.ts';
+
+export interface McpPortOptions extends AccessRules {
+  /** If it is taken, the next free one is used. */
+  readonly port: number;
+  /** A client of this agent's HTTP API that sends this token. */
+  readonly clientFor: (token: string | null) => AgentClient;
+}
+
+export interface McpPort {
+  readonly port: number;
+  close(): Promise<void>;
+}
+
+const bodyBytesMax = 4 * 1024 * 1024;
+const connectionsMax = 256;
+const portsTriedMax = 200;
+
+function createApp(options: McpPortOptions): FastifyInstance {
+  const access = createAccess(options);
+  const app = Fastify({ bodyLimit: bodyBytesMax, forceCloseConnections: true });
+  app.server.maxConnections = connectionsMax;
+  app.setErrorHandler((thrown, _request, reply) => sendProblem(reply, problemOf(thrown)));
+  app.addHook('onRequest', async (request) => access.check(request, false));
+  app.setNotFoundHandler(() => {
+    throw new AgentError('not-found', 'this port serves the Model Context Protocol at /mcp');
+  });
+  app.all('/mcp', async (request, reply) => {
+    const { serveRequest } = await import('../mcp/transports.ts');
+    const client = options.clientFor(tokenOf(request) ?? null);
+    reply.hijack();
+    await serveRequest(client, request.raw, reply.raw, request.body);
+  });
+  return app;
+}
+
+export async function openMcpPort(options: McpPortOptions): Promise<McpPort> {
+  const app = createApp(options);
+  for (let { port } = options; ; port++)
+    try {
+      await app.listen({ host: options.host, port });
+      return { port: (app.server.address() as AddressInfo).port, close: () => app.close() };
+    } catch (thrown) {
+      const isLast = port >= Math.min(65_535, options.port + portsTriedMax);
+      if (systemCode(thrown) !== 'EADDRINUSE' || isLast) throw thrown;
+    }
+}

@@ -1,0 +1,107 @@
+/** Routes that show the progress of indexing, and that ask for pins to be indexed. */
+import { z } from 'zod';
+import type { Agent } from '../../agent/api.ts';
+import type { CidText } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import { requestIndexing } from '../../search/plan/rows.ts';
+import { cidOf } from '../cid-reference.ts';
+import {
+  after,
+  appliedOf,
+  cidField,
+  freshness,
+  limit,
+  timeoutMs,
+  withFreshness,
+} from '../fields.ts';
+import { type Route, route } from '../route.ts';
+
+const pinsPerRequest = 1000;
+
+const problems = z.array(z.object({ cid: z.string(), path: z.string(), error: z.string() }));
+const totals = z.object({
+  collections: z.array(
+    z.object({ name: z.string(), dimensions: z.int(), vectors: z.int(), backlog: z.int() }),
+  ),
+  unusable: z.object({
+    count: z.int(),
+    rows: z.array(z.object({ key: z.string(), error: z.string() })),
+  }),
+  graph: z.object({ nodes: z.int(), edges: z.int() }),
+  bytes: z.int(),
+});
+const indexing = z.object({
+  pending: z.int(),
+  indexed: z.int(),
+  failed: z.int(),
+  embedder: z.object({
+    name: z.string().nullable(),
+    state: z.enum(['off', 'idle', 'loading', 'ready', 'unavailable']),
+    detail: z.string().nullable(),
+  }),
+  failures: problems,
+  retrying: problems,
+  totals: totals.nullable(),
+  ...freshness,
+});
+export type IndexingReport = z.infer<typeof indexing>;
+
+/** Throws if this node must not ask for indexing. */
+export function checkIndexing(agent: Agent): void {
+  if (!agent.search().isEnabled)
+    throw new AgentError('forbidden', 'this node does not index: index.enabled is false');
+}
+
+export function createIndexingRoutes(agent: Agent): Route[] {
+  async function pinsOf(cid: string | undefined, from: string | null, timeout: number) {
+    const how = { consistency: 'linearizable', timeoutMs: timeout } as const;
+    if (cid === undefined) {
+      const { value } = await agent.query('pins.list', { after: from, limit: pinsPerRequest }, how);
+      return value as { pins: PinRecord[]; next: CidText | null };
+    }
+    const { value } = await agent.query('pins.get', { cid: cidOf(cid) }, how);
+    if (value === null) throw new AgentError('not-found', `no pin ${cidOf(cid)}`);
+    return { pins: [value as PinRecord], next: null };
+  }
+
+  return [
+    route({
+      method: 'GET',
+      url: '/v1/indexing',
+      summary: "The progress of indexing, what failed and why, and the size of this node's index",
+      access: 'read',
+      query: z.strictObject({ limit }),
+      answers: { 200: { description: 'At most `limit` problems of each kind', schema: indexing } },
+      handle: async ({ query }, { reply }) => {
+        const search = agent.search();
+        const [fresh, sizes] = [agent.freshness(), await search.totals()];
+        const report = { ...(await search.status()), ...(await search.problems(query.limit)) };
+        return withFreshness(reply, fresh, { ...report, totals: sizes });
+      },
+    }),
+    route({
+      method: 'POST',
+      url: '/v1/indexing/rebuild',
+      summary: `Indexes one pin anew, or without \`cid\` the next ${pinsPerRequest} of all pins`,
+      access: 'write',
+      query: z.strictObject({ timeoutMs }),
+      body: z.strictObject({ cid: cidField.optional(), after }).nullish(),
+      answers: {
+        200: {
+          description: 'Queued; `next` goes into `after`, null at the end',
+          schema: z.object({ queued: z.int(), next: z.string().nullable() }),
+        },
+        404: { description: 'No such pin' },
+      },
+      handle: async ({ query, body }) => {
+        checkIndexing(agent);
+        const { pins, next } = await pinsOf(body?.cid, body?.after ?? null, query.timeoutMs);
+        const commands = pins.map(({ cid }) => requestIndexing(cid, true));
+        const how = { idempotency: null, timeoutMs: query.timeoutMs };
+        if (pins.length > 0) appliedOf(await agent.propose({ type: 'batch', commands }, how));
+        return { queued: pins.length, next };
+      },
+    }),
+  ];
+}

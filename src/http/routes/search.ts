@@ -1,0 +1,169 @@
+/** Routes that search this node's copy: files, users' vectors and the knowledge graph. */
+import type { FastifyReply } from 'fastify';
+import { z } from 'zod';
+import type { Agent } from '../../agent/api.ts';
+import { type Answer, directions, searchModes } from '../../search/api.ts';
+import { dimensionsMax } from '../../search/plan/vectors.ts';
+import { consistency, freshness, timeoutMs, wholeNumber, withFreshness } from '../fields.ts';
+import { type Route, route } from '../route.ts';
+
+const hitsMax = 200;
+const conditionsMax = 16;
+
+const reading = { consistency, timeoutMs };
+const noted = { ...freshness, notice: z.string().nullable() };
+const nodeId = z.string().min(1).max(4096);
+const walk = {
+  direction: z.enum(directions).default('out'),
+  type: z.string().min(1).max(512).optional(),
+};
+
+const filesQuery = z.strictObject({
+  q: z.string().trim().min(1).max(2000),
+  mode: z.enum(searchModes).default('hybrid'),
+  limit: wholeNumber(1, hitsMax).default(10),
+  mediaType: z
+    .string()
+    .regex(/^[\w.+-]+\/([\w.+-]+|\*)$/, 'It takes a media type such as text/html, or text/*')
+    .optional(),
+  label: z
+    .preprocess((given) => [given].flat(), z.array(z.string().min(1).max(320)).max(conditionsMax))
+    .optional(),
+  ...reading,
+});
+const fileHit = z.object({
+  cid: z.string(),
+  path: z.string(),
+  name: z.string(),
+  mediaType: z.string().nullable(),
+  score: z.number(),
+  snippet: z.string(),
+});
+
+const vectorBody = z.strictObject({
+  vector: z.array(z.number()).min(1).max(dimensionsMax),
+  collection: z.string().max(512).optional(),
+  limit: z.int().min(1).max(hitsMax).default(10),
+  exact: z.boolean().default(false),
+  filter: z
+    .record(
+      z.string().min(1).max(256),
+      z.union([z.string(), z.number(), z.boolean(), z.null()], {
+        error: 'It takes the text, number, boolean or null that the field must equal',
+      }),
+    )
+    .refine(
+      (filter) => Object.keys(filter).length <= conditionsMax,
+      `It takes at most ${conditionsMax} fields`,
+    )
+    .default({}),
+});
+const vectorHit = z.object({
+  key: z.string(),
+  score: z.number(),
+  value: z.record(z.string(), z.unknown()),
+});
+
+const neighbors = z.object({
+  nodes: z.array(z.object({ id: z.string(), depth: z.int() })),
+  edges: z.array(z.object({ from: z.string(), to: z.string(), type: z.string() })),
+  truncated: z.boolean(),
+  ...noted,
+});
+
+const notHere = { 403: { description: 'This node is a witness, or has `index.enabled: false`' } };
+
+const replyWith = (reply: FastifyReply, answer: Answer<unknown>, body: object): object =>
+  withFreshness(reply, answer, { ...body, notice: answer.notice });
+
+export function createSearchRoutes(agent: Agent): Route[] {
+  return [
+    route({
+      method: 'GET',
+      url: '/v1/search',
+      summary: 'Files by their words and their meaning, best first',
+      access: 'read',
+      query: filesQuery,
+      answers: {
+        200: {
+          description: 'One hit a file. `notice` says why `mode` is not the one asked for',
+          schema: z.object({ mode: z.enum(searchModes), hits: z.array(fileHit), ...noted }),
+        },
+        ...notHere,
+      },
+      handle: async ({ query }, { reply }) => {
+        const { q: words, mode, limit, mediaType, label: labels = [] } = query;
+        const answer = await agent.search().files({ words, mode, limit, mediaType, labels }, query);
+        return replyWith(reply, answer, answer.value);
+      },
+    }),
+    route({
+      method: 'POST',
+      url: '/v1/search/vector',
+      summary: 'The rows of `embeddings` that are nearest to a vector, by cosine',
+      access: 'read',
+      query: z.strictObject(reading),
+      body: vectorBody,
+      answers: {
+        200: {
+          description: 'Best first',
+          schema: z.object({ hits: z.array(vectorHit), ...noted }),
+        },
+        ...notHere,
+      },
+      handle: async ({ query, body }, { reply }) => {
+        const answer = await agent.search().vectors(body, query);
+        return replyWith(reply, answer, { hits: answer.value });
+      },
+    }),
+    route({
+      method: 'GET',
+      url: '/v1/graph/neighbors',
+      summary: 'The nodes and edges within `depth` steps of a node',
+      access: 'read',
+      query: z.strictObject({
+        node: nodeId,
+        depth: wholeNumber(1, 10).default(1),
+        limit: wholeNumber(1, 10_000).default(1000),
+        ...walk,
+        ...reading,
+      }),
+      answers: {
+        200: { description: '`truncated` if `limit` nodes were not enough', schema: neighbors },
+        ...notHere,
+      },
+      handle: async ({ query }, { reply }) => {
+        const answer = await agent.search().neighbors(query, query);
+        return replyWith(reply, answer, answer.value);
+      },
+    }),
+    route({
+      method: 'GET',
+      url: '/v1/graph/path',
+      summary: 'A shortest path between two nodes, of at most `depth` steps',
+      access: 'read',
+      query: z.strictObject({
+        from: nodeId,
+        to: nodeId,
+        depth: wholeNumber(1, 1000).default(100),
+        ...walk,
+        ...reading,
+      }),
+      answers: {
+        200: {
+          description: '`truncated` if the search gave up at a limit',
+          schema: z.object({
+            path: z.array(z.string()).nullable(),
+            truncated: z.boolean(),
+            ...noted,
+          }),
+        },
+        ...notHere,
+      },
+      handle: async ({ query }, { reply }) => {
+        const answer = await agent.search().path(query, query);
+        return replyWith(reply, answer, answer.value);
+      },
+    }),
+  ];
+}

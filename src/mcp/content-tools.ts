@@ -1,0 +1,85 @@
+/** Reads and adds content for the MCP tools, in pieces that fit into a message. */
+import { isUtf8 } from 'node:buffer';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { AgentError } from '../base/error.ts';
+import type { AgentClient } from './api.ts';
+
+/** JSON may need six characters for a byte. */
+export const readBytesMax = 16_384;
+const entriesMax = 200;
+
+interface Item {
+  readonly path: string;
+  readonly type: string;
+  readonly bytes: number;
+}
+
+export interface ContentPlace {
+  readonly cid: string;
+  readonly path: string;
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** The longest start of the bytes that is UTF-8 text, if at most one character is cut off. */
+function textIn(bytes: Buffer, isEnd: boolean): Buffer | null {
+  const starts = (isEnd ? [0] : [0, 1, 2, 3]).map((cut) => bytes.subarray(0, bytes.length - cut));
+  return bytes.includes(0)
+    ? null
+    : (starts.find((start) => start.length > 0 && isUtf8(start)) ?? null);
+}
+
+export async function getContent(client: AgentClient, place: ContentPlace): Promise<object> {
+  const { cid, path, offset, length } = place;
+  const url = [
+    '/v1/content',
+    ...[cid, ...path.split('/').filter(Boolean)].map(encodeURIComponent),
+  ].join('/');
+  const { items } = await client.call<{ items: Item[] }>('GET', url, { query: { list: 'true' } });
+  const [file] = items;
+  const nextAfter = (end: number, total: number): number | null => (end < total ? end : null);
+  if (items.length !== 1 || file?.path !== '' || file.type !== 'file') {
+    const entries = items.slice(offset, offset + entriesMax);
+    const nextOffset = nextAfter(offset + entries.length, items.length);
+    return {
+      type: 'directory',
+      entries: entries.map(({ path, type, bytes }) => ({ path, type, bytes })),
+      nextOffset,
+    };
+  }
+  const about = { type: 'file', bytes: file.bytes, offset };
+  if (offset >= file.bytes) return { ...about, text: '', nextOffset: null };
+  const headers = { range: `bytes=${offset}-${offset + length - 1}` };
+  const bytes = await buffer(Readable.from((await client.open(url, { headers })).body));
+  const text = textIn(bytes, offset + bytes.length >= file.bytes);
+  const content = text === null ? { base64: bytes.toString('base64') } : { text: text.toString() };
+  return {
+    ...about,
+    ...content,
+    nextOffset: nextAfter(offset + (text ?? bytes).length, file.bytes),
+  };
+}
+
+export interface NewContent {
+  readonly name: string;
+  readonly text?: string | undefined;
+  readonly base64?: string | undefined;
+  readonly min?: number | undefined;
+  readonly max?: number | undefined;
+}
+
+export function addContent(
+  client: AgentClient,
+  { text, base64, ...query }: NewContent,
+): Promise<object> {
+  if ((text === undefined) === (base64 === undefined))
+    throw new AgentError('bad-request', 'give either text or base64');
+  const body = Readable.from([
+    text === undefined ? Buffer.from(base64 ?? '', 'base64') : Buffer.from(text),
+  ]);
+  return client.call('POST', '/v1/content', {
+    query,
+    stream: { type: 'application/octet-stream', body },
+  });
+}

@@ -1,0 +1,62 @@
+/**
+ * The entry point of the process that runs the embedding model. It embeds one text at a time:
+ * batches are no faster, and with int8 weights a vector would depend on its neighbours.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { Tokenizer } from '@huggingface/tokenizers';
+import { AgentError, errorText } from '../../base/error.ts';
+import { parentInput, serveParent } from '../../system/child-server.ts';
+import { type ModelSource, readModel } from './model-files.ts';
+
+const tokensMax = 256;
+
+async function load(source: ModelSource): Promise<(text: string) => Promise<Float32Array>> {
+  const { default: ort } = await import('#native/onnxruntime').catch((thrown: unknown) => {
+    const why = errorText(thrown).split('\n', 1).join();
+    throw new AgentError('unavailable', `the package onnxruntime-node cannot be loaded: ${why}`);
+  });
+  const files = await readModel(source);
+  const tokenizer = new Tokenizer(files.tokenizer, files.tokenizerConfig);
+  const session = await ort.InferenceSession.create(files.weights, { intraOpNumThreads: 1 });
+  return async (text) => {
+    const all = tokenizer.encode(text).ids;
+    // The last token marks the end, so it stays.
+    const ids = all.length > tokensMax ? [...all.slice(0, tokensMax - 1), ...all.slice(-1)] : all;
+    const tensor = (numbers: readonly number[]) =>
+      new ort.Tensor('int64', BigInt64Array.from(numbers, BigInt), [1, ids.length]);
+    const constant = (name: string) => tensor(ids.map(() => (name === 'attention_mask' ? 1 : 0)));
+    const inputs = session.inputNames.map((name) => [
+      name,
+      name === 'input_ids' ? tensor(ids) : constant(name),
+    ]);
+    const [output] = Object.values(await session.run(Object.fromEntries(inputs)));
+    const states = output?.data as Float32Array;
+    // Mean pooling. The sum has the same direction, and the caller normalises it.
+    const sum = new Float32Array(output?.dims.at(-1) ?? 0);
+    for (let i = 0; i < states.length; i++)
+      sum[i % sum.length] = (sum[i % sum.length] as number) + (states[i] as number);
+    return sum;
+  };
+}
+
+let model: ReturnType<typeof load> | null = null;
+
+const functions = {
+  embed: async (texts: readonly string[]): Promise<Float32Array[]> => {
+    model ??= load(parentInput<ModelSource>());
+    const embed = await model.catch((thrown: unknown) => {
+      model = null;
+      throw thrown;
+    });
+    const vectors: Float32Array[] = [];
+    for (const text of texts) {
+      vectors.push(await embed(text));
+      // Lets a query in between two chunks.
+      await nextTurn();
+    }
+    return vectors;
+  },
+};
+export type EmbedFunctions = typeof functions;
+
+serveParent(functions);

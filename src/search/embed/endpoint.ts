@@ -1,0 +1,78 @@
+/** Embeds through an OpenAI-compatible endpoint, with retries. */
+import { readFile } from 'node:fs/promises';
+import { z } from 'zod';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError, errorText } from '../../base/error.ts';
+import { systemReason } from '../../base/system-reason.ts';
+import { pause } from '../../system/deadline.ts';
+
+export interface Endpoint {
+  /** With or without the final `/embeddings`. */
+  readonly url: string;
+  readonly model: string;
+  readonly apiKeyFile: string | null;
+}
+
+const attemptsMax = 4;
+const requestMsMax: Ms = 60_000;
+const pauseMsMax: Ms = 30_000;
+
+const answerSchema = z.object({
+  data: z.array(z.object({ index: z.int().default(0), embedding: z.array(z.number()) })),
+});
+
+function urlOf(given: string): URL {
+  const url = new URL(given);
+  const base = url.pathname.replace(/\/+$/, '').replace(/\/embeddings$/, '');
+  url.pathname = `${url.pathname === '/' ? '/v1' : base}/embeddings`;
+  return url;
+}
+
+async function headersOf({ apiKeyFile }: Endpoint): Promise<Record<string, string>> {
+  const json = { 'content-type': 'application/json' };
+  if (apiKeyFile === null) return json;
+  const key = await readFile(apiKeyFile, 'utf8').catch((thrown: unknown) => {
+    throw new AgentError('unavailable', `index.apiKeyFile: ${apiKeyFile}: ${systemReason(thrown)}`);
+  });
+  if (/^\S+$/.test(key.trim())) return { ...json, authorization: `Bearer ${key.trim()}` };
+  throw new AgentError('unavailable', `index.apiKeyFile: ${apiKeyFile} must hold just the key`);
+}
+
+/** Throws `bad-request` if the endpoint refuses the input, and `unavailable` for anything else. */
+export async function embedAt(
+  endpoint: Endpoint,
+  texts: readonly string[],
+  stop: AbortSignal,
+): Promise<number[][]> {
+  const url = urlOf(endpoint.url);
+  const failure = (why: string, code: 'unavailable' | 'bad-request' = 'unavailable'): AgentError =>
+    new AgentError(code, `${url.origin}${url.pathname}: ${why}`);
+  const headers = await headersOf(endpoint);
+  const body = JSON.stringify({ model: endpoint.model, input: texts });
+  for (let attempt = 1; ; attempt++) {
+    let why: string;
+    let pauseMs = 250 * 2 ** attempt;
+    try {
+      const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMsMax)]);
+      const response = await fetch(url, { method: 'POST', headers, body, signal });
+      if (response.ok) {
+        const { data = [] } = answerSchema.safeParse(await response.json()).data ?? {};
+        if (data.length !== texts.length)
+          throw failure(`the answer has ${data.length} embeddings for ${texts.length} texts`);
+        return data.sort((a, b) => a.index - b.index).map(({ embedding }) => embedding);
+      }
+      const { status } = response;
+      const text = await response.text();
+      // An answer to a wrong key may quote it.
+      why = `HTTP ${status} ${status === 401 ? 'Unauthorized' : text.slice(0, 200)}`.trim();
+      if ([400, 413, 422].includes(status)) throw failure(why, 'bad-request');
+      if (status < 500 && status !== 408 && status !== 429) throw failure(why);
+      pauseMs = Number(response.headers.get('retry-after')) * 1000 || pauseMs;
+    } catch (thrown) {
+      if (thrown instanceof AgentError) throw thrown;
+      why = errorText((thrown as Error).cause ?? thrown);
+    }
+    if (attempt === attemptsMax || stop.aborted) throw failure(why);
+    await pause(Math.min(pauseMs, pauseMsMax), stop);
+  }
+}

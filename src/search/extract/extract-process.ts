@@ -1,0 +1,17 @@
+/**
+ * The entry point of the process that parses users' files, where a bad one cannot harm the agent.
+ */
+import { serveParent } from '../../system/child-server.ts';
+import { extract } from './extract-text.ts';
+import { hasText, mediaTypeOf } from './media-type.ts';
+
+const functions = {
+  identify: async (name: string, head: Uint8Array) => {
+    const mediaType = await mediaTypeOf(name, head);
+    return { mediaType, hasText: hasText(mediaType) };
+  },
+  extract,
+};
+export type ExtractFunctions = typeof functions;
+
+serveParent(functions);

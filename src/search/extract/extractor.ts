@@ -1,0 +1,75 @@
+/**
+ * Reads a file's text through the extraction process, one file at a time so that it fails alone.
+ */
+import { buffer } from 'node:stream/consumers';
+import { asAgentError } from '../../base/error.ts';
+import { workerFile } from '../../base/worker-file.ts';
+import type { Span } from '../../content/api.ts';
+import { createChildService } from '../../system/child-service.ts';
+import { createMutex } from '../../system/mutex.ts';
+import type { ExtractFunctions } from './extract-process.ts';
+import type { Extracted } from './extract-text.ts';
+import { extractMegabytesMax, extractMsMax, headBytes } from './limits.ts';
+
+export interface SourceFile {
+  readonly name: string;
+  readonly bytes: number;
+  read(span?: Span): AsyncIterable<Uint8Array>;
+}
+
+export interface FileText extends Extracted {
+  readonly mediaType: string;
+  /** Why the text could not be extracted, or null. */
+  readonly error: string | null;
+}
+
+export interface Extractor {
+  /** Throws only if the bytes cannot be read or the process fails, which a retry may cure. */
+  extract(file: SourceFile): Promise<FileText>;
+  stop(): Promise<void>;
+}
+
+/** Files up to this size are read in one go, and several at a time. */
+const smallBytesMax = 256 * 1024;
+
+export function createExtractor(fileBytesMax: number): Extractor {
+  const child = createChildService<ExtractFunctions>({
+    name: 'text extraction',
+    file: workerFile('extract-process', import.meta.url),
+    idleMs: 30_000,
+    callMsMax: extractMsMax,
+    megabytesMax: extractMegabytesMax,
+  });
+  const alone = createMutex();
+
+  async function textOf(file: SourceFile, head: Buffer): Promise<FileText> {
+    const start = head.subarray(0, headBytes);
+    const { mediaType, hasText } = await child.call('identify', file.name, start);
+    const without = (error: string | null): FileText => ({
+      mediaType,
+      sections: [],
+      links: [],
+      error,
+    });
+    if (!hasText) return without(null);
+    if (file.bytes > fileBytesMax)
+      return without(`the file has ${file.bytes} bytes; index.fileBytesMax is ${fileBytesMax}`);
+    const bytes = head.length === file.bytes ? head : await buffer(file.read());
+    try {
+      return { mediaType, error: null, ...(await child.call('extract', bytes, mediaType)) };
+    } catch (thrown) {
+      const { code, message } = asAgentError(thrown);
+      if (code === 'stopped' || code === 'unavailable') throw thrown;
+      return without(message);
+    }
+  }
+
+  return {
+    extract: async (file) => {
+      const span = file.bytes <= smallBytesMax ? undefined : { offset: 0, length: headBytes };
+      const head = await buffer(file.read(span));
+      return alone(() => textOf(file, head));
+    },
+    stop: child.stop,
+  };
+}

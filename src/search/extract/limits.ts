@@ -1,0 +1,10 @@
+/** The limits of extraction for one file. A file beyond them fails alone. */
+import type { Ms } from '../../base/brand.ts';
+
+/** The media type is decided from this many bytes. */
+export const headBytes = 8192;
+export const textCharactersMax = 16 * 1024 * 1024;
+export const linksMax = 1000;
+export const nestingMax = 512;
+export const extractMsMax: Ms = 60_000;
+export const extractMegabytesMax = 768;

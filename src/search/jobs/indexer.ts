@@ -1,0 +1,153 @@
+/**
+ * Runs the jobs that the log assigns to this node. A job that fails goes back to the queue with a
+ * delay. One that is interrupted, by an election or a pause, stays and resumes from its cursor.
+ */
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import { asAgentError } from '../../base/error.ts';
+import type { Command, CommandResult } from '../../wire/command.ts';
+import type { Embedder } from '../embed/embedder.ts';
+import type { Extractor } from '../extract/extractor.ts';
+import { cidIn, idOf, putRow, type Row, removeRow, type Stage } from '../plan/rows.ts';
+import { createJobLog } from './job-log.ts';
+import type { RowReader } from './row-reader.ts';
+import { type ContentSource, runTextJob } from './text-job.ts';
+import { runVectorJob } from './vector-job.ts';
+
+export interface IndexerDeps {
+  readonly self: PeerId;
+  readonly reader: RowReader;
+  readonly content: ContentSource & {
+    /** Those of the CIDs that are stored here completely. */
+    held(cids: readonly CidText[]): Promise<readonly CidText[]>;
+  };
+  readonly extractor: Extractor;
+  readonly embedder: Embedder;
+  readonly isPaused: () => boolean;
+  readonly wallMs: () => Ms;
+  readonly propose: (command: Command) => Promise<CommandResult>;
+  /** Another round should run. */
+  readonly onChange: () => void;
+  readonly onGaveUp: (cid: CidText, error: string) => void;
+}
+
+export interface Indexer {
+  /** Starts the jobs for which there is room. */
+  round(): Promise<void>;
+  /** Resolves once the running jobs have noticed. */
+  stop(): Promise<void>;
+}
+
+const runningMax: Readonly<Record<Stage, number>> = { text: 16, vectors: 2 };
+const attemptsMax = 6;
+/** A job gives way to others if its content has not arrived here by then. */
+const contentWaitMs: Ms = 10_000;
+const retryMsMax: Ms = 120_000;
+
+/** Thrown when results cannot be committed now. The job itself is not at fault. */
+class Interrupted extends Error {}
+
+export function createIndexer(deps: IndexerDeps): Indexer {
+  const { reader, embedder } = deps;
+  const running = new Map<CidText, { stage: Stage; done: Promise<void> }>();
+  /** The jobs that are ready to start, and since when the others have waited for content. */
+  let ready: { job: Row<'job'>; name: string | null }[] = [];
+  let waitingSince = new Map<CidText, Ms>();
+  const ended = new Set<CidText>();
+  let isStopped = false;
+
+  async function propose(command: Command): Promise<CommandResult> {
+    if (isStopped || deps.isPaused()) throw new Interrupted();
+    const result = await deps.propose(command).catch(() => null);
+    if (!result?.ok) throw new Interrupted();
+    return result;
+  }
+
+  /** Only reading can fail for good. Missing content and a missing model are waited for. */
+  async function giveBack(job: Row<'job'>, error: string, mayGiveUp: boolean): Promise<void> {
+    const cid = cidIn(job.key);
+    const attempts = job.value.attempts + 1;
+    const notBeforeMs = deps.wallMs() + Math.min(retryMsMax, 1000 * 2 ** attempts);
+    const givesUp = mayGiveUp && attempts >= attemptsMax;
+    const next = givesUp
+      ? putRow('failed', idOf(cid, 0), { path: '', error })
+      : putRow(job.value.stage === 'text' ? 'queue' : 'embed', cid, {
+          attempts,
+          notBeforeMs,
+          error,
+        });
+    const [current] = await reader.rows('job', [cid]);
+    if (current?.value.node !== deps.self || current.value.stage !== job.value.stage) return;
+    await propose({ type: 'batch', commands: [removeRow('job', job.key, current.version), next] });
+    if (givesUp) deps.onGaveUp(cid, error);
+  }
+
+  async function run(job: Row<'job'>, name: string | null): Promise<void> {
+    const log = createJobLog(job, propose);
+    const isText = job.value.stage === 'text';
+    try {
+      if (isText) await runTextJob({ ...deps, embeds: embedder.model !== null }, log, name);
+      else await runVectorJob(reader, embedder, log);
+    } catch (thrown) {
+      if (thrown instanceof Interrupted) return;
+      await giveBack(job, asAgentError(thrown).message.slice(0, 1000), isText);
+    }
+  }
+
+  function track(job: Row<'job'>, work: Promise<void>): void {
+    const cid = cidIn(job.key);
+    const done = work
+      // The job is still assigned, so a later round runs it again.
+      .catch(() => undefined)
+      .then(() => {
+        running.delete(cid);
+        ended.add(cid);
+        startReady();
+        deps.onChange();
+      });
+    running.set(cid, { stage: job.value.stage, done });
+  }
+
+  function startReady(): void {
+    if (isStopped || deps.isPaused()) return;
+    const load = (stage: Stage) =>
+      [...running.values()].filter((job) => job.stage === stage).length;
+    ready = ready.filter(({ job, name }) => {
+      const { stage } = job.value;
+      const starts = load(stage) < runningMax[stage] && (stage === 'text' || embedder.isUsable());
+      if (starts) track(job, run(job, name));
+      return !starts;
+    });
+  }
+
+  async function round(): Promise<void> {
+    if (deps.isPaused() || (await reader.counts()).job === 0) return;
+    ended.clear();
+    const { entries } = await reader.list('job', { limit: 1000 });
+    const mine = entries.filter(({ value }) => value.node === deps.self);
+    const cids = mine.map(({ key }) => cidIn(key));
+    const pins = await reader.pins(cids);
+    const held = new Set(cids.length === 0 ? [] : await deps.content.held(cids));
+    const waited = waitingSince;
+    [ready, waitingSince] = [[], new Map()];
+    for (const [at, job] of mine.entries()) {
+      const [cid, pin] = [cidIn(job.key), pins[at]];
+      // A job that ran while the rows were read may have changed its row since.
+      if (running.has(cid) || ended.has(cid)) continue;
+      const isComing = pin?.allocation.peers.includes(deps.self) === true && !held.has(cid);
+      const sinceMs = waited.get(cid) ?? performance.now();
+      if (job.value.stage === 'vectors' || !isComing) ready.push({ job, name: pin?.name ?? null });
+      else if (performance.now() - sinceMs < contentWaitMs) waitingSince.set(cid, sinceMs);
+      else track(job, giveBack(job, 'its content has not arrived yet', false));
+    }
+    startReady();
+    if (waitingSince.size > 0) deps.onChange();
+  }
+
+  return {
+    round,
+    stop: async () => {
+      isStopped = true;
+      await Promise.all([...running.values()].map(({ done }) => done));
+    },
+  };
+}

@@ -1,0 +1,62 @@
+/**
+ * Commits a job's results in batches. Each batch also changes the job's row by compare-and-set, so
+ * it is refused once the job has been reassigned, and the row records where to resume.
+ */
+import type { CidText } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
+import { cidIn, putRow, type Row, removeRow } from '../plan/rows.ts';
+
+export interface JobLog {
+  readonly cid: CidText;
+  /** Where an earlier attempt stopped; null if nothing is committed. */
+  readonly resumeAfter: string | null;
+  add(command: SimpleCommand): Promise<void>;
+  /** All work up to this cursor has been added. */
+  reach(cursor: string): Promise<void>;
+  /** Commits the rest with these commands, and ends the job. */
+  finish(...commands: SimpleCommand[]): Promise<void>;
+}
+
+const commandsMax = 500;
+/** Well below the size of a log entry, even if each character takes three bytes. */
+const charactersMax = 200_000;
+/** Results become searchable at least this often. */
+const commitEveryMs = 2000;
+
+export function createJobLog(
+  job: Row<'job'>,
+  propose: (command: Command) => Promise<CommandResult>,
+): JobLog {
+  const cid = cidIn(job.key);
+  let { version } = job;
+  let { cursor } = job.value;
+  let batch: SimpleCommand[] = [];
+  let characters = 0;
+  let committedMs = performance.now();
+
+  async function commit(...last: SimpleCommand[]): Promise<void> {
+    const commands = [...last, ...batch];
+    [batch, characters] = [[], 0];
+    const result = await propose({ type: 'batch', commands });
+    if (!result.ok) throw new AgentError('conflict', result.detail);
+    [version, committedMs] = [result.index, performance.now()];
+  }
+
+  const flush = (): Promise<void> => commit(putRow('job', cid, { ...job.value, cursor }, version));
+
+  return {
+    cid,
+    resumeAfter: cursor,
+    add: async (command) => {
+      batch.push(command);
+      characters += JSON.stringify(command).length;
+      if (batch.length >= commandsMax || characters >= charactersMax) await flush();
+    },
+    reach: async (reached) => {
+      cursor = reached;
+      if (performance.now() - committedMs > commitEveryMs) await flush();
+    },
+    finish: (...commands) => commit(removeRow('job', job.key, version), ...commands),
+  };
+}

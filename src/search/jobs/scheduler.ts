@@ -1,0 +1,109 @@
+/**
+ * One round of the leader: read what waits, ask the members who can take it, and commit the plan.
+ * Its only memory is how far it has read, so a new leader continues from the catalog alone.
+ */
+import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
+import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
+import { cidIn, type Row, requestIndexing } from '../plan/rows.ts';
+import { createRemovedPins, type RemovedPins } from './removed-pins.ts';
+import type { RowReader } from './row-reader.ts';
+
+export interface SchedulerDeps {
+  readonly reader: RowReader;
+  readonly model: string | null;
+  /** null unless this node leads, may act and is not paused. */
+  readonly actingTerm: () => Term | null;
+  readonly appliedIndex: () => LogIndex;
+  /** The last applied entry that may have removed a pin. */
+  readonly changedIndex: () => LogIndex;
+  readonly wallMs: () => Ms;
+  /** The masters and workers that are alive and not draining. */
+  readonly candidates: () => readonly PeerId[];
+  /** Throws if the node takes no jobs. */
+  readonly askModel: (peer: PeerId) => Promise<string | null>;
+  readonly propose: (command: Command) => Promise<CommandResult>;
+}
+
+const answerLastsMs: Ms = 2000;
+const groupsPerBatch = 200;
+
+/** Returns the round. It resolves with true if another one should follow soon. */
+export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
+  const { reader } = deps;
+  let leading: { term: Term; removed: RemovedPins; sweptIndex: LogIndex | null } | null = null;
+  let answers: { atMs: Ms; indexers: Indexer[] } | null = null;
+  /** Reading resumes here, so that pins that cannot be assigned never hide the others. */
+  const cursors: Record<'queue' | 'embed', string | null> = { queue: null, embed: null };
+
+  async function indexers(): Promise<Indexer[]> {
+    if (answers === null || performance.now() - answers.atMs > answerLastsMs) {
+      const ask = async (peer: PeerId) => ({ peer, model: await deps.askModel(peer) });
+      const asked = await Promise.allSettled(deps.candidates().map(ask));
+      const found = asked.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+      answers = { atMs: performance.now(), indexers: found };
+    }
+    return answers.indexers;
+  }
+
+  async function waiting<Kind extends 'queue' | 'embed'>(
+    kind: Kind,
+    limit: number,
+  ): Promise<Row<Kind>[]> {
+    if (limit <= 0) return [];
+    const page = await reader.list(kind, { after: cursors[kind], limit });
+    cursors[kind] = page.next;
+    return page.entries;
+  }
+
+  async function statesOf(cids: readonly CidText[]): Promise<(cid: CidText) => PinState> {
+    const [pins, markers] = [await reader.pins(cids), await reader.rows('pin', cids)];
+    const embeds = await reader.rows('embed', cids);
+    const places = new Map(cids.map((cid, at) => [cid, at]));
+    return (cid) => {
+      const at = places.get(cid) ?? -1;
+      const holders = pins[at]?.allocation.peers ?? null;
+      return { holders, marker: markers[at] ?? null, embed: embeds[at] ?? null };
+    };
+  }
+
+  /** A conflict means that the state has moved on, and the next round plans again. */
+  async function commit(term: Term, groups: readonly SimpleCommand[][]): Promise<void> {
+    for (let at = 0; at < groups.length; at += groupsPerBatch) {
+      if (deps.actingTerm() !== term)
+        throw new AgentError('not-leader', 'this node stopped acting');
+      await deps.propose({ type: 'batch', commands: groups.slice(at, at + groupsPerBatch).flat() });
+    }
+  }
+
+  async function sweep(term: Term): Promise<boolean> {
+    if (leading?.term !== term)
+      leading = { term, removed: createRemovedPins(reader, deps.appliedIndex()), sweptIndex: null };
+    const [state, index] = [leading, deps.changedIndex()];
+    if (state.sweptIndex === index) return false;
+    const request = (cid: CidText): SimpleCommand[] => [requestIndexing(cid)];
+    const hasMore = await state.removed.next((cids) => commit(term, cids.map(request)));
+    if (!hasMore) state.sweptIndex = index;
+    return hasMore;
+  }
+
+  return async () => {
+    const term = deps.actingTerm();
+    if (term === null) return false;
+    const counts = await reader.counts();
+    const sweeps = counts.pin > 0 && (await sweep(term));
+    if (counts.queue + counts.embed + counts.job === 0) return sweeps;
+    const { entries: jobs } = await reader.list('job', { limit: 1000 });
+    const texts = jobs.filter(({ value }) => value.stage === 'text').length;
+    const able = await indexers();
+    const embeds = able.some(({ model }) => model !== null);
+    const queue = await waiting('queue', jobsMax.text - texts);
+    const embed = await waiting('embed', embeds ? jobsMax.vectors - (jobs.length - texts) : 0);
+    const pinOf = await statesOf([...jobs, ...queue, ...embed].map(({ key }) => cidIn(key)));
+    const input = { term, nowMs: deps.wallMs(), model: deps.model, indexers: able };
+    const groups = planJobs({ ...input, jobs, queue, embed, pinOf });
+    await commit(term, groups);
+    return sweeps || groups.length > 0 || (queue.length > 0 && cursors.queue !== null);
+  };
+}

@@ -1,0 +1,93 @@
+/**
+ * Catches the search index up with the catalog, in short transactions between which queries are
+ * answered. It reads the rows that the agent names as changed. If that list does not begin where
+ * the index stopped, it compares the version of every row instead.
+ */
+import type { DatabaseSync } from 'node:sqlite';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { LogIndex } from '../../base/brand.ts';
+import type { RowName } from '../../catalog/index-changes.ts';
+import { statement } from '../../catalog/query.ts';
+import { type PinChange, pinsChanged } from '../../catalog/query-pins.ts';
+import { searchedRanges } from '../plan/rows.ts';
+import { inTransaction, progressOf, setProgress } from './database.ts';
+import { type createDerive, pinType } from './derive.ts';
+
+/** What the agent has applied since the last catch-up. */
+export interface Changes {
+  readonly catalogPath: string;
+  readonly fromIndex: LogIndex;
+  readonly toIndex: LogIndex;
+  /** null if they are not known. */
+  readonly rows: readonly RowName[] | null;
+}
+
+type Source = readonly [type: string, key: string];
+
+const pageRows = 1000;
+const transactionMsMax = 50;
+
+function* pagesOfNamedRows(rows: readonly RowName[]): Generator<Source[]> {
+  yield rows.map((row) => [row.slice(0, row.indexOf(' ')), row.slice(row.indexOf(' ') + 1)]);
+}
+
+function* pagesOfDifferingRows(db: DatabaseSync): Generator<Source[]> {
+  const inRange = 'type = ?1 AND key > ?2 AND key <= ?3';
+  const pageEnd = statement(
+    db,
+    `SELECT key FROM index_rows WHERE ${inRange} ORDER BY key LIMIT 1 OFFSET ${pageRows}`,
+  );
+  // The test for `from` is the one in catalog/index-changes.ts.
+  const differing = statement(
+    db,
+    `SELECT key FROM index_rows AS here WHERE ${inRange}
+       AND (type <> 'knowledge_graph' OR instr(value, x'6466726f6d'))
+       AND NOT EXISTS (SELECT 1 FROM sources WHERE type = ?1 AND key = here.key)
+     UNION ALL
+     SELECT key FROM sources AS here WHERE ${inRange}
+       AND version IS NOT (SELECT version FROM index_rows WHERE type = ?1 AND key = here.key)`,
+  );
+  for (const [type, prefix] of searchedRanges) {
+    const end = `${prefix}\u{10ffff}`;
+    for (let after = prefix; after !== end; ) {
+      const last = String(pageEnd.get(type, after, end)?.key ?? end);
+      yield differing.all(type, after, last).map(({ key }) => [type, String(key)]);
+      after = last;
+    }
+  }
+}
+
+function* pagesOfChangedPins(db: DatabaseSync, above: LogIndex): Generator<Source[]> {
+  let after: string | null = null;
+  do {
+    const page = pinsChanged(db, { above, after, limit: pageRows }) as {
+      changes: PinChange[];
+      next: string | null;
+    };
+    yield page.changes.map(({ cid }) => [pinType, cid]);
+    after = page.next;
+  } while (after !== null);
+}
+
+export async function catchUp(
+  db: DatabaseSync,
+  derive: ReturnType<typeof createDerive>,
+  { fromIndex, toIndex, rows }: Changes,
+): Promise<void> {
+  const reached = Number(progressOf(db, 'index') ?? 0);
+  const isContinued = rows !== null && reached === fromIndex;
+  const rowPages = isContinued ? pagesOfNamedRows(rows) : pagesOfDifferingRows(db);
+  for (const pages of [rowPages, pagesOfChangedPins(db, Math.min(reached, toIndex))])
+    for (const page of pages) {
+      let done = 0;
+      do {
+        const endMs = performance.now() + transactionMsMax;
+        inTransaction(db, () => {
+          while (done < page.length && performance.now() < endMs)
+            derive(...(page[done++] as Source));
+        });
+        await nextTurn();
+      } while (done < page.length);
+    }
+  if (reached !== toIndex) setProgress(db, 'index', toIndex);
+}

@@ -1,0 +1,103 @@
+/**
+ * The SQLite file of this node's search index, with the catalog attached read-only. Everything in
+ * it follows from the catalog, so a file that is damaged, or from another format or epoch, is
+ * deleted.
+ */
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { pathToFileURL } from 'node:url';
+import { statement } from '../../catalog/query.ts';
+
+/** Raise it with any change of the schema, or of what is derived from a row. */
+const format = 1;
+const tokenizer = "tokenize='porter unicode61 remove_diacritics 2'";
+
+/** `sources` lists the rows and pins that have been read. Its id is the id in all other tables. */
+const schema = `
+CREATE TABLE progress (name TEXT PRIMARY KEY, value ANY) STRICT;
+CREATE TABLE sources (id INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT NOT NULL, key TEXT NOT NULL,
+  version INTEGER NOT NULL, UNIQUE (type, key)) STRICT;
+CREATE TABLE parts (id INTEGER PRIMARY KEY, cid TEXT NOT NULL, path TEXT NOT NULL, media_type TEXT)
+  STRICT;
+CREATE INDEX parts_of_root ON parts (cid) WHERE path = '' AND media_type IS NOT NULL;
+CREATE VIRTUAL TABLE names USING fts5 (words, ${tokenizer});
+CREATE VIRTUAL TABLE texts USING fts5 (words, ${tokenizer});
+CREATE TABLE spaces (id INTEGER PRIMARY KEY, collection TEXT NOT NULL, dimensions INTEGER NOT NULL,
+  size INTEGER NOT NULL, saved_id INTEGER NOT NULL, UNIQUE (collection, dimensions)) STRICT;
+CREATE TABLE vectors (id INTEGER PRIMARY KEY, space INTEGER NOT NULL, fields TEXT NOT NULL,
+  vector BLOB NOT NULL) STRICT;
+CREATE INDEX vectors_by_space ON vectors (space);
+CREATE TABLE unusable (id INTEGER PRIMARY KEY, error TEXT NOT NULL) STRICT;
+CREATE TABLE edges (id INTEGER PRIMARY KEY, source TEXT NOT NULL, target TEXT NOT NULL,
+  type TEXT NOT NULL) STRICT;
+CREATE INDEX edges_out ON edges (source, type, target);
+CREATE INDEX edges_in ON edges (target, type, source);
+`;
+
+export interface IndexLocation {
+  readonly dir: string;
+  /** Log indexes of different epochs do not compare. */
+  readonly epoch: string;
+}
+
+const fileIn = (dir: string): string => join(dir, 'index.sqlite');
+
+export const isDeleted = ({ dir }: IndexLocation): boolean => !existsSync(fileIn(dir));
+
+export const discard = ({ dir }: IndexLocation): void =>
+  rmSync(dir, { recursive: true, force: true });
+
+/** SQLITE_CORRUPT or SQLITE_NOTADB. */
+export const isCorruption = (thrown: unknown): boolean =>
+  [11, 26].includes(((thrown as { errcode?: number }).errcode ?? 0) & 0xff);
+
+export const progressOf = (db: DatabaseSync, name: string): unknown =>
+  statement(db, 'SELECT value FROM progress WHERE name = ?').get(name)?.value;
+
+export function setProgress(db: DatabaseSync, name: string, value: string | number): void {
+  statement(db, 'REPLACE INTO progress VALUES (?, ?)').get(name, value);
+}
+
+export function inTransaction<T>(db: DatabaseSync, work: () => T): T {
+  db.exec('BEGIN');
+  try {
+    const result = work();
+    db.exec('COMMIT');
+    return result;
+  } finally {
+    if (db.isTransaction) db.exec('ROLLBACK');
+  }
+}
+
+function connect(dir: string): DatabaseSync {
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  return new DatabaseSync(fileIn(dir), { timeout: 10_000 });
+}
+
+function isCurrent(db: DatabaseSync, origin: string): boolean {
+  try {
+    return progressOf(db, 'origin') === origin;
+  } catch {
+    return false;
+  }
+}
+
+export function openIndexDatabase(location: IndexLocation, catalogPath: string): DatabaseSync {
+  const origin = `${format} ${location.epoch}`;
+  let db = connect(location.dir);
+  if (!isCurrent(db, origin)) {
+    db.close();
+    discard(location);
+    db = connect(location.dir);
+    db.exec('PRAGMA page_size = 16384; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL');
+    inTransaction(db, () => {
+      db.exec(schema);
+      setProgress(db, 'origin', origin);
+    });
+  }
+  db.exec(`PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; PRAGMA temp_store = MEMORY;
+    PRAGMA journal_size_limit = 67108864`);
+  db.prepare('ATTACH ? AS catalog').run(`${pathToFileURL(catalogPath).href}?mode=ro`);
+  return db;
+}

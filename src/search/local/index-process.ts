@@ -1,0 +1,79 @@
+/** The entry point of the process that keeps this node's search index and answers its queries. */
+import { AgentError } from '../../base/error.ts';
+import { parentInput, serveParent } from '../../system/child-server.ts';
+import type { FileQuery, NeighborsQuery, PathQuery, VectorQuery } from '../api.ts';
+import { type Changes, catchUp } from './catch-up.ts';
+import {
+  discard,
+  type IndexLocation,
+  isCorruption,
+  isDeleted,
+  openIndexDatabase,
+} from './database.ts';
+import { createDerive } from './derive.ts';
+import { findFiles, type Meaning } from './file-query.ts';
+import { findNeighbors, findPath } from './graph-query.ts';
+import { createTotals } from './totals.ts';
+import { findVectors } from './vector-query.ts';
+import { createVectorSpaces } from './vector-spaces.ts';
+
+const location = parentInput<IndexLocation>();
+const usearch = await import('#native/usearch').catch(() => null);
+
+function openIndex(catalogPath: string) {
+  const db = openIndexDatabase(location, catalogPath);
+  const spaces = createVectorSpaces(db, usearch, location.dir);
+  const totals = createTotals(db, spaces, location.dir);
+  return { catalogPath, db, spaces, totals, derive: createDerive(db, spaces), isBuilding: false };
+}
+type Index = ReturnType<typeof openIndex>;
+
+let index: Index | null = null;
+
+function close(): void {
+  index?.db.close();
+  index = null;
+}
+
+/** After an unexpected failure, memory may not match the file. The next catch-up opens it anew. */
+async function using<T>(work: (open: Index) => T | Promise<T>): Promise<T> {
+  const open = index;
+  if (open === null) throw new AgentError('unavailable', 'the search index is being opened');
+  try {
+    return await work(open);
+  } catch (thrown) {
+    if (thrown instanceof AgentError) throw thrown;
+    if (index === open) close();
+    if (isCorruption(thrown)) discard(location);
+    throw new AgentError('unavailable', `the search index failed: ${(thrown as Error).message}`);
+  }
+}
+
+async function buildGraphs(open: Index): Promise<void> {
+  if (open.isBuilding) return;
+  open.isBuilding = true;
+  await open.spaces.buildGraphs();
+  open.isBuilding = false;
+}
+
+const functions = {
+  catchUp: async (changes: Changes) => {
+    if (index?.catalogPath !== changes.catalogPath || isDeleted(location)) close();
+    index ??= openIndex(changes.catalogPath);
+    await using(({ db, derive }) => catchUp(db, derive, changes));
+    // Queries are exact for as long as this fails.
+    using(buildGraphs).catch(() => undefined);
+  },
+  files: (query: FileQuery, meaning: Meaning | null) =>
+    using(({ db, spaces }) => findFiles(db, spaces, query, meaning)),
+  vectors: (query: VectorQuery) => using(({ db, spaces }) => findVectors(db, spaces, query)),
+  neighbors: (query: NeighborsQuery) => using(({ db }) => findNeighbors(db, query)),
+  path: (query: PathQuery) => using(({ db }) => findPath(db, query)),
+  totals: () => using(({ totals }) => totals()),
+};
+export type IndexFunctions = typeof functions;
+
+serveParent(functions, () => {
+  index?.spaces.save();
+  close();
+});

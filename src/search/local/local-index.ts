@@ -1,0 +1,140 @@
+/**
+ * The agent's side of the search index. It remembers which rows have changed, and has the index
+ * process catch up soon afterwards and before every query. The process runs only while it is used.
+ */
+import type { LogIndex, Ms } from '../../base/brand.ts';
+import { asAgentError } from '../../base/error.ts';
+import { workerFile } from '../../base/worker-file.ts';
+import type { RowName } from '../../catalog/index-changes.ts';
+import type { CatalogStore } from '../../store/api.ts';
+import { type ChildService, createChildService } from '../../system/child-service.ts';
+import { within } from '../../system/deadline.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { searchedRanges } from '../plan/rows.ts';
+import type { IndexLocation } from './database.ts';
+import type { IndexFunctions } from './index-process.ts';
+
+export type IndexCall = ChildService<IndexFunctions>['call'];
+
+export interface LocalAnswer<T> {
+  readonly value: T;
+  readonly appliedIndex: LogIndex;
+  /** How long ago the index was as new as the catalog: 0 if it is now, and null if it never was. */
+  readonly behindMs: Ms | null;
+}
+
+export interface LocalIndex {
+  /** Waits at most `waitMs` for the index to have all that is applied here, then asks it. */
+  ask<T>(waitMs: Ms, query: (call: IndexCall) => Promise<T>): Promise<LocalAnswer<T>>;
+  /** See `CatalogStore.onRowsChanged`. */
+  onRowsChanged(rows: readonly RowName[] | null): void;
+  stop(): Promise<void>;
+}
+
+export interface LocalIndexDeps {
+  readonly location: IndexLocation;
+  readonly catalog: Pick<CatalogStore, 'appliedIndex' | 'path'>;
+  readonly isKept: () => boolean;
+  readonly onFailure: (error: unknown) => void;
+}
+
+/** With more changes than this, comparing all rows is cheaper than listing them. */
+const changedMax = 50_000;
+
+const isSearched = (row: RowName): boolean =>
+  searchedRanges.some(([type, prefix]) => row.startsWith(`${type} ${prefix}`));
+
+export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalIndex {
+  const child = createChildService<IndexFunctions>({
+    name: 'the search index',
+    file: workerFile('index-process', import.meta.url),
+    input: deps.location,
+    idleMs: 600_000,
+    // A rebuild is one call.
+    callMsMax: 6 * 3_600_000,
+  });
+  let fromIndex = catalog.appliedIndex();
+  let changed: Set<RowName> | null = new Set();
+  let hasChanges = false;
+  let reached: { readonly index: LogIndex; readonly atMs: Ms } | null = null;
+  let catchingUp: Promise<void> | null = null;
+
+  async function sendChanges(): Promise<void> {
+    const [toIndex, atMs] = [catalog.appliedIndex(), performance.now()];
+    const changes = {
+      catalogPath: catalog.path(),
+      fromIndex,
+      toIndex,
+      rows: changed && [...changed],
+    };
+    [fromIndex, changed, hasChanges] = [toIndex, new Set(), false];
+    if (!child.isRunning()) reached = null;
+    try {
+      await child.call('catchUp', changes);
+      reached = { index: toIndex, atMs };
+    } catch (thrown) {
+      [changed, reached] = [null, null];
+      throw thrown;
+    } finally {
+      catchingUp = null;
+    }
+  }
+
+  const hasReached = (index: LogIndex): boolean =>
+    reached !== null && reached.index >= index && child.isRunning();
+
+  async function reach(index: LogIndex): Promise<void> {
+    // A catch-up that is under way may have begun before `index`.
+    for (let round = 0; round < 2 && !hasReached(index); round++) {
+      catchingUp ??= sendChanges();
+      await catchingUp;
+    }
+  }
+
+  const following = createReconcileLoop({
+    periodMs: 60_000,
+    gatherMs: 250,
+    apartMs: 500,
+    run: async () => {
+      if (hasChanges && deps.isKept()) await reach(catalog.appliedIndex());
+      return 0;
+    },
+    onFailure: (error) => asAgentError(error).code === 'stopped' || deps.onFailure(error),
+  });
+  following.start();
+
+  function onRowsChanged(all: readonly RowName[] | null): void {
+    const rows = all?.filter(isSearched) ?? null;
+    if (rows?.length === 0) return;
+    if (rows === null || (changed?.size ?? 0) + rows.length > changedMax) changed = null;
+    for (const row of rows ?? []) changed?.add(row);
+    hasChanges ||= rows !== null;
+    following.trigger();
+  }
+
+  async function ask<T>(
+    waitMs: Ms,
+    query: (call: IndexCall) => Promise<T>,
+  ): Promise<LocalAnswer<T>> {
+    const wanted = catalog.appliedIndex();
+    if (!hasReached(wanted))
+      await within(waitMs, 'the search index', reach(wanted)).catch((thrown: unknown) => {
+        if (asAgentError(thrown).code !== 'timeout') throw thrown;
+      });
+    const ageMs = reached === null ? null : performance.now() - reached.atMs;
+    const state = { appliedIndex: reached?.index ?? 0, behindMs: hasReached(wanted) ? 0 : ageMs };
+    return { ...state, value: await query(child.call) };
+  }
+
+  return {
+    onRowsChanged,
+    ask: (waitMs, query) =>
+      ask(waitMs, query).catch((thrown: unknown) => {
+        // The process died, or found its file damaged. Another catch-up rebuilds what is lost.
+        if (asAgentError(thrown).code !== 'unavailable') throw thrown;
+        reached = null;
+        return ask(waitMs, query);
+      }),
+    stop: async () => void (await Promise.all([following.stop(), child.stop()])),
+  };
+}

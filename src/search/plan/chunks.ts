@@ -1,0 +1,39 @@
+/** Cuts text into pieces at the most natural break that is near the size limit. */
+
+/** A section is one row and one document of the full-text index. */
+export const sectionCharactersMax = 6000;
+/** A chunk is one vector. The default model reads 256 tokens, about this much English. */
+export const chunkCharactersMax = 1200;
+
+export interface Piece {
+  readonly start: number;
+  readonly text: string;
+}
+
+/** From the best break to the worst. A piece ends after the first character of its break. */
+const breaks = ['\n#', '\n\n', '. ', '。', '\n', ' '];
+
+function endOf(text: string, start: number, charactersMax: number): number {
+  const limit = start + charactersMax;
+  if (limit >= text.length) return text.length;
+  const from = start + Math.floor(charactersMax * 0.6);
+  const tail = text.slice(from, limit);
+  for (const mark of breaks) {
+    const at = tail.lastIndexOf(mark);
+    if (at >= 0) return from + at + 1;
+  }
+  const splitsPair = (text.codePointAt(limit - 1) ?? 0) > 0xffff;
+  return splitsPair ? limit - 1 : limit;
+}
+
+/** The pieces in order, without those that hold only white space. */
+export function cut(text: string, charactersMax: number): Piece[] {
+  const pieces: Piece[] = [];
+  for (let start = 0; start < text.length; ) {
+    const end = endOf(text, start, charactersMax);
+    const piece = text.slice(start, end);
+    if (/\S/.test(piece)) pieces.push({ start, text: piece });
+    start = end;
+  }
+  return pieces;
+}

@@ -1,0 +1,103 @@
+/**
+ * The rows that indexing keeps in the shared index, and the commands that write them. A key is
+ * `$bw/KIND/CID`, followed by the numbers of the file and of its parts. The same content always
+ * gives the same keys, so work that is repeated replaces its earlier rows.
+ */
+import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import { type IndexingKind, indexingKinds, prefixOf } from '../../wire/reserved-keys.ts';
+
+/** Raise it when extraction changes, so that adding the same content again indexes it again. */
+export const indexerVersion = 1;
+
+export type Stage = 'text' | 'vectors';
+
+type Waiting = {
+  /** Index it even if that has been done. */
+  readonly rebuild?: boolean;
+  readonly attempts?: number;
+  readonly notBeforeMs?: Ms;
+  /** Why the last attempt failed. */
+  readonly error?: string;
+};
+
+type Job = {
+  readonly stage: Stage;
+  readonly node: PeerId;
+  /** The term of the leader that assigned it. */
+  readonly term: Term;
+  readonly attempts: number;
+  /** The work before this key is committed; null before the first commit. */
+  readonly cursor: string | null;
+};
+
+type File = { readonly path: string; readonly mediaType: string };
+
+/** The value of each kind of row. */
+export interface Values {
+  queue: Waiting;
+  embed: Waiting;
+  job: Job;
+  /** `model` is null while the pin has no embeddings. */
+  pin: { readonly indexer: number; readonly hasText: boolean; readonly model: string | null };
+  file: File & { readonly bytes: number };
+  failed: { readonly path: string; readonly error: string };
+  /** One section of a file's text. */
+  text: File & { readonly body: string };
+  /** One chunk of a section, from character `start`. */
+  vector: File & {
+    readonly collection: string;
+    readonly vectorBase64: string;
+    readonly start: number;
+  };
+  edge: { readonly from: string; readonly to: string; readonly type: 'contains' | 'links_to' };
+}
+
+export interface Row<Kind extends IndexingKind> {
+  readonly key: string;
+  readonly value: Values[Kind];
+  readonly version: LogIndex;
+}
+
+/** The types and key prefixes of the rows from which each node derives its search index. */
+export const searchedRanges = [
+  ['content_metadata', prefixOf('file')],
+  ['content_metadata', prefixOf('text')],
+  ['knowledge_graph', ''],
+  ['embeddings', ''],
+] as const;
+
+/** The part of a key after its kind. Numbers are padded so that keys sort by them. */
+export const idOf = (cid: CidText, ...numbers: readonly number[]): string =>
+  [cid, ...numbers.map((number) => String(number).padStart(6, '0'))].join('/');
+
+export const keyOf = (kind: IndexingKind, id: string): string => `${prefixOf(kind)}${id}`;
+
+export const cidIn = (key: string): CidText => key.split('/', 3)[2] ?? '';
+
+export const numbersIn = (key: string): number[] => key.split('/').slice(3).map(Number);
+
+/** The collection of the vectors that a model made. */
+export const collectionOf = (model: string): string => `$bw/${model}`;
+
+export function putRow<Kind extends IndexingKind>(
+  kind: Kind,
+  id: string,
+  value: Values[Kind],
+  expectedVersion: LogIndex | null = null,
+): SimpleCommand {
+  const key = keyOf(kind, id);
+  return { type: 'index.put', index: indexingKinds[kind], key, value, expectedVersion };
+}
+
+export function removeRow(
+  kind: IndexingKind,
+  key: string,
+  expectedVersion: LogIndex | null = null,
+): SimpleCommand {
+  return { type: 'index.rm', index: indexingKinds[kind], key, expectedVersion };
+}
+
+/** Asks for a pin to be indexed. */
+export const requestIndexing = (cid: CidText, rebuild = false): SimpleCommand =>
+  putRow('queue', cid, rebuild ? { rebuild } : {});

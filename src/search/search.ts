@@ -1,0 +1,168 @@
+/**
+ * Wires up search on one node: the leader's scheduler, this node's indexer, its search index and
+ * its embedder. None of them starts a process or a reader thread before there is work.
+ */
+import { join } from 'node:path';
+import type { Ms, PeerId } from '../base/brand.ts';
+import type { Clock } from '../base/clock.ts';
+import { asAgentError, type ErrorCode } from '../base/error.ts';
+import type { HealthWatch } from '../health/api.ts';
+import type { IndexConfig } from '../node/config/search-schema.ts';
+import type { Node } from '../node/node.ts';
+import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
+import type { Command } from '../wire/command.ts';
+import type { EmitEvent } from '../wire/event.ts';
+import { indexerAnswerSchema, indexerRequest } from '../wire/indexer-message.ts';
+import type { Role } from '../wire/member.ts';
+import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
+import type { Problem, SearchApi } from './api.ts';
+import { createEmbedder } from './embed/embedder.ts';
+import { createExtractor } from './extract/extractor.ts';
+import { createIndexer, type IndexerDeps } from './jobs/indexer.ts';
+import { createRowReader } from './jobs/row-reader.ts';
+import { createScheduler } from './jobs/scheduler.ts';
+import { createLocalIndex } from './local/local-index.ts';
+import { cidIn, type Row } from './plan/rows.ts';
+import { createQueries } from './queries.ts';
+
+export interface SearchDeps {
+  readonly node: Node;
+  readonly config: IndexConfig;
+  readonly dataDir: string;
+  readonly clock: Clock;
+  readonly health: Pick<HealthWatch, 'of'>;
+  readonly content: IndexerDeps['content'];
+  readonly isPaused: () => boolean;
+  readonly isDraining: (peer: PeerId) => boolean;
+  readonly event: EmitEvent;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+export interface Search extends SearchApi {
+  /** Entries were applied here. */
+  onApplied(): void;
+  stop(): Promise<void>;
+}
+
+const askTimeoutMs: Ms = 2000;
+const proposeTimeoutMs: Ms = 10_000;
+/** These come with an election or a stop, and the next round repeats the work. */
+const passing = new Set<ErrorCode>(['not-leader', 'no-quorum', 'outcome-unknown', 'stopped']);
+
+const indexes = (role: Role): boolean => role === 'master' || role === 'worker';
+
+export function startSearch(deps: SearchDeps): Search {
+  const { node, config, clock } = deps;
+  const { self, replica, stores } = node;
+  const reader = createRowReader(stores.catalog);
+  const embedder = createEmbedder(config, deps.dataDir);
+  const extractor = createExtractor(config.fileBytesMax);
+  const wallMs = (): Ms => clock.wallMs();
+  const propose = (command: Command) =>
+    replica.proposer.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs });
+  const whyOff = (): string | null => {
+    if (!config.enabled) return 'index.enabled is false';
+    return node.certificate().role === 'witness' ? 'a witness keeps no search index' : null;
+  };
+  const local = createLocalIndex({
+    location: { dir: join(deps.dataDir, 'search'), epoch: node.member.epoch },
+    catalog: stores.catalog,
+    isKept: () => whyOff() === null,
+    onFailure: (error) => deps.onFailure('the search index did not catch up', error),
+  });
+
+  const ownModel = (): string | null => (embedder.isUsable() ? embedder.model : null);
+  if (config.enabled)
+    node.peers.serve(indexerRequest, 'member', async () =>
+      encodeNodeMessage({ model: ownModel() }),
+    );
+
+  const isUp = (peer: PeerId): boolean => !['failed', 'left'].includes(deps.health.of(peer).state);
+  const schedule = createScheduler({
+    reader,
+    model: embedder.model,
+    actingTerm: () => (deps.isPaused() ? null : (replica.mayAct()?.term ?? null)),
+    appliedIndex: stores.catalog.appliedIndex,
+    changedIndex: stores.catalog.changedIndex,
+    wallMs,
+    candidates: () =>
+      node.directory
+        .configuration()
+        .members.filter(({ role, peerId }) => indexes(role) && !deps.isDraining(peerId))
+        .map(({ peerId }) => peerId)
+        .filter((peer) => (peer === self ? config.enabled : isUp(peer))),
+    askModel: async (peer) => {
+      if (peer === self) return ownModel();
+      const options = { timeoutMs: askTimeoutMs };
+      const answer = await node.mesh.request(peer, indexerRequest, new Uint8Array(), options);
+      return decodeNodeMessage('indexer answer', indexerAnswerSchema, answer).model;
+    },
+    propose,
+  });
+  const indexer = createIndexer({
+    self,
+    reader,
+    extractor,
+    embedder,
+    wallMs,
+    propose,
+    content: deps.content,
+    isPaused: deps.isPaused,
+    onChange: () => working.trigger(),
+    onGaveUp: (cid, detail) => deps.event('indexing-failed', { cid, detail }),
+  });
+
+  const loopOf = (what: string, round: () => Promise<unknown>): ReconcileLoop =>
+    createReconcileLoop({
+      periodMs: 1000,
+      gatherMs: 20,
+      apartMs: 150,
+      run: () => round().then(() => 0),
+      onFailure: (error) => passing.has(asAgentError(error).code) || deps.onFailure(what, error),
+    });
+  const scheduling: ReconcileLoop = loopOf('indexing jobs were not assigned', async () => {
+    if (await schedule()) scheduling.trigger();
+  });
+  const working = loopOf('indexing jobs were not started', async () => {
+    if (indexes(node.certificate().role)) await indexer.round();
+  });
+  const onApplied = (): void => {
+    scheduling.trigger();
+    working.trigger();
+  };
+  stores.catalog.onRowsChanged((rows) => {
+    local.onRowsChanged(rows);
+    if (rows?.length !== 0) onApplied();
+  });
+  // A leader schedules even with indexing off, since other members may have it on.
+  scheduling.start();
+  if (config.enabled) working.start();
+
+  const problemOf = ({ key, value }: Row<'failed' | 'queue' | 'embed'>): Problem[] =>
+    value.error === undefined
+      ? []
+      : [{ cid: cidIn(key), path: 'path' in value ? value.path : '', error: value.error }];
+
+  return {
+    ...createQueries({ replica, reader, local, embedder, whyOff }),
+    isEnabled: config.enabled,
+    status: async () => {
+      const { queue, embed, job, file, failed } = await reader.counts();
+      const indexed = Math.max(0, file - failed);
+      return { pending: queue + embed + job, indexed, failed, embedder: embedder.status() };
+    },
+    problems: async (limit) => {
+      const of = async (kind: 'failed' | 'queue' | 'embed'): Promise<Problem[]> =>
+        (await reader.list(kind, { limit: kind === 'failed' ? limit : 1000 })).entries.flatMap(
+          problemOf,
+        );
+      const retrying = [...(await of('queue')), ...(await of('embed'))].slice(0, limit);
+      return { failures: await of('failed'), retrying };
+    },
+    onApplied,
+    stop: async () => {
+      const parts = [scheduling, working, indexer, extractor, embedder, local];
+      await Promise.all(parts.map((part) => part.stop()));
+    },
+  };
+}

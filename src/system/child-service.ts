@@ -1,0 +1,165 @@
+/**
+ * Calls the functions of a child process that runs `serveParent`. The child starts with the first
+ * call, runs at low priority and ends when it has been idle. If it dies, its pending calls fail and
+ * the next call starts another.
+ */
+import { type ChildProcess, fork } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { constants, setPriority } from 'node:os';
+import type { Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { Call, Functions, Reply } from './child-server.ts';
+
+export interface ChildOptions {
+  /** For error messages. */
+  readonly name: string;
+  readonly file: URL;
+  /** Passed to the child as JSON. */
+  readonly input?: unknown;
+  readonly env?: Readonly<Record<string, string>>;
+  readonly idleMs: Ms;
+  /** The child is killed if a call takes longer. */
+  readonly callMsMax: Ms;
+  /** The child is killed if it uses more memory. */
+  readonly megabytesMax?: number;
+}
+
+export interface ChildService<F extends Functions<F>> {
+  call<Name extends keyof F & string>(
+    name: Name,
+    ...args: Parameters<F[Name]>
+  ): Promise<Awaited<ReturnType<F[Name]>>>;
+  isRunning(): boolean;
+  /** Ends the child for good. */
+  stop(): Promise<void>;
+}
+
+interface Running {
+  readonly child: ChildProcess;
+  readonly pending: Map<number, PromiseWithResolvers<unknown>>;
+  readonly exited: Promise<void>;
+  kill(why: AgentError): void;
+}
+
+const pendingMax = 256;
+const exitMsMax: Ms = 5000;
+const memoryCheckMs: Ms = 100;
+const stderrCharactersMax = 2000;
+
+/** Resident memory; 0 where the system has no /proc. */
+async function megabytesOf(pid: number | undefined): Promise<number> {
+  const status = await readFile(`/proc/${pid}/status`, 'latin1').catch(() => '');
+  return Number(/^VmRSS:\s*(\d+)/m.exec(status)?.[1] ?? 0) / 1024;
+}
+
+function launch({ name, file, input = null, env, megabytesMax }: ChildOptions): Running {
+  const child = fork(file, [JSON.stringify(input)], {
+    env: { ...process.env, ...env },
+    execArgv: megabytesMax === undefined ? [] : [`--max-old-space-size=${megabytesMax}`],
+    serialization: 'advanced',
+    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+  });
+  const pending: Running['pending'] = new Map();
+  const { promise: exited, resolve: onExited } = Promise.withResolvers<void>();
+  const tooLarge = new AgentError('too-large', `${name} needed over ${megabytesMax} MB of memory`);
+  let cause: AgentError | null = null;
+  let stderr = '';
+  const kill = (why: AgentError): void => {
+    cause ??= why;
+    child.kill('SIGKILL');
+  };
+  const checkMemory = async (): Promise<void> => {
+    if (pending.size > 0 && (await megabytesOf(child.pid)) > (megabytesMax ?? 0)) kill(tooLarge);
+  };
+  const watch = megabytesMax === undefined ? undefined : setInterval(checkMemory, memoryCheckMs);
+  const end = (how: string): void => {
+    clearInterval(watch);
+    if (stderr.includes('out of memory') && megabytesMax !== undefined) cause ??= tooLarge;
+    const lastError = /^\w*Error\b.*/m.exec(stderr)?.[0];
+    cause ??= new AgentError('unavailable', `${name} ended: ${lastError ?? how}`);
+    for (const call of pending.values()) call.reject(cause);
+    onExited();
+  };
+  child.stderr?.on('data', (text) => {
+    stderr = `${stderr}${text}`.slice(-stderrCharactersMax);
+  });
+  child.on('message', ({ id, value, error }: Reply) => {
+    if (error === undefined) pending.get(id)?.resolve(value);
+    else pending.get(id)?.reject(new AgentError(error.code, error.message));
+  });
+  child.on('error', (error) => {
+    if (child.pid === undefined) end(error.message);
+  });
+  child.on('exit', (code, signal) => end(signal ?? `exit code ${code}`));
+  try {
+    if (child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
+  } catch {
+    // The agent already runs at a lower priority, which the child inherits.
+  }
+  return { child, pending, exited, kill };
+}
+
+export function createChildService<F extends Functions<F>>(options: ChildOptions): ChildService<F> {
+  const { name, idleMs, callMsMax } = options;
+  let running: Running | null = null;
+  /** Two children must not use the same files, so the next one waits for this. */
+  let ending: Promise<void> | null = null;
+  let idle: NodeJS.Timeout | undefined;
+  let isStopped = false;
+  let lastId = 0;
+
+  async function end(): Promise<void> {
+    clearTimeout(idle);
+    if (running === null) return ending ?? undefined;
+    const { child, exited, kill } = running;
+    running = null;
+    ending = exited;
+    const slow = setTimeout(kill, exitMsMax, new AgentError('stopped', `${name} was stopped`));
+    if (child.connected) child.disconnect();
+    await exited;
+    clearTimeout(slow);
+  }
+
+  function start(): Running {
+    const started = launch(options);
+    void started.exited.then(() => {
+      if (running === started) running = null;
+    });
+    return started;
+  }
+
+  async function call(method: string, ...args: unknown[]): Promise<unknown> {
+    await ending;
+    if (isStopped) throw new AgentError('stopped', `${name} was stopped`);
+    running ??= start();
+    const { child, pending, kill } = running;
+    if (pending.size >= pendingMax)
+      throw new AgentError('overloaded', `${pendingMax} requests wait for ${name}`);
+    clearTimeout(idle);
+    const id = ++lastId;
+    const reply = Promise.withResolvers<unknown>();
+    pending.set(id, reply);
+    const late = (): void =>
+      kill(new AgentError('timeout', `${name} took longer than ${callMsMax / 1000} s`));
+    const deadline = setTimeout(late, callMsMax);
+    // A failed send means that the child has died, and its exit fails the call.
+    child.send?.({ id, method, args } satisfies Call, () => undefined);
+    try {
+      return await reply.promise;
+    } finally {
+      clearTimeout(deadline);
+      pending.delete(id);
+      if (running?.pending === pending && pending.size === 0)
+        idle = setTimeout(end, idleMs).unref();
+    }
+  }
+
+  return {
+    call: call as ChildService<F>['call'],
+    isRunning: () => running !== null,
+    stop: () => {
+      isStopped = true;
+      return end();
+    },
+  };
+}

@@ -1,0 +1,10 @@
+/** The leader's question whether a node takes indexing jobs. A node that takes none refuses it. */
+import { z } from 'zod';
+
+export const indexerRequest = 'search.indexer';
+
+export const indexerAnswerSchema = z.looseObject({
+  /** The model that the node can embed with now. */
+  model: z.string().max(200).nullable(),
+});
+export type IndexerAnswer = z.infer<typeof indexerAnswerSchema>;

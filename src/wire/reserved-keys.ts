@@ -1,0 +1,38 @@
+/**
+ * The keys of the shared index that the agents write for themselves: `$bw/KIND/...`. They are
+ * ordinary rows to the log, so every release replicates and backs them up. Users can read them, but
+ * not write them, and listings leave them out unless asked.
+ */
+import type { IndexType } from './index-write.ts';
+
+export const reservedPrefix = '$bw/';
+
+/** The kinds of rows that indexing writes, with the index that holds each. */
+export const indexingKinds = {
+  /** A pin that waits for its text to be extracted. */
+  queue: 'content_metadata',
+  /** A pin that waits for its embeddings. */
+  embed: 'content_metadata',
+  /** A pin that a node is working on. */
+  job: 'content_metadata',
+  /** A pin that has, or is getting, derived rows. */
+  pin: 'content_metadata',
+  file: 'content_metadata',
+  failed: 'content_metadata',
+  text: 'content_metadata',
+  vector: 'embeddings',
+  edge: 'knowledge_graph',
+} as const satisfies Record<string, IndexType>;
+export type IndexingKind = keyof typeof indexingKinds;
+
+export const isReserved = (key: string): boolean => key.startsWith(reservedPrefix);
+
+export const prefixOf = (kind: IndexingKind): string => `${reservedPrefix}${kind}/`;
+
+/** The kind of a row that indexing wrote; null for any other row. */
+export function kindOf(type: string, key: string): IndexingKind | null {
+  if (!isReserved(key)) return null;
+  const end = key.indexOf('/', reservedPrefix.length);
+  const kind = key.slice(reservedPrefix.length, Math.max(0, end)) as IndexingKind;
+  return Object.hasOwn(indexingKinds, kind) && indexingKinds[kind] === type ? kind : null;
+}

@@ -1,0 +1,96 @@
+import { once } from 'node:events';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, type IncomingMessage } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { expect, onTestFinished, test } from 'vitest';
+import { indexSchema } from '../../../../src/node/config/search-schema.ts';
+import { createEmbedder } from '../../../../src/search/embed/embedder.ts';
+import { defaultModel, readModel } from '../../../../src/search/embed/model-files.ts';
+
+async function serve(answer: (body: string, request: IncomingMessage) => [number, unknown]) {
+  const server = createServer(async (request, response) => {
+    const [status, body] = answer(await text(request), request);
+    response.writeHead(status, { 'retry-after': '0.001' }).end(JSON.stringify(body));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const dir = mkdtempSync(join(tmpdir(), 'bellwether-embed-'));
+  onTestFinished(() => {
+    server.close().closeAllConnections();
+    rmSync(dir, { recursive: true });
+  });
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, dir };
+}
+
+const embedderAt = (embedder: string, more = {}) =>
+  createEmbedder(indexSchema.parse({ embedder, model: 'm', ...more }), '');
+const vectorsFor = (body: string) => ({
+  data: (JSON.parse(body).input as string[])
+    .map((one, index) => ({ index, embedding: [one.length, 0] }))
+    .reverse(),
+});
+
+test('an endpoint gets one batch with the key, is asked again after 429, and its order is restored', async () => {
+  const seen: unknown[] = [];
+  const { url, dir } = await serve((body, { url: path, headers }) => {
+    seen.push([path, headers.authorization, JSON.parse(body)]);
+    return seen.length === 1
+      ? [429, {}]
+      : [
+          200,
+          {
+            data: [
+              { index: 1, embedding: [0, 3] },
+              { index: 0, embedding: [2, 0] },
+            ],
+          },
+        ];
+  });
+  writeFileSync(join(dir, 'key'), 'secret\n');
+  const embedder = embedderAt(url, { apiKeyFile: join(dir, 'key') });
+  expect(await embedder.embed(['a', 'b'])).toEqual([Float32Array.of(1, 0), Float32Array.of(0, 1)]);
+  expect(seen).toEqual(
+    Array(2).fill(['/v1/embeddings', 'Bearer secret', { model: 'm', input: ['a', 'b'] }]),
+  );
+  expect(embedder.status()).toEqual({ name: 'm', state: 'ready', detail: null });
+});
+
+test('a refused text fails alone', async () => {
+  const { url } = await serve((body) =>
+    body.includes('long') ? [400, 'too long'] : [200, vectorsFor(body)],
+  );
+  const embedder = embedderAt(`${url}/v1/embeddings`);
+  await expect(embedder.embed(['long'])).rejects.toMatchObject({ code: 'bad-request' });
+  expect(await embedder.embed(['short'])).toHaveLength(1);
+});
+
+test.each([
+  [400, 'no such model', /HTTP 400 "no such model"/],
+  [503, {}, /HTTP 503/],
+  [200, { data: [] }, /0 embeddings for 1 texts/],
+])(
+  'an endpoint that always answers %i is unavailable, and the status says why',
+  async (status, body, why) => {
+    const embedder = embedderAt((await serve(() => [status, body])).url);
+    await expect(embedder.embed(['a'])).rejects.toMatchObject({ code: 'unavailable' });
+    expect(embedder.status()).toMatchObject({
+      state: 'unavailable',
+      detail: expect.stringMatching(why),
+    });
+    expect(embedder.isUsable()).toBe(false);
+  },
+);
+
+test('a model file with another hash is refused, and a download of it is not kept', async () => {
+  const { url, dir } = await serve(() => [200, { not: 'the tokenizer' }]);
+  await expect(readModel({ name: defaultModel, dir, hub: url })).rejects.toThrow(
+    /expected SHA-256/,
+  );
+  expect(readdirSync(dir)).toEqual([]);
+  const own = { name: defaultModel, dir, hub: null };
+  await expect(readModel(own)).rejects.toThrow(/tokenizer.json is missing/);
+  writeFileSync(join(dir, 'tokenizer.json'), '{}');
+  await expect(readModel(own)).rejects.toThrow(/set index.model too/);
+});

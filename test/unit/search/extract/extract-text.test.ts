@@ -1,0 +1,80 @@
+import { expect, test } from 'vitest';
+import { extract } from '../../../../src/search/extract/extract-text.ts';
+import { mediaTypeOf } from '../../../../src/search/extract/media-type.ts';
+import { pdfOf } from '../pdf.ts';
+
+const cid = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy';
+
+async function read(name: string, content: Buffer | string) {
+  const bytes = Buffer.from(content);
+  const type = await mediaTypeOf(name, bytes.subarray(0, 8192));
+  const { sections, links } = await extract(bytes, type);
+  return { type, text: sections.join('').replace(/\s+/g, ' '), links };
+}
+
+test('HTML gives its title and visible text, with cells apart, and its links', async () => {
+  const html = `<html><head><title>Tides</title><style>p{color:red}</style><script>secret()</script></head>
+    <body><h1>Moon</h1><table><tr><td>one</td><td>two</td></tr></table>
+    <ul><li><a href="b.html">next &amp; last</a></li></ul><img src="c.png" alt="a chart"></body></html>`;
+  expect(await read('page', html)).toEqual({
+    type: 'text/html',
+    text: 'Tides Moon one two next & last a chart',
+    links: ['b.html', 'c.png'],
+  });
+});
+
+test('Markdown loses its syntax, and gives inline links, references and mentioned CIDs', async () => {
+  const markdown = `# Title\n\n**Bold** [a](a.md) and [b][ref], see ${cid}/x.txt.\n\n[ref]: ../b.md\n`;
+  expect(await read('x.md', markdown)).toEqual({
+    type: 'text/markdown',
+    text: `Title Bold a and b, see ${cid}/x.txt.`,
+    links: ['a.md', '../b.md', `${cid}/x.txt`],
+  });
+});
+
+test('JSON gives its keys and decoded values; JSON Lines stay as they are', async () => {
+  expect((await read('x.json', '{"city":"K\\u00f6ln","n":[1]}')).text).toBe('city: Köln 1 n:');
+  expect((await read('x.json', '{"a":1}\n{"b":2}')).text).toBe('{"a":1} {"b":2}');
+});
+
+test('a PDF gives its text whatever its name, and a broken one says so', async () => {
+  const pdf = pdfOf('Walrus tusks');
+  expect(await read('scan.txt', pdf)).toMatchObject({
+    type: 'application/pdf',
+    text: 'Walrus tusks',
+  });
+  await expect(read('x.pdf', pdf.subarray(0, 60))).rejects.toThrow(/the PDF cannot be read/);
+});
+
+test('HTML that is nested too deep is refused', async () => {
+  await expect(read('x.html', `${'<div>'.repeat(20_000)}x`)).rejects.toThrow(/nested over 512/);
+});
+
+const words = 'Grüße aus Köln, à bientôt';
+test.each([
+  ['UTF-8 with a mark', Buffer.from(`\ufeff${words}`)],
+  ['UTF-16LE', Buffer.from(`\ufeff${words}`, 'utf16le')],
+  ['UTF-16BE', Buffer.from(`\ufeff${words}`, 'utf16le').swap16()],
+  ['UTF-16 without a mark', Buffer.from(words, 'utf16le')],
+  ['Latin-1', Buffer.from(words, 'latin1')],
+  ['decomposed accents', Buffer.from(words.normalize('NFD'))],
+])('%s is decoded', async (_, bytes) => {
+  expect(await read('notes', bytes)).toMatchObject({ type: 'text/plain', text: words });
+});
+
+test('the encoding that a page declares is used', async () => {
+  const page = Buffer.concat([
+    Buffer.from('<meta charset="windows-1251"><p>'),
+    Buffer.from([0xec, 0xe8, 0xf0]),
+  ]);
+  expect((await read('x.html', page)).text).toBe('мир');
+});
+
+test.each([
+  ['main.ts', Buffer.from('export const a = 1;'), 'text/plain'],
+  ['photo.txt', Buffer.from('ffd8ffe000104a46494600010100000100010000', 'hex'), 'image/jpeg'],
+  ['blob', Buffer.from([0, 0, 0, 0, 1, 2, 3, 0]), 'application/octet-stream'],
+  ['empty.md', Buffer.alloc(0), 'text/markdown'],
+])('the media type of %s', async (name, head, type) => {
+  expect(await mediaTypeOf(name, head)).toBe(type);
+});

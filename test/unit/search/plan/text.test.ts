@@ -1,0 +1,42 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { cut } from '../../../../src/search/plan/chunks.ts';
+import { linkTarget } from '../../../../src/search/plan/links.ts';
+
+test('pieces keep every word, fit the limit and never split a character', () => {
+  fc.assert(
+    fc.property(
+      fc.string({ unit: fc.constantFrom('a', ' ', '\n', '. ', '😀'), maxLength: 300 }),
+      (text) => {
+        const pieces = cut(text, 21);
+        const visible = (all: string) => all.replace(/\s/g, '');
+        expect(visible(pieces.map((piece) => piece.text).join(''))).toBe(visible(text));
+        for (const piece of pieces) {
+          expect(piece.text.length).toBeLessThanOrEqual(21);
+          expect(piece.text.isWellFormed() && text.startsWith(piece.text, piece.start)).toBe(true);
+        }
+      },
+    ),
+  );
+});
+
+const v0 = 'QmbWqxBEKC3P8tqsKc98xmWNzrzDtRLMiMPL8wBuTGsMnR';
+const v1 = 'bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi';
+
+test.each([
+  ['b.md#part', 'C/docs/b.md'],
+  ['./b.md?x=1', 'C/docs/b.md'],
+  ['../my%20notes.txt', 'C/my notes.txt'],
+  ['/docs/', 'C/docs'],
+  ['missing.md', null],
+  ['../../my notes.txt', null],
+  ['#top', null],
+  ['https://example.org/docs/b.md', null],
+  [v0, v1],
+  [`ipfs://${v0}/a%20b`, `${v1}/a b`],
+  [`https://gateway.example/ipfs/${v1}/`, v1],
+  [`https://${v1}.ipfs.gateway.example/x`, `${v1}/x`],
+])('the link %s leads to %s', (link, node) => {
+  const paths = new Set(['', 'docs', 'docs/a.md', 'docs/b.md', 'my notes.txt']);
+  expect(linkTarget(link, { cid: 'C', path: 'docs/a.md' }, paths)).toBe(node);
+});

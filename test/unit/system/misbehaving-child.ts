@@ -1,0 +1,16 @@
+import { AgentError } from '../../../src/base/error.ts';
+import { serveParent } from '../../../src/system/child-server.ts';
+
+const functions = {
+  pid: () => process.pid,
+  refuse: () => Promise.reject(new AgentError('bad-request', 'no')),
+  spin: () => {
+    for (;;);
+  },
+  hoard: () => {
+    for (const kept = []; ; ) kept.push(Buffer.alloc(1e6, 1));
+  },
+};
+export type Misbehaving = typeof functions;
+
+serveParent(functions);
