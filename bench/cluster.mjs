@@ -13,6 +13,8 @@ import {
   votersOf,
 } from '../src/cli/demo/wait.ts';
 import { prepareWorkspace } from '../src/cli/demo/workspace.ts';
+import { processIo } from '../src/cli/io.ts';
+import { runProgram } from '../src/cli/program.ts';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const voterCount = 3;
@@ -91,3 +93,18 @@ export const agentWrite = (node, run) => ({
   headers: { authorization: `Bearer ${tokenOf(node)}`, 'content-type': 'application/json' },
   body: (n) => JSON.stringify({ n }),
 });
+
+/** Runs a command in this process, so that its start-up is not counted. */
+export async function command(node, words) {
+  let out = '';
+  const env = { BELLWETHER_URL: node.client().url, BELLWETHER_TOKEN: tokenOf(node) };
+  const io = {
+    ...processIo,
+    env,
+    out: (text) => {
+      out += text;
+    },
+  };
+  if ((await runProgram([...words, '--json'], io)) !== 0) throw new Error(`${words[0]}: ${out}`);
+  return JSON.parse(out);
+}

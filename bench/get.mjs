@@ -2,27 +2,11 @@
 // most fifteen times as long. The command runs in this process, so its start-up is not counted.
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { processIo } from '../src/cli/io.ts';
-import { runProgram } from '../src/cli/program.ts';
-import { settledLeader, startCluster, tokenOf } from './cluster.mjs';
+import { command, settledLeader, startCluster } from './cluster.mjs';
 import { median, row } from './figures.mjs';
 
 const [few, many] = [2000, 20_000];
 const ratioMax = 15;
-
-async function command(node, words) {
-  let out = '';
-  const env = { BELLWETHER_URL: node.client().url, BELLWETHER_TOKEN: tokenOf(node) };
-  const io = {
-    ...processIo,
-    env,
-    out: (text) => {
-      out += text;
-    },
-  };
-  if ((await runProgram([...words, '--json'], io)) !== 0) throw new Error(`${words[0]}: ${out}`);
-  return JSON.parse(out);
-}
 
 async function secondsOf(node, folder, { count, rounds, say }) {
   const [source, copy] = [join(folder, `files-${count}`), join(folder, 'copy')];

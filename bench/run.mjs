@@ -15,6 +15,8 @@ const benches = {
   transfer: () => import('./transfer.mjs'),
   'status-load': () => import('./status-load.mjs'),
   get: () => import('./get.mjs'),
+  search: () => import('./search.mjs'),
+  vectors: () => import('./vectors.mjs'),
   'car-import': () => import('./car-import.mjs'),
   gossip: () => import('./gossip.mjs'),
   scale: () => import('./scale.mjs'),
@@ -50,13 +52,16 @@ const { values, positionals } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string' },
+    corpus: { type: 'string' },
+    count: { type: 'string' },
     json: { type: 'boolean', default: false },
   },
 });
 const [name = ''] = positionals;
 const bench = Object.hasOwn(benches, name) ? benches[name] : null;
 const rounds = Number(values.rounds);
-const { run, secondsUsual = 5, peers = [] } = (await bench?.()) ?? {};
+const { run, secondsUsual = 5, peers = [], indexes = false } = (await bench?.()) ?? {};
+if (!indexes) process.env.BELLWETHER_INDEX_ENABLED = 'false';
 const seconds = Number(values.seconds ?? secondsUsual);
 if (!run || !Number.isInteger(rounds) || rounds < 1 || !(seconds > 0)) {
   const names = Object.keys(benches).join(', ');
@@ -69,7 +74,7 @@ if (versions === null) {
   process.exit(1);
 }
 const before = machine();
-const result = await run({ rounds, seconds, say: (text) => console.error(text) });
+const result = await run({ ...values, rounds, seconds, say: (text) => console.error(text) });
 const table = `${tableOf(result.rows)}\n\n${result.profileText}`;
 if (values.json) console.log(JSON.stringify({ name, machine: before, peers: versions, ...result }));
 else console.log(table);

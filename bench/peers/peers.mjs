@@ -14,6 +14,7 @@ const asked = {
   ...daemons,
   etcd: { command: ['etcd', '--version'], version: /etcd Version: (\S+)/ },
   redis: { command: ['redis-server', '--version'], version: /v=(\S+)/ },
+  numpy: { command: ['python3', '-c', 'import numpy; print(numpy.__version__)'], version: /(\S+)/ },
   wrk: { command: ['wrk', '--version'], version: /^wrk (\S+)/ },
   serf: { command: ['serf', 'version'], version: /^(?:Serf )?v?(\d\S*)/ },
 };
