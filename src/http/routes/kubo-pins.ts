@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import { createDaemonClient } from '../../daemons/daemon-client.ts';
-import { pinNamePrefix } from '../../daemons/kubo/kubo-pins.ts';
+import { isAgents } from '../../daemons/kubo/kubo-pins.ts';
 import { rpc } from '../../daemons/kubo/kubo-rpc.ts';
 import { type Route, route } from '../route.ts';
 
@@ -26,11 +26,13 @@ async function recursivePins(agent: Agent, left: AbortSignal): Promise<Line[]> {
   const signal = AbortSignal.any([left, AbortSignal.timeout(listMsMax)]);
   const query = { type: 'recursive', stream: true, names: true };
   try {
-    return await client.lines(lineSchema, {
+    const pins = await client.lines(lineSchema, {
       ...rpc('pin/ls', signal),
       query,
       bytesMax: listBytesMax,
     });
+    // The kubo engine's own pins are copies, not the user's.
+    return pins.filter(({ Name }) => !isAgents({ name: Name }));
   } finally {
     await client.close();
   }
@@ -57,9 +59,7 @@ export const createKuboPinsRoute = (agent: Agent): Route =>
     handle: async (_input, { reply }) => {
       const left = new AbortController();
       reply.raw.once('close', () => left.abort());
-      const all = await recursivePins(agent, left.signal);
-      // The kubo engine's own pins are copies, not the user's.
-      const pins = all.filter(({ Name }) => !Name.startsWith(pinNamePrefix));
+      const pins = await recursivePins(agent, left.signal);
       return reply.type('application/x-ndjson').send(Readable.from(textOf(pins)));
     },
   });
