@@ -89,7 +89,10 @@ export interface DagList {
 }
 
 /** The DAG's blocks in order; throws `not-found` when one is missing here. */
-export async function listDag(root: CID, store: BlockStore): Promise<DagList> {
+export async function listDag(
+  root: CID,
+  store: BlockStore & { isLeaf?(key: BlockKey): boolean },
+): Promise<DagList> {
   const seen = new Set<BlockKey>();
   const stack: CID[] = [root];
   let bytes = 0;
@@ -100,7 +103,7 @@ export async function listDag(root: CID, store: BlockStore): Promise<DagList> {
     if (size === null) throw new AgentError('not-found', `block ${cidText(cid)} is not here`);
     seen.add(key);
     bytes += size;
-    if (cid.code === rawCode) continue;
+    if (cid.code === rawCode || store.isLeaf?.(key)) continue;
     const links = linksOf(cid, await store.get(key));
     for (let i = links.length - 1; i >= 0; i--) {
       const link = links[i];
