@@ -6,6 +6,8 @@ export const inlineQueries: ReadonlySet<string> = new Set([
   'members.list',
   'pins.get',
   'tombstones.get',
+  'pins.expired',
+  'allocations.pick',
   'index.counts',
   'ballots.get',
   'operations',
@@ -23,4 +25,7 @@ export const inlineIfSmall: ReadonlySet<string> = new Set([
   'pins.getMany',
   'pins.changed',
   'allocations.forPeer',
+  'allocations.count',
+  'placements.survey',
+  'placements.unsettled',
 ]);

@@ -17,9 +17,10 @@ import {
 import { indexCounts, indexGet, indexList, searchText } from './query-index.ts';
 import { operations } from './query-operations.ts';
 import {
-  allocationsCount,
   allocationsForPeer,
+  allocationsPick,
   pinsChanged,
+  pinsChangedCount,
   pinsExpired,
   pinsGet,
   pinsGetMany,
@@ -27,6 +28,12 @@ import {
   tombstonesGet,
   tombstonesList,
 } from './query-pins.ts';
+import {
+  allocationsCount,
+  placementsAtRisk,
+  placementsSurvey,
+  placementsUnsettled,
+} from './query-placements.ts';
 import { ballotsGet, ballotsList, membersList, stats, takeoversList } from './query-records.ts';
 
 export const queries: Readonly<Record<string, Query>> = {
@@ -36,8 +43,13 @@ export const queries: Readonly<Record<string, Query>> = {
   'pins.getMany': pinsGetMany,
   'pins.expired': pinsExpired,
   'pins.changed': pinsChanged,
+  'pins.changedCount': pinsChangedCount,
   'allocations.count': allocationsCount,
   'allocations.forPeer': allocationsForPeer,
+  'allocations.pick': allocationsPick,
+  'placements.survey': placementsSurvey,
+  'placements.unsettled': placementsUnsettled,
+  'placements.atRisk': placementsAtRisk,
   'tombstones.get': tombstonesGet,
   'tombstones.list': tombstonesList,
   'index.get': indexGet,

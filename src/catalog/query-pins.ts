@@ -109,12 +109,6 @@ export const pinsGetMany = defineQuery(
   (db, args) => ({ pins: args.cids.map((one) => pinOf(db, one)) }),
 );
 
-/** How many pins name this peer in their allocation. */
-export const allocationsCount = defineQuery(z.object({ peer: z.string() }), (db, { peer }) => {
-  const row = statement(db, 'SELECT count(*) AS total FROM allocated WHERE peer = ?').get(peer);
-  return { count: Number(row?.total ?? 0) };
-});
-
 /** Pins that have expired at `atMs`, oldest first. */
 export const pinsExpired = defineQuery(
   z.object({ atMs: z.number(), limit: pageArgs.limit }),
@@ -129,17 +123,28 @@ export const pinsExpired = defineQuery(
   }),
 );
 
-/** The pins allocated to one peer, by CID. */
+/** The CIDs that are allocated to one peer, in order. */
 export const allocationsForPeer = defineQuery(
   z.object({ ...pageArgs, peer: z.string().min(1).max(128) }),
   (db, { peer, after, limit }) => {
     const { items, next } = pageOf(
       db,
-      `SELECT pins.* FROM allocated CROSS JOIN pins ON pins.cid = allocated.cid
-       WHERE allocated.peer = ? AND allocated.cid > ? ORDER BY allocated.cid LIMIT ?`,
-      { args: [peer, after ?? ''], limit, item: pinRecord, keyOf: (pin) => pin.cid },
+      'SELECT cid FROM allocated WHERE peer = ? AND cid > ? ORDER BY cid LIMIT ?',
+      { args: [peer, after ?? ''], limit, item: (row) => String(row.cid), keyOf: (key) => key },
     );
-    return { pins: items, next };
+    return { cids: items, next };
+  },
+);
+
+/** The peer's pin that is `skip` places after `after`, in a cyclic CID order; null if it has none. */
+export const allocationsPick = defineQuery(
+  z.object({ peer: z.string(), after: z.string(), skip: z.int().min(0).max(pageLimitMax) }),
+  (db, { peer, after, skip }) => {
+    const sql =
+      'SELECT cid FROM allocated WHERE peer = ? AND cid > ? ORDER BY cid LIMIT 1 OFFSET ?';
+    const pick = statement(db, sql);
+    const row = pick.get(peer, after, skip) ?? pick.get(peer, '', skip);
+    return row === undefined ? null : pinOf(db, String(row.cid));
   },
 );
 
@@ -204,6 +209,12 @@ export const pinsChanged = defineQuery(
     return { changes: items, next };
   },
 );
+
+/** How many pins have changed above log index `above`. */
+export const pinsChangedCount = defineQuery(z.object({ above: z.int().min(0) }), (db, args) => {
+  const sql = 'SELECT count(*) AS total FROM pins WHERE max(version, allocation_version) > ?';
+  return { count: Number(statement(db, sql).get(args.above)?.total ?? 0) };
+});
 
 function splitCursor(cursor: string): [number, string] {
   const space = cursor.indexOf(' ');

@@ -84,12 +84,12 @@ export function createSafety(deps: SafetyDeps): Safety {
 
   async function answer(peer: PeerId): Promise<SafetyAnswer> {
     const reserved = taken(reservationClock.inForce(await deps.reservation()), peer);
-    const { held, allocated } = await holding(peer);
+    const { held, allocated, moreAtRisk = 0 } = await holding(peer);
     const status = replica.status();
     const { term } = status;
     if (replica.mayAct() === null) return nobody(term);
     const votes = quorumWithout(peer, status, { self, leaseMs, nowMs: nowMs() });
-    const reasons = whyUnsafe({ ...votes, held });
+    const reasons = whyUnsafe({ ...votes, held, moreAtRisk });
     return {
       acting: true,
       term,
@@ -99,7 +99,7 @@ export function createSafety(deps: SafetyDeps): Safety {
         code,
         detail: detail.slice(0, 512),
       })),
-      pinsAtRisk: atRisk(held ?? []).length,
+      pinsAtRisk: atRisk(held ?? []).length + moreAtRisk,
     };
   }
 

@@ -11,6 +11,7 @@ import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Adding } from './add.ts';
+import type { ScrubProgress } from './holder/scrub.ts';
 import type { PinReport } from './pin-reports.ts';
 import type { HeldPin } from './plan/safety.ts';
 import type { Task } from './tasks.ts';
@@ -77,8 +78,10 @@ export interface Replication {
 }
 
 export interface StopImpact {
-  /** null if the leader has no full report from the member yet. */
+  /** The pins that were judged one by one; null if the leader has no full report yet. */
   readonly held: readonly HeldPin[] | null;
+  /** How many of its other pins would fall below their minimum. */
+  readonly moreAtRisk?: number;
   /** Pins whose allocation names it. */
   readonly allocated: number;
 }
@@ -86,11 +89,13 @@ export interface StopImpact {
 export interface ReplicationSummary {
   readonly pins: number;
   readonly underReplicated: number;
-  /** Pins whose copies a new leader has yet to verify; null except on the leader. */
+  /** Pins that are neither verified nor known to be short; null except on the leader. */
   readonly checking: number | null;
   readonly overReplicated: number;
   readonly fetching: number;
   readonly failed: number;
   readonly bytesStored: number;
   readonly bytesFree: number;
+  /** This node's scrub. */
+  readonly scrub?: ScrubProgress;
 }

@@ -6,7 +6,7 @@
 
 import { assert } from '../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
-import { AgentError } from '../base/error.ts';
+import { AgentError, asAgentError } from '../base/error.ts';
 import type { ActingRight } from '../consensus/api.ts';
 import type { ContentEngine } from '../content/api.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
@@ -36,7 +36,11 @@ export interface OrdersDeps {
   readonly order: (right: ActingRight) => Promise<{ execute: boolean; fence: number }>;
   readonly mayAct: () => ActingRight | null;
   readonly request: (to: PeerId, body: Uint8Array, timeoutMs: Ms) => Promise<Uint8Array>;
-  readonly onHurry: () => void;
+  readonly onHurry: (cids: readonly CidText[]) => void;
+  /** The leader expected complete copies of these pins here. */
+  readonly onMissing: (cids: readonly CidText[]) => void;
+  /** A copy that the leader had read again turned out to be damaged. */
+  readonly onDamaged: () => void;
   readonly onRefused: (from: PeerId, order: Order, fence: number) => void;
   /** An order passed the fence and is being executed. */
   readonly onExecuted: (from: PeerId, order: Order, fence: number) => void;
@@ -52,19 +56,48 @@ export interface Orders {
 export function createOrders(deps: OrdersDeps): Orders {
   const { engine, metrics } = deps;
 
-  async function execute(order: Order['order']): Promise<Pick<OrderAnswer, 'proof' | 'blocks'>> {
+  async function proveAll({ picks, nonce }: Extract<Order['order'], { type: 'challenges' }>) {
+    const held = await engine.pinsOf(picks.map(({ cid }) => cid));
+    const complete = held.filter(({ state }) => state === 'pinned');
+    const blocksOf = new Map(complete.map(({ cid, blocks }) => [cid, Math.max(1, blocks)]));
+    deps.onMissing(picks.flatMap(({ cid }) => (blocksOf.has(cid) ? [] : [cid])));
+    const proveOne = async ({ cid, pick }: (typeof picks)[number]) => {
+      const blocks = blocksOf.get(cid);
+      if (blocks === undefined) return null;
+      // Without a proof, the leader has the whole copy read again, which reports the cause.
+      return { proof: await engine.prove(cid, pick % blocks, nonce).catch(() => null) };
+    };
+    return Promise.all(picks.map(proveOne));
+  }
+
+  async function verify(cid: CidText): Promise<number> {
+    try {
+      return (await within(rereadMsMax, 'reading the copy again', engine.verify(cid))).blocks;
+    } catch (thrown) {
+      const { code } = asAgentError(thrown);
+      if (code === 'damaged') deps.onDamaged();
+      if (code === 'not-found') deps.onMissing([cid]);
+      throw thrown;
+    }
+  }
+
+  async function execute(
+    order: Order['order'],
+  ): Promise<Pick<OrderAnswer, 'proof' | 'blocks' | 'proofs'>> {
     switch (order.type) {
       case 'hurry':
-        deps.onHurry();
+        deps.onHurry(order.cids);
         return { proof: null, blocks: null };
       case 'challenge': {
         const proof = engine.prove(order.cid, order.blockIndex, order.nonce);
         return { proof: await within(proofMsMax, 'the proof', proof), blocks: null };
       }
-      case 'verify': {
-        const reread = within(rereadMsMax, 'reading the copy again', engine.verify(order.cid));
-        return { proof: null, blocks: (await reread).blocks };
+      case 'challenges': {
+        const proofs = await within(proofMsMax, 'the proofs', proveAll(order));
+        return { proof: null, blocks: null, proofs };
       }
+      case 'verify':
+        return { proof: null, blocks: await verify(order.cid) };
     }
   }
 

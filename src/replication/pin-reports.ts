@@ -1,14 +1,14 @@
 /**
  * Reports where a pin's copies are, on any node. Policy and allocation come from the local catalog,
- * and the copies from the leader, which receives every node's reports. Without a leader only the
- * local copy is known, and no other is guessed.
+ * and the copies from the leader (leader/known-copies.ts). Without a leader only the local copy is
+ * known, and no other is guessed.
  */
 
 import { present } from '../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
-import type { ContentEngine, PinStatus } from '../content/api.ts';
+import type { PinStatus } from '../content/api.ts';
 import {
   type Copies,
   type CopiesAnswer,
@@ -17,24 +17,16 @@ import {
   decodeNodeMessage,
   encodeNodeMessage,
 } from '../wire/node-message.ts';
-import type { Copy, Observed } from './leader/observed.ts';
-import type { NodeView } from './plan/observed.ts';
+import { type KnownCopiesDeps, knownCopies } from './leader/known-copies.ts';
 
-const askTimeoutMs = 1000;
+const askTimeoutMs = 2000;
 
 const timeText = (wallMs: Ms): string => new Date(wallMs).toISOString();
 
-export interface PinReportsDeps {
-  readonly self: PeerId;
-  readonly engine: ContentEngine;
-  readonly observed: Observed;
-  /** The nodes' states. Copies on a node that has stopped reporting can't be relied on. */
-  readonly nodes: () => readonly Pick<NodeView, 'peer' | 'state'>[];
+export interface PinReportsDeps extends KnownCopiesDeps {
   readonly query: (name: string, args: unknown) => Promise<unknown>;
-  readonly leads: () => boolean;
   readonly leader: () => PeerId | null;
   readonly nameOf: (peer: PeerId) => string;
-  readonly nowMs: () => Ms;
   readonly request: (to: PeerId, body: Uint8Array, timeoutMs: Ms) => Promise<Uint8Array>;
 }
 
@@ -42,36 +34,16 @@ export interface PinReports {
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
   /** Answers a peer's `copies` request. */
-  onCopies(body: Uint8Array): Uint8Array;
+  onCopies(body: Uint8Array): Promise<Uint8Array>;
+  /** Answers the leader's `holdings` request. */
+  onHoldings(body: Uint8Array): Promise<Uint8Array>;
 }
 
 type Row = PinReport['copies'][number];
 type PinCopies = CopiesAnswer['pins'][number]['copies'];
 
-const isUnasked = ({ status, verifiedTerm, doubtedSinceMs }: Copy): boolean =>
-  status.state === 'pinned' && verifiedTerm === null && doubtedSinceMs === null;
-
 export function createPinReports(deps: PinReportsDeps): PinReports {
-  const { observed } = deps;
-
-  function known(cids: readonly CidText[]): CopiesAnswer {
-    const nowMs = deps.nowMs();
-    const states = new Map(deps.nodes().map(({ peer, state }) => [peer, state]));
-    const pins = cids.map((cid) => ({
-      cid,
-      copies: observed.copiesOf(cid).map(({ peer, copy }) => {
-        const state = states.get(peer) ?? 'failed';
-        return {
-          peerId: peer,
-          status: { ...copy.status },
-          verified: copy.verifiedTerm !== null && state === 'alive',
-          unasked: isUnasked(copy) && state !== 'failed',
-          ageMs: Math.max(0, nowMs - (observed.node(peer)?.reportedMs ?? copy.atMs)),
-        };
-      }),
-    }));
-    return { leads: deps.leads(), gathering: [...states.values()].includes('suspect'), pins };
-  }
+  const known = (pins: readonly PinRecord[]): Promise<CopiesAnswer> => knownCopies(pins, deps);
 
   async function ownOnly(cids: readonly CidText[]): Promise<CopiesAnswer> {
     const own = new Map((await deps.engine.pinsOf(cids)).map((status) => [status.cid, status]));
@@ -87,7 +59,7 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
     const cids = pins.map(({ cid }) => cid);
     let answer: CopiesAnswer | null = null;
     const leader = deps.leader();
-    if (deps.leads()) answer = known(cids);
+    if (deps.leads()) answer = await known(pins);
     else if (leader !== null && cids.length > 0) {
       const asked: Copies = { cids };
       // If the leader does not answer, fall back to what this node knows.
@@ -104,7 +76,7 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
 
   /**
    * Only the leader knows which copies are verified. Without its answer `verified` is null, as it
-   * is while a new leader has yet to receive a copy's report or to challenge it.
+   * is while a new leader has yet to hear from a copy's node, or that node is checking itself.
    */
   function report(
     pin: PinRecord,
@@ -163,8 +135,16 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
       };
       return { pins: await reportsOf(page.pins), next: page.next };
     },
-    onCopies: (body) =>
-      encodeNodeMessage(known(decodeNodeMessage('copies', copiesSchema, body).cids)),
+    onCopies: async (body) => {
+      const { cids } = decodeNodeMessage('copies', copiesSchema, body);
+      const found = (await deps.query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
+      return encodeNodeMessage(await known(found.pins.filter((pin) => pin !== null)));
+    },
+    onHoldings: async (body) => {
+      const { cids } = decodeNodeMessage('holdings', copiesSchema, body);
+      const pins = await deps.engine.pinsOf(cids);
+      return encodeNodeMessage({ pins: pins.map((status) => ({ ...status })) });
+    },
   };
 }
 
@@ -186,7 +166,7 @@ export interface PinReport {
    * null without a leader's answer, or if it is below `min` while copies are still being checked.
    */
   readonly verified: number | null;
-  /** Copies that a new leader has yet to see or challenge; null without a leader's answer. */
+  /** Copies that are neither verified nor known to be missing; null without a leader's answer. */
   readonly checking: number | null;
   readonly copies: readonly {
     peerId: PeerId;

@@ -1,6 +1,6 @@
 /**
- * Wires together a node's content engine, reporter, pin tracker and orders and, for when it leads,
- * the planner and the challenges. The engine starts after the node has joined, and requests from
+ * Wires together a node's content engine, its duties as a holder and its orders and, for when it
+ * leads, the planner and the challenges. The engine starts after the node has joined, and requests from
  * peers are refused until then. Observed state belongs to one leadership and is dropped when that
  * ends.
  */
@@ -8,7 +8,6 @@ import { randomInt } from 'node:crypto';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { createPrng } from '../base/prng.ts';
-import { isVoteless } from '../consensus/voter-liveness.ts';
 import type { ContentEngine, Span } from '../content/api.ts';
 import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
@@ -26,15 +25,17 @@ import {
 } from '../wire/node-message.ts';
 import { createAdding, metadataFrom } from './add.ts';
 import type { Replication, ReplicationDeps } from './api.ts';
+import { gathered } from './gathered-proposals.ts';
+import { createHolder } from './holder/holder.ts';
 import { createLeaderSummary } from './holder/leader-summary.ts';
-import { createPinTracker } from './holder/pin-tracker.ts';
-import { createReporter } from './holder/reporter.ts';
 import { createChallenges } from './leader/challenges.ts';
-import { alivePeers, reportLastsMs } from './leader/node-views.ts';
+import { alivePeers, reportLastsMs, reportPeriodMs } from './leader/node-views.ts';
 import { createObserved } from './leader/observed.ts';
 import { updatePeerRows } from './leader/peer-rows.ts';
+import { createProofs } from './leader/proofs.ts';
 import { createReconciler } from './leader/reconciler.ts';
 import { createReportHandler } from './leader/report-handler.ts';
+import { createSamples } from './leader/samples.ts';
 import { createNodeEngine } from './node-engine.ts';
 import { createOrders } from './orders.ts';
 import { createPinReports } from './pin-reports.ts';
@@ -43,8 +44,9 @@ import { engineRuns, stopImpactOf, storingRoles } from './stop-impact.ts';
 import { createTasks } from './tasks.ts';
 
 const reportTimeoutMs: Ms = 3000;
-const readIndexTimeoutMs: Ms = 5000;
 const readTimeoutMs: Ms = 60_000;
+/** In a burst, a round rests as after this much work, so that its groups grow. */
+const burstWorkMs: Ms = 30;
 const startTimeoutMs: Ms = 30_000;
 /** The rate limit for all repairs together. New pins don't count. */
 const repairBudget = { bytesPerSecond: 100 * 1024 * 1024, burstSeconds: 10 };
@@ -57,6 +59,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
   const leads = (): boolean => leadership.view().state === 'leader';
   const { propose } = replica.proposer;
   const mayChange = () => (deps.paused() ? null : replica.mayAct());
+  const actingTerm = () => replica.mayAct()?.term ?? null;
+  const prng = createPrng(randomInt(2 ** 48 - 1));
   const { appliedIndex } = node.stores.catalog;
   const query = createCachedQuery(node.stores.catalog);
   const request = (name: string) => (to: PeerId, body: Uint8Array, timeoutMs: Ms) =>
@@ -69,7 +73,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     tasks,
     node: config.nodeId,
     wallMs,
-    propose,
+    propose: gathered(propose, (): number => adding.active()),
     appliedIndex,
     isPinned: async (cid) => (await query('pins.get', { cid })) !== null,
     metadataOf: metadataFrom(query),
@@ -81,20 +85,22 @@ export function createReplication(deps: ReplicationDeps): Replication {
   let everRan = false;
   const holdsContent = (): boolean => storingRoles.has(node.certificate().role);
 
-  const pinTracker = createPinTracker({
-    self,
+  const holder = createHolder(deps, {
     engine,
-    query,
-    appliedIndex,
     adding,
-    paused: deps.paused,
-    caughtUp: () => replica.read(readIndexTimeoutMs),
-    onHeld: (copy) => reporter.changed(copy),
-    onForgotten: (cid, reason) => {
-      reporter.gone(cid);
-      deps.event('copy-forgotten', { cid, reason });
+    query,
+    holdsContent,
+    deliver: async (leader, report) => {
+      usage = report.usage;
+      if (leader === self) return onReport(self, report);
+      const body = encodeNodeMessage(report);
+      const answer = await mesh.request(leader, 'report', body, { timeoutMs: reportTimeoutMs });
+      return decodeNodeMessage('report answer', reportAnswerSchema, answer);
     },
-    onFailure: deps.onFailure,
+    onAnswer: (answer) => {
+      if (answer.leads) deps.health.flaps(answer.flapsForMs);
+      if (answer.summary !== null && !leads()) leaderSummary.note(answer.summary);
+    },
   });
   const orders = createOrders({
     self,
@@ -103,7 +109,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
     order: replica.order,
     mayAct: replica.mayAct,
     request: request('order'),
-    onHurry: pinTracker.trigger,
+    onHurry: holder.tracker.recheck,
+    onMissing: holder.tracker.recheck,
+    onDamaged: holder.scrub.hurry,
     onRefused: (from, order, fence) =>
       deps.event('order-refused', { from, term: order.term, epoch: order.epoch, fence }),
     onExecuted: (from, { term, epoch, order }, fence) =>
@@ -116,18 +124,21 @@ export function createReplication(deps: ReplicationDeps): Replication {
     metrics,
     nowMs,
     alive: () => alivePeers(reconciler.nodes()),
-    actingTerm: () => replica.mayAct()?.term ?? null,
+    actingTerm,
     onVerified: (cid) => onCopies([cid]),
     onUnproved: (cid) => reconciler.touch([cid]),
     onFailed: (cid, peer, detail) =>
       deps.event('possession-failed', { cid, node: directory.nameOf(peer), detail }),
   });
+  const { give } = orders;
+  const proofs = createProofs({ observed, challenges, give, metrics, nowMs, actingTerm, onCopies });
   const reconciler = createReconciler({
     observed,
     challenges,
+    proofs,
     budget: createRepairBudget(repairBudget),
     metrics,
-    prng: createPrng(randomInt(2 ** 48 - 1)),
+    prng,
     repairGraceMs: config.timing.repairGraceMs,
     nowMs,
     wallMs: createClusterClock({ clock, directory, event: deps.event }),
@@ -140,7 +151,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     query,
     appliedIndex,
     propose,
-    give: orders.give,
+    give,
     event: deps.event,
     onFailure: deps.onFailure,
   });
@@ -152,9 +163,34 @@ export function createReplication(deps: ReplicationDeps): Replication {
       if (!leads()) return 0;
       // Elected, but an earlier promise has not expired. Check again soon.
       if (replica.mayAct() === null) setTimeout(planning.trigger, 50);
-      return reconciler.round();
+      const plannedMs = await reconciler.round();
+      if (reconciler.isBusy()) planning.trigger();
+      // Most of a round is spent waiting for the catalog's thread.
+      return Math.max(plannedMs / 4, reconciler.isInBurst() ? burstWorkMs : 0);
     },
     onFailure: (error) => deps.onFailure('a round of the plan failed', error),
+  });
+  const takeSamples = createSamples({
+    observed,
+    proofs,
+    prng,
+    nowMs,
+    query,
+    nodes: reconciler.nodes,
+  });
+  let sampledMs = nowMs();
+  const sampling = createReconcileLoop({
+    periodMs: reportPeriodMs(1),
+    gatherMs: 0,
+    apartMs: 0,
+    run: async () => {
+      const periodMs = reportPeriodMs(directory.configuration().members.length);
+      if (actingTerm() === null || nowMs() - sampledMs < 0.9 * periodMs) return 0;
+      sampledMs = nowMs();
+      await takeSamples();
+      return 0;
+    },
+    onFailure: (error) => deps.onFailure('no copies were picked for a challenge', error),
   });
   const peerRows = createReconcileLoop({
     periodMs: 10_000,
@@ -174,6 +210,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     nameOf: directory.nameOf,
     nowMs,
     request: request('copies'),
+    askHoldings: request('holdings'),
   });
   const reportHandler = createReportHandler({
     observed,
@@ -181,30 +218,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     query,
     nowMs,
     onCopies,
-    actingTerm: () => replica.mayAct()?.term ?? null,
-  });
-  const reporter = createReporter({
-    engine,
-    incarnation: deps.incarnation,
-    holdsContent,
-    epoch: () => node.member.epoch,
-    // A node that takes no more entries misses new pins. It stops reporting, so that it is
-    // replaced.
-    leader: () => (isVoteless(replica.status().cannotLeadReason) ? null : leadership.view().leader),
-    members: () => directory.configuration().members.length,
-    deliver: async (leader, report) => {
-      usage = report.usage;
-      if (leader === self) return onReport(self, report);
-      const body = encodeNodeMessage(report);
-      const answer = await mesh.request(leader, 'report', body, { timeoutMs: reportTimeoutMs });
-      return decodeNodeMessage('report answer', reportAnswerSchema, answer);
-    },
-    onAnswer: (answer) => {
-      if (answer.leads) deps.health.flaps(answer.flapsForMs);
-      if (answer.summary !== null && !leads()) leaderSummary.note(answer.summary);
-      pinTracker.release(answer.released);
-    },
-    onFailure: deps.onFailure,
+    actingTerm,
   });
 
   function onCopies(cids: readonly CidText[]): void {
@@ -219,7 +233,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
     const { resend } = await reportHandler.take(from, report);
     const released = [...reconciler.releasable(from)];
     const { flapsForMs } = deps.health.of(from);
-    return { leads: leads(), resend, released, summary: reconciler.summary(), flapsForMs };
+    const summary = reconciler.summary();
+    return { leads: leads(), resend, released, summary, flapsForMs, byException: true };
   }
 
   function updateProviders(): void {
@@ -231,19 +246,18 @@ export function createReplication(deps: ReplicationDeps): Replication {
     else {
       observed.clear();
       challenges.clear();
+      proofs.clear();
       reconciler.reset();
     }
     leaderSummary.note(null);
-    // The previous leader's releases are not valid under the new one.
-    pinTracker.release([]);
-    reporter.leaderChanged();
+    holder.leaderChanged();
     planning.trigger();
     peerRows.trigger();
   }
 
   function onEngine(event: EngineEvent): void {
     deps.onEngine(event);
-    if (event.type === 'content-restarted') pinTracker.restarted();
+    if (event.type === 'content-restarted') holder.tracker.restarted();
     if ('provider' in event) deps.onProvider(event.provider);
   }
 
@@ -258,14 +272,15 @@ export function createReplication(deps: ReplicationDeps): Replication {
     );
     node.peers.serve('order', 'leads', (from, body) => orders.take(from, body));
     node.peers.serve('copies', 'member', (_from, body) => reports.onCopies(body));
+    node.peers.serve('holdings', 'member', (_from, body) => reports.onHoldings(body));
     directory.onChange(() => {
       updateProviders();
       peerRows.trigger();
     });
     updateProviders();
     leadership.onChange(onLeader);
-    reporter.start();
-    pinTracker.start();
+    holder.start();
+    sampling.start();
     planning.start();
     peerRows.start();
     if (first.status === 'rejected') throw first.reason;
@@ -290,11 +305,12 @@ export function createReplication(deps: ReplicationDeps): Replication {
     },
     stop: async () => {
       challenges.clear();
-      await Promise.all([peerRows.stop(), planning.stop(), pinTracker.stop(), reporter.stop()]);
+      proofs.clear();
+      await Promise.all([peerRows.stop(), planning.stop(), sampling.stop(), holder.stop()]);
       await engine.stop();
     },
     onApplied: () => {
-      pinTracker.trigger();
+      holder.tracker.trigger();
       if (leads()) planning.trigger();
     },
     add: async (entries, options) => {
@@ -329,14 +345,14 @@ export function createReplication(deps: ReplicationDeps): Replication {
         isDraining: deps.isDraining,
         leadsSinceMs: () => leadsSinceMs,
         members: () => directory.configuration().members,
-        term: () => replica.mayAct()?.term ?? null,
+        term: actingTerm,
       }),
     summary: () => {
       const summary = leads() ? reconciler.summary() : leaderSummary.now();
       if (summary === null || usage === null) return null;
       const checking = leads() ? reconciler.checking() : null;
       const { bytesStored, bytesFree } = usage;
-      return { ...summary, checking, bytesStored, bytesFree };
+      return { ...summary, checking, bytesStored, bytesFree, scrub: holder.scrub.progress() };
     },
   };
 }

@@ -111,6 +111,11 @@ export const reportSchema = z.looseObject({
   }),
   /** Whether this node has an engine that can hold copies now. */
   holdsContent: z.boolean(),
+  /**
+   * Present if the report lists only exceptions: the node holds every copy that was allocated to it
+   * up to this log index, apart from the listed ones. null while it cannot vouch for that.
+   */
+  through: z.int().min(0).nullable().optional(),
 });
 export type Report = z.infer<typeof reportSchema>;
 
@@ -135,6 +140,8 @@ export const reportAnswerSchema = z.looseObject({
     .default(null),
   /** The reporting node is flapping; for this long it should lead only as a last resort. */
   flapsForMs: z.number().min(0).default(0),
+  /** This leader accepts reports by exception. Older ones need a list of all copies. */
+  byException: z.boolean().optional(),
 });
 export type ReportAnswer = z.infer<typeof reportAnswerSchema>;
 
@@ -168,6 +175,13 @@ export const copiesAnswerSchema = z.looseObject({
 });
 export type CopiesAnswer = z.infer<typeof copiesAnswerSchema>;
 
+/** A node's own states of the pins that a `copiesSchema` request names. */
+export const holdingsAnswerSchema = z.looseObject({ pins: z.array(pinStatusSchema).max(1000) });
+export type HoldingsAnswer = z.infer<typeof holdingsAnswerSchema>;
+
+/** The most copies that one `challenges` order names. */
+export const challengesMax = 128;
+
 export const orderSchema = z.looseObject({
   epoch: hex32,
   term: z.int().min(0),
@@ -181,6 +195,12 @@ export const orderSchema = z.looseObject({
       blockIndex: z.int().min(0),
       nonce: z.string().min(16).max(128),
     }),
+    /** Prove one block of each DAG: number `pick` modulo its number of blocks. */
+    z.looseObject({
+      type: z.literal('challenges'),
+      picks: z.array(z.looseObject({ cid, pick: z.int().min(0) })).max(challengesMax),
+      nonce: z.string().min(16).max(128),
+    }),
     /** Read and hash every block of the DAG again. */
     z.looseObject({ type: z.literal('verify'), cid }),
   ]),
@@ -192,6 +212,11 @@ export const orderAnswerSchema = z.looseObject({
   fence: z.int().min(0),
   proof: z.string().max(128).nullable(),
   blocks: z.int().min(0).nullable(),
+  /** For `challenges`: null if the copy is not complete, and no proof if the block is unreadable. */
+  proofs: z
+    .array(z.looseObject({ proof: z.string().max(128).nullable() }).nullable())
+    .max(challengesMax)
+    .optional(),
 });
 export type OrderAnswer = z.infer<typeof orderAnswerSchema>;
 
@@ -225,6 +250,7 @@ export function encodeNodeMessage(
     | OrderAnswer
     | Copies
     | CopiesAnswer
+    | HoldingsAnswer
     | Reach
     | ReachAnswer
     | DialBackAnswer

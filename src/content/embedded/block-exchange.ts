@@ -28,6 +28,7 @@ const promptMs: Ms = 2000;
 const peerWantsMax = 256;
 const queueMax = 10_000;
 export const blockBytesGuess = 1024 * 1024;
+const singleBytesMin = 16 * 1024;
 const nodeBytesGuess = 64 * 1024;
 const silentMsMax: Ms = 15_000;
 const tickMs: Ms = 250;
@@ -65,6 +66,8 @@ interface BlockWant {
   readonly cid: CID;
   readonly key: BlockKey;
   readonly bytes: number;
+  /** A raw block without a parent, whose size is a guess. */
+  readonly isSingle: boolean;
   readonly isRead: boolean;
   readonly session: FetchSession;
   readonly tried: Set<string>;
@@ -96,6 +99,8 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   const outbox: WantOutbox = createWantOutbox({ host, onFailed: dropPeer });
   const isFetching = (peer: string, key: BlockKey): boolean => wants.get(key)?.peer === peer;
   const lookups: Lookups = createLookups({ monoMs, links, outbox, isFetching });
+  /** The expected size of a single block. It follows a larger block at once, a smaller one slowly. */
+  let singleBytes = blockBytesGuess;
   const timer = setInterval(tick, tickMs);
   timer.unref();
   const keeping = setInterval(links.keepLinked, keepLinkedMs);
@@ -216,6 +221,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       lookups.answer(from, cid, true);
       const want = wants.get(blockKey(cid));
       if (want === undefined) return;
+      if (want.isSingle) singleBytes = Math.max(bytes.length, singleBytesMin, singleBytes * 0.9);
       if (want.peer === from) resizeWindow(stateOf(from), want);
       finish(want);
       for (const waiter of want.waiters) waiter.resolve(bytes);
@@ -245,10 +251,25 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
     const { bytesHint, isRead } = options;
     const key = blockKey(cid);
     const guess = cid.code === rawCode ? blockBytesGuess : nodeBytesGuess;
-    const bytes = Math.min(bytesHint ?? guess, guess);
+    const bytes = Math.min(
+      bytesHint ?? (cid.code === rawCode ? Math.ceil(singleBytes) : guess),
+      guess,
+    );
     const waiters = new Set<Waiter>();
     const tried = new Set<string>();
-    const want = { cid, key, bytes, isRead, session, tried, waiters, peer: null, askedMs: 0 };
+    const isSingle = bytesHint === null && cid.code === rawCode;
+    const want = {
+      cid,
+      key,
+      bytes,
+      isSingle,
+      isRead,
+      session,
+      tried,
+      waiters,
+      peer: null,
+      askedMs: 0,
+    };
     wants.set(key, want);
     waiting.add(want);
     links.connectAll();

@@ -8,8 +8,10 @@ import {
   closeSync,
   existsSync,
   fdatasync as fdatasyncCallback,
+  fsync as fsyncCallback,
   mkdirSync,
   openSync,
+  readSync,
   renameSync,
   rmSync,
   statSync,
@@ -19,12 +21,14 @@ import { type FileHandle, open, opendir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { AgentError, systemCode } from '../../base/error.ts';
-import { syncPath } from '../../system/durable-file.ts';
 import type { Semaphore } from '../../system/semaphore.ts';
 import type { BlockKey } from '../cid-text.ts';
 
 const fdatasync = promisify(fdatasyncCallback);
+const fsync = promisify(fsyncCallback);
 const extension = '.data';
+/** Up to this size, a read in the thread pool costs several times more than a blocking one. */
+const smallBytesMax = 16 * 1024;
 
 export interface BlockFiles {
   /** Writes and fdatasyncs; the name is durable only after `syncFolders`. */
@@ -61,6 +65,22 @@ function writeTemporary(path: string, bytes: Uint8Array): number {
     closeSync(fd);
     rmSync(path, { force: true });
     throw thrown;
+  }
+}
+
+async function syncFolder(path: string): Promise<void> {
+  const fd = openSync(path, 'r');
+  await fsync(fd).finally(() => closeSync(fd));
+}
+
+function readSmall(path: string, bytes: number): Uint8Array {
+  const fd = openSync(path, 'r');
+  try {
+    // Read one extra byte to detect a file that is longer than expected.
+    const buffer = new Uint8Array(bytes + 1);
+    return buffer.subarray(0, readSync(fd, buffer));
+  } finally {
+    closeSync(fd);
   }
 }
 
@@ -101,18 +121,16 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
   }
 
   async function read(key: BlockKey, bytes: number): Promise<Uint8Array> {
-    return deps.lanes.run(async () => {
-      const handle = await open(fileOf(key), 'r').catch((thrown: unknown) => {
-        if (systemCode(thrown) === 'ENOENT')
-          throw new AgentError('not-found', `block ${key} has no file`, { cause: thrown });
-        throw thrown;
+    try {
+      if (bytes <= smallBytesMax) return readSmall(fileOf(key), bytes);
+      return await deps.lanes.run(async () => {
+        const handle = await open(fileOf(key), 'r');
+        return readWhole(handle, bytes).finally(() => handle.close());
       });
-      try {
-        return await readWhole(handle, bytes);
-      } finally {
-        await handle.close();
-      }
-    });
+    } catch (thrown) {
+      if (systemCode(thrown) !== 'ENOENT') throw thrown;
+      throw new AgentError('not-found', `block ${key} has no file`, { cause: thrown });
+    }
   }
 
   async function remove(key: BlockKey): Promise<void> {
@@ -135,7 +153,7 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
     const paths = [...unsynced];
     unsynced.clear();
     try {
-      await Promise.all(paths.map((path) => deps.lanes.run(() => syncPath(path))));
+      await Promise.all(paths.map((path) => deps.lanes.run(() => syncFolder(path))));
     } catch (thrown) {
       for (const path of paths) unsynced.add(path);
       throw thrown;

@@ -8,6 +8,8 @@ import type { Libp2p, PeerId, Stream } from '@libp2p/interface';
 
 export const bitswapProtocol = '/ipfs/bitswap/1.2.0';
 const dialMsMax = 60_000;
+/** Blocks up to this size are copied into one write, which costs less than a write for each. */
+const smallBytesMax = 16 * 1024;
 /** A send fails if the connection accepts no bytes for this long. */
 const stalledMsMax = 60_000;
 
@@ -64,21 +66,29 @@ async function allTaken(stream: Stream): Promise<void> {
 }
 
 /**
- * Opens a stream and passes `work` a function that sends one block and waits for it to drain.
+ * Opens a stream and passes `work` a function that sends blocks and waits for them to drain.
  * Rejects if the connection breaks or stalls.
  */
 export async function sendBlocks(
   libp2p: Pick<Libp2p, 'dialProtocol'>,
   peer: PeerId,
-  work: (send: (block: WireBlock) => Promise<void>) => Promise<void>,
+  work: (send: (blocks: readonly WireBlock[]) => Promise<void>) => Promise<void>,
 ): Promise<void> {
   const signal = AbortSignal.timeout(dialMsMax);
   const stream = await libp2p.dialProtocol(peer, bitswapProtocol, { signal });
   try {
     await stream.closeRead({ signal });
-    await work(async (block) => {
-      stream.send(encodeHead(block));
-      stream.send(block.data);
+    await work(async (blocks) => {
+      const small = blocks.filter(({ data }) => data.length <= smallBytesMax);
+      const joined = new Set(small.length > 1 ? small : []);
+      if (joined.size > 0)
+        stream.send(Buffer.concat(small.flatMap((one) => [encodeHead(one), one.data])));
+      for (const block of blocks) {
+        if (joined.has(block)) continue;
+        await allTaken(stream);
+        stream.send(encodeHead(block));
+        stream.send(block.data);
+      }
       await allTaken(stream);
     });
     await stream.close({ signal: AbortSignal.timeout(stalledMsMax) });

@@ -84,10 +84,7 @@ export function createBlockServer(deps: {
     await sendBlocks(libp2p, peer, async (send) => {
       const slices = slicesOf(named);
       const sendSlices = async (): Promise<void> => {
-        for (const slice of slices)
-          await lanes.run(async () => {
-            for (const block of await read(slice)) await send(block);
-          });
+        for (const slice of slices) await lanes.run(async () => send(await read(slice)));
       };
       await Promise.all(Array.from({ length: messageSlicesMax }, sendSlices));
     });

@@ -1,10 +1,11 @@
 /**
  * Stores this node's blocks and makes them durable in batches. `put` starts the write and returns
  * while a bounded number of bytes is in flight. `flush` resolves once all earlier puts are written,
- * their folders are fsynced and their rows are committed. Only then may a pin become `pinned`. A
+ * their folders are fsynced and their rows are inserted. Only then may a pin become `pinned`. A
  * holder (an add or a pin in progress) protects its blocks from garbage collection until it
  * releases them.
  */
+import { setImmediate as nextTurn, setTimeout as wait } from 'node:timers/promises';
 import { AgentError, systemCode } from '../../base/error.ts';
 import type { BlockKey } from '../cid-text.ts';
 import type { BlockFiles } from './block-files.ts';
@@ -14,6 +15,7 @@ import type { Generation } from './generation.ts';
 
 const writingBytesMax = 8 * 1024 * 1024;
 const freshBlocksMax = 1024;
+const gatherMs = 8;
 
 export interface BlockStore {
   has(key: BlockKey): boolean;
@@ -84,6 +86,7 @@ export function createBlockStore(
   let freshBytes = 0;
   let writeWaiters: (() => void)[] = [];
   let flushing: Promise<void> = Promise.resolve();
+  let nextFlush: Promise<void> | null = null;
   const first = totalsRow.get() as { n: number; s: number };
   const totals = { blocks: first.n, bytes: first.s };
 
@@ -187,7 +190,9 @@ export function createBlockStore(
       await deps.files.syncFolders();
       deps.generation.raise();
     }
-    deps.db.durably(() => {
+    // The commit that completes a pin syncs these rows too. Until then a crash may lose them, which
+    // leaves files without rows.
+    deps.db.together(() => {
       for (const [key, entry] of done) insertBlock.run(key, entry.bytes);
       for (const [holder, keys] of holds) for (const key of keys) insertHold.run(holder, key);
     });
@@ -212,10 +217,18 @@ export function createBlockStore(
     }
   }
 
+  /** Other work in progress will soon flush too. Its later steps then come in groups as well. */
+  const gather = (): Promise<void> => (freshHolds.size > 1 ? wait(gatherMs) : nextTurn());
+
+  /** All callers that arrive during one flush share the next. */
   function settle(): Promise<void> {
-    const mine = flushing.then(flushNow, flushNow);
-    flushing = mine.catch(() => undefined); // the caller of that flush gets the error
-    return mine;
+    if (nextFlush !== null) return nextFlush;
+    nextFlush = flushing.then(gather).then(() => {
+      nextFlush = null;
+      return flushNow();
+    });
+    flushing = nextFlush.catch(() => undefined); // the callers of that flush get the error
+    return nextFlush;
   }
 
   async function flush(holder: number): Promise<void> {

@@ -50,6 +50,8 @@ export interface ContentDb {
   durably<T>(work: () => T): T;
   /** Runs `work` in one transaction that a power loss may undo as a whole. */
   together<T>(work: () => T): T;
+  /** Like `durably`, but calls that come together share one transaction and one fsync. */
+  soon(work: () => void): Promise<void>;
   close(): void;
 }
 
@@ -60,11 +62,13 @@ export function openContentDb(dir: string): ContentDb {
   // Holds of adds (negative holders) ended with the previous process. Holds of pins persist.
   sql.exec('DELETE FROM holds WHERE holder < 0');
 
+  const [begin, end] = [sql.prepare('BEGIN IMMEDIATE'), sql.prepare('COMMIT')];
+
   function together<T>(work: () => T): T {
-    sql.exec('BEGIN IMMEDIATE');
+    begin.run();
     try {
       const result = work();
-      sql.exec('COMMIT');
+      end.run();
       return result;
     } catch (thrown) {
       // On a full disk SQLite has already rolled back. A second ROLLBACK would hide the error.
@@ -82,5 +86,27 @@ export function openContentDb(dir: string): ContentDb {
     }
   }
 
-  return { sql, durably, together, close: () => sql.close() };
+  type Waiting = { work: () => void; resolve: () => void; reject: (reason: unknown) => void };
+  const waiting: Waiting[] = [];
+
+  function commit(group: readonly Waiting[]): void {
+    try {
+      durably(() => {
+        for (const { work } of group) work();
+      });
+      for (const { resolve } of group) resolve();
+    } catch (thrown) {
+      // One caller's failure must not fail the others, so each is tried alone.
+      if (group.length === 1) group[0]?.reject(thrown);
+      else for (const one of group) commit([one]);
+    }
+  }
+
+  const soon = (work: () => void): Promise<void> =>
+    new Promise((resolve, reject) => {
+      if (waiting.push({ work, resolve, reject }) === 1)
+        setImmediate(() => commit(waiting.splice(0)));
+    });
+
+  return { sql, durably, together, soon, close: () => sql.close() };
 }

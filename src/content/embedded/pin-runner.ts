@@ -1,7 +1,8 @@
 /**
  * Drives pins to `pinned`. Fresh and retried pins have separate lanes, each with its own slots for
  * root lookups and for fetches, so unavailable or failing content never delays available content. A
- * large DAG, which may take hours, moves to a third lane once its root reveals its size. Failures
+ * large DAG, which may take hours, moves to a third lane once its root reveals its size. Pins of a
+ * single block have a wide lane, so that many share their messages and disk syncs. Failures
  * are retried forever with jittered backoff. The runner is level-triggered: it reads all state from
  * the table, so a lost event costs one tick.
  */
@@ -9,7 +10,7 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { type AgentError, asAgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { PinState, PinStatus } from '../api.ts';
-import { blockKey, parseCid } from '../cid-text.ts';
+import { blockKey, parseCid, rawCode } from '../cid-text.ts';
 import type { BlockExchange } from './block-exchange.ts';
 import type { BlockStore } from './block-store.ts';
 import { listDag } from './dag.ts';
@@ -18,7 +19,7 @@ import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const lookupsMax = { fresh: 512, tried: 128 };
-const fetchesMax = { fresh: 6, tried: 2, large: 2 };
+const fetchesMax = { fresh: 6, tried: 2, large: 2, single: 64 };
 /**
  * Limit on large pins running or queued. Others retry later and free their slots for small ones.
  */
@@ -26,7 +27,12 @@ const largeMax = 64;
 /** A DAG whose root claims more bytes than this is large. */
 const smallBytesMax = 1024 ** 3;
 const progressMsMin: Ms = 250;
+const wakeMsMin: Ms = 100;
 const wakeMsMax: Ms = 1000;
+/** The table is searched for due pins at most this often, so that they start in groups. */
+const runsApartMs: Ms = 40;
+/** In a crowded lane a failed retry keeps its slot this long, which bounds the rate of retries. */
+const failedSlotMs: Ms = 1000;
 const backoffMsMin: Ms = 300;
 const restMsMax: Ms = 30_000; // short, so that pins resume soon after space is freed
 const hurrySpreadMs: Ms = 500;
@@ -86,6 +92,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     fresh: createSemaphore(fetchesMax.fresh),
     tried: createSemaphore(fetchesMax.tried),
     large: createSemaphore(fetchesMax.large),
+    single: createSemaphore(fetchesMax.single),
   };
   let large = 0;
   let timer: NodeJS.Timeout | null = null;
@@ -121,6 +128,12 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     report(job, attempts, lastError);
   }
 
+  function begin(job: Job): void {
+    job.state = 'fetching';
+    job.sinceMs = wallMs();
+    report(job, job.row.attempts, null);
+  }
+
   async function fetchAll(job: Job): Promise<void> {
     const { row, abort } = job;
     const root = parseCid(row.cid, 'cid');
@@ -128,7 +141,9 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     const session = here ? { peers: new Set<string>() } : await exchange.lookup(root, abort.signal);
     const fetchUpTo = async (bytesMax: number): Promise<boolean> => {
       abort.signal.throwIfAborted();
-      save(job, 'fetching', row);
+      // A restart treats `fetching` like `queued`, so a single block is not worth the write.
+      if (root.code === rawCode) begin(job);
+      else save(job, 'fetching', row);
       const isWhole = await fetchDag({ store, sound, exchange }, root, {
         bytesMax,
         holder: row.id,
@@ -146,7 +161,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       await table.complete(row.id, list.keys, list.bytes, wallMs());
       return true;
     };
-    const lane = fetchLanes[laneOf(row)];
+    const lane = fetchLanes[root.code === rawCode && row.attempts === 0 ? 'single' : laneOf(row)];
     if (!(await lane.run(() => fetchUpTo(smallBytesMax), abort.signal))) {
       const { attempts } = row;
       const isLater = large >= largeMax;
@@ -213,18 +228,24 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   }
 
   function leave(job: Job, lane: Lane): void {
-    running[lane] -= 1;
+    const free = (): void => {
+      running[lane] -= 1;
+      kick();
+    };
     jobs.delete(job.row.cid);
-    kick();
+    const isCrowded = lane === 'tried' && running.tried > lookupsMax.tried / 2;
+    if (isCrowded && job.state === 'unavailable') setTimeout(free, failedSlotMs).unref();
+    else free();
   }
 
   function fill(lane: Lane): void {
     const freeSlots = lookupsMax[lane] - running[lane];
     if (freeSlots <= 0) return;
     // Rows under way are still due by the table, so ask for that many more.
-    for (const row of table.due(lane, wallMs(), freeSlots + running[lane])) {
+    for (const cid of table.due(lane, wallMs(), freeSlots + running[lane])) {
       if (running[lane] >= lookupsMax[lane]) return;
-      if (!jobs.has(row.cid) && !claims.has(row.cid)) launch(row, lane);
+      const row = jobs.has(cid) || claims.has(cid) ? null : table.find(cid);
+      if (row !== null) launch(row, lane);
     }
   }
 
@@ -237,18 +258,24 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     const dueMs = table.nextDueMs();
     if (dueMs === null) return;
     // A due pin that found no slot waits for one to end, which kicks.
-    timer = setTimeout(run, Math.min(wakeMsMax, Math.max(20, dueMs - wallMs())));
+    const waitMs = dueMs - wallMs();
+    timer = setTimeout(run, waitMs <= 0 ? wakeMsMin : Math.min(wakeMsMax, Math.max(20, waitMs)));
   }
 
   let kicked = false;
+  let kickedMs = -Infinity;
   function kick(): void {
     if (kicked || stopped) return;
     kicked = true;
-    setImmediate(() => {
+    const runNow = (): void => {
       kicked = false;
+      kickedMs = performance.now();
       if (timer !== null) clearTimeout(timer);
       run();
-    });
+    };
+    const waitMs = kickedMs + runsApartMs - performance.now();
+    if (waitMs > 0) setTimeout(runNow, waitMs);
+    else setImmediate(runNow);
   }
 
   async function exclusively(cid: CidText, work: () => Promise<void>): Promise<void> {

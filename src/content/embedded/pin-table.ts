@@ -34,7 +34,7 @@ export interface PinTable {
    * Returns the due pins of a lane, oldest due time first. Pins in `fetching` are included, because
    * an attempt whose result could not be written leaves its pin in that state.
    */
-  due(lane: 'fresh' | 'tried', nowMs: Ms, limit: number): PinRow[];
+  due(lane: 'fresh' | 'tried', nowMs: Ms, limit: number): CidText[];
   /** Returns the page of unfinished pins that follows `after`, in CID order. */
   unfinished(after: CidText | null, limit: number): CidText[];
   /** When the next tried pin is due, or null. */
@@ -42,7 +42,7 @@ export interface PinTable {
   update(id: number, change: PinChange): void;
   /** Stores the list and, in the last durable transaction, the state `pinned`. */
   complete(id: number, list: readonly BlockKey[], bytes: number, nowMs: Ms): Promise<void>;
-  remove(id: number): void;
+  remove(id: number): Promise<void>;
   /** Holds all blocks that the pin lists. */
   holdList(id: number, holder: number): void;
   /** The block with that number in the pin's order, or null. */
@@ -89,6 +89,15 @@ const columns = 'id, cid, state, since_ms, attempts, bytes_done, bytes_total, bl
 /** Lists the states so that SQLite uses the index, which it does not for `<>`. */
 const isUnfinished = "state IN ('queued', 'fetching', 'failed', 'unavailable')";
 
+/** Merges one index range per state, so the cost follows the limit and not the number of pins. */
+const dueOf = (states: readonly PinState[], attempts: string): string =>
+  `${states
+    .map(
+      (state) => `SELECT cid, next_try_ms, id FROM pins
+        WHERE state = '${state}' AND next_try_ms <= ?1 AND ${attempts}`,
+    )
+    .join(' UNION ALL ')} ORDER BY 2, 3 LIMIT ?2`;
+
 const requeuePinned = `UPDATE pins SET state = 'queued', since_ms = ?, next_try_ms = 0,
   last_error = ? WHERE state = 'pinned'`;
 
@@ -120,12 +129,16 @@ function prepareAll({ sql }: ContentDb) {
     unfinishedPage: sql.prepare(
       `SELECT cid FROM pins WHERE ${isUnfinished} AND +cid > ? ORDER BY cid LIMIT ?`,
     ),
-    due: sql.prepare(
-      `SELECT ${columns} FROM pins WHERE ${isUnfinished} AND next_try_ms <= ?
-       AND (attempts = 0) = ? ORDER BY next_try_ms, id LIMIT ?`,
+    unfinishedScan: sql.prepare(
+      "SELECT cid FROM pins WHERE +state <> 'pinned' AND cid > ? ORDER BY cid LIMIT ?",
     ),
+    hasManyUnfinished: sql.prepare(`SELECT 1 FROM pins WHERE ${isUnfinished} LIMIT 1 OFFSET 10000`),
+    dueFresh: sql.prepare(dueOf(['queued', 'fetching'], 'attempts = 0')),
+    dueTried: sql.prepare(dueOf(['queued', 'fetching', 'failed', 'unavailable'], 'attempts > 0')),
     nextDue: sql.prepare(
-      `SELECT min(next_try_ms) AS at FROM pins WHERE state IN ('queued', 'failed', 'unavailable')`,
+      `SELECT min(at) AS at FROM (${['queued', 'failed', 'unavailable']
+        .map((state) => `SELECT min(next_try_ms) AS at FROM pins WHERE state = '${state}'`)
+        .join(' UNION ALL ')})`,
     ),
     update: sql.prepare(
       `UPDATE pins SET state = ?, since_ms = ?, attempts = ?, next_try_ms = ?, bytes_done = ?,
@@ -213,29 +226,27 @@ export function createPinTable(db: ContentDb): PinTable {
     bytes: number,
     nowMs: Ms,
   ): Promise<void> {
-    db.together(() => q.dropList.run(id));
-    let seq = 0;
-    const addOne = (key: BlockKey): void => {
-      if (q.addToList.run(id, seq, key).changes !== 1)
-        throw new AgentError('damaged', `block ${key} vanished while its pin was recorded`);
-      seq += 1;
+    const addChunk = (from: number): void => {
+      if (from === 0) q.dropList.run(id);
+      for (const [i, key] of list.slice(from, from + listChunkMax).entries())
+        if (q.addToList.run(id, from + i, key).changes !== 1)
+          throw new AgentError('damaged', `block ${key} vanished while its pin was recorded`);
     };
-    while (list.length - seq > listChunkMax) {
-      const part = list.slice(seq, seq + listChunkMax);
-      db.together(() => part.forEach(addOne));
+    let seq = 0;
+    for (; list.length - seq > listChunkMax; seq += listChunkMax) {
+      db.together(() => addChunk(seq));
       await new Promise((resolve) => setImmediate(resolve)); // other work goes on in between
     }
-    const rest = list.slice(seq);
-    db.durably(() => {
-      rest.forEach(addOne);
+    await db.soon(() => {
+      addChunk(seq);
       q.done.run(nowMs, bytes, bytes, list.length, id);
       q.dropHolds.run(id);
       settleFound();
     });
   }
 
-  function remove(id: number): void {
-    db.durably(() => {
+  function remove(id: number): Promise<void> {
+    return db.soon(() => {
       q.dropList.run(id);
       q.dropHolds.run(id);
       q.dropPin.run(id);
@@ -253,10 +264,13 @@ export function createPinTable(db: ContentDb): PinTable {
     find,
     page: (after, limit) =>
       (q.page.all(after ?? '', limit) as unknown as Raw[]).map((raw) => statusOf(rowOf(raw))),
-    unfinished: (after, limit) =>
-      (q.unfinishedPage.all(after ?? '', limit) as { cid: CidText }[]).map(({ cid }) => cid),
+    unfinished: (after, limit) => {
+      // Sorting all unfinished pins for every page is cheaper only while they are few.
+      const page = q.hasManyUnfinished.get() === undefined ? q.unfinishedPage : q.unfinishedScan;
+      return page.all(after ?? '', limit).map(({ cid }) => String(cid));
+    },
     due: (lane, nowMs, limit) =>
-      (q.due.all(nowMs, lane === 'fresh' ? 1 : 0, limit) as unknown as Raw[]).map(rowOf),
+      (lane === 'fresh' ? q.dueFresh : q.dueTried).all(nowMs, limit).map(({ cid }) => String(cid)),
     nextDueMs: () => (q.nextDue.get() as { at: number | null }).at,
     update,
     complete,

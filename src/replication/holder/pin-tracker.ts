@@ -1,51 +1,38 @@
 /**
- * Makes the local store match this node's applied catalog. Each round checks the pins that changed,
- * and one page (up to 1,000 pins) of a continuous scan over everything allocated or held here. So a
- * missed change costs a scan but never a copy, and unchanged pins cost almost nothing.
+ * Makes the local store match this node's applied catalog, and keeps the list of exceptions. Each
+ * round checks the pins that changed. A continuous scan compares everything allocated here with
+ * everything held, a page at a time. So a missed change costs a scan but never a copy, and unchanged
+ * pins cost almost nothing.
  *
- * A copy is dropped only because of one of these:
- * - the pin's committed removal (its tombstone);
- * - the committed refusal of the pin that a local add stored it for, or a proposal of that pin that
- *   no leader accepted;
- * - a committed allocation that omits this node and names the verified copies that it relied on,
- *   and only while the leader confirms those copies.
- *
- * A pin's absence proves nothing. Nor does a catalog that may have missed a later pin of the same
- * content: after a partition this node may hold the last copy of something that was removed and
- * pinned again. A part of removed content may be a pin of its own that is still being copied from
- * here. It is then held like any other copy that has not been released.
- *
- * Unpinned blocks are collected shortly after a copy is dropped. They are also collected after
- * every start, because a crash before that or during an add leaves some, and once a day, because
- * some become garbage through time alone.
+ * The node vouches for its unlisted copies only after a whole scan has fitted into the list. The
+ * scan is fast after a start, after a restart of the engine, and when a copy has vanished.
  */
-import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import { mayDrop, type PinRecord, type Tombstone } from '../../catalog/query-pins.ts';
-import type { ContentEngine, PinStatus } from '../../content/api.ts';
+import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
+import { errorText } from '../../base/error.ts';
+import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
+import type { CidPage } from '../../catalog/query-placements.ts';
+import type { PinStatus } from '../../content/api.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import type { Adding } from '../add.ts';
 import { createPinChanges } from '../pin-changes.ts';
+import { type DropsDeps, dropCopies } from './drops.ts';
+import type { Exceptions } from './exceptions.ts';
+import { createGarbage } from './garbage.ts';
 import { differenceOf } from './list-difference.ts';
 
-const collectAfterMs = 30_000;
-const collectEveryMs = 86_400_000;
 const pageLimit = 1000;
-/** The most suspect copies that one round checks. */
+/** A round stops looking for more copies to check once it has this many. */
 const checksMax = 5000;
+/** The pages that a fast scan compares in one round. */
+const fastPagesMax = 20;
+/** A round with this many copies rests as after this much work, so that groups grow in a burst. */
+const [burstCopies, burstWorkMs] = [10, 35];
 
-export interface PinTrackerDeps {
-  readonly self: PeerId;
-  readonly engine: ContentEngine;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
-  readonly appliedIndex: () => LogIndex;
-  /** Running and recent adds, whose copies are not in the catalog yet. */
-  readonly adding: Pick<Adding, 'active' | 'added'>;
-  /** Resolves when the catalog here has all that was committed before; rejects without a leader. */
-  readonly caughtUp: () => Promise<LogIndex>;
-  /** While the cluster is paused, no copy is dropped and no garbage is collected. */
-  readonly paused: () => boolean;
+export interface PinTrackerDeps extends DropsDeps {
+  readonly exceptions: Exceptions;
   /** A new or changed pin already has its copy here, which the leader may not know. */
   readonly onHeld: (copy: PinStatus) => void;
+  /** `through` has changed in a way that the leader is waiting for. */
+  readonly onVouched: () => void;
   readonly onForgotten: (cid: CidText, reason: string) => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -55,220 +42,242 @@ export interface PinTracker {
   stop(): Promise<void>;
   /** The catalog may have changed. */
   trigger(): void;
+  /** The engine reports a copy's state. */
+  noticed(status: PinStatus): void;
+  /** Checks these copies in the next round. */
+  recheck(cids: readonly CidText[]): void;
+  /** Every copy allocated here up to this index is complete or an exception; null if unknown. */
+  through(): LogIndex | null;
   /** The leader confirms that exactly these pins have enough verified copies elsewhere. */
   release(cids: readonly CidText[]): void;
   /** The engine restarted. Its interrupted work may have left blocks behind. */
   restarted(): void;
 }
 
+const absent = (cid: CidText, lastError: string | null): PinStatus => ({
+  cid,
+  state: lastError === null ? 'queued' : 'failed',
+  sinceMs: Date.now(),
+  attempts: 0,
+  bytesDone: 0,
+  bytesTotal: null,
+  blocks: 0,
+  lastError,
+});
+
 export function createPinTracker(deps: PinTrackerDeps): PinTracker {
-  const { self, engine } = deps;
+  const { self, engine, exceptions } = deps;
   const { active, added } = deps.adding;
   const changes = createPinChanges(deps);
+  const garbage = createGarbage(deps);
   /** Pins whose copy here may not be as the catalog wants it. */
   const open = new Set<CidText>();
-  let walkedTo: CidText | null = null;
-  /** Until the scan ends, its next page follows at once. */
-  let hurried = true;
-  /** The next scan must hurry too, because a droppable copy had to stay. */
+  /** `isFaithful`: every exception since the scan began is listed. */
+  let scan = { after: null as CidText | null, isFast: true, isFaithful: true };
+  let through: LogIndex | null = null;
+  let overflowed = false;
+  /** A droppable copy had to stay, so a fast scan must find it again. */
   let postponed = false;
+  /** The engine has reported changes since the last round. */
+  let isBusy = false;
   let released: ReadonlySet<CidText> = new Set();
-  /** This round has waited for all that was committed before it. */
-  let isCurrent = false;
-  let collectTimer: NodeJS.Timeout | null = null;
-  /** When each recently dropped copy was dropped. Its blocks must stay for a while. */
-  const recent = new Map<CidText, Ms>();
-  let daily: NodeJS.Timeout | undefined;
-  let running = false;
   const rounds = createReconcileLoop({
     periodMs: 5000,
     gatherMs: 20,
-    apartMs: 200,
+    apartMs: 100,
     run: reconcile,
     onFailure: (error) => deps.onFailure('the local copies were not reconciled', error),
   });
 
-  /** Compares the next page of allocations with the local copies, and returns the differences. */
-  async function walk(): Promise<CidText[]> {
-    const page = (await deps.query('allocations.forPeer', {
-      peer: self,
-      after: walkedTo,
-      limit: pageLimit,
-    })) as { pins: PinRecord[]; next: string | null };
-    const held = await engine.pins(walkedTo, pageLimit);
-    for (const { cid, version } of page.pins) added.seen(cid, version);
+  function withdraw(): void {
+    if (through === null) return;
+    through = null;
+    deps.onVouched();
+  }
+
+  function scanAnew(): void {
+    scan = { after: null, isFast: true, isFaithful: true };
+    withdraw();
+    rounds.trigger();
+  }
+
+  function list(status: PinStatus): boolean {
+    if (exceptions.put(status)) return true;
+    overflowed = true;
+    scan.isFaithful = false;
+    withdraw();
+    return false;
+  }
+
+  /** Compares the next page of allocations with the local copies. Returns true at the end. */
+  async function compare(current: typeof scan): Promise<boolean> {
+    const asked = { peer: self, after: current.after, limit: pageLimit };
+    const page = (await deps.query('allocations.forPeer', asked)) as CidPage;
+    const held = await engine.pins(current.after, pageLimit);
     const { onlyFirst, onlySecond, after } = differenceOf(
-      { keys: page.pins.map(({ cid }) => cid), last: page.next === null },
+      { keys: page.cids, last: page.next === null },
       { keys: held.map(({ cid }) => cid), last: held.length < pageLimit },
     );
-    walkedTo = after;
-    if (after === null) {
-      hurried = postponed;
-      postponed = false;
-    }
-    return [...onlyFirst, ...onlySecond];
+    for (const cid of [...onlyFirst, ...onlySecond]) open.add(cid);
+    for (const { cid, state } of held)
+      if ((exceptions.get(cid)?.state ?? 'pinned') !== state) open.add(cid);
+    current.after = after;
+    return after === null;
   }
 
   function fetch(cid: CidText): void {
     try {
+      list(absent(cid, null));
       engine.pin(cid);
     } catch (error) {
-      // The engine would refuse it again, so it must not block the others.
-      open.delete(cid);
+      list(absent(cid, errorText(error).slice(0, 1024)));
       deps.onFailure("a pin can't be held here", error);
     }
   }
 
-  /** Fetches missing copies, and returns those that may be unneeded. */
-  async function check(cids: readonly CidText[]): Promise<CidText[]> {
+  /** Whether this node has vouched for a complete copy of the pin. */
+  const isVouchedFor = ({ cid, allocation }: PinRecord): boolean =>
+    through !== null && allocation.version <= through && exceptions.get(cid) === undefined;
+
+  /** Fetches missing copies, lists the exceptions, and returns the copies that may be unneeded. */
+  async function check(cids: readonly CidText[]) {
     const needless: CidText[] = [];
+    let concernsSelf = false;
     const answer = (await deps.query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
     const held = new Map((await engine.pinsOf(cids)).map((copy) => [copy.cid, copy]));
     for (const [i, cid] of cids.entries()) {
       const pin = answer.pins[i] ?? null;
       const copy = held.get(cid);
-      if (pin !== null) {
-        added.seen(cid, pin.version);
-        if (copy?.state === 'pinned') deps.onHeld(copy);
-      }
       const wanted = pin?.allocation.peers.includes(self) ?? false;
-      // It stays open until the engine has it.
-      if (wanted && copy === undefined) fetch(cid);
-      else if (!wanted && copy !== undefined && (pin === null || isReleased(pin)))
-        needless.push(cid);
-      else open.delete(cid);
+      concernsSelf ||= wanted;
+      if (pin !== null) added.seen(cid, pin.version);
+      if (pin !== null && wanted && copy === undefined) {
+        if (isVouchedFor(pin)) scanAnew();
+        fetch(cid);
+        continue;
+      }
+      const isComplete = copy?.state === 'pinned';
+      if (pin !== null && isComplete) deps.onHeld(copy);
+      if (pin === null || copy === undefined || (wanted && isComplete)) exceptions.remove(cid);
+      else list(copy);
+      if (copy === undefined || wanted) continue;
+      if (pin === null || (mayDrop(pin, self) && released.has(cid))) needless.push(cid);
     }
-    return needless;
+    return { needless, concernsSelf };
   }
 
-  const isReleased = (pin: PinRecord): boolean => mayDrop(pin, self) && released.has(pin.cid);
+  const drop = (cids: readonly CidText[]): Promise<void> =>
+    dropCopies(cids, {
+      ...deps,
+      isReleased: (cid) => released.has(cid),
+      onPostponed: () => {
+        postponed = true;
+      },
+      onDropped: (cid, reason) => {
+        exceptions.remove(cid);
+        garbage.dropped(cid);
+        deps.onForgotten(cid, reason);
+      },
+    });
 
-  /** The committed reason that permits dropping the copy, or null. */
-  async function licence(cid: CidText): Promise<string | null> {
-    const appliedIndex = deps.appliedIndex();
-    const pin = (await deps.query('pins.get', { cid })) as PinRecord | null;
-    if (pin === null) {
-      if (added.isRefused(cid, appliedIndex)) return 'refused';
-      const tombstone = (await deps.query('tombstones.get', { cid })) as Tombstone | null;
-      return tombstone !== null && added.removedSince(cid, tombstone.removedIndex)
-        ? 'removed'
-        : null;
+  /** Runs `work`, and leaves the CIDs for the next round if it fails. */
+  async function orReopen<T>(cids: readonly CidText[], work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (thrown) {
+      for (const cid of cids) open.add(cid);
+      throw thrown;
     }
-    added.seen(cid, pin.version);
-    return mayDrop(pin, self) && released.has(cid) ? 'allocated-elsewhere' : null;
   }
 
-  /**
-   * Like `licence`, but after catching up: an entry that is not applied here yet may have recreated
-   * the pin. A pin that was refused during this round may have been pinned by someone else since
-   * the round began. Without a leader the copy stays for a later round.
-   */
-  async function sureLicence(cid: CidText): Promise<string | null> {
-    const reason = await licence(cid);
-    if (reason === null || (isCurrent && reason !== 'refused')) return reason;
-    await deps.caughtUp();
-    isCurrent = true;
-    return licence(cid);
+  async function checkOpen() {
+    const cids = [...open];
+    const needless: CidText[] = [];
+    let concernsSelf = false;
+    for (let at = 0; at < cids.length; at += pageLimit) {
+      const page = cids.slice(at, at + pageLimit);
+      // A copy that changes during its check is opened again.
+      for (const cid of page) open.delete(cid);
+      const found = await orReopen(page, check(page));
+      needless.push(...found.needless);
+      concernsSelf ||= found.concernsSelf;
+    }
+    return { needless, concernsSelf };
   }
 
-  async function forget(cid: CidText): Promise<void> {
-    const reason = deps.paused() ? null : await sureLicence(cid);
-    // An add stores its blocks before its pin is committed: an old tombstone must not take them.
-    const mustWait = deps.paused() || (reason !== 'allocated-elsewhere' && active() > 0);
-    postponed ||= mustWait;
-    if (reason === null || mustWait) return;
-    await engine.unpin(cid);
-    recent.delete(cid); // the oldest comes first
-    recent.set(cid, performance.now());
-    added.forget(cid);
-    collectLater();
-    deps.onForgotten(cid, reason);
+  /** Finds the copies to check. Returns true if the scan has reached its end. */
+  async function gather(current: typeof scan): Promise<boolean> {
+    const before = open.size;
+    do for (const cid of await changes.next(pageLimit)) open.add(cid);
+    while (changes.more() && open.size < checksMax);
+    // A slow scan yields to a burst of changes.
+    const pages = current.isFast ? fastPagesMax : Number(open.size === before && !isBusy);
+    isBusy = false;
+    for (let page = 0; page < pages && open.size < checksMax; page++)
+      if (await compare(current)) return true;
+    return false;
   }
 
   async function reconcile(): Promise<Ms> {
     const begunMs = performance.now();
-    isCurrent = false;
-    if (open.size < checksMax) {
-      for (const cid of await changes.next(pageLimit)) open.add(cid);
-      for (const cid of await walk()) open.add(cid);
+    const current = scan;
+    const hasEnded = await gather(current);
+    const isBurst = open.size >= burstCopies;
+    const { needless, concernsSelf } = await checkOpen();
+    const before = through;
+    const isComplete = hasEnded && current === scan && current.isFaithful;
+    if (through !== null || isComplete) through = changes.through();
+    if (through !== before && (concernsSelf || before === null)) deps.onVouched();
+    if (isComplete) overflowed = false;
+    if (hasEnded && current === scan) scan = { after: null, isFast: false, isFaithful: true };
+    await orReopen(needless, drop(needless));
+    const mayDropNow = postponed && !deps.paused() && active() === 0;
+    if (!scan.isFast && (mayDropNow || (overflowed && exceptions.hasRoom()))) {
+      scan = { after: null, isFast: true, isFaithful: true };
+      postponed = false;
     }
-    const cids = [...open].slice(0, checksMax);
-    const needless: CidText[] = [];
-    for (let at = 0; at < cids.length; at += pageLimit)
-      needless.push(...(await check(cids.slice(at, at + pageLimit))));
-    for (const cid of needless) {
-      await forget(cid);
-      open.delete(cid);
-    }
-    const goesOn = hurried && !deps.paused() && active() === 0;
-    if (open.size > 0 || changes.more() || goesOn) rounds.trigger();
-    return performance.now() - begunMs;
+    if (open.size > 0 || changes.more() || scan.isFast) rounds.trigger();
+    // Most of a round is spent waiting for the catalog's and the engine's threads.
+    return Math.max((performance.now() - begunMs) / 8, isBurst ? burstWorkMs : 0);
   }
 
-  /** One collection at a time. A copy dropped during one is spared and needs the next. */
-  function collectLater(afterMs: Ms = collectAfterMs): void {
-    if (!running) return;
-    collectTimer ??= setTimeout(async () => {
-      const againMs = await collect().catch((error: unknown) => {
-        if (running) deps.onFailure('garbage was not collected', error);
-        return collectAfterMs;
-      });
-      collectTimer = null;
-      if (againMs !== null) collectLater(againMs);
-    }, afterMs);
-  }
-
-  async function keepParts(): Promise<void> {
-    for (let after: CidText | null = null; ; ) {
-      const page = (await deps.query('pins.list', { after, limit: pageLimit })) as {
-        pins: PinRecord[];
-        next: CidText | null;
-      };
-      const needed = page.pins.filter((pin) => !mayDrop(pin, self)).map(({ cid }) => cid);
-      for (const cid of await engine.abandoned(needed)) engine.pin(cid);
-      after = page.next;
-      if (after === null) return;
-    }
-  }
-
-  /** Collects garbage. Returns the delay until there is more to collect, or null. */
-  async function collect(): Promise<Ms | null> {
-    if (deps.paused()) return collectAfterMs;
-    await keepParts();
-    const dueMs = performance.now() - collectAfterMs;
-    for (const [cid, atMs] of recent) if (atMs <= dueMs) recent.delete(cid);
-    // Spare recent ones: a user may undo a removal, and all nodes collect at about the same time.
-    await engine.collectGarbage([...recent.keys()]);
-    const [oldestMs] = recent.values();
-    if (oldestMs === undefined) return null;
-    return Math.max(1, oldestMs + collectAfterMs - performance.now());
+  function recheck(cids: readonly CidText[]): void {
+    if (cids.length === 0) return;
+    if (open.size < checksMax) for (const cid of cids) open.add(cid);
+    rounds.trigger();
   }
 
   return {
     start: () => {
-      running = true;
       rounds.start();
-      collectLater();
-      daily = setInterval(collectLater, collectEveryMs);
+      garbage.start();
     },
     stop: async () => {
-      running = false;
-      clearInterval(daily);
-      if (collectTimer !== null) clearTimeout(collectTimer);
+      garbage.stop();
       await rounds.stop();
     },
     trigger: rounds.trigger,
+    recheck,
+    through: () => through,
+    noticed: (status) => {
+      const before = exceptions.get(status.cid)?.state ?? 'pinned';
+      const isComplete = status.state === 'pinned';
+      // Whether a complete copy is an exception depends on the catalog, so a check decides that.
+      if (!isComplete && !list(status)) return;
+      if (isComplete === (before === 'pinned')) return;
+      isBusy = true;
+      open.add(status.cid);
+      rounds.trigger();
+    },
     release: (cids) => {
-      if (open.size < checksMax) for (const cid of cids) if (!released.has(cid)) open.add(cid);
+      recheck(cids.filter((cid) => !released.has(cid)));
       released = new Set(cids);
       if (cids.length > 0) rounds.trigger();
     },
     restarted: () => {
-      // Lost calls may have left gaps anywhere, so another full scan follows this one.
-      hurried = true;
-      postponed = true;
-      collectLater();
-      rounds.trigger();
+      // Lost calls may have left gaps anywhere.
+      scanAnew();
+      garbage.collectLater();
     },
   };
 }

@@ -1,16 +1,15 @@
 /**
- * The leader's proof of possession. A holder must hash a nonce with a block that the leader picks
- * at random, and the result must equal that of another copy (the leader's own, if it has one). If
- * they differ, if the holder can't read the block, or if there is no other copy, the holder
- * re-hashes every block and fetches what it lacks. A copy counts as verified only in this leader's
- * term.
+ * Challenges one copy at a time, where a batch of proofs (proofs.ts) cannot decide. The holder must
+ * hash a nonce with a random block, and the result must equal that of another copy (the leader's
+ * own, if it has one). If they differ, if the copy is in doubt already, or if there is no other
+ * copy, the holder re-hashes every block and fetches what it lacks.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import type { CidText, PeerId, Term } from '../../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
 import type { AgentMetrics } from '../../node/telemetry/metrics.ts';
 import { type Challenge, type Orders, proofMsMax, rereadMsMax } from '../orders.ts';
-import type { Observed } from './observed.ts';
+import { doubt, type Observed } from './observed.ts';
 
 const parallelMax = 4;
 const queueMax = 10_000;
@@ -89,7 +88,7 @@ export function createChallenges(deps: ChallengesDeps): Challenges {
     const copy = observed.copy(cid, peer);
     if (term === null || copy?.status.state !== 'pinned') return;
     const other = reference(cid, peer);
-    if (other === null) {
+    if (other === null || copy.doubtedSinceMs !== null) {
       await reread(cid, peer);
       passed(cid, peer, term);
       return;
@@ -128,10 +127,7 @@ export function createChallenges(deps: ChallengesDeps): Challenges {
     // Losing leadership or stopping reveals nothing about the copy. The next round asks again.
     if (error.code === 'not-leader' || error.code === 'stopped') return;
     // A timeout is not a failed proof, but a hung disk is silent for ever, so the copy is doubted.
-    if (copy !== null) {
-      copy.doubtedMs = deps.nowMs();
-      copy.doubtedSinceMs ??= copy.doubtedMs;
-    }
+    if (copy !== null) doubt(copy, deps.nowMs());
     deps.onUnproved(cid, peer);
     if (error.code === 'timeout') return;
     deps.metrics.count('challenges_failed');

@@ -51,7 +51,8 @@ export function nodeViews(input: {
   const periodMs = reportPeriodMs(input.members.length);
   return input.members.map((member) => {
     const node = input.observed.node(member.peerId);
-    const silentMs = input.nowMs - (node?.reportedMs ?? input.leadsSinceMs);
+    // A node whose disk hangs still reports, but its copies are as good as gone.
+    const silentMs = input.nowMs - (node?.muteSinceMs ?? node?.reportedMs ?? input.leadsSinceMs);
     const state = stateOf(node, silentMs / periodMs);
     const { health, flapsForMs, state: told, lastSeenMs } = input.healthOf(member.peerId);
     const isKnown = told === 'failed' && input.nowMs - input.leadsSinceMs >= youngMs;

@@ -2,8 +2,13 @@
  * The observed state: what the nodes have reported to the leader about their copies. It is kept in
  * memory only, dropped when leadership ends, and reported again to the next leader. Until a node's
  * first full report has arrived, nothing may be concluded from a copy's absence.
+ *
+ * A node reports only its exceptions and vouches for the rest of its allocations, so a resting pin
+ * has no entry here. A node of release 0.1.0 lists every copy and vouches for none.
  */
-import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
+import { present } from '../../base/assert.ts';
+import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { PinStatus } from '../../content/api.ts';
 import type { Report } from '../../wire/node-message.ts';
 
@@ -31,6 +36,8 @@ export interface Copy {
   doubtedSinceMs: Ms | null;
   /** When it failed the last one. */
   doubtedMs: Ms;
+  /** The node did not list it. The leader added it to record a challenge. */
+  isAdopted: boolean;
 }
 
 export interface ObservedNode {
@@ -44,6 +51,12 @@ export interface ObservedNode {
   steadySinceMs: Ms;
   holdsContent: boolean;
   usage: Report['usage'];
+  /** Whether it reports only exceptions. */
+  byException: boolean;
+  /** It vouches for its unlisted allocations up to this index; null if it does not. */
+  through: LogIndex | null;
+  /** Since when it has let challenges time out, as a hung disk does; null if it answers. */
+  muteSinceMs: Ms | null;
   readonly pins: ReadonlyMap<CidText, Copy>;
   /** Running totals, so that a count needs no scan of the pins. */
   readonly totals: Readonly<CopyTotals>;
@@ -54,6 +67,27 @@ export function doubtedForMs({ doubtedSinceMs, doubtedMs }: Copy, steadySinceMs:
   if (doubtedSinceMs === null) return null;
   return Math.max(0, doubtedMs - Math.max(doubtedSinceMs, steadySinceMs));
 }
+
+/** Records that the copy gave no proof. */
+export function doubt(copy: Copy, nowMs: Ms): void {
+  copy.verifiedTerm = null;
+  copy.doubtedMs = nowMs;
+  copy.doubtedSinceMs ??= nowMs;
+}
+
+/** The status of a complete copy, as far as the catalog can tell it. */
+export const completeStatus = (
+  pin: Pick<PinRecord, 'cid' | 'blocks' | 'bytes' | 'createdAtMs'>,
+): PinStatus => ({
+  cid: pin.cid,
+  state: 'pinned',
+  sinceMs: pin.createdAtMs,
+  attempts: 0,
+  bytesDone: pin.bytes ?? 0,
+  bytesTotal: pin.bytes,
+  blocks: pin.blocks ?? 0,
+  lastError: null,
+});
 
 export interface CopyTotals {
   /** Copies that are queued or being fetched. */
@@ -77,6 +111,10 @@ export interface Observed {
   nodes(): IterableIterator<ObservedNode>;
   copiesOf(cid: CidText): { peer: PeerId; copy: Copy }[];
   copy(cid: CidText, peer: PeerId): Copy | null;
+  /** The entry of a complete copy, made if the node has not listed it. Null for an unknown node. */
+  adopt(peer: PeerId, copy: Pick<PinStatus, 'cid' | 'blocks'>, nowMs: Ms): Copy | null;
+  /** Drops the pin's adopted entries, except those that `keeps` accepts. */
+  disown(cid: CidText, keeps: (peer: PeerId, copy: Copy) => boolean): void;
   /** Drops the given copies that belong to no pin, and marks the others as most recent. */
   sift(peer: PeerId, isPin: ReadonlyMap<CidText, boolean>): void;
   clear(): void;
@@ -100,6 +138,9 @@ function begin(from: PeerId, report: Report): KeptNode {
     steadySinceMs: 0,
     holdsContent: report.holdsContent,
     usage: report.usage,
+    byException: false,
+    through: null,
+    muteSinceMs: null,
     pins: new Map(),
     totals: { fetching: 0, failed: 0, bytesQueued: 0 },
   };
@@ -135,6 +176,7 @@ function take(node: KeptNode, status: PinStatus, nowMs: Ms): void {
     verifiedMs: same ? old.verifiedMs : 0,
     doubtedSinceMs: same ? old.doubtedSinceMs : null,
     doubtedMs: same ? old.doubtedMs : 0,
+    isAdopted: false,
   });
 }
 
@@ -159,7 +201,10 @@ export function createObserved(lastsMs = (): Ms => Number.POSITIVE_INFINITY): Ob
       // A repeated full report removes nothing until its last part has arrived.
       if (report.full) node.unreported = new Set(node.pins.keys());
       node.seq = report.seq;
-      if (!sameProcess || nowMs - node.reportedMs > lastsMs()) node.steadySinceMs = nowMs;
+      if (!sameProcess || nowMs - node.reportedMs > lastsMs()) {
+        node.steadySinceMs = nowMs;
+        node.muteSinceMs = null;
+      }
       node.reportedMs = nowMs;
       node.holdsContent = report.holdsContent;
       node.usage = report.usage;
@@ -178,6 +223,8 @@ export function createObserved(lastsMs = (): Ms => Number.POSITIVE_INFINITY): Ob
       if (!report.more) {
         node.unreported = null;
         node.complete = true;
+        node.byException = report.through !== undefined;
+        node.through = report.through ?? null;
       }
       return { resend: false, changed: [...changed] };
     },
@@ -192,6 +239,20 @@ export function createObserved(lastsMs = (): Ms => Number.POSITIVE_INFINITY): Ob
       return out;
     },
     copy: (cid, peer) => nodes.get(peer)?.pins.get(cid) ?? null,
+    adopt: (peer, { cid, blocks }, nowMs) => {
+      const node = nodes.get(peer);
+      if (node === undefined || node.pins.has(cid)) return node?.pins.get(cid) ?? null;
+      take(node, completeStatus({ cid, blocks, bytes: null, createdAtMs: 0 }), nowMs);
+      const copy = present(node.pins.get(cid), 'the adopted copy');
+      copy.isAdopted = true;
+      return copy;
+    },
+    disown: (cid, keeps) => {
+      for (const node of nodes.values()) {
+        const copy = node.pins.get(cid);
+        if (copy?.isAdopted && !keeps(node.peerId, copy)) drop(node, cid);
+      }
+    },
     sift: (peer, isPin) => {
       const node = nodes.get(peer);
       for (const [cid, stays] of isPin) {

@@ -1,6 +1,6 @@
 /**
- * The leader's handling of a node's report: it records the copies, challenges the new ones and
- * notifies the planner. A node may hold copies that belong to no pin: an add in progress, or
+ * The leader's handling of a node's report: it records the copies, notifies the planner, and
+ * challenges the new copies of a node that vouches for none. A node may hold copies that belong to no pin: an add in progress, or
  * everything that a restored catalog lacks. Only a bounded number of the most recent of those is
  * kept, so that made-up copies can't exhaust the leader's memory. Such a report is not refused,
  * because an honest node would resend it and be refused for ever.
@@ -49,14 +49,20 @@ export function createReportHandler(deps: ReportHandlerDeps): ReportHandler {
 
   return {
     take: async (from, report) => {
+      const stateOf = (): string => {
+        const node = observed.node(from);
+        return `${node?.complete} ${node?.through}`;
+      };
+      const before = stateOf();
       const { resend, changed } = observed.accept(from, report, deps.nowMs());
       const term = deps.actingTerm();
-      for (const cid of changed) {
+      const listsAll = report.through === undefined;
+      for (const cid of listsAll ? changed : []) {
         const copy = observed.copy(cid, from);
         if (term !== null && copy?.status.state === 'pinned' && copy.verifiedTerm !== term)
           deps.challenges.ask(cid, from);
       }
-      if (changed.length > 0) deps.onCopies(changed);
+      if (changed.length > 0 || stateOf() !== before) deps.onCopies(changed);
       await forgetUnpinned(from);
       return { resend };
     },

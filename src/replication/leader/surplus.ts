@@ -1,38 +1,26 @@
 /**
- * Tracks surplus copies: those outside the allocation of a pin that has enough verified copies
- * within it. Incomplete copies count too, because fetching them only slows other fetches. They are
+ * Tracks surplus copies: those outside the allocation of a pin that has enough freshly proved
+ * copies within it. Incomplete copies count too, because fetching them only slows other fetches. They are
  * noted during planning and checked again before they are released, because the copies that they
  * rely on may have gone since.
  */
 import type { CidText, PeerId } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { reportPinsMax } from '../../wire/node-message.ts';
-import type { CopyStates } from '../plan/copy-state.ts';
-import type { CopyView } from '../plan/observed.ts';
+
+/** The allocated copies of a pin that are verified, on a living node, and freshly proved. */
+export type ProvedCopies = (pin: PinRecord) => number;
 
 export interface Surplus {
   /** Updates this pin's surplus copies. Returns false if a per-node limit left some out. */
-  note(states: Pick<CopyStates, 'pin' | 'reports'>, alive: ReadonlySet<PeerId>): boolean;
+  note(pin: PinRecord, strays: readonly PeerId[], proved: ProvedCopies): boolean;
   forget(cid: CidText): void;
   /** What this peer may drop now. */
-  of(
-    peer: PeerId,
-    copiesOf: (cid: CidText) => readonly CopyView[],
-    alive: ReadonlySet<PeerId>,
-  ): CidText[];
-  clear(): void;
+  of(peer: PeerId, proved: ProvedCopies): CidText[];
 }
 
-function isPlaced(
-  { min, allocation: { peers, version } }: PinRecord,
-  copies: readonly CopyView[],
-  alive: ReadonlySet<PeerId>,
-): boolean {
-  const placed = copies.filter(
-    ({ verifiedForMs, peer }) => verifiedForMs !== null && peers.includes(peer) && alive.has(peer),
-  );
-  return version > 0 && placed.length >= min;
-}
+const isPlaced = (pin: PinRecord, proved: ProvedCopies): boolean =>
+  pin.allocation.version > 0 && proved(pin) >= pin.min;
 
 export function createSurplus(): Surplus {
   const held = new Map<PeerId, Map<CidText, PinRecord>>();
@@ -40,13 +28,11 @@ export function createSurplus(): Surplus {
     for (const pins of held.values()) pins.delete(cid);
   };
   return {
-    note: ({ pin, reports }, alive) => {
+    note: (pin, strays, proved) => {
       forget(pin.cid);
-      const { peers } = pin.allocation;
-      const strays = reports.filter(({ peer }) => alive.has(peer) && !peers.includes(peer));
-      if (strays.length === 0 || !isPlaced(pin, reports, alive)) return true;
+      if (strays.length === 0 || !isPlaced(pin, proved)) return true;
       let fits = true;
-      for (const { peer } of strays) {
+      for (const peer of strays) {
         const pins = held.get(peer) ?? new Map<CidText, PinRecord>();
         held.set(peer, pins);
         if (pins.size < reportPinsMax) pins.set(pin.cid, pin);
@@ -55,10 +41,7 @@ export function createSurplus(): Surplus {
       return fits;
     },
     forget,
-    of: (peer, copiesOf, alive) =>
-      [...(held.get(peer) ?? [])].flatMap(([cid, pin]) =>
-        isPlaced(pin, copiesOf(cid), alive) ? [cid] : [],
-      ),
-    clear: () => held.clear(),
+    of: (peer, proved) =>
+      [...(held.get(peer) ?? [])].flatMap(([cid, pin]) => (isPlaced(pin, proved) ? [cid] : [])),
   };
 }

@@ -1,41 +1,50 @@
 /**
- * Tracks, pin by pin, which pins lack verified copies. Only those are stored, so in a healthy
- * cluster the set is nearly empty however many pins there are.
+ * Counts the pins that lack verified copies. The catalog's survey counts all pins by what their
+ * placements let one expect. Only pins that differ from that are stored here, so in a healthy
+ * cluster the map is nearly empty however many pins there are.
  */
 import type { CidText } from '../../base/brand.ts';
-import type { ReplicationState } from '../plan/copy-state.ts';
+import type { ReplicationState } from '../../catalog/placements.ts';
+import type { Survey } from '../../catalog/query-placements.ts';
 
-export interface UnderReplicatedSet {
+interface Deviation {
+  readonly expected: ReplicationState;
+  readonly found: ReplicationState;
+}
+
+export interface Deviations {
   /** null: the pin no longer exists. */
-  note(cid: CidText, state: ReplicationState | null): void;
-  /** Begins a full scan. At `end`, its results replace everything noted before. */
-  begin(): void;
-  end(): void;
-  counts(): { readonly checking: number; readonly short: number };
+  note(cid: CidText, states: Deviation | null): void;
+  cids(): Iterable<CidText>;
+  /** `unexamined` pins may deviate too, so they count as `checking`. */
+  counts(survey: Survey, unexamined: number): { checking: number; short: number };
 }
 
-class Unplaced {
-  readonly checking = new Set<CidText>();
-  readonly short = new Set<CidText>();
-}
+export function createDeviations(): Deviations {
+  const pins = new Map<CidText, Deviation>();
+  const change = { placed: 0, checking: 0, short: 0 };
 
-export function createUnderReplicatedSet(): UnderReplicatedSet {
-  let current = new Unplaced();
-  let next: Unplaced | null = null;
+  function count({ expected, found }: Deviation, sign: 1 | -1): void {
+    change[expected] -= sign;
+    change[found] += sign;
+  }
+
   return {
-    note: (cid, state) => {
-      for (const unplaced of next === null ? [current] : [current, next])
-        for (const one of ['checking', 'short'] as const)
-          if (state === one) unplaced[one].add(cid);
-          else unplaced[one].delete(cid);
+    note: (cid, states) => {
+      const old = pins.get(cid);
+      if (old !== undefined) count(old, -1);
+      pins.delete(cid);
+      if (states === null || states.expected === states.found) return;
+      pins.set(cid, states);
+      count(states, 1);
     },
-    begin: () => {
-      next = new Unplaced();
+    cids: () => pins.keys(),
+    counts: (survey, unexamined) => {
+      // The survey is a moment older than the notes, so a pin may be counted twice.
+      const within = (value: number, most: number): number => Math.max(0, Math.min(value, most));
+      const short = within(survey.short + change.short, survey.pins);
+      const checking = Math.max(0, survey.checking + change.checking) + unexamined;
+      return { short, checking: within(checking, survey.pins - short) };
     },
-    end: () => {
-      current = next ?? current;
-      next = null;
-    },
-    counts: () => ({ checking: current.checking.size, short: current.short.size }),
   };
 }

@@ -1,12 +1,13 @@
 /**
  * Classifies each allocated copy of a pin for the planner:
- * - `verified`: its node is alive and proved possession in this term. A trim may rely on it.
+ * - `verified`: its node is alive and vouches for it. A trim may rely on it after a fresh proof.
  * - `promised`: counted but not proved. It is queued or fetching, or its node has been gone for
  *   less than the grace period.
  * - `lost`: not counted, and replaced by a repair. It stays in the allocation until others are
  *   verified, so a node that returns finds its copies still wanted.
  */
-import type { PeerId } from '../../base/brand.ts';
+import type { Ms, PeerId } from '../../base/brand.ts';
+import type { ReplicationState } from '../../catalog/placements.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { LostCode, LostCopy } from './action.ts';
 import type { CopyView, NodeView, PlanRules } from './observed.ts';
@@ -30,9 +31,6 @@ export interface CopyStates {
   /** Storing members that report the pin whole without being allocated. */
   readonly strays: readonly PeerId[];
 }
-
-/** `checking`: short, unless the copies that are yet to be challenged pass. */
-export type ReplicationState = 'placed' | 'checking' | 'short';
 
 export function replicationStateOf({ pin, verified, unasked }: CopyStates): ReplicationState {
   if (verified.length >= pin.min) return 'placed';
@@ -67,13 +65,21 @@ function wasToBeHad({ nodes, reports, rules }: Seen): boolean {
   });
 }
 
-function lostCode(node: NodeView | null, report: CopyView | null, seen: Seen): LostCode | null {
-  const { repairGraceMs } = seen.rules;
+/** Whether the slot of such a copy is refilled immediately. */
+export const freesSlot = (code: LostCode): boolean => code !== 'gone' && code !== 'copy-failed';
+
+/** Why none of this node's copies counts, or null. */
+export function nodeLostCode(node: NodeView | null, repairGraceMs: Ms): LostCode | null {
   if (node === null) return 'not-a-member';
   if (node.role === 'leecher' || node.role === 'witness') return 'role';
   if (node.draining) return 'draining';
-  if (node.state === 'failed' && (node.goneForMs ?? 0) >= repairGraceMs) return 'gone';
-  if (report === null) return null;
+  return node.state === 'failed' && (node.goneForMs ?? 0) >= repairGraceMs ? 'gone' : null;
+}
+
+function lostCode(node: NodeView | null, report: CopyView | null, seen: Seen): LostCode | null {
+  const { repairGraceMs } = seen.rules;
+  const ofNode = nodeLostCode(node, repairGraceMs);
+  if (ofNode !== null || report === null) return ofNode;
   // If no node's proof is accepted, the fault may be the leader's.
   if ((report.doubtedForMs ?? 0) >= repairGraceMs && isAnyProved(seen)) return 'copy-failed';
   if (!isFailing(report) || report.stateForMs < repairGraceMs) return null;

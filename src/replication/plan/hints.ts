@@ -11,7 +11,7 @@ export function hintsOf(states: CopyStates, rules: PlanRules): Hint[] {
   const hints: Hint[] = [];
   const dueMs = states.verified.length > 1 ? rules.challengeAgeMs : rules.rereadAgeMs;
   for (const { peer, node, report } of states.copies) {
-    if (node?.state !== 'alive') continue;
+    if (node?.state !== 'alive' || report?.isAssumed) continue;
     if (report === null) hints.push(hurry(peer, cid, 'not-reported'));
     else if (report.state === 'failed') hints.push(hurry(peer, cid, 'copy-failed'));
     else if (report.state !== 'pinned') continue;

@@ -1,9 +1,10 @@
 /**
  * The leader's observed state: nodes and the copies that they report. It never enters the log, and
  * each leader gathers it anew. A new leader therefore does little at first: no node has been gone
- * for long, and no copy is verified in its term.
+ * for long.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Role } from '../../wire/member.ts';
 
 export interface NodeView {
@@ -31,14 +32,16 @@ export interface CopyView {
   readonly peer: PeerId;
   readonly state: 'queued' | 'fetching' | 'pinned' | 'failed' | 'unavailable';
   readonly stateForMs: Ms;
-  /** How long ago it proved possession to this leader, in this term; null if it has not. */
+  /** How long ago it was verified: 0 while its node vouches for it, null if it is not verified. */
   readonly verifiedForMs: Ms | null;
   /** How long it has been failing challenges; null if it is not. */
   readonly doubtedForMs: Ms | null;
+  /** Its node checks it and reports any trouble, so it needs no hint. */
+  readonly isAssumed?: boolean;
 }
 
 /** The copies reported of a pin, in no special order; at most one per peer. */
-export type CopiesOf = (cid: CidText) => readonly CopyView[];
+export type CopiesOf = (cid: CidText, pin: PinRecord) => readonly CopyView[];
 
 export interface PlanRules {
   /** A node gone (or a copy failing) for less than this is still counted on. */

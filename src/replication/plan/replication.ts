@@ -7,11 +7,17 @@
  * are verified. An interruption after any step loses no copy. Repairs are planned after the last
  * page, so that pins with the fewest copies come first.
  */
-import type { Ms, PeerId, Term } from '../../base/brand.ts';
+import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Action, Shortfall } from './action.ts';
-import { type CopyStates, copyStatesOf, isFailing, replicationStateOf } from './copy-state.ts';
+import {
+  type CopyStates,
+  copyStatesOf,
+  freesSlot,
+  isFailing,
+  replicationStateOf,
+} from './copy-state.ts';
 import { type Hint, hintsOf } from './hints.ts';
 import {
   bytesUnknown,
@@ -58,6 +64,8 @@ export interface Plan {
   readonly repairBytes: number;
   /** Repairs left for a later round: no budget, or more than `actionsMax`. */
   readonly repairsDeferred: number;
+  /** The pins of those that came up for the budget. */
+  readonly deferred: readonly CidText[];
   /** A limit of this round left something to do for the next one. */
   readonly more: boolean;
   readonly totals: Readonly<PlanTotals>;
@@ -180,17 +188,19 @@ export function createPlanRound(input: PlanInput): PlanRound {
   return {
     page: (pins) =>
       pins.map((pin) => {
-        const states = copyStatesOf(pin, { nodes, reports: input.copiesOf(pin.cid), rules });
+        const states = copyStatesOf(pin, { nodes, reports: input.copiesOf(pin.cid, pin), rules });
         countPin(totals, states);
         consider(states);
         return states;
       }),
     finish: () => {
       let spent = 0;
+      const deferred: CidText[] = [];
       repairs.sort(byUrgency);
       for (const repair of repairs) {
         if (spent >= input.repairBytes || (made.get('reallocate') ?? 0) >= rules.actionsMax) {
           repairsDeferred++;
+          deferred.push(repair.states.pin.cid);
           continue;
         }
         const added = place(repair);
@@ -203,13 +213,10 @@ export function createPlanRound(input: PlanInput): PlanRound {
       actions.push(...hints.hurry.items(), ...challenges);
       // Dropped `hurry` hints need no extra round: the node retries by itself.
       const more = refused || repairsDeferred > 0 || challenges.length === rules.actionsMax;
-      return { actions, shortfalls, repairBytes: spent, repairsDeferred, more, totals };
+      return { actions, shortfalls, repairBytes: spent, repairsDeferred, deferred, more, totals };
     },
   };
 }
-
-/** The kinds of lost copy whose slot is refilled immediately. */
-const slotFreed = { 'not-a-member': true, role: true, draining: true };
 
 /** Copies to add: up to `min` if fewer are counted on; up to `max` if fewer were ever allocated. */
 function desiredCopiesOf(states: CopyStates, bytes: number): DesiredCopies | null {
@@ -217,7 +224,7 @@ function desiredCopiesOf(states: CopyStates, bytes: number): DesiredCopies | nul
   if (counted.length < pin.min)
     return { states, code: 'below-min', count: pin.min - counted.length, bytes };
   // A member that is only down keeps its slot, so that an outage alone causes no top-up.
-  const freed = lost.filter(({ code }) => code in slotFreed).length;
+  const freed = lost.filter(({ code }) => freesSlot(code)).length;
   const slots = pin.allocation.peers.length - freed;
   if (slots >= pin.max) return null;
   return { states, code: 'below-max', count: pin.max - slots, bytes };

@@ -20,7 +20,7 @@ export interface HeldPin {
   readonly cid: CidText;
   /** Copies that it needs elsewhere: its minimum, as far as there are nodes for them. */
   readonly min: number;
-  /** Copies on other living nodes that have proved possession in this term. */
+  /** Verified copies on other living nodes. */
   readonly provedElsewhere: number;
 }
 
@@ -36,6 +36,8 @@ export interface SafetyInput {
   readonly heirs: number;
   /** The pins that it holds; null until the leader has its full report. */
   readonly held: readonly HeldPin[] | null;
+  /** Further pins that would fall below their minimum. */
+  readonly moreAtRisk?: number | undefined;
 }
 
 /** Pins that are named in a reason; the rest are counted. */
@@ -65,13 +67,14 @@ export function whyUnsafe(input: SafetyInput): SafetyReason[] {
   if (held === null)
     reasons.push({ code: 'not-reported', detail: 'it has not reported its pins to the leader' });
   const risky = atRisk(held ?? []);
-  if (risky.length > 0) {
+  const count = risky.length + (input.moreAtRisk ?? 0);
+  if (count > 0) {
     const named = risky.slice(0, namedMax).map(({ cid }) => cid);
-    const more = risky.length > named.length ? ', ...' : '';
-    const pins = risky.length === 1 ? '1 pin' : `${risky.length} pins`;
+    if (count > named.length) named.push('...');
+    const pins = count === 1 ? '1 pin' : `${count} pins`;
     reasons.push({
       code: 'pins',
-      detail: `${pins} would fall below the minimum: ${named.join(', ')}${more}`,
+      detail: `${pins} would fall below the minimum: ${named.join(', ')}`,
     });
   }
   return reasons;

@@ -67,7 +67,7 @@ describe('pins', () => {
     run(pin(c1));
     run(allocate(c1, ['p1', 'p2'], 0));
     run(remove(c1));
-    expect(ask(db, 'allocations.forPeer', { peer: 'p1' })).toEqual({ pins: [], next: null });
+    expect(ask(db, 'allocations.forPeer', { peer: 'p1' })).toEqual({ cids: [], next: null });
     expect(ask(db, 'tombstones.get', { cid: c1 })).toMatchObject({ removedIndex: 4 });
     expect(ask(db, 'tombstones.list', { above: 3 })).toMatchObject({ tombstones: [{ cid: c1 }] });
     expect(ask(db, 'tombstones.list', { above: 4 })).toMatchObject({ tombstones: [] });
@@ -159,8 +159,8 @@ describe('allocations', () => {
     run(pin(c1));
     run(allocate(c1, held, 0));
     expect(run(allocate(c1, ['p1', 'p2'], 3, ['p1', 'p2']))).toMatchObject({ ok: true });
-    expect(ask(db, 'allocations.forPeer', { peer: 'p3' })).toMatchObject({ pins: [] });
-    expect(ask(db, 'allocations.forPeer', { peer: 'p2' })).toMatchObject({ pins: [{ cid: c1 }] });
+    expect(ask(db, 'allocations.forPeer', { peer: 'p3' })).toMatchObject({ cids: [] });
+    expect(ask(db, 'allocations.forPeer', { peer: 'p2' })).toMatchObject({ cids: [c1] });
   });
 
   test('only what the last allocation relied on lets a node outside of it drop its copy', () => {

@@ -25,6 +25,7 @@ function walk<T>(db: DatabaseSync, name: string, args: object, pick: (page: Page
 
 const cidsOf = (page: Paged): string[] =>
   (page as unknown as { pins: { cid: string }[] }).pins.map(({ cid }) => cid);
+const bareCidsOf = (page: Paged): string[] => (page as unknown as { cids: string[] }).cids;
 const keysOf = (page: Paged): string[] =>
   (page as unknown as { entries: { key: string }[] }).entries.map(({ key }) => key);
 
@@ -44,7 +45,7 @@ describe('pages', () => {
       expect(listed('below-min')).toEqual(all.filter((cid) => copies(cid) < 2));
       expect(listed('below-max')).toEqual(all.filter((cid) => copies(cid) < 3));
       expect(listed('above-max')).toEqual(all.filter((cid) => copies(cid) > 3));
-      expect(walk(db, 'allocations.forPeer', { limit, peer: 'p3' }, cidsOf)).toEqual(
+      expect(walk(db, 'allocations.forPeer', { limit, peer: 'p3' }, bareCidsOf)).toEqual(
         all.filter((cid) => copies(cid) >= 3),
       );
     }
@@ -225,12 +226,17 @@ test('no page reads a whole table', () => {
     'ballots.get': [{ term: 1 }],
     'tokens.refusal': [{ id: 'a', hash: 'b', peer: 'p', atMs: 1 }],
     'allocations.count': [{ peer: 'p' }],
+    'allocations.pick': [{ peer: 'p', after: '', skip: 1 }],
+    'pins.changedCount': [{ above: 1 }],
+    'placements.survey': [{ holders: [] }],
+    'placements.unsettled': [{ holders: [] }],
+    'placements.atRisk': [{ peer: 'p', others: [], neededMax: 1, except: [] }],
   };
   for (const [name, query] of Object.entries(queries))
     for (const one of args[name] ?? [{}]) query(noting, one);
   expect(statements.size).toBeGreaterThan(12);
   const small =
-    /\b(members|counters|meta|ballots|takeovers|tokens|revocations|certificates|drains|pauses|network_keys|statements|federation|federation_peers)\b/;
+    /\b(members|placements|counters|meta|ballots|takeovers|tokens|revocations|certificates|drains|pauses|network_keys|statements|federation|federation_peers)\b/;
   for (const sql of statements) {
     const steps = prepare(`EXPLAIN QUERY PLAN ${sql}`).all();
     for (const { detail } of steps) {

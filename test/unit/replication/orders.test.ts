@@ -31,6 +31,8 @@ function setUp(fence: number, broken = false, acts: number | null = null) {
     mayAct: () => (acts === null ? null : { epoch, term: acts }),
     request: () => Promise.reject(new Error('nobody is asked')),
     onHurry: () => undefined,
+    onMissing: () => undefined,
+    onDamaged: () => undefined,
     onRefused: (_from, order) => refused.push(order.term),
     onExecuted: (_from, order) => executed.push(order.term),
   });

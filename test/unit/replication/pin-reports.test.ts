@@ -51,6 +51,7 @@ function leading(holders: readonly string[], states: () => States) {
     nowMs: () => 31_000,
     nodes: () => Object.entries(states()).map(([peer, state]) => ({ peer, state })),
     request: () => Promise.reject(new Error('nobody is asked')),
+    askHoldings: () => Promise.reject(new Error('nobody is asked')),
   });
   const copyOf = (peer: string) => present(observed.copy(cid, peer), `the copy of ${peer}`);
   return { reports, copyOf };
@@ -107,6 +108,7 @@ test('without a leader nobody knows which copies are proved', async () => {
     nowMs: () => 0,
     nodes: () => [],
     request: () => Promise.reject(new Error('nobody is asked')),
+    askHoldings: () => Promise.reject(new Error('nobody is asked')),
   });
   expect(await reports.pin(cid)).toMatchObject({
     labels: { team: 'a' },

@@ -7,7 +7,7 @@ import { dialling, SlowStream } from './slow-stream.ts';
 function sendOver(stream: SlowStream, count: number): Promise<void> {
   const block = { prefix: new Uint8Array(4), data: new Uint8Array(1000) };
   return sendBlocks(dialling(stream), {} as PeerId, async (send) => {
-    for (let i = 0; i < count; i++) await send(block);
+    for (let i = 0; i < count; i++) await send([block]);
   });
 }
 

@@ -81,15 +81,15 @@ test('a pin that waits for its turn to be fetched is given up at once', async ()
     },
     { onChange: ({ cid, state }) => state === 'fetching' && fetching.push(cid) },
   );
-  const cids = Array.from({ length: 8 }, (_, i) => nobodysCid(i));
+  const cids = Array.from({ length: 66 }, (_, i) => nobodysCid(i));
   runner.pin(cids);
-  await until(() => fetching.length === 6);
+  await until(() => fetching.length === 64);
   const [waiting = ''] = cids.filter((cid) => !fetching.includes(cid));
   let changed = false;
   await runner.exclusively(waiting, async () => {
     changed = true;
   });
-  expect([changed, fetching.length]).toEqual([true, 6]);
+  expect([changed, fetching.length]).toEqual([true, 64]);
   await runner.stop();
 });
 

@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
+import { createExceptions } from '../../../../src/replication/holder/exceptions.ts';
 import {
   createPinTracker,
   type PinTracker,
@@ -51,18 +52,22 @@ interface Catalog {
 
 const removedIndex = 6;
 
-function setUp(catalog: Catalog) {
+function setUp(catalog: Catalog, exceptionsMax?: number) {
   const engine = createFakeEngine();
   const added = createAddedCopies();
   const forgotten: string[] = [];
   const told: string[] = [];
   const failures: unknown[] = [];
   let rounds = 0;
+  let appliedIndex = 9;
+  const exceptions = createExceptions(() => undefined, exceptionsMax);
   const pinTracker = createPinTracker({
     self: 'me',
     engine,
     paused: () => catalog.paused ?? false,
-    appliedIndex: () => 9,
+    appliedIndex: () => (catalog.changed?.length ? appliedIndex + 1 : appliedIndex),
+    exceptions,
+    onVouched: () => undefined,
     adding: { active: () => catalog.adding ?? 0, added },
     caughtUp: async () => {
       if (catalog.leaderless) throw new AgentError('no-quorum', 'no leader is known');
@@ -78,8 +83,8 @@ function setUp(catalog: Catalog) {
           const rest = catalog.pins.filter(
             (one) => one.allocation.peers.includes('me') && one.cid > (after ?? ''),
           );
-          const pins = rest.slice(0, limit);
-          return { pins, next: rest.length > limit ? pins.at(-1)?.cid : null };
+          const cids = rest.slice(0, limit).map((one) => one.cid);
+          return { cids, next: rest.length > limit ? cids.at(-1) : null };
         }
         case 'pins.list':
           return { pins: catalog.pins, next: null };
@@ -90,7 +95,8 @@ function setUp(catalog: Catalog) {
             ),
           };
         case 'pins.changed': {
-          const changes = (catalog.changed ?? []).map((one) => ({ cid: one, index: 10 }));
+          appliedIndex += 1;
+          const changes = (catalog.changed ?? []).map((one) => ({ cid: one, index: appliedIndex }));
           catalog.changed = [];
           return { changes, next: null };
         }
@@ -117,7 +123,7 @@ function setUp(catalog: Catalog) {
       { timeout: 60_000, interval: 20 },
     );
   };
-  const seen = { forgotten, told, failures };
+  const seen = { forgotten, told, failures, exceptions };
   return { engine, added, pinTracker, ...seen, afterRounds, rounds: () => rounds };
 }
 
@@ -145,6 +151,34 @@ test('one that the engine refuses keeps no other from being held', async () => {
   await afterRounds(2);
   expect(engine.asked).toEqual(['pin b', 'pin c']);
   expect(failures).toContainEqual(expect.objectContaining({ code: 'bad-request' }));
+});
+
+describe('the exceptions', () => {
+  test('are the incomplete and the unallocated copies, and the node vouches for the rest', async () => {
+    const pins = [pin('held', ['me']), pin('missing', ['me']), pin('stray', ['b'])];
+    const { engine, pinTracker, exceptions } = setUp({ pins, tombstones: [] });
+    const listed = () => exceptions.all().map(({ cid, state }) => `${cid} ${state}`);
+    for (const cid of ['held', 'stray', 'no pin']) engine.set(cid, 'pinned');
+    engine.onPinChange(pinTracker.noticed);
+    expect(pinTracker.through()).toBeNull();
+    pinTracker.start();
+    await vi.waitFor(() => expect(pinTracker.through()).toBe(9), 60_000);
+    expect(listed()).toEqual(['missing queued', 'stray pinned']);
+    engine.set('missing', 'pinned');
+    engine.set('held', 'queued');
+    await vi.waitFor(() => expect(listed()).toEqual(['stray pinned', 'held queued']), 60_000);
+  });
+
+  test('may be too many, and then the node vouches for nothing until they fit again', async () => {
+    const pins = ['a', 'b', 'c'].map((cid) => pin(cid, ['me']));
+    const { engine, pinTracker, afterRounds } = setUp({ pins, tombstones: [] }, 2);
+    engine.onPinChange(pinTracker.noticed);
+    pinTracker.start();
+    await afterRounds(2);
+    expect([pinTracker.through(), engine.statuses.size]).toEqual([null, 3]);
+    for (const { cid } of pins) engine.set(cid, 'pinned');
+    await vi.waitFor(() => expect(pinTracker.through()).toBe(9), 60_000);
+  });
 });
 
 describe('of many pins', () => {

@@ -6,8 +6,8 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { present } from '../../../../src/base/assert.ts';
 import { AgentError } from '../../../../src/base/error.ts';
 import { createPrng } from '../../../../src/base/prng.ts';
+import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
 import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';
-import type { Challenges } from '../../../../src/replication/leader/challenges.ts';
 import { createObserved } from '../../../../src/replication/leader/observed.ts';
 import {
   createReconciler,
@@ -17,6 +17,7 @@ import { createRepairBudget } from '../../../../src/replication/plan/repair-budg
 import type { Command } from '../../../../src/wire/command.ts';
 import type { Certificate } from '../../../../src/wire/member.ts';
 import { pinStatus } from '../fake-engine.ts';
+import { createPinCatalog } from '../pin-catalog.ts';
 
 const metrics = createMetrics();
 afterEach(() => metrics.stop());
@@ -60,11 +61,7 @@ const reportOf = (bytesFree: number) => ({
   holdsContent: true,
 });
 
-/** A catalog of these pins, in one page. */
-const catalogOf =
-  (pins: readonly unknown[]): ReconcilerDeps['query'] =>
-  async (name) =>
-    name === 'stats' ? { counts: { pins: pins.length } } : { pins, next: null };
+const catalogOf = (pins: readonly PinRecord[]) => createPinCatalog(pins).query;
 
 function setUp(change: Partial<ReconcilerDeps>) {
   const proposed: Command[] = [];
@@ -73,7 +70,8 @@ function setUp(change: Partial<ReconcilerDeps>) {
   observed.accept('p1', reportOf(1e12), 1000);
   const driver = createReconciler({
     observed,
-    challenges: { ask: () => orders.push('challenge') } as unknown as Challenges,
+    challenges: { ask: () => orders.push('challenge') },
+    proofs: { ask: () => orders.push('proofs') > 0 },
     budget: createRepairBudget({ bytesPerSecond: 1e9, burstSeconds: 1 }),
     metrics,
     prng: createPrng(1),
@@ -111,13 +109,17 @@ test.each([
   ['not even an error', 'text'],
 ])('%s half-way through the pins decides nothing', async (_, thrown) => {
   let pages = 0;
+  const catalog = createPinCatalog();
   const { driver, proposed, orders } = setUp({
-    query: async () => {
-      pages += 1;
-      if (pages > 1) throw thrown;
-      return { pins: [pin], next: cid };
+    query: async (name, args) => {
+      if (name === 'pins.getMany' && ++pages > 1) throw thrown;
+      return catalog.query(name, args);
     },
   });
+  await driver.round();
+  const cids = Array.from({ length: 600 }, (_, i) => `${cid}${i}`);
+  for (const one of cids) catalog.put({ ...pin, cid: one, bytes: null });
+  driver.touch(cids);
   await expect(driver.round()).rejects.toBe(thrown);
   expect(pages).toBe(2);
   expect([proposed, orders]).toEqual([[], []]);
@@ -236,58 +238,46 @@ test('what is told of a large cluster without room stays small', async () => {
   expect(bytes).toBeLessThan(64 * 1024);
 });
 
-describe('of many pins', () => {
+describe('of many pins on a node of release 0.1.0', () => {
   const allocation = { ...pin.allocation, peers: ['p1'], version: 6 };
   const cidAt = (i: number): string => `pin${String(i).padStart(5, '0')}`;
 
   /** A catalog of 3000 pins at rest, all proved; it counts what it hands out. */
   async function many(change: Partial<ReconcilerDeps> = {}) {
-    const pins = new Map(
-      Array.from({ length: 3000 }, (_, i) => [cidAt(i), { ...pin, cid: cidAt(i), allocation }]),
-    );
-    const changed: string[] = [];
+    const cids = Array.from({ length: 3000 }, (_, i) => cidAt(i));
+    const catalog = createPinCatalog(cids.map((one) => ({ ...pin, cid: one, allocation })));
     let nowMs = 1000;
-    let read = 0;
+    let seq = 1;
     let breaks = 0;
+    const read = new Set<string>();
     const query: ReconcilerDeps['query'] = async (name, args) => {
-      const { after, limit, cids } = args as { after: string; limit: number; cids: string[] };
-      if (name === 'stats') return { counts: { pins: pins.size } };
-      if (name === 'pins.changed') {
-        const changes = changed.splice(0, limit).map((one) => ({ cid: one, index: 10 }));
-        return { changes, next: changed.length > 0 ? 'more' : null };
-      }
       if (name === 'pins.getMany') {
         if (breaks-- > 0) throw new AgentError('overloaded', 'a busy catalog');
-        read += cids.length;
-        return { pins: cids.map((one) => pins.get(one) ?? null) };
+        for (const one of (args as { cids: string[] }).cids) read.add(one);
       }
-      const rest = [...pins.values()].filter((one) => one.cid > (after ?? ''));
-      const page = rest.slice(0, limit);
-      read += page.length;
-      return { pins: page, next: rest.length > limit ? page.at(-1)?.cid : null };
+      return catalog.query(name, args);
     };
     let term = right.term;
     const mayAct = () => ({ ...right, term });
-    const made = setUp({ query, nowMs: () => nowMs, mayAct, ...change });
-    const report = (seq: number, full: boolean, cids: readonly string[]) =>
-      made.observed.accept(
-        'p1',
-        { ...reportOf(1e12), seq, full, pins: cids.map((one) => ({ ...pinStatus(one) })) },
-        nowMs,
-      );
-    report(2, true, [...pins.keys()]);
+    const { appliedIndex } = catalog;
+    const made = setUp({ query, appliedIndex, nowMs: () => nowMs, mayAct, ...change });
+    const report = (full: boolean, held: readonly string[]) => {
+      const pins = held.map((one) => ({ ...pinStatus(one) }));
+      made.observed.accept('p1', { ...reportOf(1e12), seq: ++seq, full, pins }, nowMs);
+    };
+    report(true, cids);
     for (const copy of made.observed.node('p1')?.pins.values() ?? [])
       copy.verifiedTerm = right.term;
+    /** Runs rounds until nothing is left to do, and returns how many pins they examined. */
     const round = async (): Promise<number> => {
-      read = 0;
-      await made.driver.round();
-      return read;
+      read.clear();
+      for (let i = 0; i === 0 || (i < 10 && made.driver.isBusy()); i++) await made.driver.round();
+      return read.size;
     };
     expect(await round()).toBe(3000);
     return {
       ...made,
-      pins,
-      changed,
+      catalog,
       report,
       round,
       pass: (ms: number) => (nowMs += ms),
@@ -296,19 +286,19 @@ describe('of many pins', () => {
     };
   }
 
+  const fresh = (one: string) => ({ ...pin, cid: one, bytes: null });
+
   test('only those are looked at that have changed, and the sums stay true', async () => {
-    const { driver, observed, pins, changed, proposed, round } = await many();
+    const { driver, observed, catalog, proposed, round } = await many();
     expect(await round()).toBe(0);
     expect(driver.summary()).toMatchObject({ pins: 3000, underReplicated: 0 });
 
-    pins.set('new', { ...pin, cid: 'new', allocation: { ...allocation, peers: [], version: 0 } });
-    changed.push('new');
+    catalog.put(fresh('new'));
     expect(await round()).toBe(1);
     expect(proposed).toMatchObject([{ type: 'allocation.set', cid: 'new', peers: ['p1'] }]);
     expect(driver.summary()).toMatchObject({ pins: 3001, underReplicated: 1 });
 
-    pins.delete('new');
-    changed.push('new');
+    catalog.remove('new');
     const doubted = present(observed.copy(cidAt(7), 'p1'), 'a copy');
     Object.assign(doubted, { verifiedTerm: null, doubtedSinceMs: 0 });
     driver.touch([cidAt(7)]);
@@ -320,36 +310,32 @@ describe('of many pins', () => {
     let paused = true;
     let fails = 1;
     const proposed: string[] = [];
-    const { pins, changed, round, breakOnce } = await many({
+    const { catalog, round, breakOnce, pass } = await many({
       mayChange: () => (paused ? null : right),
       propose: async (command) => {
         if (fails-- > 0) throw new AgentError('timeout', 'a busy moment');
-        if (command.type === 'allocation.set') {
-          proposed.push(command.cid);
-          pins.set(command.cid, { ...pin, cid: command.cid, allocation });
-        }
+        for (const one of command.type === 'batch' ? command.commands : [command])
+          if (one.type === 'allocation.set') {
+            proposed.push(one.cid);
+            catalog.allocate(one.cid, { peers: one.peers });
+          }
         return { ok: true, index: 9, version: 9, value: null };
       },
     });
-    const put = (one: string) => {
-      pins.set(one, { ...pin, cid: one, allocation: { ...allocation, peers: [], version: 0 } });
-      changed.push(one);
-    };
     const first = cidAt(3000);
-    put(first);
+    catalog.put(fresh(first));
     breakOnce();
     await expect(round()).rejects.toThrow('a busy catalog');
     await round();
+    expect(proposed).toEqual([]);
     paused = false;
     await round();
-    expect(proposed).toEqual([]);
+    pass(500);
     await round();
-    expect(proposed).toEqual([first]);
-    pins.delete(first);
+    expect([fails < 0, proposed]).toEqual([true, [first]]);
     // More than fit into a round.
     const more = Array.from({ length: 1500 }, (_, i) => cidAt(3001 + i));
-    for (const one of more) put(one);
-    await round();
+    for (const one of more) catalog.put(fresh(one));
     await round();
     expect(new Set(proposed)).toEqual(new Set([first, ...more]));
   });
@@ -361,19 +347,19 @@ describe('of many pins', () => {
     expect(driver.checking()).toBe(3000);
   });
 
-  test('all are looked at when a node is gone, and after a while', async () => {
+  test('all are short when the node is gone, and are looked at again after a while', async () => {
     const { driver, report, round, pass } = await many();
     pass(60_000);
     expect(await round()).toBe(3000);
     expect(driver.summary()).toMatchObject({ underReplicated: 3000 });
-    report(3, false, []);
+    report(false, []);
     expect(await round()).toBe(3000);
     expect(await round()).toBe(0);
     pass(1000);
     expect(await round()).toBe(0);
-    for (const seq of [4, 5]) {
+    for (let i = 0; i < 2; i++) {
       pass(60_000);
-      report(seq, false, []);
+      report(false, []);
       expect(await round()).toBe(3000);
     }
   });

@@ -1,0 +1,130 @@
+/** Queries that answer for all pins at the cost of their placements (placements.ts). */
+import type { DatabaseSync } from 'node:sqlite';
+import { z } from 'zod';
+import type { CidText, PeerId } from '../base/brand.ts';
+import {
+  expectedStateOf,
+  holderSchema,
+  holdersOf,
+  isUnsettled,
+  type Placement,
+  standingOf,
+} from './placements.ts';
+import { defineQuery, pageArgs, statement } from './query.ts';
+
+/** The most pins that one call of `placements.unsettled` reads. */
+const scannedMax = 20_000;
+
+const placementOf = (row: Record<string, unknown>): Placement => ({
+  peers: JSON.parse(String(row.peers)) as PeerId[],
+  min: Number(row.copies_min),
+  max: Number(row.copies_max),
+});
+
+function* placementsOf(db: DatabaseSync): Generator<Placement & { pins: number }> {
+  for (const row of statement(db, 'SELECT * FROM placements').iterate())
+    yield { ...placementOf(row), pins: Number(row.pins) };
+}
+
+/** Numbers of pins, as their placements and the holders' states let one expect. */
+export interface Survey {
+  pins: number;
+  short: number;
+  checking: number;
+  aboveMax: number;
+  unsettled: number;
+  /** The fewest standing copies of any unsettled pin that is below its minimum, or null. */
+  leastStanding: number | null;
+}
+
+export const placementsSurvey = defineQuery(
+  z.object({ holders: z.array(holderSchema) }),
+  (db, args): Survey => {
+    const holders = holdersOf(args.holders);
+    const counts = { pins: 0, short: 0, checking: 0, aboveMax: 0, unsettled: 0 };
+    let leastStanding: number | null = null;
+    for (const placement of placementsOf(db)) {
+      const { pins, peers, min, max } = placement;
+      const state = expectedStateOf(placement, holders);
+      counts.pins += pins;
+      if (state !== 'placed') counts[state] += pins;
+      if (peers.length > max) counts.aboveMax += pins;
+      if (!isUnsettled(placement, holders)) continue;
+      counts.unsettled += pins;
+      const standing = standingOf(placement, holders);
+      if (standing < min) leastStanding = Math.min(standing, leastStanding ?? standing);
+    }
+    return { ...counts, leastStanding };
+  },
+);
+
+export interface CidPage {
+  readonly cids: readonly CidText[];
+  readonly next: CidText | null;
+}
+
+/** Unsettled pins in CID order, or all pins without `holders`. A page may be empty before the end. */
+export const placementsUnsettled = defineQuery(
+  z.object({
+    ...pageArgs,
+    holders: z.array(holderSchema).nullable(),
+    /** Only pins with at most this many standing copies. */
+    standingMax: z.int().nullable().default(null),
+  }),
+  (db, args): CidPage => {
+    const holders = holdersOf(args.holders ?? []);
+    const verdicts = new Map<string, boolean>();
+    const isWanted = (row: Record<string, unknown>): boolean => {
+      const key = `${row.copies_min} ${row.copies_max} ${row.peers}`;
+      let verdict = verdicts.get(key);
+      if (verdict === undefined) {
+        const placement = placementOf(row);
+        const isUrgent = standingOf(placement, holders) <= (args.standingMax ?? Infinity);
+        verdict = isUrgent && isUnsettled(placement, holders);
+        verdicts.set(key, verdict);
+      }
+      return verdict;
+    };
+    const sql = 'SELECT cid, peers, copies_min, copies_max FROM pins WHERE cid > ? ORDER BY cid';
+    const cids: CidText[] = [];
+    let scanned = 0;
+    let last: CidText | null = null;
+    for (const row of statement(db, sql).iterate(args.after ?? '')) {
+      if (cids.length === args.limit || scanned === scannedMax) return { cids, next: last };
+      scanned += 1;
+      last = String(row.cid);
+      if (args.holders === null || isWanted(row)) cids.push(last);
+    }
+    return { cids, next: null };
+  },
+);
+
+/** How many pins name this peer in their allocation. */
+export const allocationsCount = defineQuery(z.object({ peer: z.string() }), (db, { peer }) => {
+  const sql = 'SELECT sum(pins) AS total FROM placements WHERE instr(peers, json_quote(?)) > 0';
+  return { count: Number(statement(db, sql).get(peer)?.total ?? 0) };
+});
+
+/** How many pins of `peer`, apart from `except`, have too few allocated copies on `others`. */
+export const placementsAtRisk = defineQuery(
+  z.object({
+    peer: z.string(),
+    others: z.array(z.string()),
+    /** No pin needs more copies than this. */
+    neededMax: z.int().min(1),
+    except: z.array(z.string()),
+  }),
+  (db, { peer, others, neededMax, except }) => {
+    const isAtRisk = ({ peers, min }: Placement): boolean =>
+      peers.includes(peer) &&
+      peers.filter((one) => others.includes(one)).length < Math.min(min, neededMax);
+    let count = 0;
+    for (const placement of placementsOf(db)) if (isAtRisk(placement)) count += placement.pins;
+    const one = statement(db, 'SELECT peers, copies_min, copies_max FROM pins WHERE cid = ?');
+    for (const cid of count === 0 ? [] : except) {
+      const row = one.get(cid);
+      if (row !== undefined && isAtRisk(placementOf(row))) count -= 1;
+    }
+    return { count };
+  },
+);

@@ -1,0 +1,63 @@
+/**
+ * Decides when new copies are allocated. A node gets no more while it has a full window of copies
+ * to fetch, so a burst or a repair waits in the catalog and not in memory. Content that was just
+ * added waits a moment for its node's report, because that node should keep the first copy.
+ */
+import type { LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import type { CopyStates } from '../plan/copy-state.ts';
+import type { Observed } from './observed.ts';
+
+const windowCopies = 4000;
+const adderWaitMs: Ms = 2000;
+
+export interface Pacing {
+  /** Begins a round. */
+  begin(): void;
+  /** Takes a place in each peer's window. Returns false, and takes none, if one is full. */
+  admit(peers: readonly PeerId[]): boolean;
+  committed(index: LogIndex, takers: readonly PeerId[]): void;
+  awaitsAdder(states: CopyStates): boolean;
+}
+
+export function createPacing(deps: {
+  readonly observed: Observed;
+  readonly nowMs: () => Ms;
+  readonly appliedIndex: () => LogIndex;
+}): Pacing {
+  /** Committed copies that their nodes have not reported on yet. */
+  let unreported: { index: LogIndex; peer: PeerId; copies: number; atMs: Ms }[] = [];
+  let taken = new Map<PeerId, number>();
+  /** The applied indexes of recent rounds. The first is `adderWaitMs` old, or the oldest known. */
+  const marks: { index: LogIndex; atMs: Ms }[] = [];
+  const take = (peer: PeerId, copies: number): void =>
+    void taken.set(peer, (taken.get(peer) ?? 0) + copies);
+
+  return {
+    begin: () => {
+      const nowMs = deps.nowMs();
+      marks.push({ index: deps.appliedIndex(), atMs: nowMs });
+      while (nowMs - (marks[1]?.atMs ?? nowMs) >= adderWaitMs) marks.shift();
+      unreported = unreported.filter(({ index, peer, atMs }) => {
+        const through = deps.observed.node(peer)?.through ?? null;
+        return through === null ? nowMs - atMs < adderWaitMs : through < index;
+      });
+      taken = new Map();
+      for (const { peerId, totals } of deps.observed.nodes()) take(peerId, totals.fetching);
+      for (const { peer, copies } of unreported) take(peer, copies);
+    },
+    admit: (peers) => {
+      if (peers.some((peer) => (taken.get(peer) ?? 0) >= windowCopies)) return false;
+      for (const peer of peers) take(peer, 1);
+      return true;
+    },
+    committed: (index, takers) => {
+      for (const [peer, copies] of Map.groupBy(takers, (taker) => taker))
+        unreported.push({ index, peer, copies: copies.length, atMs: deps.nowMs() });
+    },
+    awaitsAdder: ({ pin, reports }) =>
+      pin.allocation.version === 0 &&
+      pin.bytes !== null &&
+      reports.length === 0 &&
+      pin.version > (marks[0]?.index ?? Infinity),
+  };
+}

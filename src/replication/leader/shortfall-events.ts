@@ -1,0 +1,29 @@
+/** Emits `copies-short` when the pins that find no node, or the reasons for that, change. */
+import type { Ms } from '../../base/brand.ts';
+import type { EmitEvent } from '../../wire/event.ts';
+import type { Shortfall } from '../plan/action.ts';
+
+/** The most pins that one event lists, and the most nodes per pin. */
+const listedMax = 20;
+/** Rounds that see only some of the pins emit at most one event in this time. */
+const partialApartMs: Ms = 60_000;
+
+export function createShortfallEvents(deps: { readonly event: EmitEvent; nowMs(): Ms }) {
+  let reported = '';
+  let reportedMs: Ms = -Infinity;
+  return (shortfalls: readonly Shortfall[], sawAllPins: boolean): void => {
+    const isDue = shortfalls.length > 0 && deps.nowMs() - reportedMs >= partialApartMs;
+    if (!sawAllPins && !isDue) return;
+    const first = shortfalls
+      .toSorted((a, b) => (a.cid < b.cid ? -1 : 1))
+      .slice(0, listedMax)
+      .map((one) => ({ ...one, excluded: one.excluded.slice(0, listedMax) }));
+    // Free space always changes, so it does not count.
+    const text = JSON.stringify(first, (key, value) => (key === 'bytesFree' ? undefined : value));
+    if (text === reported) return;
+    reported = text;
+    if (shortfalls.length === 0) return;
+    reportedMs = deps.nowMs();
+    deps.event('copies-short', { pins: shortfalls.length, first });
+  };
+}

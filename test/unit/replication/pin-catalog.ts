@@ -1,0 +1,75 @@
+/** A real catalog in memory, whose pins a test sets directly. It answers the real queries. */
+import { DatabaseSync } from 'node:sqlite';
+import { present } from '../../../src/base/assert.ts';
+import { openCatalog } from '../../../src/catalog/catalog.ts';
+import { queries } from '../../../src/catalog/queries.ts';
+import type { PinRecord } from '../../../src/catalog/query-pins.ts';
+import { createTables, peersOf } from '../../../src/catalog/tables.ts';
+
+export function pinRecord(
+  cid: string,
+  peers: readonly string[],
+  change: Partial<PinRecord> = {},
+): PinRecord {
+  const version = peers.length === 0 ? 0 : 6;
+  const allocation = { peers, version, reliesOn: [], term: 0, reason: '' };
+  const policy = { name: 'a', min: 1, max: 1, labels: {}, expiresAtMs: null };
+  const made = { version: 5, createdIndex: 5, createdAtMs: 1 };
+  return { cid, bytes: 10, blocks: 1, ...policy, ...made, allocation, ...change };
+}
+
+export function createPinCatalog(pins: readonly PinRecord[] = []) {
+  const db = new DatabaseSync(':memory:');
+  openCatalog(db);
+  const tables = createTables(db);
+  let index = 9;
+
+  function remove(cid: string): void {
+    const old = tables.pins.get(cid);
+    if (old === null) return;
+    tables.pins.remove(old);
+    for (const peer of peersOf(old)) tables.release(peer, cid);
+  }
+
+  function put({ allocation, ...pin }: PinRecord): void {
+    remove(pin.cid);
+    tables.pins.insert({
+      cid: pin.cid,
+      name: pin.name,
+      bytes: pin.bytes,
+      blocks: pin.blocks,
+      copies_min: pin.min,
+      copies_max: pin.max,
+      labels: '{}',
+      expires_at_ms: pin.expiresAtMs,
+      version: pin.version,
+      created_index: pin.createdIndex,
+      created_at_ms: pin.createdAtMs,
+      peers: JSON.stringify(allocation.peers),
+      copies: allocation.peers.length,
+      allocation_version: allocation.version,
+      relies_on: JSON.stringify(allocation.reliesOn),
+      allocation_term: allocation.term,
+      allocation_reason: allocation.reason,
+    });
+    for (const peer of allocation.peers) tables.allocate(peer, pin.cid);
+  }
+
+  const ask = (name: string, args: unknown): unknown => present(queries[name], name)(db, args);
+  pins.forEach(put);
+  return {
+    appliedIndex: () => index,
+    query: async (name: string, args: unknown) => ask(name, args),
+    get: (cid: string) => present(ask('pins.get', { cid }) as PinRecord | null, cid),
+    /** Each of these is a log entry. */
+    put: (pin: PinRecord) => put({ ...pin, version: ++index }),
+    allocate: (cid: string, change: Partial<PinRecord['allocation']>) => {
+      const pin = present(ask('pins.get', { cid }) as PinRecord | null, cid);
+      put({ ...pin, allocation: { ...pin.allocation, ...change, version: ++index } });
+    },
+    remove: (cid: string) => {
+      remove(cid);
+      tables.tombstones.insert({ cid, removed_index: ++index, removed_at_ms: 0 });
+    },
+  };
+}
