@@ -17,6 +17,7 @@ import {
   decodeNodeMessage,
   encodeNodeMessage,
 } from '../wire/node-message.ts';
+import type { FollowerCopy } from './federation/follower-copies.ts';
 import { type KnownCopiesDeps, knownCopies } from './leader/known-copies.ts';
 
 const askTimeoutMs = 2000;
@@ -175,4 +176,6 @@ export interface PinReport {
     verified: boolean | null;
     ageMs: Ms | null;
   }[];
+  /** Copies on ipfs-cluster followers, which are not counted. Listings omit them. */
+  readonly followerCopies?: readonly FollowerCopy[];
 }
