@@ -5,13 +5,14 @@
  */
 import type { Libp2p, Stream } from '@libp2p/interface';
 import type { Ms } from '../../base/brand.ts';
+import { bitswapProtocol } from './block-sender.ts';
 
 /** A stream is closed at this age, long before an idle one would time out at its receiver. */
 const ageMsMax: Ms = 2000;
 
 type Dial = Libp2p['dialProtocol'];
 
-/** Wraps `dial`, which must be used for one protocol only. Closing a stream returns it for reuse. */
+/** Wraps `dial`. Closing a bitswap stream then returns it for reuse. */
 export function reusingStreams(dial: Dial): Dial {
   const idle = new Map<string, Stream>();
 
@@ -32,6 +33,7 @@ export function reusingStreams(dial: Dial): Dial {
   }
 
   return async (target, protocols, options) => {
+    if (protocols !== bitswapProtocol) return dial(target, protocols, options);
     const peer = target.toString();
     const kept = idle.get(peer);
     idle.delete(peer);

@@ -1,6 +1,7 @@
 /** Which bitswap messages share a stream. */
 import type { PeerId, Stream } from '@libp2p/interface';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { bitswapProtocol } from '../../../../src/content/embedded/block-sender.ts';
 import { reusingStreams } from '../../../../src/content/embedded/stream-reuse.ts';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -12,7 +13,7 @@ function setUp() {
     const close = async () => void Object.assign(stream, { status: 'closed' });
     return Object.assign(stream, { close }) as unknown as Stream;
   });
-  return (peer: string) => dial(peer as unknown as PeerId, 'bitswap');
+  return (peer: string) => dial(peer as unknown as PeerId, bitswapProtocol);
 }
 
 test('a finished stream carries the next message to the same peer, and is closed when old', async () => {
