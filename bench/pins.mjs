@@ -18,7 +18,7 @@ import {
 /** Kills a follower, and times the repair from the end of the grace period to the last copy. */
 async function repairRate({ cluster, ending }, leader, lost, count) {
   // Every file is one block of 1 kB, so the stored bytes count the copies.
-  const stored = async (node) => (await summaryWhere(node, "a summary", () => true)).bytesStored;
+  const stored = async (node) => (await summaryWhere(node, 'a summary', () => true)).bytesStored;
   const copies = (await stored(lost)) / 1000;
   const survivors = cluster.living().filter((node) => node !== lost);
   const total = async () => (await Promise.all(survivors.map(stored))).reduce((a, b) => a + b);

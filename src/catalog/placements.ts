@@ -1,7 +1,7 @@
 /**
- * A placement is a set of allocated peers with a minimum and a maximum of copies. Pins with the same
- * placement fare alike when a node fails or drains, so the derived table `placements` counts them.
- * Totals over all pins then cost one row per placement, however many pins there are.
+ * A placement is a set of allocated peers with a minimum and a maximum of copies. Pins with the
+ * same placement fare alike when a node fails or drains, so the derived table `placements` counts
+ * them. Totals over all pins then cost one row per placement, however many pins there are.
  *
  * Triggers maintain the table. It is outside the schema version, because a release that does not
  * know it still keeps it correct.

@@ -136,7 +136,9 @@ export const allocationsForPeer = defineQuery(
   },
 );
 
-/** The peer's pin that is `skip` places after `after`, in a cyclic CID order; null if it has none. */
+/**
+ * The peer's pin that is `skip` places after `after`, in a cyclic CID order; null if it has none.
+ */
 export const allocationsPick = defineQuery(
   z.object({ peer: z.string(), after: z.string(), skip: z.int().min(0).max(pageLimitMax) }),
   (db, { peer, after, skip }) => {

@@ -63,7 +63,9 @@ export interface CidPage {
   readonly next: CidText | null;
 }
 
-/** Unsettled pins in CID order, or all pins without `holders`. A page may be empty before the end. */
+/**
+ * Unsettled pins in CID order, or all pins without `holders`. A page may be empty before the end.
+ */
 export const placementsUnsettled = defineQuery(
   z.object({
     ...pageArgs,

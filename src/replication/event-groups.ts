@@ -3,7 +3,9 @@
 /** Up to this many pins of one kind get an event each. */
 const singlesMax = 20;
 
-/** The items that get an event. In a large group the first stands for all, and has their `count`. */
+/**
+ * The items that get an event. In a large group the first stands for all, and has their `count`.
+ */
 export function summarized<T>(
   items: readonly T[],
   kindOf: (item: T) => string,

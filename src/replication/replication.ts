@@ -1,8 +1,8 @@
 /**
  * Wires together a node's content engine, its duties as a holder and its orders and, for when it
- * leads, the planner and the challenges. The engine starts after the node has joined, and requests from
- * peers are refused until then. Observed state belongs to one leadership and is dropped when that
- * ends.
+ * leads, the planner and the challenges. The engine starts after the node has joined, and requests
+ * from peers are refused until then. Observed state belongs to one leadership and is dropped when
+ * that ends.
  */
 import { randomInt } from 'node:crypto';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';

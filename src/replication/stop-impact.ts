@@ -1,7 +1,7 @@
 /**
- * Computes what the cluster would lack if a node stopped. Pins that some node has listed, or has yet
- * to report on, are judged one by one. All others are counted by their placements. Only verified
- * copies count, and an incomplete report gives no answer.
+ * Computes what the cluster would lack if a node stopped. Pins that some node has listed, or has
+ * yet to report on, are judged one by one. All others are counted by their placements. Only
+ * verified copies count, and an incomplete report gives no answer.
  */
 import type { CidText, Ms, PeerId, Term } from '../base/brand.ts';
 import { mayDrop, type PinRecord } from '../catalog/query-pins.ts';
@@ -82,7 +82,9 @@ async function exceptionalPins(peer: PeerId, deps: StopImpactDeps): Promise<CidT
   return [...cids];
 }
 
-/** Whether the node may hold a complete copy. It may have added content that it has not reported. */
+/**
+ * Whether the node may hold a complete copy. It may have added content that it has not reported.
+ */
 function mayHold(pin: PinRecord, node: ObservedNode): boolean {
   const listed = node.pins.get(pin.cid);
   if (listed !== undefined) return listed.status.state === 'pinned';

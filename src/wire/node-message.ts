@@ -212,7 +212,9 @@ export const orderAnswerSchema = z.looseObject({
   fence: z.int().min(0),
   proof: z.string().max(128).nullable(),
   blocks: z.int().min(0).nullable(),
-  /** For `challenges`: null if the copy is not complete, and no proof if the block is unreadable. */
+  /**
+   * For `challenges`: null if the copy is not complete, and no proof if the block is unreadable.
+   */
   proofs: z
     .array(z.looseObject({ proof: z.string().max(128).nullable() }).nullable())
     .max(challengesMax)

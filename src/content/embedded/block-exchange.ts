@@ -99,7 +99,9 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   const outbox: WantOutbox = createWantOutbox({ host, onFailed: dropPeer });
   const isFetching = (peer: string, key: BlockKey): boolean => wants.get(key)?.peer === peer;
   const lookups: Lookups = createLookups({ monoMs, links, outbox, isFetching });
-  /** The expected size of a single block. It follows a larger block at once, a smaller one slowly. */
+  /**
+   * The expected size of a single block. It follows a larger block at once, a smaller one slowly.
+   */
   let singleBytes = blockBytesGuess;
   const timer = setInterval(tick, tickMs);
   timer.unref();

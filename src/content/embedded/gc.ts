@@ -2,14 +2,20 @@
  * Garbage collection of blocks. A block is deleted only if no pin lists it, no pin or add in
  * progress holds it, and nothing is writing it. Its row is deleted first, so a crash leaves an
  * untrusted file, never a row without a file. Files without a row are deleted too. Those unknown to
- * a new or outdated table were indexed at startup (orphan-blocks.ts).
+ * a new or outdated table were indexed at startup (orphan-blocks.ts). Finding them takes a scan of
+ * all files, so it is done after a start and once a day. Other collections search only the table.
  *
  * An unfinished pin holds only the blocks that it has visited, yet the rest may be stored here, for
  * example if the pin was removed and added again. A collection therefore first holds the blocks of
  * unfinished pins. Other nodes may be collecting the same content at the same time.
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { base32upper } from 'multiformats/bases/base32';
+import { CID } from 'multiformats/cid';
+import { decode as decodeMultihash } from 'multiformats/hashes/digest';
 import type { CidText } from '../../base/brand.ts';
-import { type BlockKey, wantedCid } from '../cid-text.ts';
+import type { LooseRoots } from '../api.ts';
+import { type BlockKey, cidText, codecs, wantedCid } from '../cid-text.ts';
 import type { BlockFiles } from './block-files.ts';
 import type { BlockStore } from './block-store.ts';
 import { holdPart } from './dag.ts';
@@ -17,6 +23,8 @@ import type { PinTable } from './pin-table.ts';
 
 const batchMax = 256;
 const pageLimit = 1000;
+/** A little less than a day, so that each daily collection scans the files. */
+const filesEveryMs = 23 * 3_600_000;
 
 export interface Collected {
   readonly blocks: number;
@@ -26,7 +34,7 @@ export interface Collected {
 export interface GarbageDeps {
   readonly table: PinTable;
   readonly store: BlockStore;
-  readonly files: BlockFiles;
+  readonly files: Pick<BlockFiles, 'keys'>;
 }
 
 export interface Collector {
@@ -34,12 +42,23 @@ export interface Collector {
   arrived(cids: readonly CidText[]): void;
   /** Runs a collection that keeps the DAGs of `spared`. `holder` must be unused. */
   collect(holder: number, spared: readonly CidText[]): Promise<Collected>;
+  looseRoots(after: number): LooseRoots;
 }
 
 export function createCollector(deps: GarbageDeps): Collector {
   const { table, store } = deps;
   /** Pins that changed during the current collection; null: none is running. */
   let changedPins: CidText[] | null = null;
+
+  let filesDueMs = -Infinity;
+
+  async function* unreferenced(): AsyncGenerator<BlockKey> {
+    for (let after: number | null = 0; after !== null; await nextTurn()) {
+      const page = table.unreferenced(after);
+      yield* page.keys;
+      after = page.next;
+    }
+  }
 
   async function holdAll(cids: readonly CidText[], holder: number): Promise<void> {
     for (const cid of cids) {
@@ -49,6 +68,12 @@ export function createCollector(deps: GarbageDeps): Collector {
   }
 
   return {
+    looseRoots: (after) => {
+      const { keys, next } = table.unreferenced(after);
+      const hashes = keys.map((key) => decodeMultihash(base32upper.decode(key)));
+      const cids = hashes.flatMap((hash) => [...codecs].map((code) => CID.createV1(code, hash)));
+      return { cids: cids.map(cidText), next };
+    },
     arrived: (cids) => void changedPins?.push(...cids),
     collect: async (holder, spared) => {
       const come: CidText[] = [...spared];
@@ -57,12 +82,17 @@ export function createCollector(deps: GarbageDeps): Collector {
         for (let after: CidText | null = null; ; ) {
           const page: CidText[] = table.unfinished(after, pageLimit);
           await holdAll(page, holder);
+          await nextTurn();
           after = page.at(-1) ?? null;
           if (after === null) break;
         }
-        return await collectGarbage(deps, async () => {
+        const scansFiles = performance.now() >= filesDueMs;
+        const files = scansFiles ? deps.files : { keys: unreferenced };
+        const collected = await collectGarbage({ table, store, files }, async () => {
           while (come.length > 0) await holdAll(come.splice(0), holder);
         });
+        if (scansFiles) filesDueMs = performance.now() + filesEveryMs;
+        return collected;
       } finally {
         changedPins = null;
         store.release(holder);

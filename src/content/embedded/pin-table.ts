@@ -13,6 +13,8 @@ import type { BlockKey } from '../cid-text.ts';
 import type { ContentDb } from './content-db.ts';
 
 const listChunkMax = 2000;
+/** A page of unreferenced blocks has at most this many, and reads at most this many rows. */
+const [looseMax, scannedMax] = [250, 20_000];
 
 /**
  * The holder of orphan blocks (orphan-blocks.ts). Once every pin is complete, it releases the
@@ -57,6 +59,8 @@ export interface PinTable {
   requeue(id: number, nowMs: Ms, why: string): PinRow[];
   /** True when a pin's list or a hold refers to the block. */
   refers(key: BlockKey): boolean;
+  /** Pages, by row number, through the blocks to which neither refers. */
+  unreferenced(after: number): { keys: BlockKey[]; next: number | null };
   /** Blocks that only this holder holds and no pin lists. */
   heldOnlyBy(holder: number): BlockKey[];
 }
@@ -184,6 +188,12 @@ function prepareAll({ sql }: ContentDb) {
        EXISTS (SELECT 1 FROM pin_blocks WHERE block = b.id) OR
        EXISTS (SELECT 1 FROM holds WHERE block = b.id))`,
     ),
+    unreferenced: sql.prepare(
+      `SELECT id, key FROM blocks b WHERE id > ?1 AND id <= ?2
+       AND NOT EXISTS (SELECT 1 FROM pin_blocks WHERE block = b.id)
+       AND NOT EXISTS (SELECT 1 FROM holds WHERE block = b.id) ORDER BY id LIMIT ${looseMax}`,
+    ),
+    nextBlock: sql.prepare('SELECT min(id) AS id FROM blocks WHERE id > ?'),
     heldOnly: sql.prepare(
       `SELECT b.key AS key FROM holds h JOIN blocks b ON b.id = h.block WHERE h.holder = ?1
        AND NOT EXISTS (SELECT 1 FROM pin_blocks WHERE block = b.id)
@@ -283,6 +293,13 @@ export function createPinTable(db: ContentDb): PinTable {
       (q.requeueUsers.all(nowMs, why, key) as unknown as Raw[]).map(rowOf),
     requeue: (id, nowMs, why) => (q.requeue.all(nowMs, why, id) as unknown as Raw[]).map(rowOf),
     refers: (key) => q.refers.get(key) !== undefined,
+    unreferenced: (after) => {
+      const end = after + scannedMax;
+      const rows = q.unreferenced.all(after, end) as { id: number; key: BlockKey }[];
+      const last = rows.length === looseMax ? (rows.at(-1)?.id ?? end) : end;
+      const { id } = q.nextBlock.get(last) as { id: number | null };
+      return { keys: rows.map(({ key }) => key), next: id === null ? null : id - 1 };
+    },
     heldOnlyBy: (holder) => (q.heldOnly.all(holder) as { key: string }[]).map((row) => row.key),
   };
 }

@@ -179,5 +179,5 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     deps.event('cluster-refill', { cid });
   }
 
-  return { isPaused, add, move, remove, failed, refill };
+  return { isPaused, readPin, add, move, remove, failed, refill };
 }

@@ -8,9 +8,8 @@
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Endpoint } from '../../daemons/api.ts';
-import { allocations, type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
+import { type ClusterAllocation, isOurs } from '../../daemons/cluster/rest.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
@@ -22,20 +21,22 @@ import {
   type MirrorNode,
   type Target,
 } from './mirror-changes.ts';
+import { createMirrorScope, windowPins } from './mirror-scope.ts';
 import { matches, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
 import { createReimports } from './reimport.ts';
+import { readServicePinset, type ServicePinset } from './service-pinset.ts';
 
 const roundMs: Ms = 3000;
-const listMsMax: Ms = 60_000;
+const listSilentMsMax: Ms = 60_000;
+const listShareMax = 1 / 20;
 const changesMax = 64;
-const pageLimit = 500;
 /** The retry delay for a change that missed its goal (peers without metrics). */
 const againMs: Ms = 8000;
 const triedMax = 10_000;
 
 export interface MirrorDeps extends Omit<MirrorChangesDeps, 'capacity'>, MirrorCapacityDeps {
   readonly node: () => MirrorNode | null;
-  readonly hold: (pins: readonly ClusterAllocation[]) => void;
+  readonly hold: (pinset: Pick<ServicePinset, 'cids'>) => void;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
@@ -64,6 +65,9 @@ export function createMirror(deps: MirrorDeps): Mirror {
   let reportedCode: string | null = null;
   /** The last CID that was moved, when the moves take several rounds. */
   let movedTo = '';
+  let pinset: ServicePinset | null = null;
+  let listAtMs: Ms = 0;
+  const scope = createMirrorScope();
   const aborter = new AbortController();
   const stop = aborter.signal;
   const capacity = createMirrorCapacity(deps);
@@ -87,17 +91,26 @@ export function createMirror(deps: MirrorDeps): Mirror {
     return service.client;
   }
 
-  async function* desired(node: MirrorNode, record: FederationRecord): AsyncGenerator<Wanted> {
-    let after: string | null = null;
-    do {
-      const { value } = await node.stores.catalog.query('pins.list', { after, limit: pageLimit });
-      const page = value as { pins: PinRecord[]; next: string | null };
-      for (const one of page.pins) {
-        const wanted = wantedOf(one, record, node.directory.isMember);
-        if (wanted !== null) yield wanted;
-      }
-      after = page.next;
-    } while (after !== null);
+  /**
+   * A small pinset is read for every round. Reading a large one takes a small share of the time.
+   */
+  async function currentPinset(client: DaemonClient): Promise<ServicePinset> {
+    const begunMs = deps.nowMs();
+    if (pinset !== null && pinset.size() >= windowPins && begunMs < listAtMs) return pinset;
+    const list = (signal: AbortSignal, goesOn: () => void) =>
+      readServicePinset(client, signal, goesOn);
+    const read = await withDeadline(listSilentMsMax, 'the pinset', list, stop);
+    pinset?.close();
+    pinset = read;
+    listAtMs = begunMs + (deps.nowMs() - begunMs) / listShareMax;
+    return read;
+  }
+
+  /** Keeps the copy of a large pinset in step with a change. */
+  async function note(to: Target, cid: string): Promise<void> {
+    if (pinset === null || pinset.size() < windowPins) return;
+    const pin = await change.readPin(to, cid);
+    pinset?.set(cid, pin);
   }
 
   const mayTry = (cid: string): boolean =>
@@ -108,6 +121,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     tried.set(wanted.cid, deps.nowMs());
     const finish = (work: Promise<void>): Promise<void> =>
       work
+        .then(() => note(to, wanted.cid))
         .catch(reportFailure('a pin did not get into ipfs-cluster'))
         .finally(() => capacity.arrived(wanted.cid));
     if (known !== undefined) await finish(change.move(to, wanted, known));
@@ -119,25 +133,29 @@ export function createMirror(deps: MirrorDeps): Mirror {
     node: MirrorNode,
     record: FederationRecord,
     endpoint: Endpoint,
+    total: number,
   ): Promise<MirrorState> {
     const client = clientFor(endpoint);
     const to = { client, node };
-    const list = (signal: AbortSignal) => allocations(client, signal);
-    const have = await withDeadline(listMsMax, 'the pinset', list, stop);
-    deps.hold(have);
+    const there = await currentPinset(client);
+    deps.hold(there);
+    const window = await scope.next(node, there);
     const paused = await change.isPaused(node);
     const most = paused ? 0 : changesMax;
-    const there = new Map(have.map((one) => [one.cid, one]));
-    const leftover = new Set(have.filter(isOurs).map(({ cid }) => cid));
+    const leftover: string[] = [];
     const full = new Set<PeerId>();
     await capacity.refresh(node.self);
     let pins = 0;
     let queued = 0;
     let changes = 0;
-    for await (const wanted of desired(node, record)) {
+    for (const { cid, pin } of window.pins) {
+      const wanted = pin && wantedOf(pin, record, node.directory.isMember);
+      const known = there.get(cid);
+      if (wanted === null) {
+        if (known !== undefined && isOurs(known)) leftover.push(cid);
+        continue;
+      }
       pins += 1;
-      leftover.delete(wanted.cid);
-      const known = there.get(wanted.cid);
       if (known !== undefined && (!isOurs(known) || matches(known, wanted))) continue;
       const takers = takersOf(wanted, record, known, node.self);
       const lacking = capacity.lacking(wanted, takers);
@@ -160,8 +178,12 @@ export function createMirror(deps: MirrorDeps): Mirror {
       if (removed >= most || stop.aborted) break;
       // A pin that the catalog doesn't know stays. It must neither trigger further rounds nor use
       // up the limit on removals.
-      if (await change.remove(to, cid)) removed += 1;
+      if (!(await change.remove(to, cid))) continue;
+      removed += 1;
+      there.set(cid, null);
     }
+    if (paused || Math.max(changes, removed) < most) window.advance();
+    if (!window.isWhole) [pins, queued] = [total, Math.max(queued, total - there.size())];
     if (changes + removed > 0) rounds.trigger();
     if (paused)
       return { state: 'queued', code: 'paused', detail: 'the cluster is paused', pins, queued };
@@ -178,7 +200,10 @@ export function createMirror(deps: MirrorDeps): Mirror {
     const node = deps.node();
     const record = deps.record();
     if (node === null || record === null || record.peers.length === 0) return off;
-    if (node.replica.mayAct() === null) return { ...off, state: 'following' };
+    if (node.replica.mayAct() === null) {
+      listAtMs = 0; // another leader may change the pinset
+      return { ...off, state: 'following' };
+    }
     const { value } = await node.stores.catalog.query('stats', {});
     const pins = (value as { counts: Record<string, number> }).counts.pins ?? 0;
     const waiting = { state: 'queued', pins, queued: pins } as const;
@@ -194,7 +219,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
       return { ...waiting, code: 'no-trusted-service', detail };
     }
     try {
-      return await mirror(node, record, endpoint);
+      return await mirror(node, record, endpoint, pins);
     } catch (thrown) {
       const detail = asAgentError(thrown).message;
       return { ...waiting, code: 'service-unreachable', detail };
@@ -225,6 +250,8 @@ export function createMirror(deps: MirrorDeps): Mirror {
       aborter.abort();
       await Promise.all([rounds.stop(), importQueue.ended(), reimports.ended()]);
       await service?.client.close();
+      pinset?.close();
+      pinset = null;
     },
     state: () => {
       // A round may wait long for the list. The daemon's probe shows a failure sooner.

@@ -5,7 +5,7 @@
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
-import type { ContentEngine } from '../../content/api.ts';
+import type { ContentEngine, LooseRoots } from '../../content/api.ts';
 
 const collectAfterMs = 30_000;
 const collectEveryMs = 86_400_000;
@@ -47,16 +47,17 @@ export function createGarbage(deps: GarbageDeps): Garbage {
     }, afterMs);
   }
 
+  /** Pins the loose blocks that are the root of a pin whose other copies are not proved yet. */
   async function keepParts(): Promise<void> {
-    for (let after: CidText | null = null; ; ) {
-      const page = (await deps.query('pins.list', { after, limit: pageLimit })) as {
-        pins: PinRecord[];
-        next: CidText | null;
-      };
-      const needed = page.pins.filter((pin) => !mayDrop(pin, self)).map(({ cid }) => cid);
-      for (const cid of await engine.abandoned(needed)) engine.pin(cid);
-      after = page.next;
-      if (after === null) return;
+    for (let after: number | null = 0; after !== null; ) {
+      const { cids, next }: LooseRoots = await engine.looseRoots(after);
+      for (let at = 0; at < cids.length; at += pageLimit) {
+        const answer = await deps.query('pins.getMany', { cids: cids.slice(at, at + pageLimit) });
+        const { pins } = answer as { pins: (PinRecord | null)[] };
+        const needed = pins.flatMap((pin) => (pin === null || mayDrop(pin, self) ? [] : [pin.cid]));
+        for (const cid of await engine.abandoned(needed)) engine.pin(cid);
+      }
+      after = next;
     }
   }
 

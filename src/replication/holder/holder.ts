@@ -85,7 +85,8 @@ export function createHolder(deps: ReplicationDeps, parts: HolderParts) {
     exceptions: exceptions.all,
     through: () => (scrub.isUrgent() ? null : tracker.through()),
     epoch: () => node.member.epoch,
-    // A node that takes no more entries misses new pins. It stops reporting, so that it is replaced.
+    // A node that takes no more entries misses new pins. It stops reporting, so that it is
+    // replaced.
     leader: () => (isVoteless(replica.status().cannotLeadReason) ? null : leadership.view().leader),
     members: () => directory.configuration().members.length,
     onAnswer: (answer) => {

@@ -1,8 +1,8 @@
 /**
  * Makes the local store match this node's applied catalog, and keeps the list of exceptions. Each
  * round checks the pins that changed. A continuous scan compares everything allocated here with
- * everything held, a page at a time. So a missed change costs a scan but never a copy, and unchanged
- * pins cost almost nothing.
+ * everything held, a page at a time. So a missed change costs a scan but never a copy, and
+ * unchanged pins cost almost nothing.
  *
  * The node vouches for its unlisted copies only after a whole scan has fitted into the list. The
  * scan is fast after a start, after a restart of the engine, and when a copy has vanished.

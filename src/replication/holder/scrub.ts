@@ -1,6 +1,7 @@
 /**
- * Re-hashes every stored copy once per period, in CID order, so that damage is found even in content
- * that nobody reads. The engine fetches a damaged copy again. The position survives a restart.
+ * Re-hashes every stored copy once per period, in CID order, so that damage is found even in
+ * content that nobody reads. The engine fetches a damaged copy again. The position survives a
+ * restart.
  *
  * Damage is rarely alone. Once a scrub or a challenge has found some, an urgent pass reads all
  * copies at full speed, and the node vouches for none of them until that pass has ended.

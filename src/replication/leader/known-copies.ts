@@ -1,6 +1,6 @@
 /**
- * Describes the copies of some pins for a listing. The leader keeps no details of resting copies, so
- * it asks their nodes. For a node that does not answer in time it relies on that node's reports.
+ * Describes the copies of some pins for a listing. The leader keeps no details of resting copies,
+ * so it asks their nodes. For a node that does not answer in time it relies on that node's reports.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';

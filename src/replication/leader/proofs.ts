@@ -1,6 +1,7 @@
 /**
  * Challenges many copies with one order per node. All holders of a pin hash a nonce with the same
- * random block, and two equal answers prove both copies. Any other outcome is left to challenges.ts.
+ * random block, and two equal answers prove both copies. Any other outcome is left to
+ * challenges.ts.
  *
  * Proofs are taken before a copy may be deleted, and as random samples that keep the nodes honest.
  * The samples have a fixed rate per node, however many pins there are.

@@ -1,7 +1,7 @@
 /**
- * The acting leader's reconcile loop. A round surveys all pins by their placements, examines the few
- * that may need something (plan-scope.ts), and executes the plan. A change that lets a node delete
- * a copy is held back until the remaining copies have been proved afresh.
+ * The acting leader's reconcile loop. A round surveys all pins by their placements, examines the
+ * few that may need something (plan-scope.ts), and executes the plan. A change that lets a node
+ * delete a copy is held back until the remaining copies have been proved afresh.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';

@@ -1,9 +1,9 @@
 /**
  * The leader's handling of a node's report: it records the copies, notifies the planner, and
- * challenges the new copies of a node that vouches for none. A node may hold copies that belong to no pin: an add in progress, or
- * everything that a restored catalog lacks. Only a bounded number of the most recent of those is
- * kept, so that made-up copies can't exhaust the leader's memory. Such a report is not refused,
- * because an honest node would resend it and be refused for ever.
+ * challenges the new copies of a node that vouches for none. A node may hold copies that belong to
+ * no pin: an add in progress, or everything that a restored catalog lacks. Only a bounded number of
+ * the most recent of those is kept, so that made-up copies can't exhaust the leader's memory. Such
+ * a report is not refused, because an honest node would resend it and be refused for ever.
  */
 import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { CatalogStats } from '../../catalog/query-records.ts';

@@ -1,6 +1,6 @@
 /**
- * Picks the copies that the leader challenges at random: one per node and report period. A node with
- * few copies gets fewer, so that a small cluster stays idle.
+ * Picks the copies that the leader challenges at random: one per node and report period. A node
+ * with few copies gets fewer, so that a small cluster stays idle.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';

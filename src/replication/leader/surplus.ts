@@ -1,8 +1,8 @@
 /**
  * Tracks surplus copies: those outside the allocation of a pin that has enough freshly proved
- * copies within it. Incomplete copies count too, because fetching them only slows other fetches. They are
- * noted during planning and checked again before they are released, because the copies that they
- * rely on may have gone since.
+ * copies within it. Incomplete copies count too, because fetching them only slows other fetches.
+ * They are noted during planning and checked again before they are released, because the copies
+ * that they rely on may have gone since.
  */
 import type { CidText, PeerId } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';

@@ -93,6 +93,7 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
       return Promise.resolve(cids.flatMap((cid) => statuses.get(cid) ?? []));
     },
     abandoned: (cids) => Promise.resolve(cids.filter((cid) => leftovers.has(cid))),
+    looseRoots: async () => ({ cids: [...leftovers], next: null }),
     onPinChange: (next) => {
       listener = next;
     },

@@ -30,7 +30,8 @@ test('a finished stream carries the next message to the same peer, and is closed
 
 test.each([{ status: 'reset' }, { writeBufferLength: 1 }])('not one with %j', async (state) => {
   const open = setUp();
-  const first = Object.assign(await open('a'), state);
+  const first = await open('a');
+  Object.assign(first, state);
   await first.close();
   expect(await open('a')).not.toBe(first);
 });

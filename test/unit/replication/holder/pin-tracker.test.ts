@@ -86,8 +86,6 @@ function setUp(catalog: Catalog, exceptionsMax?: number) {
           const cids = rest.slice(0, limit).map((one) => one.cid);
           return { cids, next: rest.length > limit ? cids.at(-1) : null };
         }
-        case 'pins.list':
-          return { pins: catalog.pins, next: null };
         case 'pins.getMany':
           return {
             pins: (args as { cids: string[] }).cids.map(

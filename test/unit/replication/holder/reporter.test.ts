@@ -15,7 +15,9 @@ test('a small cluster tells a new leader at once, a large one within half a peri
   expect([0, 0.5, 1].map((chance) => firstReportMs(100, chance))).toEqual([0, 4500, 9000]);
 });
 
-/** When each of as many nodes as there are members reports to a new leader, ms after its election. */
+/**
+ * When each of as many nodes as there are members reports to a new leader, ms after its election.
+ */
 async function reportsAt(members: number): Promise<number[]> {
   const engine = {
     onPinChange: () => undefined,

@@ -1,0 +1,62 @@
+/**
+ * Chooses the pins that a round of the mirror compares: the next window of a continuous scan over
+ * the catalog and the service's pinset, and the pins that have changed lately. A small pinset fits
+ * into one window.
+ */
+import type { CidText } from '../../base/brand.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import { differenceOf } from '../holder/list-difference.ts';
+import { createPinChanges, type PinChanges } from '../pin-changes.ts';
+import type { MirrorNode } from './mirror-changes.ts';
+import type { ServicePinset } from './service-pinset.ts';
+
+export const windowPins = 1000;
+
+export interface MirrorWindow {
+  /** In CID order. `pin` is null if the catalog has none. */
+  readonly pins: readonly { readonly cid: CidText; readonly pin: PinRecord | null }[];
+  /** Whether these are all pins of both sides. */
+  readonly isWhole: boolean;
+  /** Moves on to the next window. */
+  advance(): void;
+}
+
+export function createMirrorScope() {
+  let after: CidText | null = null;
+  let changes: PinChanges | null = null;
+  const changed = new Set<CidText>();
+
+  async function next({ stores }: MirrorNode, pinset: ServicePinset): Promise<MirrorWindow> {
+    const { catalog } = stores;
+    const query = async (name: string, args: unknown) => (await catalog.query(name, args)).value;
+    const listed = await query('pins.list', { after, limit: windowPins });
+    const page = listed as { pins: PinRecord[]; next: string | null };
+    const theirs = pinset.cids(after, windowPins);
+    const { onlySecond, after: end } = differenceOf(
+      { keys: page.pins.map(({ cid }) => cid), last: page.next === null },
+      { keys: theirs, last: theirs.length < windowPins },
+    );
+    const pins = new Map<CidText, PinRecord | null>(onlySecond.map((cid) => [cid, null]));
+    for (const pin of page.pins) pins.set(pin.cid, pin);
+    const isWhole = after === null && end === null;
+    if (!isWhole) {
+      changes ??= createPinChanges({ query, appliedIndex: catalog.appliedIndex });
+      if (changed.size < windowPins / 2)
+        for (const cid of await changes.next(windowPins / 2)) changed.add(cid);
+      const cids = [...changed];
+      const found = (await query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
+      for (const [i, cid] of cids.entries()) pins.set(cid, found.pins[i] ?? null);
+    }
+    return {
+      isWhole,
+      pins: [...pins.keys()].sort().map((cid) => ({ cid, pin: pins.get(cid) ?? null })),
+      advance: () => {
+        after = end;
+        // A changed pin that is still not as wanted is left to the scan.
+        changed.clear();
+      },
+    };
+  }
+
+  return { next };
+}

@@ -1,0 +1,65 @@
+/**
+ * The mirror's copy of its service's pinset. The service can list only all its pins, in no order,
+ * so the list is streamed into a temporary database, which spills to disk and can be read in pages.
+ * An incomplete list replaces nothing.
+ */
+import { DatabaseSync } from 'node:sqlite';
+import { type ClusterAllocation, eachAllocation } from '../../daemons/cluster/rest.ts';
+import type { DaemonClient } from '../../daemons/daemon-client.ts';
+
+export interface ServicePinset {
+  size(): number;
+  get(cid: string): ClusterAllocation | undefined;
+  /** Records one pin as it is now; null if the service has none. */
+  set(cid: string, pin: ClusterAllocation | null): void;
+  /** CIDs in order: all of them, or those that the service allocates to `peer`. */
+  cids(after: string | null, limit: number, peer?: string): string[];
+  close(): void;
+}
+
+export async function readServicePinset(
+  client: DaemonClient,
+  signal: AbortSignal,
+  onPart: () => void,
+): Promise<ServicePinset> {
+  const db = new DatabaseSync('');
+  db.exec(`PRAGMA journal_mode = OFF; PRAGMA cache_size = -4000; BEGIN;
+    CREATE TABLE pins (cid TEXT PRIMARY KEY, peers TEXT, pin TEXT) WITHOUT ROWID`);
+  const insert = db.prepare('INSERT INTO pins VALUES (?, ?, ?)');
+  const remove = db.prepare('DELETE FROM pins WHERE cid = ?');
+  const find = db.prepare('SELECT pin FROM pins WHERE cid = ?');
+  // A pin without allocations is for every peer.
+  const page = db.prepare(`SELECT cid FROM pins WHERE cid > ?1
+    AND (peers = '' OR instr(peers, ?2) > 0) ORDER BY cid LIMIT ?3`);
+  let size = 0;
+
+  function set(cid: string, pin: ClusterAllocation | null): void {
+    if (!db.isOpen) return;
+    size -= Number(remove.run(cid).changes);
+    if (pin === null) return;
+    insert.run(
+      cid,
+      (pin.allocations ?? []).map((peer) => ` ${peer} `).join(''),
+      JSON.stringify(pin),
+    );
+    size += 1;
+  }
+
+  try {
+    await eachAllocation(client, { signal, onPart }, (pin) => set(pin.cid, pin));
+  } catch (thrown) {
+    db.close();
+    throw thrown;
+  }
+  return {
+    set,
+    size: () => size,
+    get: (cid) => {
+      const row = find.get(cid);
+      return row && (JSON.parse(String(row.pin)) as ClusterAllocation);
+    },
+    cids: (after, limit, peer) =>
+      page.all(after ?? '', peer ? ` ${peer} ` : ' ', limit).map(({ cid }) => String(cid)),
+    close: () => db.close(),
+  };
+}
