@@ -9,6 +9,7 @@ export const inlineQueries: ReadonlySet<string> = new Set([
   'pins.expired',
   'allocations.pick',
   'index.counts',
+  'indexing.counts',
   'ballots.get',
   'operations',
   'tokens.refusal',
