@@ -11,8 +11,16 @@ export const fileBytes = 1000;
 export const hourMs = 3_600_000;
 export const config = JSON.stringify({
   logLevel: 'warn',
+  index: { enabled: false },
   timing: { repairGraceMs: 5000, holdMs: hourMs },
 });
+
+/** The value of `--count`. */
+export function countOf(given, usual) {
+  const count = Number(given ?? usual);
+  if (Number.isInteger(count) && count > 0) return count;
+  throw new Error(`--count takes a whole number from 1, not ${given}`);
+}
 
 export async function secondsOf(work) {
   const begunMs = performance.now();

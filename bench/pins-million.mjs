@@ -4,7 +4,15 @@ import { statSync } from 'node:fs';
 import { actingLeader, asked, pageOf, until } from '../src/cli/demo/wait.ts';
 import { startCluster } from './cluster.mjs';
 import { quantile, row } from './figures.mjs';
-import { allVerified, config, hourMs, memoryMB, secondsOf, summaryWhere } from './pins-load.mjs';
+import {
+  allVerified,
+  config,
+  countOf,
+  hourMs,
+  memoryMB,
+  secondsOf,
+  summaryWhere,
+} from './pins-load.mjs';
 import { catalogOf, seedPins } from './pins-seed.mjs';
 
 async function latencyMs(node, path, share) {
@@ -17,7 +25,8 @@ async function latencyMs(node, path, share) {
 const ready = (node) =>
   until(`${node.name} is ready`, hourMs, () => asked(() => node.client().call('GET', '/readyz')));
 
-export async function run({ count = 1_000_000, say }) {
+export async function run({ count: given, say }) {
+  const count = countOf(given, 1_000_000);
   const three = await startCluster(say, config);
   const { cluster, ending } = three;
   const { nodes } = cluster;
@@ -65,7 +74,6 @@ export async function run({ count = 1_000_000, say }) {
         ours: statSync(catalogOf(leader)).size / count,
       }),
     );
-    say(JSON.stringify(rows));
     return { rows, count, profileText: `${count} pins` };
   } finally {
     await three.end();

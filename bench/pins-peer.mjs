@@ -13,6 +13,7 @@ import {
   allVerified,
   clients,
   config,
+  countOf,
   fileBytes,
   hourMs,
   inLanes,
@@ -80,7 +81,8 @@ async function theirs(count) {
   }
 }
 
-export async function run({ count = 2000, say }) {
+export async function run({ count: given, say }) {
+  const count = countOf(given, 2000);
   const seconds = await ours(count, say);
   say(`ours: ${seconds.toFixed(1)} s`);
   const peer = await theirs(count);

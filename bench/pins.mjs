@@ -1,5 +1,6 @@
 // Many small pins on three agents (--count, 10,000 by default): how fast they are added and copied,
 // what they cost at rest, and how long a switchover and the repair after a lost node take.
+import { statSync } from 'node:fs';
 import { pageOf, until } from '../src/cli/demo/wait.ts';
 import { startCluster } from './cluster.mjs';
 import { row } from './figures.mjs';
@@ -7,6 +8,7 @@ import {
   addFiles,
   allVerified,
   config,
+  countOf,
   hourMs,
   memoryMB,
   restingCpu,
@@ -14,6 +16,7 @@ import {
   summaryWhere,
   termOf,
 } from './pins-load.mjs';
+import { catalogOf } from './pins-seed.mjs';
 
 /** Kills a follower, and times the repair from the end of the grace period to the last copy. */
 async function repairRate({ cluster, ending }, leader, lost, count) {
@@ -35,7 +38,8 @@ async function repairRate({ cluster, ending }, leader, lost, count) {
   return { copies, perSecond: copies / seconds };
 }
 
-export async function run({ count = 10_000, say }) {
+export async function run({ count: given, say }) {
+  const count = countOf(given, 10_000);
   const three = await startCluster(say, config);
   const { cluster, node: first } = three;
   try {
@@ -48,12 +52,16 @@ export async function run({ count = 10_000, say }) {
     say(`${count} pins added and copied in ${addSeconds.toFixed(1)} s`);
     const cpu = await restingCpu(first);
     const restingMB = memoryMB(first);
+    const catalogBytes = statSync(catalogOf(first)).size;
 
     const [second, third] = cluster.nodes.filter((node) => node !== first);
     const checkSeconds = await secondsOf(async () => {
       await first.client().call('POST', '/v1/leader/transfer', { json: { to: second.name } });
       await allVerified(second, count);
     });
+    say(
+      `${Math.round(loadedMB)} MB, at rest ${cpu.toFixed(1)} % CPU; checked in ${checkSeconds.toFixed(1)} s`,
+    );
     const repair = await repairRate(three, second, third, count);
     const elections = (await termOf(second)) - term - 1;
     const rows = [
@@ -63,6 +71,11 @@ export async function run({ count = 10_000, say }) {
       row({ what: "leader's CPU, 20 to 40 s after the last copy", unit: '%', ours: cpu }),
       row({ what: 'switchover, until /status has checked all', unit: 's', ours: checkSeconds }),
       row({ what: 'repair after a node is lost', unit: 'copies/s', ours: repair.perSecond }),
+      row({
+        what: 'catalog per pin, with its metadata',
+        unit: 'bytes',
+        ours: catalogBytes / count,
+      }),
       row({ what: 'elections besides the switchover', unit: '1', ours: elections }),
     ];
     const profileText = `${count} pins; ${repair.copies} copies repaired`;

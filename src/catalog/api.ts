@@ -26,6 +26,8 @@ export interface Catalog {
    * The last entry applied through this object that was not only shared-index writes; 0 if none.
    */
   changedIndex(): LogIndex;
+  /** The same for entries that concern more than pins and the shared index. */
+  controlIndex(): LogIndex;
   /** The searchable rows that have changed since the last call. */
   changedRows(): RowName[];
   /** Incremental digest over all rows, 64 hex digits: equal states have equal digests. */

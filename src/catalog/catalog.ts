@@ -91,6 +91,7 @@ export function openCatalog(
   return {
     appliedIndex: () => meta.applied(),
     changedIndex: () => applyEntry.changedIndex(),
+    controlIndex: () => applyEntry.controlIndex(),
     changedRows: tables.changes.take,
     digest: () => meta.digest(),
     recomputedDigest: () => recomputeDigest(tables),
@@ -174,9 +175,20 @@ function decodeData(entry: Entry): Decoded {
   }
 }
 
+const contentTypes = new Set(['pin.put', 'pin.rm', 'allocation.set', 'index.put', 'index.rm']);
+
+/** Whether the entry concerns more than pins and the shared index. */
+function isControl(decoded: Decoded): boolean {
+  if (decoded.type !== 'command') return decoded.type !== 'writes';
+  const { command } = decoded.envelope;
+  const members = command.type === 'batch' ? command.commands : [command];
+  return members.some(({ type }) => !contentTypes.has(type));
+}
+
 interface ApplyEntry {
   apply(entry: Entry): Uint8Array;
   changedIndex(): LogIndex;
+  controlIndex(): LogIndex;
   flush(): void;
   reset(): void;
 }
@@ -186,6 +198,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
   const idempotency = createIdempotency(tables, limits);
   const applyCommand = createApplyCommand(db);
   let changedIndex: LogIndex = 0;
+  let controlIndex: LogIndex = 0;
 
   const openSession = (context: ApplyContext, id: SessionId, seq: number, node: PeerId) => {
     if (seq !== 0) return refused(context, 'bad-request', 'session.open has sequence 0');
@@ -235,6 +248,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
     const context = { tables, limits, index: entry.index, atMs: 0 };
     const decoded = decodeData(entry);
     if (decoded.type !== 'writes') changedIndex = entry.index;
+    if (isControl(decoded)) controlIndex = entry.index;
     switch (decoded.type) {
       case 'refused':
         return encodeResult(refused(context, decoded.code, decoded.detail));
@@ -266,6 +280,7 @@ function createApplyEntry(db: DatabaseSync, tables: Tables, limits: CatalogLimit
       return entry.kind === 'empty' ? nothing : applyData(entry);
     },
     changedIndex: () => changedIndex,
+    controlIndex: () => controlIndex,
     flush: () => sessions.flush(),
     reset: () => sessions.reset(),
   };

@@ -56,6 +56,8 @@ export interface CatalogStore {
   appliedIndex(): LogIndex;
   /** The last entry applied since the start that was not only shared-index writes. */
   changedIndex(): LogIndex;
+  /** The same for entries that concern more than pins and the shared index. */
+  controlIndex(): LogIndex;
   /** One at a time; the writer thread commits them with the applied index in one transaction. */
   apply(entries: readonly Entry[]): Promise<AppliedResult[]>;
   /** A named query (catalog/queries.ts) on a reader thread. */

@@ -52,6 +52,7 @@ export interface Applied {
   /** See `packResults`. */
   readonly results: Uint8Array;
   readonly changedIndex: LogIndex;
+  readonly controlIndex: LogIndex;
   readonly changedRows: readonly RowName[];
 }
 

@@ -199,6 +199,7 @@ async function openNamed(
   const { writer, applied: found } = await startWriter(path());
   let applied = found;
   let changed: LogIndex = 0;
+  let control: LogIndex = 0;
   let isSmall = false;
   const measure = async () => {
     isSmall = (await stat(path())).size <= smallBytesMax;
@@ -231,6 +232,7 @@ async function openNamed(
       const answer = (await writer.ask(request, transferOf(request.block))) as Applied;
       applied = last;
       changed = answer.changedIndex;
+      control = answer.controlIndex;
       onRowsChanged(answer.changedRows);
       return unpackResults(answer.results, request.previousIndex + 1);
     });
@@ -251,6 +253,7 @@ async function openNamed(
       const { appliedIndex } = (await writer.ask({ type: 'switch', path: path() })) as Opened;
       assert(appliedIndex === index, `${path()} holds ${appliedIndex} after installing ${index}`);
       applied = index;
+      control = index;
       onRowsChanged(null);
       readers.moveTo(path());
       await measure();
@@ -261,6 +264,7 @@ async function openNamed(
   return {
     appliedIndex: () => applied,
     changedIndex: () => changed,
+    controlIndex: () => control,
     path,
     onRowsChanged: (listener) => {
       onRowsChanged = listener;

@@ -159,10 +159,11 @@ function createThread(input: WorkerInput) {
       case 'apply': {
         const entries = unpackEntries(request.block, request.previousIndex);
         const results = packResults(now.catalog.apply(entries));
-        const { changedIndex, changedRows } = now.catalog;
+        const { changedIndex, controlIndex, changedRows } = now.catalog;
         return {
           results,
           changedIndex: changedIndex(),
+          controlIndex: controlIndex(),
           changedRows: changedRows(),
         } satisfies Applied;
       }

@@ -62,8 +62,8 @@ export interface ReplicaDeps {
   readonly incomingDir: string;
   readonly storeReturn: DiskRecovery | null;
   readonly onConsensusEvent: (event: ConsensusEvent) => void;
-  /** The catalog has changed beyond the rows of the shared index. */
-  readonly onChanged: () => void;
+  /** The catalog has changed beyond the shared index; with `isControl`, beyond the pins too. */
+  readonly onChanged: (isControl: boolean) => void;
   readonly onFailure: (text: string, error: unknown) => void;
   readonly onFatal: (error: unknown) => void;
 }
@@ -178,6 +178,7 @@ export function createReplica(deps: ReplicaDeps): Replica {
     post: (event) =>
       post(event.type === 'propose' ? { ...event, ref: proposalRef(event.ref) } : event),
   });
+  let controlIndex: LogIndex | null = null;
   const loop = createEventLoop({
     consensus,
     clock,
@@ -193,7 +194,11 @@ export function createReplica(deps: ReplicaDeps): Replica {
     onOrder: (ref, answer) => waiting.orders.settle(ref, answer),
     onSnapshotWanted: (want) => snapshots.send(want),
     snapshotArrives: () => snapshots.arriving(),
-    onChanged: deps.onChanged,
+    onChanged: () => {
+      const before = controlIndex;
+      controlIndex = stores.catalog.controlIndex();
+      deps.onChanged(controlIndex !== before);
+    },
     onStoreFailed: (detail, error) => {
       deps.onFailure('the store failed', new Error(detail));
       recoveryWatch.failed(error);

@@ -27,7 +27,8 @@ const members = [
   { peerId: 'l1', leads: false },
 ];
 
-type Answer = (asked: { cid?: string }) => unknown;
+type Asked = { cid?: string; cids?: string[]; after?: string | null; limit?: number };
+type Answer = (asked: Asked) => unknown;
 
 export function createLeadingNode(answers: Record<string, Answer> = {}): LeadingNode {
   let record: FederationRecord = { secret: null, peers: [] };
@@ -38,16 +39,17 @@ export function createLeadingNode(answers: Record<string, Answer> = {}): Leading
     else record = { ...record, peers: [...record.peers.filter((p) => p.node !== peer.node), peer] };
     return { ok: true };
   };
-  const query = async (name: string, asked: { cid?: string }): Promise<{ value: unknown }> => {
+  const query = async (name: string, asked: Asked): Promise<{ value: unknown }> => {
     const answer = name === 'federation.get' ? () => record : answers[name];
     if (answer === undefined) throw new Error(`nobody answers ${name}`);
     return { value: answer(asked) };
   };
+  let appliedIndex = 0;
   const served = new Map<string, Served>();
   const { pace, held, pass } = paceOf();
   const node = {
     self: 'a',
-    stores: { catalog: { query } },
+    stores: { catalog: { query, appliedIndex: () => ++appliedIndex } },
     replica: { mayAct: () => ({}), proposer: { propose } },
     leadership: { view: () => ({ leader: 'a' }) },
     directory: {

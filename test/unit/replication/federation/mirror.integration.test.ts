@@ -96,6 +96,8 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
   const catalog = {
     pause: null as { expiresAtMs: null } | null,
     pins: [cid],
+    changed: [] as string[],
+    listed: 0,
     bytesFree: null as number | null,
     announce: async (_cid: string): Promise<void> => undefined,
     onRemovedAsked: (): unknown => undefined,
@@ -113,7 +115,18 @@ function open(urls: { service: string; kubo: string | null }, car: Car = oneBloc
       catalog.onRemovedAsked();
       return asked.cid === 'removed' ? {} : null;
     },
-    'pins.list': () => ({ pins: catalog.pins.map(pinOf), next: null }),
+    'pins.list': ({ after, limit = 0 }) => {
+      const rest = catalog.pins.filter((of) => of > (after ?? '')).sort();
+      catalog.listed += Math.min(limit, rest.length);
+      return { pins: rest.slice(0, limit).map(pinOf), next: rest[limit] ? rest[limit - 1] : null };
+    },
+    'pins.changed': () => ({
+      changes: catalog.changed.splice(0).map((of) => ({ cid: of, index: 1 })),
+      next: null,
+    }),
+    'pins.getMany': ({ cids = [] }) => ({
+      pins: cids.map((of) => (catalog.pins.includes(of) ? pinOf(of) : null)),
+    }),
     'pins.get': ({ cid: of = '' }) => (catalog.pins.includes(of) ? pinOf(of) : null),
   });
   const passed = { ms: 0 };
@@ -195,6 +208,24 @@ test('blocks of a pin that the service refuses go into kubo once', async () => {
   await mirror.stop();
   expect(changes().length).toBeGreaterThan(3);
   expect(imports).toHaveLength(1);
+});
+
+test('of many pins a round reads one window, and a changed pin does not wait for its window', async () => {
+  const many = Array.from({ length: 20_000 }, (_, i) => `pin-${i}`);
+  const { url: service, changes } = await serviceWith(...[...many, 'removed'].map(ofMirror));
+  const { mirror, catalog } = open({ service, kubo: null });
+  catalog.pins = many;
+  mirror.start();
+  await expect
+    .poll(() => mirror.state(), { timeout: 60_000 })
+    .toMatchObject({ state: 'mirroring', pins: 20_000, queued: 0 });
+  catalog.pins.push('zzz');
+  catalog.changed.push('zzz', 'removed');
+  mirror.trigger();
+  await expect.poll(changes, { timeout: 60_000 }).toHaveLength(2);
+  await mirror.stop();
+  expect(changes()).toEqual(['POST /pins/zzz', 'DELETE /pins/removed']);
+  expect(catalog.listed).toBeLessThan(10_000);
 });
 
 test('a pause holds it back, and afterwards it goes on', async () => {

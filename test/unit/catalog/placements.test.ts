@@ -1,0 +1,65 @@
+/** The counts by placement follow every change of the pins, and tell what a lost node means. */
+import type { DatabaseSync } from 'node:sqlite';
+import { expect, test } from 'vitest';
+import { openCatalog } from '../../../src/catalog/catalog.ts';
+import type { Holder } from '../../../src/catalog/placements.ts';
+import { ask } from './ask.ts';
+import { allocate, cidOf, createBench, pin } from './log-writer.ts';
+
+const counted = (db: DatabaseSync) => db.prepare('SELECT * FROM placements').all();
+const recounted = (db: DatabaseSync) =>
+  db
+    .prepare('SELECT peers, copies_min, copies_max, count(*) AS pins FROM pins GROUP BY 1, 2, 3')
+    .all();
+
+/** Pin 0 has no copies, 1 to 3 are on p1 and p2, and 4 is on p2 and p3. */
+function fivePins() {
+  const bench = createBench();
+  for (const i of [0, 1, 2, 3, 4]) bench.run(pin(cidOf(i), 2, 2));
+  for (const i of [1, 2, 3]) bench.run(allocate(cidOf(i), ['p1', 'p2'], 0));
+  bench.run(allocate(cidOf(4), ['p2', 'p3'], 0));
+  return bench;
+}
+
+test('they follow changes, a refused batch, a restore, and the opening of an older catalog', () => {
+  const { db, run, catalog } = fivePins();
+  const remove = (i: number) => ({ type: 'pin.rm', cid: cidOf(i), expectedVersion: null }) as const;
+  run(pin(cidOf(1), 1, 3));
+  run(remove(4));
+  expect(run({ type: 'batch', commands: [remove(2), remove(9)] }).ok).toBe(false);
+  expect(counted(db)).toHaveLength(3);
+  expect(counted(db)).toEqual(recounted(db));
+
+  const other = fivePins();
+  other.catalog.restore([...catalog.dump()]);
+  expect(counted(other.db)).toEqual(counted(db));
+
+  for (const name of ['insert', 'update', 'delete']) db.exec(`DROP TRIGGER placements_${name}`);
+  db.exec('DROP TABLE placements');
+  openCatalog(db);
+  expect(counted(db)).toEqual(counted(other.db));
+});
+
+test('the survey counts the pins of a lost node, and a sweep finds the emptiest first', () => {
+  const { db } = fivePins();
+  const holder = (peer: string, copies: Holder['copies']): Holder => {
+    return { peer, zone: 'z', copies, keepsSlot: true, takesCopies: copies !== 'lost' };
+  };
+  const holders = [holder('p1', 'lost'), holder('p2', 'verified'), holder('p3', 'checking')];
+  expect(ask(db, 'placements.survey', { holders })).toEqual({
+    ...{ pins: 5, short: 4, checking: 1, aboveMax: 0 },
+    ...{ unsettled: 4, leastStanding: 0 },
+  });
+  const found = (standingMax: number | null) =>
+    ask(db, 'placements.unsettled', { holders, standingMax });
+  expect(found(0)).toEqual({ cids: [cidOf(0)], next: null });
+  expect(found(null)).toEqual({ cids: [0, 1, 2, 3].map(cidOf), next: null });
+});
+
+test('entries about pins do not wake the parts that follow other state', () => {
+  const { run, catalog } = fivePins();
+  const before = catalog.controlIndex();
+  const { index } = run({ type: 'batch', commands: [pin(cidOf(7), 1, 1)] });
+  expect([catalog.changedIndex(), catalog.controlIndex()]).toEqual([index, before]);
+  expect(run({ type: 'ballot.put', ballot: {} }).index).toBe(catalog.controlIndex());
+});
