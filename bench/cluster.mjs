@@ -42,11 +42,8 @@ async function startAgents(say, { count, config }) {
 }
 
 /** Three voters; `ending` takes the names of those that are ended on purpose. */
-export async function startCluster(say) {
-  const started = await startAgents(say, {
-    count: voterCount,
-    config: '# Default timing.\nlogLevel: warn\n',
-  });
+export async function startCluster(say, config = '# Default timing.\nlogLevel: warn\n') {
+  const started = await startAgents(say, { count: voterCount, config });
   const { cluster, startedMs } = started;
   const leader = await until('a leader', 60_000, () => actingLeader(cluster), 5);
   const electionMs = performance.now() - startedMs;

@@ -43,6 +43,7 @@ content:
   gateways: [] # trustless gateways that pins may fetch from, such as https://trustless-gateway.link
   storeBytesMax: null # most bytes of blocks on this node; null: the whole disk
   reserveBytes: 268435456 # disk space that content leaves free; more if the catalog exceeds 96 MiB
+  scrubPeriodMs: 604800000 # every stored copy is read and hashed again within this time
   port: 0 # port for block transfers; 0: any free port; set it behind a firewall or NAT
 
 index:

@@ -152,10 +152,10 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       event('peer-refused', { peer, name, what, code, detail: detail.slice(0, 300) }),
     onCertified: () => announceNow(),
     onConsensusEvent: createConsensusEventSink({ clock, metrics, events, propose: proposeAside }),
-    onChanged: () => {
+    onChanged: (isControl) => {
       replication?.onApplied();
       search?.onApplied();
-      maintenance?.maintenanceState.trigger();
+      if (isControl) maintenance?.maintenanceState.trigger();
     },
     onFailure,
     onFatal,

@@ -70,6 +70,11 @@ export interface PinStatus {
   readonly lastError: string | null;
 }
 
+export interface LooseRoots {
+  readonly cids: readonly CidText[];
+  readonly next: number | null;
+}
+
 /** Default number of pins in a page. */
 export const pinPageMax = 1000;
 
@@ -136,6 +141,11 @@ export interface ContentEngine {
    * garbage collection would delete them.
    */
   abandoned(cids: readonly CidText[]): Promise<CidText[]>;
+  /**
+   * Pages through the stored blocks that no local pin needs, as CIDs of every codec. Start at 0;
+   * `next` is null at the end, and a page may be empty before that.
+   */
+  looseRoots(after: number): Promise<LooseRoots>;
   onPinChange(listener: (status: PinStatus) => void): void;
   /**
    * Proof of possession: SHA-256 over nonce and the named block's bytes, hex; throws `not-

@@ -21,7 +21,7 @@ export const dagPbCode = 0x70;
 export const rawCode = 0x55;
 export const dagCborCode = 0x71;
 export const dagJsonCode = 0x0129;
-const codecs = new Set([dagPbCode, rawCode, dagCborCode, dagJsonCode]);
+export const codecs: ReadonlySet<number> = new Set([dagPbCode, rawCode, dagCborCode, dagJsonCode]);
 
 /** Why this CID's block can't be stored, or null. */
 export function whyUnsupported({ code, multihash }: CID): string | null {

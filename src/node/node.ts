@@ -51,7 +51,7 @@ export interface NodeDeps {
   /** This node has a new certificate with another role or zone. */
   readonly onCertified: () => void;
   readonly onConsensusEvent: (event: ConsensusEvent, directory: Directory) => void;
-  readonly onChanged: () => void;
+  readonly onChanged: (isControl: boolean) => void;
   readonly onFailure: (text: string, error: unknown) => void;
   readonly onFatal: (error: unknown) => void;
 }
@@ -201,9 +201,9 @@ export function createNodeStarter(deps: NodeDeps): NodeStarter {
           who.directory.setConfiguration(event.configuration);
         deps.onConsensusEvent(event, who.directory);
       },
-      onChanged: () => {
-        deps.onChanged();
-        identityService.onApplied();
+      onChanged: (isControl) => {
+        deps.onChanged(isControl);
+        if (isControl) identityService.onApplied();
       },
       onFailure: deps.onFailure,
       onFatal: deps.onFatal,

@@ -107,9 +107,12 @@ type OperationEvents = { [C in MaintenanceCommand as C['type']]: Fields<C> } & {
 type Order = { from: PeerId; term: Term; epoch: string; fence: number };
 type Provider = { provider: { peerId: string; addresses: Names } };
 
+/** In a burst, one event stands for `count` pins and names the first. */
+type Pins = { cid: CidText; count?: number };
+
 type ReplicationEvents = Record<
   `plan-${'allocate' | 'reallocate' | 'trim' | 'release' | 'expire'}`,
-  { cid: CidText; peers: readonly PeerId[] | undefined; reason: { code: string }; ok: boolean }
+  Pins & { peers: readonly PeerId[] | undefined; reason: { code: string }; ok: boolean }
 > & {
   'copies-short': {
     pins: number;
@@ -120,7 +123,7 @@ type ReplicationEvents = Record<
       excluded: readonly { peer: PeerId; code: string }[];
     }[];
   };
-  'copy-forgotten': { cid: CidText; reason: string };
+  'copy-forgotten': Pins & { reason: string };
   'possession-failed': { cid: CidText; node: string; detail: string };
   'order-executed': Order & { order: string };
   'order-refused': Order;

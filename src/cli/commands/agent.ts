@@ -5,7 +5,6 @@
  */
 import { networkInterfaces } from 'node:os';
 import { isatty } from 'node:tty';
-import { setFlagsFromString } from 'node:v8';
 import type { Command } from 'commander';
 import { asAgentError } from '../../base/error.ts';
 import { filecoinStopMs } from '../../daemons/timeouts.ts';
@@ -14,6 +13,7 @@ import { rememberEngine } from '../../node/config/engine.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { version } from '../../system/version.ts';
+import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
@@ -185,7 +185,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   const closeMcp = await serveMcp(agent, config, url, io);
   const started = agent.start().then(
     () => {
-      setFlagsFromString('--semi-space-growth-factor=2');
+      limitYoungGeneration();
       return ended;
     },
     (error: Error): End & { thrown: Error } => ({

@@ -34,6 +34,7 @@ import { type BlockRequests, createBlockRequests } from './block-requests.ts';
 import type { WireBlock } from './block-sender.ts';
 import { type BlockServer, createBlockServer } from './block-server.ts';
 import type { BlockStore } from './block-store.ts';
+import { reusingStreams } from './stream-reuse.ts';
 
 const connectionsMax = 2 * membersMax; // a root lookup asks every member
 const inboundPerSecondMax = 1000; // agents behind one address are not an attack
@@ -165,6 +166,7 @@ async function createHost(
 }
 
 function startBitswap(libp2p: Libp2p, store: Served): BitswapInside {
+  libp2p.dialProtocol = reusingStreams(libp2p.dialProtocol.bind(libp2p));
   const server = createBlockServer({ libp2p, store });
   const components = {
     libp2p,

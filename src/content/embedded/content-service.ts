@@ -11,6 +11,7 @@ import { type NetworkKeys, onlyNetworkKey } from '../../wire/network-key.ts';
 import {
   type BlockPlace,
   type Listing,
+  type LooseRoots,
   type PinStatus,
   type Provider,
   pinPageMax,
@@ -79,6 +80,7 @@ export interface ContentService {
   pinsOf(cids: readonly CidText[]): PinStatus[];
   /** Returns those CIDs whose root is stored here and would go with the next collection. */
   abandoned(cids: readonly CidText[]): CidText[];
+  looseRoots(after: number): LooseRoots;
   prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
   verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
   collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
@@ -246,8 +248,8 @@ export async function openContentService(
       if (row === null) return;
       for (const holder of exporting) table.holdList(row.id, holder);
       store.release(row.id);
-      table.remove(row.id);
       collector.arrived([text]);
+      await table.remove(row.id);
     });
   }
 
@@ -307,6 +309,7 @@ export async function openContentService(
         const row = table.find(cid);
         return row === null ? [] : [statusOf(row)];
       }),
+    looseRoots: collector.looseRoots,
     abandoned: (cids) =>
       cids.filter((cid) => {
         const root = wantedCid(cid);

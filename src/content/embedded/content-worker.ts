@@ -184,6 +184,7 @@ function handlersOf(service: ContentService): OperationHandlers {
     pins: (after, limit) => service.pins(after, limit),
     pinsOf: (cids) => service.pinsOf(cids),
     abandoned: (cids) => service.abandoned(cids),
+    looseRoots: (after) => service.looseRoots(after),
     prove: (cid, blockIndex, nonce) => service.prove(cid, blockIndex, nonce),
     verify: (cid) => service.verify(cid),
     collectGarbage: (spared) => service.collectGarbage(spared),

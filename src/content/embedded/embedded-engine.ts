@@ -310,6 +310,7 @@ export function createEmbeddedEngine(
     pins: (after, limit) => call('pins', [after, limit]),
     pinsOf: (cids) => call('pinsOf', [cids]),
     abandoned: (cids) => call('abandoned', [cids]),
+    looseRoots: (after) => call('looseRoots', [after]),
     onPinChange: (listener) => void listeners.add(listener),
     prove: (cid, blockIndex, nonce) => call('prove', [cid, blockIndex, nonce]),
     verify: (cid) => call('verify', [cid]),

@@ -127,6 +127,14 @@ export function createPartReader(port: MessagePort): PartReader {
   };
 }
 
+/** A small file gets a small buffer, because each full one counts towards a garbage collection. */
+function withRoom(buffer: Uint8Array<ArrayBuffer> | null, bytes: number): Uint8Array<ArrayBuffer> {
+  if (buffer !== null && buffer.length >= bytes) return buffer;
+  const larger = new Uint8Array(buffer === null && bytes < 16_384 ? bytes : partBytesMax);
+  if (buffer !== null) larger.set(buffer);
+  return larger;
+}
+
 /**
  * Cuts streams, one after the other, into buffers of our own of at most `partBytesMax`, each full
  * but the last of a stream. The buffer of a short last piece is used again for the next stream.
@@ -138,8 +146,8 @@ export function createChunker(): (source: AsyncIterable<Uint8Array>) => AsyncGen
     let filled = 0;
     for await (const chunk of source) {
       for (let taken = 0; taken < chunk.length; ) {
-        buffer ??= new Uint8Array(partBytesMax);
         const piece = chunk.subarray(taken, taken + partBytesMax - filled);
+        buffer = withRoom(buffer, filled + piece.length);
         buffer.set(piece, filled);
         filled += piece.length;
         taken += piece.length;

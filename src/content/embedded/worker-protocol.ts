@@ -8,7 +8,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
-import type { BlockPlace, Listing, PinStatus, Provider, StoredItem } from '../api.ts';
+import type { BlockPlace, Listing, LooseRoots, PinStatus, Provider, StoredItem } from '../api.ts';
 import type { BackendEvent } from '../backend.ts';
 import type { ImportProfile } from '../import-profile.ts';
 import type { KuboLink, KuboOptions } from '../kubo/kubo-link.ts';
@@ -67,6 +67,7 @@ export interface Operations {
   pins(after?: CidText | null, limit?: number): PinStatus[];
   pinsOf(cids: readonly CidText[]): PinStatus[];
   abandoned(cids: readonly CidText[]): CidText[];
+  looseRoots(after: number): LooseRoots;
   prove(cid: CidText, blockIndex: number, nonce: string): string;
   verify(cid: CidText): { blocks: number; bytes: number };
   collectGarbage(spared: readonly CidText[]): { blocks: number; bytes: number };

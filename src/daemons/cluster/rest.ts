@@ -97,6 +97,13 @@ export async function ownState(
 export const allocations = (client: DaemonClient, signal: AbortSignal) =>
   client.lines(allocationSchema, { path: '/allocations', bytesMax: listBytesMax, signal });
 
+/** The same without keeping the list. An error may come after some pins were visited. */
+export const eachAllocation = (
+  client: DaemonClient,
+  how: { signal: AbortSignal; onPart: () => void },
+  visit: (pin: ClusterAllocation) => void,
+) => client.each(allocationSchema, { path: '/allocations', bytesMax: listBytesMax, ...how }, visit);
+
 /** One pin of it, as it is now; null: there is none. */
 export const allocation = (client: DaemonClient, of: string, signal: AbortSignal) =>
   client.found(allocationSchema, { path: `/allocations/${encodeURIComponent(of)}`, signal });

@@ -78,6 +78,8 @@ const contentSchema = z.strictObject({
   storeBytesMax: z.int().min(1_048_576).nullable().optional(),
   /** Bytes of the disk that content leaves free, at least. @default 268435456 */
   reserveBytes: z.int().min(0).optional(),
+  /** Every stored copy is read and hashed again within this time. @default 604800000 */
+  scrubPeriodMs: z.int().min(1000).optional(),
   /** Port of the content host; 0 takes a free one. @default 0 */
   port: port.optional(),
 });
@@ -158,6 +160,7 @@ export interface Config
     readonly gateways: readonly string[];
     readonly storeBytesMax: number | null;
     readonly reserveBytes: number;
+    readonly scrubPeriodMs: number;
     readonly port: number;
   };
   readonly daemons: DaemonsConfig;
@@ -186,6 +189,7 @@ export function completeConfig(raw: RawConfig): Config {
       gateways: content.gateways ?? [],
       storeBytesMax: content.storeBytesMax ?? null,
       reserveBytes: content.reserveBytes ?? 268_435_456,
+      scrubPeriodMs: content.scrubPeriodMs ?? 604_800_000,
       port: content.port ?? 0,
     },
     log: { keepEntries: log.keepEntries ?? 10_000, cutEntries: log.cutEntries ?? 20_000 },

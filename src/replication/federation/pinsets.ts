@@ -3,7 +3,6 @@
  * pinset is served only if it was read completely, and only while it is fresh.
  */
 import type { Ms } from '../../base/brand.ts';
-import { type ClusterAllocation, isFor } from '../../daemons/cluster/rest.ts';
 import type { Node } from '../../node/node.ts';
 import {
   type PinsetAnswer,
@@ -12,6 +11,9 @@ import {
   pinsetSchema,
 } from '../../wire/federation-message.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../../wire/node-message.ts';
+import type { ServicePinset } from './service-pinset.ts';
+
+type Pinset = Pick<ServicePinset, 'cids'>;
 
 const freshMs: Ms = 30_000;
 const askMsMax: Ms = 3000;
@@ -24,15 +26,12 @@ export interface PinsetsDeps {
 const unknown: PinsetAnswer = { known: false, cids: [], next: null };
 
 export function createPinsets(deps: PinsetsDeps) {
-  let held: { readonly pins: readonly ClusterAllocation[]; readonly atMs: Ms } | null = null;
+  let held: { readonly pinset: Pinset; readonly atMs: Ms } | null = null;
 
   function answer(peerId: string, after: string | null): PinsetAnswer {
     const acting = deps.node()?.replica.mayAct() ?? null;
     if (acting === null || held === null || performance.now() - held.atMs > freshMs) return unknown;
-    const cids = held.pins
-      .filter((pin) => isFor(pin, peerId) && (after === null || pin.cid > after))
-      .slice(0, pinsetPageMax + 1)
-      .map(({ cid }) => cid);
+    const cids = held.pinset.cids(after, pinsetPageMax + 1, peerId);
     const page = cids.slice(0, pinsetPageMax);
     return {
       known: true,
@@ -80,10 +79,9 @@ export function createPinsets(deps: PinsetsDeps) {
 
   return {
     ask,
-    /** Stores the complete pinset just read from this node's service, sorted by CID. */
-    hold: (pins: readonly ClusterAllocation[]): void => {
-      const sorted = [...pins].sort((a, b) => (a.cid < b.cid ? -1 : 1));
-      held = { pins: sorted, atMs: performance.now() };
+    /** Serves the complete pinset of this node's service from now on. */
+    hold: (pinset: Pinset): void => {
+      held = { pinset, atMs: performance.now() };
     },
     serve: (): void => {
       deps.node()?.peers.serve('pinset', 'member', (_from, body) => {

@@ -76,6 +76,8 @@ const own: Readonly<Record<string, string>> = {
   'catalog/query-federation.ts': 'rows of this catalog',
   'catalog/query-index.ts': 'rows of this catalog',
   'catalog/query-pins.ts': 'rows of this catalog',
+  'catalog/query-placements.ts': 'rows of this catalog',
+  'replication/federation/service-pinset.ts': 'rows that this process has written',
   'catalog/query-records.ts': 'rows of this catalog',
   'catalog/tables.ts': 'rows of this catalog',
   'search/local/derive.ts': 'rows of this catalog',

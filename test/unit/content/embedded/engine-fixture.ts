@@ -100,6 +100,7 @@ function engineOf(
     pins: async (after, limit) => service.pins(after, limit),
     pinsOf: async (cids) => service.pinsOf(cids),
     abandoned: async (cids) => service.abandoned(cids),
+    looseRoots: async (after) => service.looseRoots(after),
     onPinChange: (listener) => void listeners.add(listener),
     prove: service.prove,
     verify: service.verify,
