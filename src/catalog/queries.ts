@@ -24,9 +24,10 @@ import {
 } from './query-index.ts';
 import { operations } from './query-operations.ts';
 import {
-  allocationsCount,
   allocationsForPeer,
+  allocationsPick,
   pinsChanged,
+  pinsChangedCount,
   pinsExpired,
   pinsGet,
   pinsGetMany,
@@ -34,6 +35,12 @@ import {
   tombstonesGet,
   tombstonesList,
 } from './query-pins.ts';
+import {
+  allocationsCount,
+  placementsAtRisk,
+  placementsSurvey,
+  placementsUnsettled,
+} from './query-placements.ts';
 import { ballotsGet, ballotsList, membersList, stats, takeoversList } from './query-records.ts';
 
 export const queries: Readonly<Record<string, Query>> = {
@@ -43,8 +50,13 @@ export const queries: Readonly<Record<string, Query>> = {
   'pins.getMany': pinsGetMany,
   'pins.expired': pinsExpired,
   'pins.changed': pinsChanged,
+  'pins.changedCount': pinsChangedCount,
   'allocations.count': allocationsCount,
   'allocations.forPeer': allocationsForPeer,
+  'allocations.pick': allocationsPick,
+  'placements.survey': placementsSurvey,
+  'placements.unsettled': placementsUnsettled,
+  'placements.atRisk': placementsAtRisk,
   'tombstones.get': tombstonesGet,
   'tombstones.list': tombstonesList,
   'index.get': indexGet,
