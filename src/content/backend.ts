@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { CidText } from '../base/brand.ts';
 import type { PinStatus } from './api.ts';
-import { parseCid } from './cid-text.ts';
+import { blockKey, parseCid } from './cid-text.ts';
 import type { BlockExchange } from './embedded/block-exchange.ts';
 import type { BlockRequests } from './embedded/block-requests.ts';
 import type { BlockStore } from './embedded/block-store.ts';
@@ -24,7 +24,7 @@ import { type KuboLink, kuboFolder } from './kubo/kubo-link.ts';
 import { withKubo } from './kubo/kubo-service.ts';
 import { openKuboStorage } from './kubo/kubo-storage.ts';
 import { type OldStore, withMove } from './move-copies.ts';
-import { createSources } from './sources/sources.ts';
+import { createSources, type OldBlocks } from './sources/sources.ts';
 
 /** What the backend reports to the agent. */
 export type BackendEvent =
@@ -51,10 +51,13 @@ function openOld(deps: StorageDeps, options: EmbeddedOptions, kubo: KuboApi | nu
   const storage = ofKubo ?? openStorage(deps, options);
   const { table, store, db } = storage;
   let isOpen = true;
-  const old: OldStore & Stored = {
+  const old: OldStore & OldBlocks = {
     table,
     bytesOf: (key) => (isOpen ? store.bytesOf(key) : null),
     get: store.get,
+    isOpen: () => isOpen,
+    hasBlocksOf: (cid) =>
+      table.find(cid)?.blocks !== 0 || store.has(blockKey(parseCid(cid, 'cid'))),
     isReady: () => kubo.link().state === 'up',
     remove: async (cid) => {
       await ofKubo?.keeper.release(parseCid(cid, 'cid'));

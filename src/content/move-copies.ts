@@ -16,6 +16,7 @@ export interface OldStore {
   readonly table: Pick<PinTable, 'page' | 'find'>;
   /** False while its blocks can't be read or freed. */
   isReady(): boolean;
+  hasBlocksOf(cid: CidText): boolean;
   remove(cid: CidText): Promise<void>;
   /** Deletes the blocks of removed pins. */
   collect(): Promise<void>;
@@ -41,6 +42,8 @@ export function withMove(service: ContentService, deps: MoveDeps): ContentServic
 
   async function movePage(cids: readonly CidText[]): Promise<void> {
     service.pin(cids.filter((cid) => stateOf(cid) === undefined));
+    // A pin that never got a block has nothing to move, and must not keep the old store open.
+    for (const cid of cids) if (!old.hasBlocksOf(cid)) await old.remove(cid);
     const verified: CidText[] = [];
     for (const cid of cids)
       if (!isStopping && stateOf(cid) === 'pinned')

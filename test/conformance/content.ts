@@ -339,6 +339,20 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       expect(await third.collectGarbage()).toEqual({ blocks: 0, bytes: 0 });
     });
 
+    test('a CAR is pinned whole or not at all, and its blocks can be read', async () => {
+      const tree = { 'car/a': bytesOf(81, 600_000), 'car/b': bytesOf(82, 5) };
+      const item = await first.add(entriesOf(tree), noProgress, 'unixfs-v0-2015');
+      const car = await readAll(first.car(item.cid, soon));
+      const cut = third.addCar(pieces(car.subarray(0, -1), 50_000), noProgress);
+      await expect(cut).rejects.toMatchObject({ code: 'bad-request' });
+      expect(await third.pinsOf([item.cid])).toEqual([]);
+      const [added] = await third.addCar(pieces(car, 50_000), noProgress);
+      expect(added).toMatchObject({ cid: item.cid, blocks: item.blocks, isNew: true });
+      expect(await third.verify(item.cid)).toMatchObject({ blocks: item.blocks });
+      const root = await third.block({ cid: item.cid, root: item.cid }, soon);
+      expect(car.subarray(-root.length).equals(root)).toBe(true);
+    });
+
     test('pinning and unpinning again and again is harmless', async () => {
       const item = await first.add(entriesOf({ again: bytesOf(71, 10) }), noProgress);
       for (let i = 0; i < 3; i++) second.pin(item.cid);

@@ -2,11 +2,13 @@
  * Agents with real daemons: the engine ipfs-cluster with managed and with external peers, mixed
  * engines, a kubo that two agents share, and a kubo that dies.
  */
+import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { cidText, parseCid } from '../../src/content/cid-text.ts';
 import { run } from '../../src/system/run.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
+import { nodeBinary } from '../e2e/program.ts';
 import { addFile } from './add-file.ts';
 import { daemonBinary } from './binaries.ts';
 import { createDaemonCluster } from './daemon-cluster.ts';
@@ -111,6 +113,37 @@ describe('agents', () => {
     await poll(() => kubo.ipfs('pin', 'ls')).toContain(`${cid} recursive`);
     await userOf(cluster).unpin('master-1', cid);
     await poll(() => kubo.ipfs('pin', 'ls')).not.toContain(cid);
+  });
+
+  test('with kubo, copies are trimmed and drained, and a backup has their blocks', async () => {
+    const names = ['master-1', 'master-2', 'worker-1'];
+    const cluster = await createDaemonCluster({ names, workersMayLead: false, engine: 'kubo' });
+    ends.push(cluster.end);
+    const user = userOf(cluster);
+    cluster.startAll();
+    for (const name of names) await cluster.runs(name, 'ipfs');
+    await cluster.leader();
+    const { url, data } = cluster.node('master-1');
+    const cli = (...args: string[]) =>
+      run(nodeBinary(), [cluster.program, ...args], { timeoutMs: 60_000 });
+    const agent = ['--url', url, '--data', data];
+    const cid = await addFile(cluster, 'master-1', 'hello', { min: 3, max: 3 });
+    const pinning = async (): Promise<string[]> => {
+      const all = await Promise.all(names.map(user.kuboPins));
+      return names.filter((_name, i) => all[i]?.join().includes(cid));
+    };
+    await user.holders('master-1', cid, 3);
+    await user.pin('master-1', cid, 1);
+    await poll(pinning).toHaveLength(1);
+    const [holder = ''] = await pinning();
+    await cli('drain', holder, '--wait', ...agent);
+    await poll(pinning).not.toContain(holder);
+    expect(await pinning()).toHaveLength(1);
+
+    const backup = join(cluster.dir, 'backup');
+    await cli('backup', backup, '--with-blocks', ...agent);
+    await cli('restore', backup, '--data', join(cluster.dir, 'restored'));
+    expect(globSync(join(cluster.dir, 'restored/content/blocks/*/*'))).toHaveLength(1);
   });
 
   test('mixed engines work, a shared kubo is one copy, and a dead one is unavailable', async () => {

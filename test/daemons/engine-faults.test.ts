@@ -4,7 +4,14 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ContentEngine } from '../../src/content/api.ts';
 import { blockKey, cidText, parseCid } from '../../src/content/cid-text.ts';
-import { bytesOf, entriesOf, pinHere, pinStatus, readAll } from '../conformance/content.ts';
+import {
+  bytesOf,
+  entriesOf,
+  nobodysCid,
+  pinHere,
+  pinStatus,
+  readAll,
+} from '../conformance/content.ts';
 import { serve } from '../http-server.ts';
 import { createFaultProxy } from './fault-proxy.ts';
 import type { ForeignKubo } from './foreign-daemons.ts';
@@ -23,6 +30,11 @@ const pins = () => kubo.ipfs('pin', 'ls', '--type', 'recursive', '--names');
 const stateOf = async (on: ContentEngine, cid: string) => (await on.pinsOf([cid]))[0]?.state;
 const add = async (to: ContentEngine, seed: number, bytes = 1000): Promise<string> =>
   (await to.add(entriesOf({ f: bytesOf(seed, bytes) }), () => undefined)).cid;
+
+function fileOf(cid: string): string {
+  const name = blockKey(parseCid(cid, 'cid')).slice(1);
+  return globSync(join(kubo.folder, 'blocks', '*', `${name}.data`))[0] ?? '';
+}
 
 function ipfsAdd(seed: number, bytes: number, ...flags: string[]): Promise<string> {
   const file = join(lab.base, `file-${seed}`);
@@ -73,12 +85,22 @@ test('a pin that vanished is restored, with its blocks from another member', asy
 test('a block that is corrupt in kubo is replaced', async () => {
   const cid = await add(plain, 6);
   await pinHere(engine, cid);
-  const name = blockKey(parseCid(cid, 'cid')).slice(1);
-  const [file = ''] = globSync(join(kubo.folder, 'blocks', '*', `${name}.data`));
+  const file = fileOf(cid);
   writeFileSync(file, 'rot');
   await expect(engine.verify(cid)).rejects.toMatchObject({ code: 'damaged' });
   await poll(() => stateOf(engine, cid)).toBe('pinned');
   expect(readFileSync(file)).toEqual(bytesOf(6, 1000));
+});
+
+test('content that was corrupt in kubo before it was pinned does not stay a copy', async () => {
+  const cid = await ipfsAdd(17, 1_500_000, '--cid-version=1');
+  const [leaf = ''] = (await kubo.ipfs('refs', cid)).split('\n');
+  writeFileSync(fileOf(leaf), Buffer.alloc(readFileSync(fileOf(leaf)).length));
+  const lacking = pinStatus(engine, cid, ({ state }) => state === 'unavailable');
+  engine.pin(cid);
+  expect((await lacking).lastError).toContain(`no provider has block ${leaf}`);
+  await engine.unpin(cid);
+  await kubo.ipfs('pin', 'rm', cid);
 });
 
 test('while kubo is down its copies are unavailable and stay; reads use other members', async () => {
@@ -152,7 +174,11 @@ test('kubo fetches a large DAG from its peers itself, and the proofs agree', asy
   expect(status.blocks).toBe(8);
   // Only the folder and the file's node are read, a few times each, and none of the six leaves.
   const read = proxy.asked.filter(({ path }) => path.includes('block/get'));
-  expect(new Set(read.map(({ path }) => parseCid(/arg=(\w+)/.exec(path)?.[1] ?? '', 'cid')).map(blockKey)).size).toBe(2);
+  expect(
+    new Set(
+      read.map(({ path }) => parseCid(/arg=(\w+)/.exec(path)?.[1] ?? '', 'cid')).map(blockKey),
+    ).size,
+  ).toBe(2);
   engine.setKubo(linkTo(kubo.url));
   await Promise.all([proxy.close(), peer.end()]);
   expect(await pinHere(plain, cid)).toMatchObject({ blocks: 8, bytesDone: status.bytesDone });
@@ -186,6 +212,9 @@ test('a change of engine moves the copies, also after an interruption, and back'
   const files = () => globSync(join(lab.base, 'mover', 'blocks', '*', '*'));
   const first = await lab.engine('mover', 'embedded', null);
   const cids = [await add(first, 13, 2_500_000), await add(first, 14)];
+  const dead = pinStatus(first, nobodysCid(1), ({ state }) => state === 'unavailable');
+  first.pin(nobodysCid(1));
+  await dead;
   await first.stop();
   const moved = () => lab.events.filter(({ type }) => type === 'content-engine-changed');
 

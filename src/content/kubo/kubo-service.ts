@@ -87,6 +87,10 @@ export function withKubo(
     throw new AgentError('not-found', `the pin of ${cid} vanished from kubo`);
   }
 
+  function onFailure(error: unknown): void {
+    if (kubo.link().state === 'up') deps.onFailure(error);
+  }
+
   const rounds = createReconcileLoop({
     periodMs: Math.min(roundMs, auditMs),
     gatherMs: 0,
@@ -102,11 +106,27 @@ export function withKubo(
       if (begunMs >= sweepAtMs) await storage.sweep();
       return 0;
     },
-    onFailure: (error) => {
-      if (kubo.link().state === 'up') deps.onFailure(error);
+    onFailure,
+  });
+  // Hashing what kubo already had comes a little later, so that the other copies are made first.
+  const hashing = createReconcileLoop({
+    periodMs: auditMs,
+    gatherMs: 0,
+    apartMs: 0,
+    run: async () => {
+      for (const cid of [...storage.unhashed]) {
+        const row = table.find(cid);
+        if (kubo.link().state !== 'up') break;
+        if (row?.state === 'fetching' || Date.now() - (row?.sinceMs ?? 0) < auditMs / 2) continue;
+        storage.unhashed.delete(cid);
+        if (row?.state === 'pinned') await service.verify(cid).catch(onFailure);
+      }
+      return 0;
     },
+    onFailure,
   });
   rounds.start();
+  hashing.start();
 
   function setKubo(link: KuboLink): void {
     const wasUp = kubo.link().state === 'up';
@@ -147,7 +167,7 @@ export function withKubo(
     stop: async () => {
       changes += 1;
       kubo.setLink({ state: 'down', why: 'content is stopping' });
-      await rounds.stop();
+      await Promise.all([rounds.stop(), hashing.stop()]);
       await service.stop();
     },
   };

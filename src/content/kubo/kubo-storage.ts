@@ -6,8 +6,9 @@
  */
 import { join } from 'node:path';
 import { present } from '../../base/assert.ts';
+import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { type BlockKey, parseCid } from '../cid-text.ts';
+import { type BlockKey, cidText, parseCid } from '../cid-text.ts';
 import { createClusterKeeper } from '../cluster/cluster-keeper.ts';
 import type { BlockStore } from '../embedded/block-store.ts';
 import { openStorage, reserveOf, type StorageDeps } from '../embedded/content-storage.ts';
@@ -24,6 +25,8 @@ import { createPinKeeper } from './pin-keeper.ts';
 /** kubo's garbage is not collected this soon after a write. Its pin may still be incomplete. */
 const quietMs = 10_000;
 const endedMax = 1024;
+/** Further ones wait for the scrub. */
+const unhashedMax = 100_000;
 const adoptedMax = 1024;
 
 export type KuboStorage = ReturnType<typeof openKuboStorage>;
@@ -54,6 +57,8 @@ export function openKuboStorage(
   const writers = new Map<number, number>();
   /** Recent adds that have ended. The last writes of a failed one may still arrive. */
   const ended = new Set<number>();
+  /** Pins whose leaves were in kubo before, and have not been hashed since. */
+  const unhashed = new Set<CidText>();
   let adopted = 0;
 
   async function measure(): Promise<void> {
@@ -91,6 +96,7 @@ export function openKuboStorage(
     pull: async (root, how) => {
       const isWhole = await pulls.pull(root, how);
       if (isWhole && !how.isLocal && freeBytes !== null) freeBytes -= how.bytesTotal;
+      if (isWhole && how.isLocal && unhashed.size < unhashedMax) unhashed.add(cidText(root));
       return isWhole;
     },
     put,
@@ -136,5 +142,5 @@ export function openKuboStorage(
     await blocks.sweep();
   }
 
-  return { ...inner, store, table, keeper, measure, sweep };
+  return { ...inner, store, table, keeper, unhashed, measure, sweep };
 }

@@ -14,16 +14,21 @@ import { answerMember, createMemberKubos } from './member-kubos.ts';
 import { createQuickLimit, createSlowLimit } from './search-limits.ts';
 import { isSound, withSources } from './sourced-exchange.ts';
 
+export interface OldBlocks extends Pick<BlockStore, 'bytesOf' | 'get'> {
+  isOpen(): boolean;
+}
+
 export interface SourcesDeps {
   readonly kubo: KuboApi | null;
   /** Whether kubo is this node's store. */
   readonly isStore: boolean;
   /** The store of the engine that this node used before. */
-  readonly old: Pick<BlockStore, 'bytesOf' | 'get'> | null;
+  readonly old: OldBlocks | null;
 }
 
-const oldSource = (old: NonNullable<SourcesDeps['old']>): BlockSource => ({
+const oldSource = (old: OldBlocks): BlockSource => ({
   name: 'the previous engine',
+  isUsable: old.isOpen,
   get: async (cid) => (old.bytesOf(blockKey(cid)) === null ? null : old.get(blockKey(cid))),
 });
 
