@@ -59,9 +59,7 @@ export async function run({ count: given, say }) {
       await first.client().call('POST', '/v1/leader/transfer', { json: { to: second.name } });
       await allVerified(second, count);
     });
-    say(
-      `${Math.round(loadedMB)} MB, at rest ${cpu.toFixed(1)} % CPU; checked in ${checkSeconds.toFixed(1)} s`,
-    );
+    say(`${loadedMB.toFixed()} MB, ${cpu.toFixed(1)} % CPU, ${checkSeconds.toFixed(1)} s`);
     const repair = await repairRate(three, second, third, count);
     const elections = (await termOf(second)) - term - 1;
     const rows = [
