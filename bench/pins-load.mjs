@@ -78,6 +78,11 @@ export const summaryWhere = (leader, what, holds) =>
     100,
   );
 
+/** Waits until every node's engine runs and has reported to the leader. */
+export async function allReporting({ nodes }) {
+  for (const node of nodes) await summaryWhere(node, 'a running engine', () => true);
+}
+
 export const allVerified = (leader, count) =>
   summaryWhere(
     leader,

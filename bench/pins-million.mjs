@@ -5,6 +5,7 @@ import { actingLeader, asked, pageOf, until } from '../src/cli/demo/wait.ts';
 import { startCluster } from './cluster.mjs';
 import { quantile, row } from './figures.mjs';
 import {
+  allReporting,
   allVerified,
   config,
   countOf,
@@ -31,7 +32,7 @@ export async function run({ count: given, say }) {
   const { cluster, ending } = three;
   const { nodes } = cluster;
   try {
-    for (const node of nodes) await summaryWhere(node, 'a running engine', () => true);
+    await allReporting(cluster);
     const pages = await Promise.all(nodes.slice(0, 2).map(pageOf));
     for (const { name } of nodes) ending.add(name);
     await Promise.all(nodes.map(({ name }) => cluster.kill(name)));

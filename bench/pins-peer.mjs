@@ -10,6 +10,7 @@ import { startCluster } from './cluster.mjs';
 import { row } from './figures.mjs';
 import {
   addFiles,
+  allReporting,
   allVerified,
   clients,
   config,
@@ -23,9 +24,11 @@ import {
 const addressOf = ({ swarm, peerId }) => `/ip4/127.0.0.1/tcp/${swarm}/p2p/${peerId}`;
 
 async function ours(count, say) {
-  const { node, end } = await startCluster(say, config);
+  const { cluster, node, end } = await startCluster(say, config);
   const work = () => addFiles(node, count).then(() => allVerified(node, count));
-  return secondsOf(work).finally(end);
+  return allReporting(cluster)
+    .then(() => secondsOf(work))
+    .finally(end);
 }
 
 async function textOf(url, how) {

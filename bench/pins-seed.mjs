@@ -57,6 +57,8 @@ function seedCatalogs(nodes, peers, blocks) {
   tables.counters.recount();
   tables.counters.flush();
   db.prepare("UPDATE meta SET value = ? WHERE key = 'digest'").run(tables.digest.text());
+  tables.placements.recount();
+  tables.placements.flush();
   db.exec('COMMIT');
   for (const one of opened) one.db.close();
   for (const other of others) copyDatabase(catalogOf(node), catalogOf(other.node));

@@ -6,6 +6,7 @@ import { startCluster } from './cluster.mjs';
 import { row } from './figures.mjs';
 import {
   addFiles,
+  allReporting,
   allVerified,
   config,
   countOf,
@@ -43,6 +44,7 @@ export async function run({ count: given, say }) {
   const three = await startCluster(say, config);
   const { cluster, node: first } = three;
   try {
+    await allReporting(cluster);
     const term = await termOf(first);
     const addSeconds = await secondsOf(async () => {
       await addFiles(first, count);

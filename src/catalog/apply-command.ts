@@ -115,8 +115,9 @@ export function createApplyCommand(db: DatabaseSync): ApplyCommand {
     apply: (context: ApplyContext, member: T) => CommandResult,
     typeOf: (member: T) => string,
   ): CommandResult {
-    const { digest, counters } = context.tables;
+    const { digest, counters, placements } = context.tables;
     const before = { digest: digest.text(), counters: counters.mark() };
+    const placed = placements.mark();
     savepoint.run();
     const versions: (number | null)[] = [];
     const values: unknown[] = [];
@@ -131,6 +132,7 @@ export function createApplyCommand(db: DatabaseSync): ApplyCommand {
       release.run();
       digest.load(before.digest);
       counters.returnTo(before.counters);
+      placements.returnTo(placed);
       return {
         ...result,
         detail: `command ${at} of the batch (${typeOf(member)}): ${result.detail}`,

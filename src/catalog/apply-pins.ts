@@ -146,7 +146,8 @@ function writePin(context: ApplyContext, row: PinRow, old: PinRow | null): void 
 }
 
 function count(context: ApplyContext, row: PinRow, delta: 1 | -1): void {
-  const { counters } = context.tables;
+  const { counters, placements } = context.tables;
+  placements.add(row, delta);
   counters.add('pins', delta);
   if (row.copies < row.copies_min) counters.add('pins_below_min', delta);
   if (row.copies < row.copies_max) counters.add('pins_below_max', delta);

@@ -30,7 +30,6 @@ import { emptyDigest } from './digest.ts';
 import { dumpState, restoreState } from './dump.ts';
 import { createIdempotency } from './idempotency.ts';
 import { type CatalogLimits, catalogLimits } from './limits.ts';
-import { ensurePlacements } from './placements.ts';
 import { fixUpAfterRestore } from './restore-fixup.ts';
 import { ensureSchema } from './schema.ts';
 import { createSessions } from './sessions.ts';
@@ -48,7 +47,6 @@ export function openCatalog(
   limits: CatalogLimits = catalogLimits,
 ): CheckedCatalog {
   ensureSchema(db);
-  ensurePlacements(db);
   const tables = createTables(db);
   const meta = createMeta(db);
   const applyEntry = createApplyEntry(db, tables, limits);
@@ -77,6 +75,7 @@ export function openCatalog(
       return result;
     } catch (thrown) {
       memoryAt = null;
+      tables.placements.returnTo(0);
       if (db.isTransaction) db.exec('ROLLBACK');
       throw thrown;
     }
@@ -85,6 +84,7 @@ export function openCatalog(
   const save = (applied: LogIndex): void => {
     tables.counters.flush();
     meta.set(applied, tables.digest.text());
+    tables.placements.flush();
     memoryAt = applied;
   };
 
@@ -125,6 +125,7 @@ export function openCatalog(
         tables.rebuildDerived();
         tables.counters.flush();
         meta.set(restored.applied, restored.digest);
+        tables.placements.flush();
       });
     },
   };

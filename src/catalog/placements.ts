@@ -1,37 +1,10 @@
 /**
  * A placement is a set of allocated peers with a minimum and a maximum of copies. Pins with the
- * same placement fare alike when a node fails or drains, so the derived table `placements` counts
- * them. Totals over all pins then cost one row per placement, however many pins there are.
- *
- * Triggers maintain the table. It is outside the schema version, because a release that does not
- * know it still keeps it correct.
+ * same placement fare alike when a node fails or drains, so the catalog counts them
+ * (placement-counts.ts). Totals over all pins then cost one row per placement.
  */
-import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
-
-const rowOf = (row: string): string =>
-  `(peers, copies_min, copies_max) = (${row}.peers, ${row}.copies_min, ${row}.copies_max)`;
-const countNew = `INSERT INTO placements VALUES (new.peers, new.copies_min, new.copies_max, 1)
-  ON CONFLICT DO UPDATE SET pins = pins + 1;`;
-const uncountOld = `UPDATE placements SET pins = pins - 1 WHERE ${rowOf('old')};
-  DELETE FROM placements WHERE ${rowOf('old')} AND pins = 0;`;
-
-const definition = `
-CREATE TABLE placements (peers TEXT NOT NULL, copies_min INTEGER NOT NULL,
-  copies_max INTEGER NOT NULL, pins INTEGER NOT NULL, PRIMARY KEY (peers, copies_min, copies_max))
-  WITHOUT ROWID, STRICT;
-INSERT INTO placements SELECT peers, copies_min, copies_max, count(*) FROM pins GROUP BY 1, 2, 3;
-CREATE TRIGGER placements_insert AFTER INSERT ON pins BEGIN ${countNew} END;
-CREATE TRIGGER placements_delete AFTER DELETE ON pins BEGIN ${uncountOld} END;
-CREATE TRIGGER placements_update AFTER UPDATE ON pins BEGIN ${countNew} ${uncountOld} END;
-`;
-
-/** Creates and fills the table if the database lacks it. */
-export function ensurePlacements(db: DatabaseSync): void {
-  const found = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'placements'").get();
-  if (found === undefined) db.exec(`BEGIN IMMEDIATE; ${definition} COMMIT`);
-}
 
 export interface Placement {
   readonly peers: readonly PeerId[];

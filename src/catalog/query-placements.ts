@@ -13,7 +13,7 @@ import {
 import { defineQuery, pageArgs, statement } from './query.ts';
 
 /** The most pins that one call of `placements.unsettled` reads. */
-const scannedMax = 20_000;
+const scannedMax = 10_000;
 
 const placementOf = (row: Record<string, unknown>): Placement => ({
   peers: JSON.parse(String(row.peers)) as PeerId[],

@@ -6,6 +6,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import { type Counters, createCounters } from './counters.ts';
 import { createSetDigest, emptyDigest, type SetDigest } from './digest.ts';
 import { createIndexChanges, type IndexChanges } from './index-changes.ts';
+import { createPlacementCounts, type PlacementCounts } from './placement-counts.ts';
 import type {
   BallotRow,
   CertificateRow,
@@ -50,6 +51,7 @@ export interface Tables {
   readonly federationPeers: Table<FederationPeerRow>;
   readonly state: readonly Table<Row>[];
   readonly counters: Counters;
+  readonly placements: PlacementCounts;
   readonly digest: SetDigest;
   readonly changes: IndexChanges;
   /** Maintains `allocated`, the derived index from a peer to its pins. */
@@ -67,6 +69,7 @@ export function createTables(db: DatabaseSync): Tables {
   const table = <R extends Row>(name: keyof typeof specs): Table<R> =>
     createTable<R>(db, digest, specs[name]);
   const counters = createCounters(db);
+  const placements = createPlacementCounts(db);
   const insertAllocated = db.prepare(
     'INSERT INTO allocated (peer, cid) VALUES (?, ?) ON CONFLICT DO NOTHING',
   );
@@ -100,6 +103,7 @@ export function createTables(db: DatabaseSync): Tables {
     ...named,
     state,
     counters,
+    placements,
     digest,
     changes: createIndexChanges(),
     allocate,
@@ -113,6 +117,7 @@ export function createTables(db: DatabaseSync): Tables {
     },
     rebuildDerived: () => {
       counters.recount();
+      placements.recount();
       for (const row of pins.rows()) for (const peer of peersOf(row)) allocate(peer, row.cid);
     },
   };

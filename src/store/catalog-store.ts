@@ -201,7 +201,9 @@ async function openNamed(
   let changed: LogIndex = 0;
   let control: LogIndex = 0;
   let isSmall = false;
+  let unmeasuredBytes = 0;
   const measure = async () => {
+    unmeasuredBytes = 0;
     isSmall = (await stat(path())).size <= smallBytesMax;
   };
   try {
@@ -231,6 +233,9 @@ async function openNamed(
       const request = applyRequest(entries);
       const answer = (await writer.ask(request, transferOf(request.block))) as Applied;
       applied = last;
+      unmeasuredBytes += entries.reduce((sum, { data }) => sum + data.length, 0);
+      // An entry takes a few times its own size in the database.
+      if (unmeasuredBytes > smallBytesMax / 4) isSmall = false;
       changed = answer.changedIndex;
       control = answer.controlIndex;
       onRowsChanged(answer.changedRows);

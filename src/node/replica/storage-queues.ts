@@ -23,6 +23,8 @@ const persistJobsMax = 1024;
  * Bytes per batch (one larger item goes alone), so that progress is steady and no store is overrun.
  */
 const groupBytesMax = 4 * 1024 * 1024;
+/** The same for one transaction. A batch of 1,000 pins is a little larger, and goes alone. */
+const applyBytesMax = 128 * 1024;
 
 /** `changed`: the entries did more than write to the shared index. */
 type AppliedListener = (
@@ -67,11 +69,16 @@ const bytesOfJob = ({ append }: PersistJob): number =>
   append.reduce((sum, entry) => sum + bytesOfEntry(entry), 0);
 
 /** How many of the first `count` items fit into one batch. */
-function groupOf<T>(items: readonly T[], count: number, bytesOf: (item: T) => number): number {
+function groupOf<T>(
+  items: readonly T[],
+  count: number,
+  bytesOf: (item: T) => number,
+  bytesMax = groupBytesMax,
+): number {
   let bytes = 0;
   const end = items.slice(0, count).findIndex((item, i) => {
     bytes += bytesOf(item);
-    return i > 0 && bytes > groupBytesMax;
+    return i > 0 && bytes > bytesMax;
   });
   return end < 0 ? count : end;
 }
@@ -145,7 +152,7 @@ export function createStorageQueues(deps: StorageDeps): StorageQueues {
     const durable = log.lastIndex();
     const beyond = entries.findIndex((entry) => entry.index > durable);
     const count = Math.min(applyEntriesMax, beyond < 0 ? entries.length : beyond);
-    return entries.splice(0, groupOf(entries, count, bytesOfEntry));
+    return entries.splice(0, groupOf(entries, count, bytesOfEntry, applyBytesMax));
   }
 
   const mayGather = (): boolean => !soon && entries.length < gatherEntriesMax;

@@ -34,10 +34,14 @@ test('they follow changes, a refused batch, a restore, and the opening of an old
   other.catalog.restore([...catalog.dump()]);
   expect(counted(other.db)).toEqual(counted(db));
 
-  for (const name of ['insert', 'update', 'delete']) db.exec(`DROP TRIGGER placements_${name}`);
-  db.exec('DROP TABLE placements');
-  openCatalog(db);
-  expect(counted(db)).toEqual(counted(other.db));
+  // Release 0.1.0 has no such table, and leaves one that it finds as it is.
+  const stale =
+    "UPDATE placements SET pins = 9; UPDATE meta SET value = '' WHERE key = 'placements'";
+  for (const sql of ['DROP TABLE placements', stale]) {
+    db.exec(sql);
+    openCatalog(db);
+    expect(counted(db)).toEqual(counted(other.db));
+  }
 });
 
 test('the survey counts the pins of a lost node, and a sweep finds the emptiest first', () => {

@@ -28,12 +28,13 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
     const old = tables.pins.get(cid);
     if (old === null) return;
     tables.pins.remove(old);
+    tables.placements.add(old, -1);
     for (const peer of peersOf(old)) tables.release(peer, cid);
   }
 
   function put({ allocation, ...pin }: PinRecord): void {
     remove(pin.cid);
-    tables.pins.insert({
+    const row = {
       cid: pin.cid,
       name: pin.name,
       bytes: pin.bytes,
@@ -51,11 +52,16 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
       relies_on: JSON.stringify(allocation.reliesOn),
       allocation_term: allocation.term,
       allocation_reason: allocation.reason,
-    });
+    };
+    tables.pins.insert(row);
+    tables.placements.add(row, 1);
     for (const peer of allocation.peers) tables.allocate(peer, pin.cid);
   }
 
-  const ask = (name: string, args: unknown): unknown => present(queries[name], name)(db, args);
+  const ask = (name: string, args: unknown): unknown => {
+    tables.placements.flush();
+    return present(queries[name], name)(db, args);
+  };
   pins.forEach(put);
   return {
     appliedIndex: () => index,

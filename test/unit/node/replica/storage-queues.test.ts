@@ -104,7 +104,8 @@ describe('storage queues', () => {
   test('a batch has so many bytes at most, unless its first part alone has more', async () => {
     const { queues, happened, finish } = setUp();
     const large = (index: number): Entry => ({ ...entry(index), data: new Uint8Array(2 ** 21) });
-    const entries = [1, 2, 3, 4, 5].map(large);
+    const medium = (index: number): Entry => ({ ...entry(index), data: new Uint8Array(2 ** 16) });
+    const entries = [...[1, 2, 3, 4].map(medium), large(5)];
     queues.persist({ ...job(1), append: entries });
     for (const id of [2, 3, 4, 5, 6]) queues.persist({ ...job(id), append: [large(id + 4)] });
     queues.apply(entries, true);

@@ -1,0 +1,73 @@
+/**
+ * The derived table `placements`, which counts the pins of each placement (placements.ts). A
+ * transaction sums its changes in memory and writes them before it commits.
+ *
+ * The table is outside the schema version, so that release 0.1.0 can still open the catalog. That
+ * release does not update it, so `meta` notes the digest of the state that was counted.
+ */
+import type { DatabaseSync } from 'node:sqlite';
+import type { PinRow } from './schema.ts';
+
+type Key = Pick<PinRow, 'peers' | 'copies_min' | 'copies_max'>;
+
+const definition = `CREATE TABLE placements (peers TEXT NOT NULL, copies_min INTEGER NOT NULL,
+  copies_max INTEGER NOT NULL, pins INTEGER NOT NULL, PRIMARY KEY (peers, copies_min, copies_max))
+  WITHOUT ROWID, STRICT`;
+const countAll = `DELETE FROM placements;
+  INSERT INTO placements SELECT peers, copies_min, copies_max, count(*) FROM pins GROUP BY 1, 2, 3`;
+const noteCounted = "REPLACE INTO meta SELECT 'placements', value FROM meta WHERE key = 'digest'";
+const isCounted = `SELECT (SELECT value FROM meta WHERE key = 'digest')
+  IS (SELECT value FROM meta WHERE key = 'placements') AS yes`;
+
+export interface PlacementCounts {
+  add(pin: Key, delta: 1 | -1): void;
+  /** A position to return to when a batch is refused; 0 discards all unwritten changes. */
+  mark(): number;
+  returnTo(mark: number): void;
+  /** Writes the changes. Call it after the new digest has been written. */
+  flush(): void;
+  recount(): void;
+}
+
+/** Creates or recounts the table if another release has used the database. */
+function ensureCounted(db: DatabaseSync): void {
+  const exists = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'placements'").get();
+  if (exists !== undefined && db.prepare(isCounted).get()?.yes === 1) return;
+  db.exec(`BEGIN IMMEDIATE; ${exists ? '' : definition}; ${countAll}; ${noteCounted}; COMMIT`);
+}
+
+export function createPlacementCounts(db: DatabaseSync): PlacementCounts {
+  ensureCounted(db);
+  const change = db.prepare(
+    'INSERT INTO placements VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET pins = pins + ?4',
+  );
+  const removeEmpty = db.prepare(
+    'DELETE FROM placements WHERE (peers, copies_min, copies_max, pins) = (?, ?, ?, 0)',
+  );
+  const note = db.prepare(noteCounted);
+  const changes: { readonly pin: Key; readonly delta: number }[] = [];
+  const nameOf = ({ pin }: { pin: Key }) => `${pin.copies_min} ${pin.copies_max} ${pin.peers}`;
+
+  return {
+    add: (pin, delta) => void changes.push({ pin, delta }),
+    mark: () => changes.length,
+    returnTo: (mark) => {
+      changes.length = mark;
+    },
+    flush: () => {
+      for (const group of Map.groupBy(changes.splice(0), nameOf).values()) {
+        const sum = group.reduce((total, { delta }) => total + delta, 0);
+        const [first] = group;
+        if (first === undefined || sum === 0) continue;
+        const { peers, copies_min: min, copies_max: max } = first.pin;
+        change.run(peers, min, max, sum);
+        if (sum < 0) removeEmpty.run(peers, min, max);
+      }
+      note.run();
+    },
+    recount: () => {
+      changes.length = 0;
+      db.exec(countAll);
+    },
+  };
+}
