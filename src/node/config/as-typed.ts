@@ -9,7 +9,7 @@ import { parseDuration, parseSize } from '../../base/units.ts';
 type Schema = z.core.JSONSchema.BaseSchema;
 
 const isDuration = (key: string): boolean => /Ms(Min|Max)?$/.test(key);
-const isSize = (key: string): boolean => /Bytes(Max)?$|^storageMax$/.test(key);
+const isSize = (key: string): boolean => /Bytes(Max|PerSecond)?$|^storageMax$/.test(key);
 const isPath = (key: string): boolean =>
   /^(data|folder|binary|snapshot|file)$|(File|Dir)$/.test(key);
 
@@ -19,8 +19,20 @@ export function unitHint(key: string): string {
   return isSize(key) ? ' (bytes, or a size such as 10GB or 512MiB)' : '';
 }
 
+export function unitOf(key: string): string | null {
+  if (isDuration(key)) return 'ms';
+  if (!isSize(key)) return null;
+  return key.endsWith('PerSecond') ? 'bytes/s' : 'bytes';
+}
+
 export const isSection = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** The values of a section and its subsections under dotted keys. A list is one value. */
+export const leavesOf = (section: object, prefix = ''): [string, unknown][] =>
+  Object.entries(section).flatMap(([name, value]) =>
+    isSection(value) ? leavesOf(value, `${prefix}${name}.`) : [[`${prefix}${name}`, value]],
+  );
 
 export const listOf = (text: string): string[] =>
   text

@@ -15,9 +15,15 @@ import { expandHome, homeFolder } from '../../system/home.ts';
 import { savedText } from '../../system/saved-text.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { certificateFile } from '../datadir/file-names.ts';
-import { asTyped, type Given, isSection, listOf, unitHint } from './as-typed.ts';
+import { asTyped, type Given, isSection, leavesOf, listOf, unitHint } from './as-typed.ts';
 import { withEngine } from './engine.ts';
-import { type Config, completeConfig, configSchema, crossFieldIssues } from './schema.ts';
+import {
+  type Config,
+  completeConfig,
+  configSchema,
+  crossFieldIssues,
+  type Origin,
+} from './schema.ts';
 import { parseConfigYaml } from './yaml.ts';
 
 export type { Config } from './schema.ts';
@@ -89,10 +95,14 @@ function defaults(): Record<string, unknown> {
     rank: 0,
     workersMayLead: true,
     timing: {},
+    replication: {},
     content: {},
     index: {},
     mcp: {},
     log: {},
+    alerts: {},
+    history: {},
+    tracing: {},
     daemons: {},
   };
 }
@@ -127,8 +137,8 @@ const gotCharactersMax = 80;
 function namesAt(path: readonly PropertyKey[]): string {
   let section = writtenSchema();
   for (const key of path) {
-    const inner = section.properties?.[String(key)];
-    section = typeof inner === 'object' ? inner : {};
+    const inner = typeof key === 'number' ? section.items : section.properties?.[String(key)];
+    section = isSection(inner) ? inner : {};
   }
   return Object.keys(section.properties ?? {}).join(', ');
 }
@@ -156,8 +166,7 @@ function freeze<T>(value: T): T {
 }
 
 /** `--start-daemon` makes the named daemons managed, whatever the file sets. */
-function withManaged(daemons: unknown, named: unknown, issues: string[]): unknown {
-  const types = listOf(named === true ? 'ipfs' : String(named));
+function withManaged(daemons: unknown, types: readonly string[], issues: string[]): unknown {
   for (const type of types)
     if (!daemonTypes.some((known) => known === type))
       issues.push(`--start-daemon: got '${type}'. It takes ${daemonTypes.join(', ')}`);
@@ -181,20 +190,33 @@ interface Merged {
   readonly values: Record<string, unknown>;
   /** The source of each field that was set explicitly. */
   readonly origin: ReadonlyMap<string, string>;
+  readonly origins: Config['origins'];
   readonly issues: string[];
+}
+
+const fromFlags = 'on the command line';
+const otlpVariable = 'OTEL_EXPORTER_OTLP_ENDPOINT';
+
+/** `from` is the source as messages name it: `in FILE`, a variable, or `fromFlags`. */
+function originOf(from: string): Origin {
+  if (from === fromFlags) return 'flag';
+  return from.startsWith('in ') ? 'file' : 'environment';
 }
 
 function merge({ file, env, flags, certified }: ConfigSources): Merged {
   const issues: string[] = [];
   const origin = new Map<string, string>();
+  const origins: Record<string, Origin> = {};
   const values = defaults();
   const schema = writtenSchema();
   const expand = (path: string): string => expandHome(path, env);
-  const take = (given: Given, from: string): void => {
+  /** A section replaces the earlier one, unless it `adds` to it. */
+  const take = (given: Given, from: string, adds = false): void => {
     for (const [key, value] of Object.entries(asTyped(schema, '', given, expand) as object)) {
       if (value === null || value === undefined) continue;
-      values[key] = value;
+      values[key] = adds ? { ...(values[key] as object), ...value } : value;
       origin.set(key, from);
+      for (const [leaf] of leavesOf({ [key]: value })) origins[leaf] = originOf(from);
     }
   };
   if (file !== null) take(readFile(expand(file), issues), `in ${file}`);
@@ -207,29 +229,34 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   }
   /** Sets one key of a section, and keeps its other keys. */
   const takeIn = (section: string, key: string, value: unknown, from: string): void => {
-    const others = values[section];
-    if (!isSection(others) || value === undefined || value === '') return;
-    take({ value: { [section]: { ...others, [key]: value } }, source: {} }, from);
+    if (!isSection(values[section]) || value === undefined || value === '') return;
+    take({ value: { [section]: { [key]: value } }, source: {} }, from, true);
   };
-  for (const section of ['index', 'mcp'] as const)
+  takeIn('tracing', 'endpoint', env[otlpVariable]?.trimEnd(), otlpVariable);
+  for (const section of ['index', 'mcp', 'tracing'] as const)
     for (const key of Object.keys(configSchema.shape[section].shape)) {
       const variable = variableOf(`${section}_${key}`);
       const text = env[variable]?.trimEnd() ?? '';
       if (key !== 'port' || !isServiceLink(text)) takeIn(section, key, text, variable);
     }
   const { startDaemon, mcpPort, engine, ...named } = flags;
-  take({ value: named, source: {} }, 'on the command line');
-  takeIn('mcp', 'port', mcpPort, 'on the command line');
-  if (startDaemon !== undefined) values.daemons = withManaged(values.daemons, startDaemon, issues);
+  take({ value: named, source: {} }, fromFlags);
+  takeIn('mcp', 'port', mcpPort, fromFlags);
+  if (startDaemon !== undefined) {
+    const types = listOf(startDaemon === true ? 'ipfs' : String(startDaemon));
+    values.daemons = withManaged(values.daemons, types, issues);
+    for (const type of types) origins[`daemons.${type}.mode`] = 'flag';
+  }
+  if (engine !== undefined) origins['content.engine'] = 'flag';
   values.data ??= defaultData(env);
   // Any other value is reported with the remaining validation issues.
-  if (typeof values.data !== 'string') return { values, origin, issues };
+  if (typeof values.data !== 'string') return { values, origin, origins, issues };
   Object.assign(values, withEngine(values, values.data, engine));
   const granted = certified?.(values.data) ?? null;
   for (const [field, value] of Object.entries(granted ?? certifiedDefaults(values.data)))
     if (!origin.has(field)) values[field] = value;
   if (granted !== null && !origin.has('role')) origin.set('role', 'in the token');
-  return { values, origin, issues };
+  return { values, origin, origins, issues };
 }
 
 /** The error for a data folder without a certificate. */
@@ -243,13 +270,13 @@ export function uncertified(path: string): AgentError {
   );
 }
 
-function validate({ values, origin, issues }: Merged): Config {
+function validate({ values, origin, origins, issues }: Merged): Config {
   const parsed = configSchema.safeParse(values, { reportInput: true, error: expecting('must be') });
   if (!parsed.success) issues.push(...parsed.error.issues.map((issue) => issueText(issue, origin)));
   // The only issue is that neither the user nor a certificate gives a role.
   const isBare = values.role === undefined && values.startCluster === false;
   if (isBare && issues.length === 1) throw uncertified(resolve(String(values.data)));
-  const config = parsed.success ? completeConfig(parsed.data) : null;
+  const config = parsed.success ? completeConfig(parsed.data, origins) : null;
   if (config !== null) issues.push(...crossFieldIssues(config, origin.has('role')));
   if (config === null || issues.length > 0)
     throw new AgentError('bad-request', `configuration:\n  ${issues.join('\n  ')}`);
@@ -262,8 +289,10 @@ export const loadConfig = (sources: ConfigSources): Config => validate(merge(sou
 /** The same for a machine that may not have joined yet; its role is then null. */
 export function checkConfig(
   sources: ConfigSources,
-): Omit<Config, 'role'> & { readonly role: Config['role'] | null } {
+): Omit<Config, 'role' | 'origins'> & { readonly role: Config['role'] | null } {
   const merged = merge(sources);
-  if (merged.values.role !== undefined) return validate(merged);
-  return { ...validate({ ...merged, values: { ...merged.values, role: 'master' } }), role: null };
+  const hasRole = merged.values.role !== undefined;
+  const values = hasRole ? merged.values : { ...merged.values, role: 'master' };
+  const { origins: _, ...config } = validate({ ...merged, values });
+  return hasRole ? config : { ...config, role: null };
 }

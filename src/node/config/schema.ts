@@ -3,7 +3,9 @@
  * documents its unit and its default. `crossFieldIssues` has the rules that span fields. Unknown
  * keys are errors, so a typo never silently becomes a default.
  */
+
 import { z } from 'zod';
+import { copiesDefault, copiesOf } from '../../catalog/pin-request.ts';
 import type { Timing } from '../../consensus/api.ts';
 import { defaultTiming, validateTiming } from '../../consensus/timing.ts';
 import { daemonTypes } from '../../daemons/api.ts';
@@ -19,6 +21,14 @@ import {
   peerAddress,
 } from './addresses.ts';
 import { type EngineName, engineIssues, engines } from './engine.ts';
+import {
+  type AlertsConfig,
+  alertsIssues,
+  alertsSchema,
+  completeAlerts,
+  historySchema,
+  tracingSchema,
+} from './monitoring-schema.ts';
 import { indexIssues, indexSchema, mcpSchema } from './search-schema.ts';
 
 function range(what: string, min: number, max: number) {
@@ -84,6 +94,16 @@ const contentSchema = z.strictObject({
   port: port.optional(),
 });
 
+const copies = range('a number of copies', 1, 100);
+
+const replicationSchema = z.strictObject({
+  /** The copies of a new pin whose request names none. @default 2 and 3 */
+  min: copies.optional(),
+  max: copies.optional(),
+  /** The rate limit for all repairs together. New pins don't count. @default 100 MiB */
+  repairBytesPerSecond: z.int().min(1024).optional(),
+});
+
 const logSchema = z.strictObject({
   /** Entries that stay in the log for members that lag; older ones come as a snapshot. */
   keepEntries: z.int().min(10).max(10_000_000).optional(),
@@ -138,10 +158,14 @@ export const configSchema = z.strictObject({
   /** Whether a worker may lead when no master can. @default true */
   workersMayLead: z.boolean(),
   timing: timingSchema,
+  replication: replicationSchema,
   content: contentSchema,
   index: indexSchema,
   mcp: mcpSchema,
   log: logSchema,
+  alerts: alertsSchema,
+  history: historySchema,
+  tracing: tracingSchema,
   /** The daemons on this machine. @default all off */
   daemons: daemonsSchema,
 });
@@ -151,8 +175,20 @@ export interface AgentTiming extends Timing {
   readonly repairGraceMs: number;
 }
 
+export type Origin = 'file' | 'environment' | 'flag';
+
 export interface Config
-  extends Readonly<Omit<RawConfig, 'timing' | 'content' | 'log' | 'daemons'>> {
+  extends Readonly<
+    Omit<RawConfig, 'timing' | 'replication' | 'content' | 'log' | 'alerts' | 'daemons'>
+  > {
+  /** By dotted key, where each setting comes from that this node sets itself. */
+  readonly origins: Readonly<Record<string, Origin>>;
+  readonly replication: {
+    readonly min: number;
+    readonly max: number;
+    readonly repairBytesPerSecond: number;
+  };
+  readonly alerts: AlertsConfig;
   readonly log: { readonly keepEntries: number; readonly cutEntries: number };
   readonly timing: AgentTiming;
   readonly content: {
@@ -178,10 +214,16 @@ function completeTiming({ preset = 'lan', ...given }: RawConfig['timing']): Agen
 }
 
 /** Completes a validated configuration with presets and defaults. */
-export function completeConfig(raw: RawConfig): Config {
+export function completeConfig(raw: RawConfig, origins: Config['origins']): Config {
   const { content, log } = raw;
   return {
     ...raw,
+    origins,
+    replication: {
+      ...copiesOf(raw.replication, copiesDefault),
+      repairBytesPerSecond: raw.replication.repairBytesPerSecond ?? 100 * 1024 * 1024,
+    },
+    alerts: completeAlerts(raw.alerts),
     httpHost: bareHost(raw.httpHost),
     timing: completeTiming(raw.timing),
     content: {
@@ -223,7 +265,9 @@ export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[]
     );
   if (config.httpPort !== 0 && config.httpPort === config.meshPort)
     issues.push(`httpPort and meshPort are both ${config.httpPort}`);
-  issues.push(...indexIssues(config.index));
+  const { min, max } = config.replication;
+  if (min > max) issues.push(`replication.min ${min} is above replication.max ${max}`);
+  issues.push(...indexIssues(config.index), ...alertsIssues(config.alerts));
   issues.push(...engineIssues(config.content.engine, config.daemons));
   for (const type of daemonTypes) {
     const options = config.daemons[type];

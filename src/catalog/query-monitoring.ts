@@ -1,0 +1,70 @@
+/** The queries behind settings, alerts and what-if. */
+import { z } from 'zod';
+import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
+import {
+  type MonitoringRowName,
+  monitoringRowNames,
+  monitoringRowOf,
+} from '../wire/monitoring-rows.ts';
+import { defineQuery, pageArgs, statement } from './query.ts';
+import { type IndexRecord, indexGet } from './query-index.ts';
+
+export interface ChangedRow extends Pick<IndexRecord, 'value' | 'version'> {
+  readonly name: MonitoringRowName;
+}
+
+/** The monitoring rows whose version is not the given one. A missing row has version 0. */
+export const monitoringChanged = defineQuery(
+  z.record(z.enum(monitoringRowNames), z.int().min(0)),
+  (db, known): ChangedRow[] =>
+    monitoringRowNames.flatMap((name) => {
+      const place = monitoringRowOf(name);
+      const sql = 'SELECT version FROM index_rows WHERE type = ? AND key = ?';
+      const version: LogIndex = Number(
+        statement(db, sql).get(place.index, place.key)?.version ?? 0,
+      );
+      if (version === known[name]) return [];
+      const row = indexGet(db, place) as IndexRecord | null;
+      return [{ name, version, value: row?.value ?? {} }];
+    }),
+);
+
+/** Pins with the same allocation and policy. They fare alike when nodes fail. */
+export interface PinGroup {
+  /** One of them. */
+  readonly cid: CidText;
+  readonly peers: readonly PeerId[];
+  readonly min: number;
+  readonly max: number;
+  readonly pins: number;
+  /** The sum of the known sizes. */
+  readonly bytes: number;
+}
+
+export interface PinGroupPage {
+  readonly groups: readonly PinGroup[];
+  readonly next: CidText | null;
+}
+
+/** Groups the next `limit` pins in CID order. */
+export const pinsGrouped = defineQuery(
+  z.object({ after: pageArgs.after, limit: z.int().min(1).max(20_000) }),
+  (db, { after, limit }): PinGroupPage => {
+    const rows = statement(
+      db,
+      `SELECT max(cid) AS cid, peers, copies_min, copies_max, count(*) AS pins, total(bytes) AS bytes
+       FROM (SELECT * FROM pins WHERE cid > ? ORDER BY cid LIMIT ?)
+       GROUP BY peers, copies_min, copies_max ORDER BY 1`,
+    ).all(after ?? '', limit);
+    const groups = rows.map((row) => ({
+      cid: String(row.cid),
+      peers: JSON.parse(String(row.peers)) as PeerId[],
+      min: Number(row.copies_min),
+      max: Number(row.copies_max),
+      pins: Number(row.pins),
+      bytes: Number(row.bytes),
+    }));
+    const isFull = groups.reduce((sum, { pins }) => sum + pins, 0) === limit;
+    return { groups, next: isFull ? (groups.at(-1)?.cid ?? null) : null };
+  },
+);

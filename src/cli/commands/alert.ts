@@ -1,0 +1,78 @@
+/** The `alerts` commands. */
+import { Argument, type Command } from 'commander';
+import type { AlertReport, Silence } from '../../monitoring/api.ts';
+import { ruleNames } from '../../wire/alert-rules.ts';
+import type { Act, Context } from '../command.ts';
+import { durationMs } from '../option-values.ts';
+import { ageOf, tableOf } from '../table.ts';
+
+const agoOf = (time: string): string => `${ageOf(Math.max(0, Date.now() - Date.parse(time)))} ago`;
+
+function alertsText({ alerts, silences, deliveries, receivers }: AlertReport): string {
+  const tables: Parameters<typeof tableOf>[] = [
+    [
+      ['RULE', 'STATE', 'SEVERITY', 'NODE', 'BEGAN', 'DETAIL'],
+      alerts.map(({ rule, state, silenced, severity, node, since, detail }) => {
+        const shown = silenced && state !== 'resolved' ? `${state}, silenced` : state;
+        return [rule, shown, severity, node, agoOf(since), detail];
+      }),
+    ],
+    [
+      ['SILENCE', 'RULE', 'NODE', 'UNTIL', 'REASON'],
+      silences.map(({ id, rule, node, until, reason }) => [id, rule, node ?? 'all', until, reason]),
+    ],
+    [
+      ['RECEIVER', 'TYPE', 'LAST DELIVERY', 'BY', 'DETAIL'],
+      deliveries.map(({ receiver, type, ok, at, node, detail }) => {
+        return [receiver, type, `${ok ? 'ok' : 'failed'}, ${agoOf(at)}`, node, detail];
+      }),
+    ],
+  ];
+  return [
+    ...(alerts.length === 0 ? ['no alerts\n'] : []),
+    ...tables.filter(([, rows]) => rows.length > 0).map((table) => tableOf(...table)),
+    ...(receivers.length === 0 ? ['this node has no alerts.receivers, so it sends nothing\n'] : []),
+  ].join('\n');
+}
+
+async function list({ client, print }: Context): Promise<void> {
+  const report = await client.call<AlertReport>('GET', '/v1/alerts');
+  print(report, () => alertsText(report));
+}
+
+async function silence({ client, args: [rule], options, print }: Context): Promise<void> {
+  const json = { rule, node: options.node, durationMs: options.for, reason: options.reason };
+  const made = await client.write<Silence>('POST', '/v1/alerts/silences', { json });
+  const what = `${made.rule} is silenced for ${made.node ?? 'all nodes'} until ${made.until}`;
+  print(made, () => `${what}; 'bellwether alerts unsilence ${made.id}' ends that\n`);
+}
+
+async function unsilence({ client, args: [id = ''], print }: Context): Promise<void> {
+  const ended = await client.call<Silence>(
+    'DELETE',
+    `/v1/alerts/silences/${encodeURIComponent(id)}`,
+  );
+  print(ended, () => `the silence of ${ended.rule} for ${ended.node ?? 'all nodes'} has ended\n`);
+}
+
+export function addAlertCommands(program: Command, act: Act): void {
+  const alerts = program.command('alerts').description('show and silence alerts');
+  alerts
+    .command('ls', { isDefault: true })
+    .description('list alerts, silences and the last deliveries (the default)')
+    .action(act(list));
+  alerts
+    .command('silence')
+    .description("stop a rule's notifications for a while")
+    .addArgument(new Argument('<rule>', 'the rule').choices(ruleNames))
+    .option('--node <name>', 'only for this node (default: all)')
+    .addOption(
+      alerts
+        .createOption('--for <duration>', 'how long')
+        .argParser(durationMs)
+        .default(3_600_000, '1h'),
+    )
+    .option('--reason <text>', 'shown with the silence')
+    .action(act(silence));
+  alerts.command('unsilence').description('end a silence').argument('<id>').action(act(unsilence));
+}

@@ -1,0 +1,55 @@
+/** Routes that list alerts and silence them. */
+import { z } from 'zod';
+import type { Agent } from '../../agent/api.ts';
+import { alertReportSchema, silenceSchema } from '../../monitoring/api.ts';
+import { ruleNames } from '../../wire/alert-rules.ts';
+import { orDuration, timeoutMs } from '../fields.ts';
+import { type Route, route } from '../route.ts';
+
+const silenceMsMax = 366 * 86_400_000;
+
+const silenceRequest = z.strictObject({
+  rule: z.enum(ruleNames),
+  node: z.string().min(1).max(63).nullable().default(null),
+  durationMs: orDuration(z.int().min(1).max(silenceMsMax)),
+  reason: z.string().max(200).default(''),
+});
+
+export function createAlertRoutes(agent: Agent): Route[] {
+  return [
+    route({
+      method: 'GET',
+      url: '/v1/alerts',
+      summary: 'Firing, pending and recently resolved alerts, silences, and the last deliveries',
+      access: 'read',
+      answers: { 200: { description: 'As this node sees them', schema: alertReportSchema } },
+      handle: () => agent.monitoring().alerts.report(),
+    }),
+    route({
+      method: 'POST',
+      url: '/v1/alerts/silences',
+      summary: "Stops a rule's notifications for a while, for one node or for all",
+      access: 'write',
+      query: z.strictObject({ timeoutMs }),
+      body: silenceRequest,
+      answers: {
+        200: { description: 'It replaces one for the same rule and node', schema: silenceSchema },
+      },
+      handle: ({ query, body }) => agent.monitoring().alerts.silence(body, query.timeoutMs),
+    }),
+    route({
+      method: 'DELETE',
+      url: '/v1/alerts/silences/{id}',
+      summary: 'Ends a silence',
+      access: 'write',
+      params: z.strictObject({ id: z.string().min(1).max(64) }),
+      query: z.strictObject({ timeoutMs }),
+      answers: {
+        200: { description: 'The silence that has ended', schema: silenceSchema },
+        404: { description: 'No such silence' },
+      },
+      handle: ({ params, query }) =>
+        agent.monitoring().alerts.unsilence(params.id, query.timeoutMs),
+    }),
+  ];
+}

@@ -1,0 +1,128 @@
+/**
+ * Delivers due notifications. Each receiver has its own request and its own back-off, so a slow one
+ * delays no other. There is no queue: what is due follows from the alerts and their `sent` marks.
+ */
+import { hash } from 'node:crypto';
+import type { Ms } from '../../base/brand.ts';
+import type { Clock } from '../../base/clock.ts';
+import { errorText, systemCode } from '../../base/error.ts';
+import type { ReceiverConfig } from '../../node/config/monitoring-schema.ts';
+import { withDeadline } from '../../system/deadline.ts';
+import type { Severity } from '../../wire/alert-rules.ts';
+import type { StoredAlert, StoredDelivery } from '../../wire/monitoring-rows.ts';
+import type { AlertReport } from '../api.ts';
+import { idOf, isUnsent, stateOf } from '../rules/alert-state.ts';
+import { repeatMs } from './message.ts';
+
+const sendTimeoutMs: Ms = 10_000;
+const retryMsMin: Ms = 1000;
+const retryMsMax: Ms = 60_000;
+
+export interface NotifierDeps {
+  readonly receivers: readonly ReceiverConfig[];
+  readonly self: string;
+  readonly clock: Clock;
+  readonly send: (to: ReceiverConfig, alerts: StoredAlert[], signal: AbortSignal) => Promise<void>;
+  readonly isSilenced: (alert: StoredAlert) => boolean;
+  /** `isNews` is false if it only repeats the last outcome, or only repeats alerts. */
+  readonly onOutcome: (delivery: StoredDelivery, isNews: boolean) => void;
+}
+
+export interface Notifier {
+  /** Starts the deliveries that these alerts need. Pass them through `marked` first. */
+  offer(alerts: readonly StoredAlert[]): void;
+  /** The alerts with the marks of this node's deliveries, which may not be committed yet. */
+  marked(alerts: readonly StoredAlert[]): StoredAlert[];
+  /** Forgets the marks of all other alerts. */
+  retain(alerts: readonly StoredAlert[]): void;
+  /** The last attempt for each receiver. */
+  deliveries(): StoredDelivery[];
+  readonly receivers: AlertReport['receivers'];
+  /** Aborts running deliveries. */
+  stop(): void;
+}
+
+interface Receiver {
+  readonly config: ReceiverConfig;
+  /** The same on every node that has this receiver. */
+  readonly id: string;
+  readonly name: string;
+  readonly severity: Severity;
+  isBusy: boolean;
+  failures: number;
+  retryAtMs: Ms;
+  repeatAtMs: Ms;
+  last: StoredDelivery | null;
+}
+
+function receiverOf(config: ReceiverConfig): Receiver {
+  const { type, to = [], name, severity = 'info' } = config;
+  // The id is public, so the password is left out of it.
+  const { host, pathname, search } = new URL(config.url);
+  const id = hash('sha256', JSON.stringify([type, host, pathname, search, to])).slice(0, 12);
+  const idle = { isBusy: false, failures: 0, retryAtMs: 0, repeatAtMs: 0, last: null };
+  return { config, id, name: name ?? host, severity, ...idle };
+}
+
+export function createNotifier(deps: NotifierDeps): Notifier {
+  const { clock } = deps;
+  const receivers = [...new Map(deps.receivers.map(receiverOf).map((r) => [r.id, r])).values()];
+  const marks = new Map<string, StoredAlert['sent']>();
+  const stopping = new AbortController();
+
+  async function deliver(receiver: Receiver, alerts: StoredAlert[], hasNews: boolean) {
+    const { config, id, name, last } = receiver;
+    receiver.isBusy = true;
+    const work = (signal: AbortSignal): Promise<void> => deps.send(config, alerts, signal);
+    const error = await withDeadline(sendTimeoutMs, name, work, stopping.signal).then(
+      () => null,
+      (thrown: unknown) => errorText(thrown) || systemCode(thrown),
+    );
+    const ok = error === null;
+    const { monoMs } = clock.now();
+    receiver.isBusy = false;
+    receiver.retryAtMs = ok
+      ? 0
+      : monoMs + Math.min(retryMsMax, retryMsMin * 2 ** receiver.failures);
+    receiver.failures = ok ? 0 : receiver.failures + 1;
+    if (ok) receiver.repeatAtMs = monoMs + repeatMs;
+    for (const alert of ok ? alerts : [])
+      marks.set(idOf(alert), { ...marks.get(idOf(alert)), [id]: stateOf(alert) });
+    const sent = `${alerts.length} ${alerts.length === 1 ? 'alert' : 'alerts'} delivered`;
+    const detail = error?.slice(0, 200).toWellFormed() ?? sent;
+    const outcome = { ok, detail, atMs: clock.wallMs(), node: deps.self };
+    receiver.last = { id, receiver: name, type: config.type, ...outcome };
+    if (!stopping.signal.aborted) deps.onOutcome(receiver.last, (ok && hasNews) || ok !== last?.ok);
+  }
+
+  return {
+    offer: (alerts) => {
+      const { monoMs } = clock.now();
+      for (const receiver of receivers) {
+        if (receiver.isBusy || monoMs < receiver.retryAtMs || stopping.signal.aborted) continue;
+        const isDue = (alert: StoredAlert) => isUnsent(alert, receiver, deps.isSilenced(alert));
+        const hasNews = alerts.some(isDue);
+        const repeats =
+          receiver.config.type === 'alertmanager' && (hasNews || monoMs >= receiver.repeatAtMs);
+        const batch = alerts.filter(
+          (alert) => isDue(alert) || (repeats && alert.sent[receiver.id] === 'firing'),
+        );
+        if (batch.length > 0) void deliver(receiver, batch, hasNews);
+      }
+    },
+    marked: (alerts) =>
+      alerts.map((alert) => {
+        const own = Object.entries(marks.get(idOf(alert)) ?? {});
+        // Another leader may have sent the resolution since.
+        const newer = own.filter(([id]) => alert.sent[id] !== 'resolved');
+        return { ...alert, sent: { ...alert.sent, ...Object.fromEntries(newer) } };
+      }),
+    retain: (alerts) => {
+      const ids = new Set(alerts.map(idOf));
+      for (const id of marks.keys()) if (!ids.has(id)) marks.delete(id);
+    },
+    deliveries: () => receivers.flatMap(({ last }) => last ?? []),
+    receivers: receivers.map(({ name, config }) => ({ receiver: name, type: config.type })),
+    stop: () => stopping.abort(),
+  };
+}

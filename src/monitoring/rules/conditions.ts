@@ -1,0 +1,135 @@
+/**
+ * Evaluates the alert rules on what one node knows now. A condition holds, does not hold, or is
+ * unknown. An unknown condition changes no alert, so that a new leader or a silent member resolves
+ * nothing by mistake.
+ */
+import type { Ms } from '../../base/brand.ts';
+import type { AlertRules, RuleName } from '../../wire/alert-rules.ts';
+import type { HealthGossip } from '../../wire/health-record.ts';
+
+export interface MemberFacts {
+  readonly name: string;
+  /** null until it is known. */
+  readonly state: 'alive' | 'suspect' | 'failed' | 'left' | null;
+  readonly draining: boolean;
+  /** Its health record; null if that is missing or stale. */
+  readonly record: Pick<HealthGossip, 'resources' | 'daemons' | 'reasons' | 'figures'> | null;
+}
+
+export interface Facts {
+  readonly self: string;
+  readonly wallMs: Ms;
+  /** Why this node has no working leader; null if it has one. */
+  readonly leaderless: string | null;
+  readonly voters: number;
+  readonly failureTolerance: number;
+  /** null while the leader has not counted them. */
+  readonly underReplicated: number | null;
+  readonly members: readonly MemberFacts[];
+}
+
+/** A description of the problem, false if there is none, or null if that is unknown. */
+type Verdict = string | false | null;
+
+export interface Condition {
+  readonly rule: RuleName;
+  /** null: the whole cluster. */
+  readonly node: string | null;
+  /** null: unknown. */
+  readonly detail: string | null;
+}
+
+type Report = NonNullable<MemberFacts['record']>;
+type RecordCheck = (record: Report, threshold: number, wallMs: Ms) => Verdict;
+
+const count = (number: number, noun: string): string =>
+  `${number} ${noun}${number === 1 ? '' : 's'}`;
+
+const usage =
+  (field: 'diskPercent' | 'memoryPercent' | 'cpuPercent', what: string): RecordCheck =>
+  ({ resources }, threshold) => {
+    const percent = resources?.[field] ?? null;
+    if (percent === null) return null;
+    return percent > threshold && `${what} use is ${percent}%, above ${threshold}%`;
+  };
+
+/** A daemon that an operator has stopped has no score. */
+const wanted = ({ daemons }: Report): Report['daemons'] =>
+  daemons.filter(({ score }) => score !== null);
+
+const shouldRun = (record: Report, daemon: string): boolean =>
+  wanted(record).some(({ type }) => type === daemon);
+
+const recordChecks = {
+  disk: usage('diskPercent', 'disk'),
+  memory: usage('memoryPercent', 'memory'),
+  cpu: usage('cpuPercent', 'processor'),
+  'daemon-down': (record) => {
+    const idle = wanted(record).filter(({ state }) => state !== 'running');
+    const down = idle.filter(({ state }) => state !== 'starting');
+    if (down.length > 0) return down.map(({ type, state }) => `${type}: ${state}`).join(', ');
+    // A start may still fail.
+    return idle.length > 0 ? null : false;
+  },
+  'lotus-behind': (record, threshold) => {
+    if (!shouldRun(record, 'lotus')) return false;
+    const epochs = record.figures?.lotus_epochs_behind;
+    if (epochs === undefined) return null;
+    return epochs > threshold && `the chain head is ${count(epochs, 'epoch')} behind`;
+  },
+  'follower-out-of-sync': (record, threshold) => {
+    if (!shouldRun(record, 'ipfs_cluster_follow')) return false;
+    const { follower_connected: connected, follower_pins_missing: missing } = record.figures ?? {};
+    if (connected === undefined) return null;
+    if (connected === 0) return 'ipfs-cluster-follow is connected to no trusted peer';
+    // The follower of a foreign cluster has no pin set to compare with.
+    if (missing === undefined) return false;
+    return missing > threshold && `ipfs-cluster-follow lacks ${count(missing, 'pin')}`;
+  },
+  'certificate-expiring': ({ figures }, threshold, wallMs) => {
+    if (figures?.certificate_expires === undefined) return null;
+    const days = (figures.certificate_expires * 1000 - wallMs) / 86_400_000;
+    if (days <= 0) return 'the certificate has expired';
+    return days < threshold && `the certificate expires within ${count(Math.ceil(days), 'day')}`;
+  },
+  'storage-damage': ({ reasons, figures }, threshold) => {
+    const broken = reasons.find(({ code }) => code === 'corrupt' || code === 'store-not-writable');
+    if (broken !== undefined) return `${broken.code}: ${broken.detail}`;
+    const repairs = figures?.damage_repairs ?? 0;
+    return repairs > threshold && `damaged data was found ${count(repairs, 'time')} within an hour`;
+  },
+} satisfies Partial<Record<RuleName, RecordCheck>>;
+
+function failureOf({ name, state, draining }: MemberFacts): Verdict {
+  if (state === 'failed') return `${name} does not answer`;
+  if (state === 'left') return !draining && `${name} was stopped and has not returned`;
+  return state === 'alive' ? false : null;
+}
+
+/** The conditions that hold or are unknown. Those of disabled rules never hold. */
+export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
+  const found: Condition[] = [];
+  const check = (rule: RuleName, node: string | null, judge: (limit: number) => Verdict): void => {
+    const detail = rules[rule].enabled && judge(rules[rule].threshold ?? 0);
+    if (detail !== false) found.push({ rule, node, detail });
+  };
+  const { self, leaderless, voters, failureTolerance: spare, underReplicated: short } = facts;
+  check('no-leader', self, () => leaderless !== null && `${self} has no leader (${leaderless})`);
+  check('no-failure-tolerance', null, (threshold) => {
+    // A single node is not meant to survive a failure.
+    if (voters < 2 || spare >= threshold) return false;
+    return `${spare === 0 ? 'none' : spare} of the ${voters} voters may still fail`;
+  });
+  check('under-replicated', null, (threshold) =>
+    short === null
+      ? null
+      : short > threshold && `${count(short, 'pin')} below the minimum of copies`,
+  );
+  for (const member of facts.members) {
+    const { name, record } = member;
+    check('member-failed', name, () => failureOf(member));
+    for (const [rule, judge] of Object.entries<RecordCheck>(recordChecks))
+      check(rule as RuleName, name, (limit) => record && judge(record, limit, facts.wallMs));
+  }
+  return found;
+}

@@ -1,0 +1,97 @@
+/** This node's copy of the monitoring rows, and changes to them by compare-and-set. */
+import { isDeepStrictEqual } from 'node:util';
+import type { LogIndex, Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { ChangedRow } from '../catalog/query-monitoring.ts';
+import type { Command, CommandResult } from '../wire/command.ts';
+import {
+  type MonitoringRowName,
+  type MonitoringRows,
+  monitoringRowOf,
+  monitoringRowSchemas,
+} from '../wire/monitoring-rows.ts';
+
+export interface SharedRowsDeps {
+  readonly appliedIndex: () => LogIndex;
+  readonly query: (
+    name: string,
+    args: unknown,
+  ) => Promise<{ value: unknown; appliedIndex: number }>;
+  /** Resolves once this node has applied every acknowledged write. */
+  readonly catchUp: (timeoutMs: Ms) => Promise<unknown>;
+  readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
+  /** `before` is null at the first reading. */
+  readonly onChange: (rows: MonitoringRows, before: MonitoringRows | null) => void;
+}
+
+export interface SharedRows {
+  /** As last read. */
+  now(): MonitoringRows;
+  /** The applied index of the last reading. */
+  index(): LogIndex;
+  /** Reads the local catalog if it has changed. Needs no leader. */
+  refresh(): Promise<void>;
+  /** Writes a row if it is still as last read, and returns whether it was. */
+  put<Name extends MonitoringRowName>(
+    name: Name,
+    value: MonitoringRows[Name],
+    timeoutMs: Ms,
+  ): Promise<boolean>;
+  /** Applies `change` to the cluster's current row. It may be called several times. */
+  update<Name extends MonitoringRowName>(
+    name: Name,
+    change: (row: MonitoringRows[Name]) => MonitoringRows[Name],
+    timeoutMs: Ms,
+  ): Promise<void>;
+}
+
+export function createSharedRows(deps: SharedRowsDeps): SharedRows {
+  const versions = { settings: 0, silences: 0, alerts: 0 };
+  let rows: MonitoringRows = {
+    settings: { values: {}, changes: [] },
+    silences: { silences: [] },
+    alerts: { alerts: [], deliveries: [] },
+  };
+  let readIndex = -1;
+
+  async function refresh(): Promise<void> {
+    if (deps.appliedIndex() <= readIndex) return;
+    const { value, appliedIndex } = await deps.query('monitoring.changed', { ...versions });
+    // A concurrent reading may have come first.
+    if (appliedIndex <= readIndex) return;
+    const before = readIndex < 0 ? null : rows;
+    readIndex = appliedIndex;
+    for (const { name, version, value: stored } of value as ChangedRow[]) {
+      if (version === versions[name]) continue;
+      versions[name] = version;
+      rows = { ...rows, [name]: monitoringRowSchemas[name].parse(stored) };
+    }
+    if (rows !== before) deps.onChange(rows, before);
+  }
+
+  const put: SharedRows['put'] = async (name, value, timeoutMs) => {
+    const row = { ...monitoringRowOf(name), value, expectedVersion: versions[name] };
+    const result = await deps.propose({ type: 'index.put', ...row }, timeoutMs);
+    await refresh();
+    if (result.ok || result.code === 'conflict') return result.ok;
+    throw new AgentError(result.code, result.detail);
+  };
+
+  return {
+    now: () => rows,
+    index: () => readIndex,
+    refresh,
+    put,
+    update: async (name, change, timeoutMs) => {
+      const endMs = performance.now() + timeoutMs;
+      const leftMs = (): Ms => Math.max(1, Math.ceil(endMs - performance.now()));
+      do {
+        await deps.catchUp(leftMs());
+        await refresh();
+        const next = change(rows[name]);
+        if (isDeepStrictEqual(next, rows[name]) || (await put(name, next, leftMs()))) return;
+      } while (performance.now() < endMs);
+      throw new AgentError('overloaded', `the ${name} keep changing; nothing was done`);
+    },
+  };
+}

@@ -1,0 +1,123 @@
+/** Lists every setting of a node with its value, unit, source and meaning. Secrets are masked. */
+import { ruleDefinitions, ruleNames } from '../../wire/alert-rules.ts';
+import type { SettingValue } from '../../wire/monitoring-rows.ts';
+import { leavesOf, unitOf } from './as-typed.ts';
+import { type ClusterValues, clusterWideKeys } from './cluster-settings.ts';
+import type { Config, Origin } from './schema.ts';
+
+export interface Setting {
+  readonly key: string;
+  readonly value: unknown;
+  readonly unit: string | null;
+  readonly source: Origin | 'default' | 'cluster';
+  /** Whether it can be set for the whole cluster. */
+  readonly clusterWide: boolean;
+  /** What is set for the cluster, even if this node overrides it; null if nothing is. */
+  readonly clusterValue: SettingValue | null;
+  readonly description: string;
+}
+
+const descriptions: Readonly<Record<string, string>> = {
+  role: 'master, worker, witness or leecher',
+  nodeId: 'Name of this node',
+  zone: 'Failure zone, used to spread copies',
+  data: 'Data folder',
+  httpHost: 'Address of the HTTP API',
+  httpPort: 'Port of the HTTP API',
+  httpHosts: 'Extra names allowed in the Host header',
+  openProbes: 'Probes and metrics need no token',
+  meshHost: 'Address of the mesh',
+  meshPort: 'Port of the mesh; 0 picks a free one',
+  announce: 'Multiaddrs to publish instead of the listening addresses',
+  dialOutOnly: 'Accept no mesh connections',
+  peers: 'Addresses of other members',
+  mdns: 'Discovery by multicast DNS',
+  logLevel: 'Lowest level that is logged',
+  startCluster: 'Create a cluster if the data folder is empty',
+  networkKeyFile: 'File with the network key',
+  rank: 'Priority within a role; the highest leads',
+  workersMayLead: 'Workers may lead when no master can',
+  'timing.heartbeatMs': "Interval between the leader's heartbeats",
+  'timing.leaseMs': "Length of the leader's lease",
+  'timing.electionMsMin': 'Shortest election timeout',
+  'timing.electionMsMax': 'Longest election timeout',
+  'timing.patienceMs': 'How long a candidate waits for a higher rank',
+  'timing.holdMs': 'How long a higher rank must be stable to take over',
+  'timing.takeoverCooldownMs': 'Pause between take-overs',
+  'timing.voterGraceMs': 'Delay before a standby replaces a dead voter',
+  'timing.repairGraceMs': "Delay before a dead node's copies are replaced",
+  'replication.min': 'Fewest copies of a new pin that names no minimum',
+  'replication.max': 'Most copies of a new pin that names no maximum',
+  'replication.repairBytesPerSecond': 'Rate limit for all repairs together',
+  'content.engine': 'Where copies are stored',
+  'content.gateways': 'Trustless gateways that pins may fetch from',
+  'content.storeBytesMax': 'Most bytes of blocks on this node',
+  'content.reserveBytes': 'Disk space that content leaves free',
+  'content.scrubPeriodMs': 'How often every stored copy is read and verified',
+  'content.port': 'Port for block transfers; 0 picks a free one',
+  'index.enabled': 'This node indexes and searches',
+  'index.embedder': 'local, none, or the URL of an embeddings API',
+  'index.model': 'Name of the embedding model',
+  'index.modelDir': 'Folder with the embedding model',
+  'index.apiKeyFile': "File with the embeddings API's key",
+  'index.fileBytesMax': 'Largest file whose text is indexed',
+  'mcp.enabled': 'Serve the Model Context Protocol',
+  'mcp.port': 'Port of the MCP server',
+  'log.keepEntries': 'Log entries kept for lagging members',
+  'log.cutEntries': 'Applied entries between log compactions',
+  'alerts.receivers': 'Where this node sends alerts',
+  'history.storeBytesMax': 'Disk space for the history of figures',
+  'tracing.endpoint': 'OTLP/HTTP collector for traces',
+  'tracing.sampleRatio': 'Share of traces that are recorded',
+  'daemons.coolDownMs': 'Minimum time between two automatic restarts',
+  'daemons.unresponsiveMs': 'Silence of a daemon that counts as a failure',
+  'daemons.checkMs': 'Interval between probes of a daemon',
+};
+
+function explain(key: string): Pick<Setting, 'unit' | 'description'> {
+  const [section, group, name, field] = key.split('.');
+  const unit = unitOf(key.slice(key.lastIndexOf('.') + 1));
+  const rule = section === 'alerts' ? ruleNames.find((one) => one === name) : undefined;
+  if (rule === undefined) {
+    const ofDaemon = section === 'daemons' ? `Option of the ${group} daemon` : '';
+    return { unit, description: descriptions[key] ?? ofDaemon };
+  }
+  const { condition, unit: ofThreshold = null } = ruleDefinitions[rule];
+  if (field === 'forMs') return { unit, description: 'How long the condition must hold' };
+  if (field === 'severity') return { unit, description: 'info, warning or critical' };
+  const description = `Alert when ${condition}`;
+  return { unit: field === 'threshold' ? ofThreshold : null, description };
+}
+
+const mask = '***';
+
+/** A URL's user, password and query may be secrets. */
+function withoutCredentials(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutCredentials);
+  if (typeof value !== 'string' || !value.includes('://')) return value;
+  return value.replace(/\/\/[^/]*@/, `//${mask}@`).replace(/\?.*/s, `?${mask}`);
+}
+
+function shownValue(key: string, value: unknown, config: Config): unknown {
+  // A receiver's path is often its secret.
+  if (key === 'alerts.receivers')
+    return config.alerts.receivers.map((receiver) => {
+      const { protocol, host } = new URL(receiver.url);
+      return { ...receiver, url: `${protocol}//${host}/${mask}` };
+    });
+  // The agent can't know which of a daemon's own settings are secrets.
+  const isForeign = /^daemons\.\w+\.settings\./.test(key);
+  if (isForeign && typeof value !== 'boolean' && typeof value !== 'number') return mask;
+  return withoutCredentials(value);
+}
+
+export function settingsOf(config: Config, shared: ClusterValues): Setting[] {
+  const { origins, ...values } = config;
+  return leavesOf(values).map(([key, value]) => {
+    const clusterWide = clusterWideKeys.includes(key);
+    const clusterValue = clusterWide ? (shared[key] ?? null) : null;
+    const source = origins[key] ?? (clusterValue === null ? 'default' : 'cluster');
+    const shown = shownValue(key, value, config);
+    return { key, value: shown, source, clusterWide, clusterValue, ...explain(key) };
+  });
+}

@@ -1,0 +1,145 @@
+/**
+ * Answers what would happen if some members were lost now, from this node's own view and catalog.
+ * It needs no leader and changes nothing. A reader thread groups the pins page by page, so memory
+ * does not grow with their number.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { z } from 'zod';
+import type { Ms, PeerId } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { PinGroupPage } from '../catalog/query-monitoring.ts';
+import type { HealthWatch } from '../health/api.ts';
+import type { Node } from '../node/node.ts';
+import type { ReplicationSummary } from '../replication/api.ts';
+import { createMutex } from '../system/mutex.ts';
+import type { Certificate } from '../wire/member.ts';
+import { type AssumedMember, createGroupPlanner, electionAfter } from './what-if-rules.ts';
+
+const pagePins = 5000;
+/** Planning yields to the event loop after this long. */
+const sliceMs: Ms = 2;
+const waitingMax = 32;
+
+export const outcomeSchema = z.object({
+  /** The members that are assumed lost. */
+  lose: z.array(z.string()),
+  /** Other members that are down already, and count as lost too. */
+  alreadyDown: z.array(z.string()),
+  quorum: z.boolean(),
+  leader: z.string().nullable(),
+  /** How many more voters could fail right afterwards. */
+  failureTolerance: z.int(),
+  pins: z.int(),
+  /** Pins with fewer copies than their minimum right afterwards, including the lost ones. */
+  pinsBelowMin: z.int(),
+  /** Pins without any copy. */
+  pinsLost: z.int(),
+  /** Pins that repairs would not bring back to their minimum, including the lost ones. */
+  pinsStayingBelowMin: z.int(),
+  /** What the repairs would copy. */
+  bytesToCopy: z.number(),
+  /** What makes this answer less certain. */
+  notes: z.array(z.string()),
+});
+export type Outcome = z.infer<typeof outcomeSchema>;
+
+export interface Loss {
+  readonly names: readonly string[];
+  readonly zones: readonly string[];
+}
+
+export type WhatIf = (loss: Loss, signal: AbortSignal) => Promise<Outcome>;
+
+export interface WhatIfDeps {
+  readonly node: Pick<Node, 'directory' | 'leadership' | 'stores'>;
+  readonly health: Pick<HealthWatch, 'of'>;
+  readonly votes: (peer: PeerId) => boolean;
+  readonly isDraining: (peer: PeerId) => boolean;
+  readonly isPaused: () => boolean;
+  readonly replication: () => ReplicationSummary | null;
+}
+
+function lostNames({ names, zones }: Loss, members: readonly Certificate[]): string[] {
+  for (const [field, asked] of [['name', names] as const, ['zone', zones] as const]) {
+    const known = [...new Set(members.map((member) => member[field]))].sort();
+    const unknown = asked.find((one) => !known.includes(one));
+    const there = `${known.slice(0, 20).join(', ')}${known.length > 20 ? ', ...' : ''}`;
+    if (unknown !== undefined)
+      throw new AgentError(
+        'not-found',
+        `no member has the ${field} ${unknown}; there are ${there}`,
+      );
+  }
+  const lost = members.filter(({ name, zone }) => names.includes(name) || zones.includes(zone));
+  return lost.map(({ name }) => name).sort();
+}
+
+function notesOf({ replication, isPaused }: WhatIfDeps): string[] {
+  const summary = replication();
+  const notes = isPaused() ? ['the cluster is paused, so repairs wait until it resumes'] : [];
+  if (summary === null || summary.fetching + summary.failed + summary.underReplicated > 0)
+    notes.push('some allocated copies may not be complete, and are counted as if they were');
+  return notes;
+}
+
+export function createWhatIf(deps: WhatIfDeps): WhatIf {
+  const { directory, leadership, stores } = deps.node;
+  const exclusive = createMutex();
+  let waiting = 0;
+
+  function assume(member: Certificate, lose: readonly string[]): AssumedMember {
+    const { state, score, flapsForMs, record } = deps.health.of(member.peerId);
+    return {
+      ...member,
+      isGone: lose.includes(member.name) || state === 'failed' || state === 'left',
+      canVote: deps.votes(member.peerId),
+      draining: deps.isDraining(member.peerId),
+      flapping: flapsForMs > 0,
+      score,
+      bytesFree: record?.figures?.bytes_free ?? null,
+    };
+  }
+
+  async function countPins(members: AssumedMember[], repairs: boolean, signal: AbortSignal) {
+    const plan = createGroupPlanner(members);
+    const sums = { pins: 0, pinsBelowMin: 0, pinsLost: 0, pinsStayingBelowMin: 0, bytesToCopy: 0 };
+    let after: string | null = null;
+    do {
+      if (signal.aborted) throw new AgentError('unavailable', 'the request was cancelled');
+      const { value } = await stores.catalog.query('pins.grouped', { after, limit: pagePins });
+      const { groups, next } = value as PinGroupPage;
+      let yieldAtMs = performance.now() + sliceMs;
+      for (const group of groups) {
+        const { copies, added: planned } = plan(group);
+        const added = repairs ? planned : 0;
+        sums.pins += group.pins;
+        if (copies < group.min) sums.pinsBelowMin += group.pins;
+        if (copies === 0 && group.peers.length > 0) sums.pinsLost += group.pins;
+        if (copies + added < group.min) sums.pinsStayingBelowMin += group.pins;
+        sums.bytesToCopy += added * group.bytes;
+        if (performance.now() < yieldAtMs) continue;
+        await nextTurn();
+        yieldAtMs = performance.now() + sliceMs;
+      }
+      after = next;
+    } while (after !== null);
+    return sums;
+  }
+
+  return async (loss, signal) => {
+    const configuration = directory.configuration();
+    const lose = lostNames(loss, configuration.members);
+    const members = configuration.members.map((member) => assume(member, lose));
+    const down = members.filter(({ isGone, name }) => isGone && !lose.includes(name));
+    const { leader, ...election } = electionAfter(configuration, members, leadership.view().leader);
+    if (waiting >= waitingMax)
+      throw new AgentError('overloaded', `${waitingMax} what-if requests are waiting`);
+    waiting += 1;
+    const sums = await exclusive(() => countPins(members, leader !== null, signal)).finally(() => {
+      waiting -= 1;
+    });
+    const alreadyDown = down.map(({ name }) => name).sort();
+    const notes = sums.pins === 0 ? [] : notesOf(deps);
+    return { lose, alreadyDown, ...election, leader: leader?.name ?? null, ...sums, notes };
+  };
+}
