@@ -38,6 +38,12 @@ timing:
   # voterGraceMs: 60000 # delay before a standby replaces a dead voter
   # repairGraceMs: 600000 # delay before a dead node's copies are replaced
 
+# Cluster-wide: prefer `bellwether config set`, which a value here overrides on this node.
+replication:
+  # min: 2 # copies of a new pin that names none
+  # max: 3
+  # repairBytesPerSecond: 100MiB # rate limit for all repairs together
+
 content:
   engine: embedded # where copies are stored: embedded, kubo or ipfs-cluster (docs/kubo.md)
   gateways: [] # trustless gateways that pins may fetch from, such as https://trustless-gateway.link
@@ -61,6 +67,24 @@ mcp:
 log:
   keepEntries: 10000      # entries kept for lagging members; older state comes as a snapshot
   cutEntries: 20000       # applied entries between log compactions
+
+# See docs/alerts.md. Give the same receivers to all nodes that may lead.
+alerts:
+  receivers: []
+  # receivers:
+  #   - { type: webhook, url: "https://ops.example/hook", name: ops, secretFile: /etc/bellwether/hook.token }
+  #   - { type: slack, url: "https://hooks.slack.com/services/...", severity: critical }
+  #   - { type: alertmanager, url: "http://alertmanager.example:9093" }
+  #   - { type: email, url: "smtp://mail.example:587", from: bellwether@example.org, to: [ops@example.org] }
+  # rules: # cluster-wide, like replication
+  #   disk: { enabled: true, severity: warning, threshold: 90, forMs: 1m }
+
+history:
+  storeBytesMax: 67108864 # disk space for 90 days of figures
+
+tracing:
+  endpoint: null # an OTLP/HTTP collector, such as http://127.0.0.1:4318; null: no traces
+  sampleRatio: 1 # share of traces that are recorded
 
 # Daemons on this machine. All are off by default.
 daemons:

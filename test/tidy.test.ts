@@ -20,10 +20,11 @@ const pureLayers: Record<string, readonly string[]> = {
   'replication/plan': ['base', 'wire', 'catalog'],
   'daemons/supervise': ['base'],
   'search/plan': ['base', 'wire', 'search'],
+  'monitoring/rules': ['base', 'wire'],
 };
 const pure = Object.keys(pureLayers);
 const belowNode = ['base', 'wire', 'system', 'consensus', 'catalog', 'store', 'mesh', 'content'];
-const features = ['daemons', 'node', 'health', 'replication', 'operations', 'search'];
+const features = ['daemons', 'node', 'health', 'replication', 'operations', 'search', 'monitoring'];
 
 /** A layer may import from itself and from the layers named here, with their subfolders. */
 const layers: Record<string, readonly string[]> = {
@@ -39,6 +40,7 @@ const layers: Record<string, readonly string[]> = {
   replication: [...belowNode, 'daemons', 'node', 'health'],
   operations: [...belowNode, 'daemons', 'node', 'health', 'replication'],
   search: [...belowNode, 'node', 'health'],
+  monitoring: [...belowNode, 'daemons', 'node', 'health', 'replication'],
   mcp: ['base', 'system', 'daemons', 'search'],
   agent: [...belowNode, ...features],
   http: ['base', 'wire', 'system', 'catalog', 'mesh', 'content', ...features, 'agent', 'mcp'],

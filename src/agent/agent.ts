@@ -5,11 +5,15 @@
  * reverse order. A broken invariant stops the agent: it sends nothing more, and another node
  * becomes leader.
  */
+
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
+import { gossipedFigures } from '../monitoring/figures.ts';
+import { type RunningMonitoring, startMonitoring } from '../monitoring/monitoring.ts';
 import { announce, announceAgainMs } from '../node/announce.ts';
+import { createLiveConfig } from '../node/config/cluster-settings.ts';
 import type { Config } from '../node/config/config.ts';
 import { recordAgentUrl } from '../node/datadir/agent-url.ts';
 import { openDataFolder } from '../node/datadir/data-folder.ts';
@@ -20,10 +24,12 @@ import { createEventLog } from '../node/telemetry/event-log.ts';
 import { createFailureLog } from '../node/telemetry/failure-log.ts';
 import { createAgentLog } from '../node/telemetry/logger.ts';
 import { createMetrics } from '../node/telemetry/metrics.ts';
+import { startTracing } from '../node/telemetry/tracing.ts';
 import { engineEvents } from '../node/trust/refusal-log.ts';
 import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
 import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import { createRecovery, type EpochOrder } from '../operations/recovery/recovery.ts';
+import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
 import { type Search, startSearch } from '../search/search.ts';
@@ -33,6 +39,7 @@ import { version } from '../system/version.ts';
 import type { Command } from '../wire/command.ts';
 import type { Agent, Fresh, Readiness } from './api.ts';
 import { createDaemonServices } from './daemon-services.ts';
+import { leaderlessReason } from './mode.ts';
 import { createNodeView, type NodeView } from './node-view.ts';
 import type { StatusPage } from './status-document.ts';
 
@@ -64,7 +71,9 @@ function endProcess(error: Error): void {
   process.exit(1);
 }
 
-export function createAgent(config: Config, options: AgentOptions = {}): Agent {
+export function createAgent(own: Config, options: AgentOptions = {}): Agent {
+  const live = createLiveConfig(own);
+  const { config } = live;
   const folder = openDataFolder(config.data);
   const clock = createSystemClock();
   const metrics = createMetrics();
@@ -81,6 +90,9 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   let eventStore: EventStore | null = null;
   let replication: Replication | null = null;
   let search: Search | null = null;
+  let monitoring: RunningMonitoring | null = null;
+  let whatIf: WhatIf | null = null;
+  let stopTracing: (() => Promise<void>) | null = null;
   let mcp: StatusPage['mcp'] = null;
   let health: HealthWatch | null = null;
   let maintenance: Maintenance | null = null;
@@ -179,6 +191,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
   }
 
   async function startAll(): Promise<void> {
+    stopTracing = await startTracing(config, onFailure);
     // The daemons are supervised whether or not this node ever joins.
     const begun = [starter.start(aborter.signal), openEvents(), daemons.start()] as const;
     const [started] = await Promise.all(begun);
@@ -193,6 +206,14 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       contentUp: () =>
         started.certificate().role === 'witness' || (replication?.provider() ?? null) !== null,
       daemons: daemons.views,
+      figures: () =>
+        gossipedFigures({
+          daemons: daemons.views(),
+          replication: replication?.summary() ?? null,
+          certificateExpires: started.trust.own().claims.exp,
+          events: events.newest(),
+          wallMs: clock.wallMs(),
+        }),
       bootstrapPeers: config.peers.length,
       dialOutOnly: config.dialOutOnly,
     });
@@ -242,6 +263,25 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       event,
       onFailure,
     });
+    const { readiness, votes } = view;
+    const observed = {
+      node: started,
+      health,
+      votes,
+      isDraining: maintenanceState.isDraining,
+      replication: replication.summary,
+    };
+    whatIf = createWhatIf({ ...observed, isPaused: () => maintenanceState.pause() !== null });
+    monitoring = startMonitoring({
+      ...observed,
+      live,
+      clock,
+      metrics,
+      leaderless: () => leaderlessReason(readiness()),
+      daemons: daemons.views,
+      event,
+      onFailure,
+    });
     maintenanceState.start();
     daemons.joined();
     announceNow();
@@ -254,6 +294,7 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     // The caller of `start` handles its result. Here it only has to be finished.
     await Promise.allSettled([starting]);
     if (announceTimer !== null) clearTimeout(announceTimer);
+    const monitoringStopped = monitoring?.stop();
     if (node !== null && !fatal && node.leadership.view().state === 'leader')
       await node.replica
         .transfer(null, transferTimeoutMs)
@@ -269,7 +310,8 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
       ?.stop()
       .catch((error: unknown) => onFailure('content did not stop cleanly', error));
     const leave = fatal || startFailed || (storeReturn?.follows() ?? false);
-    await Promise.all([starter.stop(), daemons.stop({ leave }), searchStopped]);
+    await Promise.all([starter.stop(), daemons.stop({ leave }), searchStopped, monitoringStopped]);
+    await stopTracing?.();
     await eventStore?.close();
     metrics.stop();
     folder.release();
@@ -314,14 +356,19 @@ export function createAgent(config: Config, options: AgentOptions = {}): Agent {
     return replication;
   };
 
-  const searching = (): Search => {
+  /** A part that exists once the node has joined. */
+  function joined<Part>(part: Part | null): Part {
     running();
-    if (search === null) throw new AgentError('unavailable', 'the agent has not joined');
-    return search;
-  };
+    if (part === null) throw new AgentError('unavailable', 'the agent has not joined');
+    return part;
+  }
+  const searching = (): Search => joined(search);
 
   return {
     search: searching,
+    monitoring: () => joined(monitoring),
+    whatIf: async (loss, signal) => joined(whatIf)(loss, signal),
+    copiesDefault: config.replication,
     setMcp: (state) => {
       mcp = state;
     },

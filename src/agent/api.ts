@@ -2,15 +2,19 @@
  * The agent's interface for the HTTP API and the commands. Handlers use this facade and never
  * access the consensus core directly.
  */
+
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import type { Copies } from '../catalog/pin-request.ts';
 import type { AddEntry, BlockPlace, Span } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
+import type { Monitoring } from '../monitoring/api.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { IdentityApi } from '../node/trust/api.ts';
 import type { Operations } from '../operations/api.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
+import type { WhatIf } from '../operations/what-if.ts';
 import type { AddOptions, AddResult } from '../replication/add.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { Task } from '../replication/tasks.ts';
@@ -47,6 +51,11 @@ export interface Agent {
   setMcp(state: StatusPage['mcp']): void;
   /** Throws `unavailable` before the agent has joined. */
   search(): SearchApi;
+  /** History, alerts and settings. Throws `unavailable` before the agent has joined. */
+  monitoring(): Monitoring;
+  readonly whatIf: WhatIf;
+  /** The copies of a new pin whose request names none. They follow the cluster-wide settings. */
+  readonly copiesDefault: Copies;
   status(): Promise<StatusPage>;
   /** How fresh this node's catalog is. Answered from memory. */
   freshness(): { readonly appliedIndex: LogIndex; readonly staleMs: Ms | null };

@@ -43,6 +43,15 @@ const still: readonly (DegradedReason | null)[] = [
 ];
 export const standsStill = ({ degradedReason }: Mode): boolean => still.includes(degradedReason);
 
+/** Why this node has no leader that can commit; null if it has one. */
+export function leaderlessReason(
+  mode: Mode & { readonly unmet: readonly string[] },
+): string | null {
+  const { degradedReason: why, unmet } = mode;
+  const isLeaderless = why === 'no-quorum' || why === 'leader-unheard';
+  return isLeaderless || unmet.includes('leader-known') ? (why ?? 'no-leader') : null;
+}
+
 export interface ModeInput {
   readonly self: PeerId;
   readonly configuration: Configuration;

@@ -30,6 +30,7 @@ import {
   type StatusInput,
   statusPage,
   type VotingInput,
+  votes,
   whyMute,
 } from './status-page.ts';
 
@@ -70,6 +71,8 @@ export interface NodeView {
   clusterWallMs(): Ms;
   /** The reason code that a voter reports for being unable to vote now, or null. */
   whyMute(peer: PeerId): string | null;
+  /** Whether a voter takes part in decisions. */
+  votes(peer: PeerId): boolean;
 }
 
 export function createNodeView(
@@ -211,6 +214,7 @@ export function createNodeView(
     }),
     healMesh: deps.health.healMesh,
     clusterWallMs: () => clusterWallMs(deps.clock, directory),
+    votes: (peer) => votes(voting(), peer),
     whyMute: (peer) => whyMute(voting(), peer),
     member: async (name) => {
       const certificate = directory.byName(name);

@@ -10,6 +10,7 @@ export const inlineQueries: ReadonlySet<string> = new Set([
   'allocations.pick',
   'index.counts',
   'indexing.counts',
+  'monitoring.changed',
   'ballots.get',
   'operations',
   'tokens.refusal',

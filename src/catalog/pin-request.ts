@@ -20,8 +20,16 @@ export interface PinPolicy {
 
 export type PinRequest = { readonly [K in keyof PinPolicy]?: PinPolicy[K] | undefined };
 
-/** The copies of a new pin whose request specifies none. */
-const copiesDefault = { min: 2, max: 3 };
+export type Copies = Pick<PinPolicy, 'min' | 'max'>;
+
+/** The copies of a new pin if neither its request nor a setting specifies any. */
+export const copiesDefault: Copies = { min: 2, max: 3 };
+
+/** Fills in the missing bounds. A default yields to a conflicting bound that is given. */
+export function copiesOf(given: Pick<PinRequest, 'min' | 'max'>, usual: Copies): Copies {
+  const min = given.min ?? Math.min(usual.min, given.max ?? usual.min);
+  return { min, max: given.max ?? Math.max(min, usual.max) };
+}
 
 const fields = ['name', 'min', 'max', 'labels', 'expiresAtMs'] as const;
 
@@ -30,16 +38,15 @@ export function pinPut(
   cid: CidText,
   request: PinRequest,
   more: Partial<Pick<PinPut, 'bytes' | 'blocks' | 'expectedVersion' | 'ofPins'>> = {},
+  usual: Copies = copiesDefault,
 ): PinPut {
-  const min = request.min ?? Math.min(copiesDefault.min, request.max ?? copiesDefault.min);
   return {
     type: 'pin.put',
     cid,
     name: request.name ?? '',
     bytes: null,
     blocks: null,
-    min,
-    max: request.max ?? Math.max(min, copiesDefault.max),
+    ...copiesOf(request, usual),
     labels: { ...request.labels },
     expiresAtMs: request.expiresAtMs ?? null,
     keeps: fields.filter((field) => request[field] === undefined),

@@ -4,6 +4,7 @@
  * following request, or null at the end. Every list has an index, so the cost of a page does not
  * depend on the table's size.
  */
+
 import type { Query } from './query.ts';
 import { federationGet } from './query-federation.ts';
 import {
@@ -22,6 +23,7 @@ import {
   indexKeys,
   indexList,
 } from './query-index.ts';
+import { monitoringChanged, pinsGrouped } from './query-monitoring.ts';
 import { operations } from './query-operations.ts';
 import {
   allocationsForPeer,
@@ -46,6 +48,7 @@ import { ballotsGet, ballotsList, membersList, stats, takeoversList } from './qu
 export const queries: Readonly<Record<string, Query>> = {
   'members.list': membersList,
   'pins.list': pinsList,
+  'pins.grouped': pinsGrouped,
   'pins.get': pinsGet,
   'pins.getMany': pinsGetMany,
   'pins.expired': pinsExpired,
@@ -65,6 +68,7 @@ export const queries: Readonly<Record<string, Query>> = {
   'index.getMany': indexGetMany,
   'index.keys': indexKeys,
   'indexing.counts': indexingCounts,
+  'monitoring.changed': monitoringChanged,
   'ballots.list': ballotsList,
   'ballots.get': ballotsGet,
   'takeovers.list': takeoversList,

@@ -1,10 +1,12 @@
 /** Assembles the commands, runs one, and turns its outcome into output and an exit code. */
+
 import { Command, CommanderError } from 'commander';
 import { expandHome } from '../system/home.ts';
 import { version } from '../system/version.ts';
 import type { Client } from './client/client.ts';
 import type { Act, Run } from './command.ts';
 import { addAgentCommand } from './commands/agent.ts';
+import { addAlertCommands } from './commands/alert.ts';
 import { addAuthorityCommands } from './commands/authority.ts';
 import { addBackupCommands } from './commands/backup.ts';
 import { addConfigCommands } from './commands/config.ts';
@@ -23,6 +25,7 @@ import { addSearchCommand } from './commands/search.ts';
 import { addIndexCommands } from './commands/shared-index.ts';
 import { addSimCommand } from './commands/sim.ts';
 import { addStatusCommands } from './commands/status.ts';
+import { addWhatIfCommand } from './commands/what-if.ts';
 import { addWhyCommands } from './commands/why.ts';
 import { type ConnectionOptions, clientOf, reportError, withConnection } from './connection.ts';
 import { addDemoCommand } from './demo/command.ts';
@@ -85,6 +88,8 @@ export function createProgram(io: Io, exit: Run): Command {
   const act = actFor(io, exit);
   addStatusCommands(program, act);
   addHealthCommand(program, act);
+  addAlertCommands(program, act);
+  addWhatIfCommand(program, act);
   addDoctorCommand(program, act);
   addContentCommands(program, act);
   addPinCommands(program, act);
@@ -103,7 +108,7 @@ export function createProgram(io: Io, exit: Run): Command {
   addRecoveryCommands(program, io, exit);
   addAgentCommand(program, io, exit);
   addJoinCommands(program, io, exit);
-  addConfigCommands(program, io, exit);
+  addConfigCommands(program, io, exit, act);
   addDemoCommand(program, io, exit);
   addSimCommand(program, io, exit);
   const settle = (command: Command): void => {

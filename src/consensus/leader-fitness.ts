@@ -1,7 +1,7 @@
 /** The conditions under which a node leads only if no better node can (docs/decisions/0013). */
 import type { RaftState } from './state.ts';
 
-const healthyFrom = 60;
+export const healthyFrom = 60;
 /** A leader refuses writes while this many entries wait for its catalog. */
 export const unappliedMax = 32_768;
 

@@ -273,16 +273,21 @@ export function cannotLead(core: RaftState): string | null {
   return null;
 }
 
+type Ranked = { readonly rank: number; readonly peerId: PeerId };
+
+/** The order of leaders: the higher rank first, and then the lower peer id. */
+export const precedes = (a: Ranked, b: Ranked): boolean =>
+  a.rank > b.rank || (a.rank === b.rank && a.peerId < b.peerId);
+
 /** This node's position by rank among the voters that may lead (0 is best), ignoring `without`. */
 export function rankPositionOf(core: RaftState, without: PeerId | null): number {
-  const mine = rankOfPeer(core, core.id);
+  const mine = { rank: rankOfPeer(core, core.id), peerId: core.id };
   let position = 0;
   for (const peer of votersOf(core.log.configuration)) {
     if (peer === core.id || peer === without) continue;
     const other = certificateOf(core, peer);
     if (!other?.leads) continue;
-    const rank = rankOfPeer(core, peer);
-    if (rank > mine || (rank === mine && peer < core.id)) position += 1;
+    if (precedes({ rank: rankOfPeer(core, peer), peerId: peer }, mine)) position += 1;
   }
   return position;
 }

@@ -55,7 +55,10 @@ export interface HealthWatchDeps {
   readonly resources: () => Promise<Resources>;
   readonly contentUp: () => boolean;
   readonly bootstrapPeers: number;
-  readonly extraFields: () => Pick<HealthGossip, 'dialable' | 'notDialledBy' | 'networkKeys'>;
+  readonly extraFields: () => Pick<
+    HealthGossip,
+    'dialable' | 'notDialledBy' | 'networkKeys' | 'figures'
+  >;
   readonly daemons: () => readonly DaemonHealth[];
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;

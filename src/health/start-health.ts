@@ -21,6 +21,7 @@ export interface StartHealthDeps {
   readonly bootstrapPeers: number;
   readonly dialOutOnly: boolean;
   readonly daemons: () => readonly DaemonView[];
+  readonly figures: () => HealthGossip['figures'];
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -95,6 +96,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
     extraFields: () => ({
       ...dialableOf(dialBack.found()),
       networkKeys: networkKeysReport(node),
+      figures: deps.figures(),
     }),
     event,
     onFailure,

@@ -3,6 +3,7 @@
  * failure into a problem document. Handlers only call the agent, and a failed request never stops
  * the process.
  */
+
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
 import Fastify from 'fastify';
@@ -19,12 +20,15 @@ import { openApiOf } from './openapi.ts';
 import { createPinningRoutes } from './pinning/routes.ts';
 import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
 import { createReadGate } from './read-gate.ts';
+import { inRequestSpan, traceRequest } from './request-tracing.ts';
 import { type Route, route } from './route.ts';
+import { createAlertRoutes } from './routes/alert.ts';
 import { createAuthorityRoutes } from './routes/authority.ts';
 import { createContentRoutes } from './routes/content.ts';
 import { createDaemonRoutes } from './routes/daemon.ts';
 import { createEventRoutes } from './routes/event.ts';
 import { createFederationRoutes } from './routes/federation.ts';
+import { createHistoryRoutes } from './routes/history.ts';
 import { createIdentityRoutes } from './routes/identity.ts';
 import { createIndexingRoutes } from './routes/indexing.ts';
 import { createNetworkKeyRoutes } from './routes/network-key.ts';
@@ -34,8 +38,10 @@ import { createPinBatchRoutes } from './routes/pin-batch.ts';
 import { createProbeRoutes } from './routes/probe.ts';
 import { createRecoveryRoutes } from './routes/recovery.ts';
 import { createSearchRoutes } from './routes/search.ts';
+import { createSettingRoutes } from './routes/setting.ts';
 import { createIndexRoutes } from './routes/shared-index.ts';
 import { createStatusRoutes } from './routes/status.ts';
+import { createWhatIfRoutes } from './routes/what-if.ts';
 import { validatorOf } from './validation.ts';
 import { createUnknown, verbsOf, withoutBody } from './verbs.ts';
 
@@ -111,6 +117,10 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createNetworkKeyRoutes(agent),
     ...createAuthorityRoutes(agent),
     ...createEventRoutes(agent),
+    ...createHistoryRoutes(agent),
+    ...createAlertRoutes(agent),
+    ...createSettingRoutes(agent),
+    ...createWhatIfRoutes(agent),
     ...createOperationRoutes(agent),
     ...createRecoveryRoutes(agent),
     ...createDaemonRoutes(agent),
@@ -221,6 +231,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
       url: fastifyPath(each.url),
       schema: schemaOf(each),
       onRequest: (request, reply, done) => {
+        traceRequest(each.url, request, reply);
         access.check(request, write);
         if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
         refuseByType(request, each, streams);
@@ -232,7 +243,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
       },
       handler: (request, reply) => {
         if (each.writesIf?.(request.body) === true) access.check(request, true);
-        return each.handle({ request, reply });
+        return inRequestSpan(request, () => each.handle({ request, reply }));
       },
     };
     if (each.probe === true) {

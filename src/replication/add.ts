@@ -11,7 +11,7 @@ import { present } from '../base/assert.ts';
 import type { CidText, LogIndex } from '../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../base/error.ts';
 import { withGiven } from '../catalog/given-cid.ts';
-import { pinPut } from '../catalog/pin-request.ts';
+import { type Copies, pinPut } from '../catalog/pin-request.ts';
 import type { AddEntry, AddedItem, ContentEngine, StoredItem } from '../content/api.ts';
 import { cidV0Text } from '../content/cid-text.ts';
 import type { ImportProfile } from '../content/import-profile.ts';
@@ -48,6 +48,7 @@ export interface AddingDeps {
   readonly tasks: Tasks;
   readonly appliedIndex: () => LogIndex;
   readonly node: string;
+  readonly copiesDefault?: Copies;
   readonly wallMs: () => number;
   readonly isPinned: (cid: CidText) => Promise<boolean>;
   /** The CID's row in `content_metadata`, or null. */
@@ -93,7 +94,8 @@ export function createAdding(deps: AddingDeps): Adding {
     const { name, min, max } = options;
     const { bytes, blocks } = item;
     // Clear any expiry of an earlier pin, which must not apply to content that is added now.
-    const put = pinPut(item.cid, { name, min, max, expiresAtMs: null }, { bytes, blocks });
+    const policy = { name, min, max, expiresAtMs: null };
+    const put = pinPut(item.cid, policy, { bytes, blocks }, deps.copiesDefault);
     const pin = withGiven(put, item.given);
     const metadata = metadataCommand({
       cid: item.cid,

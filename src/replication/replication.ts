@@ -13,6 +13,7 @@ import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
 import { createClusterClock } from '../node/replica/cluster-clock.ts';
 import { leaderKnown } from '../node/replica/leadership.ts';
+import { withFetchSpans } from '../node/telemetry/fetch-tracing.ts';
 import { within } from '../system/deadline.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import {
@@ -48,8 +49,7 @@ const readTimeoutMs: Ms = 60_000;
 /** In a burst, a round rests as after this much work, so that its groups grow. */
 const burstWorkMs: Ms = 30;
 const startTimeoutMs: Ms = 30_000;
-/** The rate limit for all repairs together. New pins don't count. */
-const repairBudget = { bytesPerSecond: 100 * 1024 * 1024, burstSeconds: 10 };
+const repairBurstSeconds = 10;
 
 export function createReplication(deps: ReplicationDeps): Replication {
   const { node, config, clock, metrics } = deps;
@@ -65,13 +65,14 @@ export function createReplication(deps: ReplicationDeps): Replication {
   const query = createCachedQuery(node.stores.catalog);
   const request = (name: string) => (to: PeerId, body: Uint8Array, timeoutMs: Ms) =>
     mesh.request(to, name, body, { timeoutMs });
-  const engine = createNodeEngine(deps, onEngine);
+  const engine = withFetchSpans(createNodeEngine(deps, onEngine));
   const observed = createObserved(() => reportLastsMs(directory.configuration().members.length));
   const tasks = createTasks(wallMs);
   const adding = createAdding({
     engine,
     tasks,
     node: config.nodeId,
+    copiesDefault: config.replication,
     wallMs,
     propose: gathered(propose, (): number => adding.active()),
     appliedIndex,
@@ -136,10 +137,17 @@ export function createReplication(deps: ReplicationDeps): Replication {
     observed,
     challenges,
     proofs,
-    budget: createRepairBudget(repairBudget),
+    budget: createRepairBudget({
+      get bytesPerSecond() {
+        return config.replication.repairBytesPerSecond;
+      },
+      burstSeconds: repairBurstSeconds,
+    }),
     metrics,
     prng,
-    repairGraceMs: config.timing.repairGraceMs,
+    get repairGraceMs() {
+      return config.timing.repairGraceMs;
+    },
     nowMs,
     wallMs: createClusterClock({ clock, directory, event: deps.event }),
     leadsSinceMs: () => leadsSinceMs,

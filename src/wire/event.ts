@@ -150,6 +150,15 @@ type FederationEvents = Record<
 
 type SearchEvents = { 'indexing-failed': { cid: CidText; detail: string } };
 
+type SettingValue = number | string | boolean | null;
+
+type MonitoringEvents = {
+  'alert-firing': { rule: string; node: string | null; severity: string; detail: string };
+  'alert-resolved': { rule: string; node: string | null };
+  'alert-delivery-failed': { receiver: string; receiverType: string; detail: string };
+  'setting-changed': { key: string; value: SettingValue; previous: SettingValue };
+};
+
 type WithDaemon<Events> = { [Type in keyof Events]: { daemon: string } & Events[Type] };
 
 type DaemonEvents = WithDaemon<{
@@ -187,6 +196,7 @@ export type EventData = AgentEvents &
   ReplicationEvents &
   FederationEvents &
   SearchEvents &
+  MonitoringEvents &
   DaemonEvents;
 
 export type EventType = keyof EventData;

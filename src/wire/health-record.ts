@@ -92,6 +92,8 @@ export const healthGossipSchema = z.looseObject({
       file: z.string().max(256).nullable(),
     })
     .optional(),
+  /** Numbers for the alert rules and the history, by name. Release 0.1.0 leaves them out. */
+  figures: z.record(short, z.number()).optional(),
   /** Set in the last record of a node that stops on purpose. */
   leaving: z.boolean().default(false),
   /** Whom it cannot reach, up to which of their own records. */

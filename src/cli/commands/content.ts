@@ -134,12 +134,12 @@ export function addContentCommands(program: Command, act: Act): void {
     .option('--name <name>', 'name of the pin (default: the name of the file or folder)')
     .option(
       '--min <copies>',
-      'repair below this many (default: 2, or unchanged for an existing pin)',
+      'repair below this many (default: replication.min, or unchanged for an existing pin)',
       wholeNumber,
     )
     .option(
       '--max <copies>',
-      'copies to make (default: 3, or unchanged for an existing pin)',
+      'copies to make (default: replication.max, or unchanged for an existing pin)',
       wholeNumber,
     )
     .option(

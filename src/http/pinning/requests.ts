@@ -57,7 +57,9 @@ const keyOf = (createdMs: Ms): string =>
   requestPrefix + String(lastMs - createdMs).padStart(14, '0');
 const requestOf = ({ value }: IndexRecord): PinRequest => value as unknown as PinRequest;
 
-export function createPinRequests(agent: Pick<Agent, 'query' | 'propose'>): PinRequests {
+export function createPinRequests(
+  agent: Pick<Agent, 'query' | 'propose' | 'copiesDefault'>,
+): PinRequests {
   let newestMs = 0;
 
   async function read<T>(
@@ -99,7 +101,7 @@ export function createPinRequests(agent: Pick<Agent, 'query' | 'propose'>): PinR
   async function take({ cid, pin: asked }: PinRequest, added: 0 | 1): Promise<SimpleCommand[]> {
     const { pin, requests, made, write } = await stateOf(cid);
     if (pin !== null) return [write({ requests: requests + added, pinVersion: made })];
-    const put = pinPut(cid, { name: asked.name }, { expectedVersion: 0 });
+    const put = pinPut(cid, { name: asked.name }, { expectedVersion: 0 }, agent.copiesDefault);
     return [withGiven(put, asked.cid), write({ requests: requests + added, pinVersion: 'same' })];
   }
 

@@ -72,7 +72,8 @@ function pinChange({ cid, ...wanted }: z.infer<typeof pinItem>, agent: Agent): C
   checkCopies('body', wanted);
   const { atMs, isSoon } = endOf(wanted, agent.clusterWallMs);
   const { name, min, max, labels } = wanted;
-  const put = pinPut(contentCidOf(cid), { name, min, max, labels, expiresAtMs: atMs });
+  const policy = { name, min, max, labels, expiresAtMs: atMs };
+  const put = pinPut(contentCidOf(cid), policy, {}, agent.copiesDefault);
   const command = withGiven(put, cidReferenceOf(cid).spelling);
   return { command, endsAtMs: isSoon ? (atMs ?? null) : null };
 }

@@ -145,7 +145,7 @@ export function createPinRoutes(agent: Agent): Route[] {
     const counted = isRemoval ? await countedOf(agent, cid, expected, atMs) : {};
     const { name, min, max, labels } = wanted;
     const policy = { name, min, max, labels, expiresAtMs: atMs };
-    const put = pinPut(cid, policy, { expectedVersion: expected, ...counted });
+    const put = pinPut(cid, policy, { expectedVersion: expected, ...counted }, agent.copiesDefault);
     // New labels replace the one that holds the spelling.
     const old = labels === undefined ? null : await recordOf(agent, cid);
     const pin = withGiven(put, old?.labels[givenLabel] ?? cidReferenceOf(text).spelling);

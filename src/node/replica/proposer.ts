@@ -4,6 +4,7 @@
  * command that is resent to a new leader is applied once. If the session was evicted, the affected
  * command fails and is never retried. Only later commands use a new session.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { LogIndex, Ms, PeerId, SessionId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -19,6 +20,7 @@ import {
 } from '../../wire/command.ts';
 import { errorCodeOf } from '../../wire/frame.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
+import { traced } from '../telemetry/tracing.ts';
 import { createWaiters } from './waiters.ts';
 
 /** The limit on commands that wait for a sequence number or a result; then `overloaded`. */
@@ -206,7 +208,13 @@ export function createProposer(deps: ProposerDeps): Proposer {
   }
 
   return {
-    propose,
+    propose: (command, options) =>
+      traced(
+        `write ${command.type}`,
+        { 'bellwether.command': command.type },
+        () => propose(command, options),
+        ({ ok, index }) => ({ 'bellwether.applied': ok, 'bellwether.log.index': index }),
+      ),
     outcome: (ref, outcome) => waiters.settle(ref, outcome),
     stop: (error) => {
       stopped = error;

@@ -121,8 +121,8 @@ const provedCopies =
       .length;
 
 export function createReconciler(deps: ReconcilerDeps): Reconciler {
-  const { observed, repairGraceMs } = deps;
-  const rules = { ...planRules, repairGraceMs, actionsMax: examinedMax };
+  const { observed } = deps;
+  const rules = { ...planRules, actionsMax: examinedMax };
   let changed = 0;
   let current: Round['state'] | null = null;
 
@@ -174,7 +174,7 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
       wallMs: round.wallMs,
       repairBytes: deps.budget.available(round.nowMs),
       prng: deps.prng,
-      rules,
+      rules: { ...rules, repairGraceMs: deps.repairGraceMs },
     });
     const examined = new Map<CidText, CopyStates>();
     for (let at = 0; at < cids.length; at += pageLimit) {
@@ -256,7 +256,7 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
     const { scope, pacing, term } = state;
     const begunMs = performance.now();
     const nodes = nodesNow();
-    const list = nodes.map((node) => holderOf(node, observed, repairGraceMs));
+    const list = nodes.map((node) => holderOf(node, observed, deps.repairGraceMs));
     const [holders, alive] = [holdersOf(list), alivePeers(nodes)];
     const times = { nowMs: deps.nowMs(), wallMs: deps.wallMs() };
     const paused = deps.mayChange() === null;

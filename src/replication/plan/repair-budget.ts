@@ -15,12 +15,13 @@ export function createRepairBudget(options: {
   readonly bytesPerSecond: number;
   readonly burstSeconds: number;
 }): RepairBudget {
-  const burst = options.bytesPerSecond * options.burstSeconds;
-  let left = burst;
+  // The rate is a cluster-wide setting, so it may change.
+  const burst = (): number => options.bytesPerSecond * options.burstSeconds;
+  let left = burst();
   let filledMs: Ms | null = null;
   const fill = (nowMs: Ms): void => {
     const passedMs = filledMs === null ? 0 : Math.max(0, nowMs - filledMs);
-    left = Math.min(burst, left + (passedMs / 1000) * options.bytesPerSecond);
+    left = Math.min(burst(), left + (passedMs / 1000) * options.bytesPerSecond);
     filledMs = Math.max(nowMs, filledMs ?? nowMs);
   };
   return {

@@ -150,6 +150,11 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       for (const listener of listeners) listener(event);
     },
     setMcp: () => undefined,
+    monitoring: () => {
+      throw new AgentError('unavailable', 'the agent has not joined');
+    },
+    whatIf: () => Promise.reject(new AgentError('unavailable', 'the agent has not joined')),
+    copiesDefault: { min: 2, max: 3 },
     search: () => ({ isEnabled: true, totals: async () => null }) as unknown as SearchApi,
     start: async () => undefined,
     stop: async () => undefined,
