@@ -49,6 +49,7 @@ export async function run({ corpus, say }) {
     const search = (query) => leecher.client().call('GET', '/v1/search', { query });
     const indexing = async () => (await pageOf(leecher))?.indexing;
     const { term } = (await pageOf(leader)).election;
+    const beganMs = performance.now();
     await addAll(leader, documents);
     const addedMs = performance.now();
     const distinct = new Set(documents.map(({ title, text }) => `${title}\n\n${text}`)).size;
@@ -59,6 +60,7 @@ export async function run({ corpus, say }) {
     const allSeconds = (performance.now() - addedMs) / 1000;
     const elections = (await pageOf(leader)).election.term - term;
     const rows = [
+      row({ what: 'all adds', unit: 's', ours: (addedMs - beganMs) / 1000 }),
       row({ what: 'text searchable after the last add', unit: 's', ours: textSeconds }),
       row({ what: 'embeddings done after the last add', unit: 's', ours: allSeconds }),
       row({ what: 'elections meanwhile', unit: 'count', ours: elections }),
@@ -88,7 +90,9 @@ export async function run({ corpus, say }) {
         row({ what: `${mode}: a query`, unit: 'ms, median', ours: median(times) }),
       );
     }
-    const size = `${documents.length} documents, ${queries.length} queries`;
+    const { totals } = await leecher.client().call('GET', '/v1/indexing');
+    const chunks = totals.collections[0].vectors;
+    const size = `${documents.length} documents in ${chunks} chunks, ${queries.length} queries`;
     return { rows, ok, profileText: `${size}. ${ok ? 'All' : 'Not all'} targets are met.` };
   } finally {
     await end();

@@ -88,7 +88,8 @@ export function createVectorSpaces(db: DatabaseSync, usearch: Usearch, dir: stri
     const source = isApproximate ? graph : matrixOf(space);
     // Extra candidates make up for int8's rounding, and for those that the condition rejects.
     const extra = query.where !== null ? 300 : isApproximate ? 30 : 0;
-    const ids = source?.nearest(query.vector, Math.ceil(query.count * 1.25) + extra) ?? [];
+    // usearch reads an array's buffer from its start, and an array that came by IPC is a view.
+    const ids = source?.nearest(query.vector.slice(), Math.ceil(query.count * 1.25) + extra) ?? [];
     const candidates = 'id IN (SELECT value FROM json_each($ids))';
     const found = best({ sql: candidates, args: { ids: JSON.stringify(ids) } }, query);
     if (found.length >= Math.min(query.count, space.size)) return found;

@@ -251,6 +251,11 @@ test('the approximate index agrees with exact search, after removals and a resta
   const query = all[0] ?? [];
   expect(keys(vectors(query))).toEqual(keys(vectors(query, { exact: true })));
   expect(keys(vectors(query, { filter: { rare: true } }))).toEqual(['k77']);
+  const view = Float32Array.from([...(all[1] ?? []), ...query]).subarray(8);
+  const [space] = spaces().list();
+  const found = (exact: boolean, asked: Float32Array) =>
+    space && spaces().nearest(space, { vector: asked, count: 5, exact, where: null });
+  for (const exact of [true, false]) expect(found(exact, view)).toEqual(found(exact, view.slice()));
   await restart(() => apply([remove('embeddings', 'k0'), vector('new', { vector: query })]));
   expect(totals().collections).toMatchObject([{ vectors: 5100, backlog: 1 }]);
   expect(keys(vectors(query, { limit: 1 }))).toEqual(['new']);
