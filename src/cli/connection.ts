@@ -15,6 +15,7 @@ import { recordedAgentUrl } from '../node/datadir/agent-url.ts';
 import { expandHome, homeFolder } from '../system/home.ts';
 import { savedText } from '../system/saved-text.ts';
 import { type Client, createClient } from './client/client.ts';
+import { firstAnswering } from './client/first-answering.ts';
 import { isOwnUrl } from './client/is-loopback.ts';
 import { ExitError, exitCodeOf, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
@@ -36,7 +37,8 @@ export function withConnection(command: Command): Command {
     .option('--json', 'print the result as JSON')
     .option(
       '--url <url>',
-      "URL of the agent's HTTP API (default: $BELLWETHER_URL, else that of the agent in --data, " +
+      "URL of the agent's HTTP API, or several with commas, of which the first that answers is " +
+        'used (default: $BELLWETHER_URL, else that of the agent in --data, ' +
         'else port $BELLWETHER_HTTP_PORT or 9099 of this machine)',
     )
     .option('--token <token>', 'API token, required for changes ($BELLWETHER_TOKEN)')
@@ -123,25 +125,30 @@ function urlOfPort(env: Io['env']): string | null {
   throw new ExitError('usage', `BELLWETHER_HTTP_PORT: got '${port}'. It takes a port, 0 to 65535`);
 }
 
-function urlOf(options: ConnectionOptions, env: Io['env']): string {
+function urlsOf(options: ConnectionOptions, env: Io['env']): string[] {
   const text = options.url ?? (env.BELLWETHER_URL || null);
   if (text === null)
-    return (
+    return [
       urlInFolder(options.data) ??
-      urlOfPort(env) ??
-      (options.data ? null : urlInFolder(folderInEnv(env))) ??
-      urlDefault
-    );
-  const url = URL.parse(text);
-  if (url !== null && ['http:', 'https:'].includes(url.protocol))
-    return url.href.replace(/\/$/, '');
+        urlOfPort(env) ??
+        (options.data ? null : urlInFolder(folderInEnv(env))) ??
+        urlDefault,
+    ];
   const field = options.url === undefined ? 'BELLWETHER_URL' : '--url';
-  throw new ExitError('usage', `${field}: got '${text}'. It takes a URL such as ${urlDefault}`);
+  return text.split(',').map((one) => {
+    const url = URL.parse(one);
+    if (url !== null && ['http:', 'https:'].includes(url.protocol))
+      return url.href.replace(/\/$/, '');
+    throw new ExitError('usage', `${field}: got '${one}'. It takes a URL such as ${urlDefault}`);
+  });
 }
 
 export function clientOf(options: ConnectionOptions, io: Io): Client {
-  const url = urlOf(options, io.env);
-  return createClient(url, tokenOf(url, options, io));
+  const [first = urlDefault, ...others] = urlsOf(options, io.env);
+  const clientAt = (url: string): Client => createClient(url, tokenOf(url, options, io));
+  return others.length === 0
+    ? clientAt(first)
+    : firstAnswering([clientAt(first), ...others.map(clientAt)]);
 }
 
 /** Names the owner of a file that this user may not access, as a start with sudo leaves them. */

@@ -12,6 +12,7 @@ import { addBackupCommands } from './commands/backup.ts';
 import { addConfigCommands } from './commands/config.ts';
 import { addContentCommands } from './commands/content.ts';
 import { addDaemonCommands } from './commands/daemon.ts';
+import { addEventsCommand } from './commands/events.ts';
 import { addGraphCommands } from './commands/graph.ts';
 import { addHealthCommand } from './commands/health.ts';
 import { addIdentityCommands } from './commands/identity.ts';
@@ -25,14 +26,19 @@ import { addSearchCommand } from './commands/search.ts';
 import { addIndexCommands } from './commands/shared-index.ts';
 import { addSimCommand } from './commands/sim.ts';
 import { addStatusCommands } from './commands/status.ts';
+import { addSupportBundleCommand } from './commands/support-bundle.ts';
+import { addTopCommand } from './commands/top.ts';
 import { addWhatIfCommand } from './commands/what-if.ts';
 import { addWhyCommands } from './commands/why.ts';
+import { addCompletionCommand } from './completion.ts';
 import { type ConnectionOptions, clientOf, reportError, withConnection } from './connection.ts';
 import { addDemoCommand } from './demo/command.ts';
 import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
+import { arrangeHelp } from './help.ts';
 import type { Io } from './io.ts';
-import { repeated } from './option-values.ts';
+import { durationMs, repeated } from './option-values.ts';
+import { watch, watchMsDefault } from './watch.ts';
 
 function actFor(io: Io, exit: Run): Act {
   return (run) =>
@@ -42,15 +48,20 @@ function actFor(io: Io, exit: Run): Act {
       const json = options.json === true;
       let client: Client | null = null;
       try {
-        client = clientOf(options, io);
-        await run({
-          client,
-          io,
-          args: given.slice(0, -2).flat() as (string | undefined)[],
-          options,
-          json,
-          print: (value, text) => io.out(json ? `${JSON.stringify(value)}\n` : text()),
-        });
+        const made = clientOf(options, io);
+        client = made;
+        const once = (to: Io): Promise<void> =>
+          run({
+            client: made,
+            io: to,
+            args: given.slice(0, -2).flat() as (string | undefined)[],
+            options,
+            json,
+            print: (value, text) => to.out(json ? `${JSON.stringify(value)}\n` : text()),
+          });
+        const everyMs = options.watch === true ? watchMsDefault : options.watch;
+        if (typeof everyMs === 'number') exit(await watch(io, { everyMs, json }, once));
+        else await once(io);
       } catch (thrown) {
         exit(reportError(thrown, io, json));
       } finally {
@@ -76,6 +87,9 @@ function expandPaths(command: Command, { env }: Io): void {
   }
 }
 
+/** The commands that only read, and so can be repeated. */
+const listings = /^(ls|status|members|leader|health|top|alerts)$/;
+
 const exitHelp = Object.entries(exitCodes)
   .map(([name, code]) => `${code} ${name}`)
   .join(', ');
@@ -83,10 +97,12 @@ const exitHelp = Object.entries(exitCodes)
 export function createProgram(io: Io, exit: Run): Command {
   const program = new Command('bellwether')
     .description('Run and manage a cluster of IPFS and Filecoin machines.')
-    .version(version)
-    .addHelpText('after', `\nExit codes: ${exitHelp}`);
+    .version(version);
   const act = actFor(io, exit);
   addStatusCommands(program, act);
+  addTopCommand(program, act);
+  addEventsCommand(program, act);
+  addSupportBundleCommand(program, act);
   addHealthCommand(program, act);
   addAlertCommands(program, act);
   addWhatIfCommand(program, act);
@@ -103,7 +119,11 @@ export function createProgram(io: Io, exit: Run): Command {
   addIdentityCommands(program, act);
   addNetworkKeyCommands(program, act);
   addAuthorityCommands(program, act);
-  for (const leaf of leavesOf(program)) withConnection(leaf);
+  for (const leaf of leavesOf(program)) {
+    if (listings.test(leaf.name()))
+      leaf.option('-w, --watch [interval]', 'repeat until Ctrl-C (default: every 2s)', durationMs);
+    withConnection(leaf);
+  }
   addBackupCommands(program, io, exit);
   addRecoveryCommands(program, io, exit);
   addAgentCommand(program, io, exit);
@@ -111,6 +131,9 @@ export function createProgram(io: Io, exit: Run): Command {
   addConfigCommands(program, io, exit, act);
   addDemoCommand(program, io, exit);
   addSimCommand(program, io, exit);
+  addCompletionCommand(program, io);
+  arrangeHelp(program);
+  program.addHelpText('after', `\nExit codes: ${exitHelp}`);
   const settle = (command: Command): void => {
     expandPaths(command, io);
     command.exitOverride();

@@ -79,7 +79,13 @@ interface Page {
 }
 
 /** `/status` calls a cleanly stopped member `left`; the table keeps that for former members. */
-const stateText = ({ state, departed, draining, flapping, alarms = [] }: MemberRow): string =>
+export const stateText = ({
+  state,
+  departed,
+  draining,
+  flapping,
+  alarms = [],
+}: MemberRow): string =>
   [
     state === 'left' && !departed ? 'stopped' : state,
     ...(draining ? ['draining'] : []),

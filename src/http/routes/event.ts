@@ -122,7 +122,12 @@ export function createEventRoutes(agent: Agent): Route[] {
       url: '/v1/events',
       summary: 'Events of this node; with `Accept: text/event-stream` it follows them',
       access: 'read',
-      query: z.strictObject({ after: wholeNumber(0).optional(), limit }),
+      query: z.strictObject({
+        after: wholeNumber(0).optional(),
+        /** Begins no earlier than this many events before the newest. */
+        last: wholeNumber(0, 1000).optional(),
+        limit,
+      }),
       headers: { 'Last-Event-ID': 'Where a broken stream goes on' },
       answers: {
         200: {
@@ -137,7 +142,8 @@ export function createEventRoutes(agent: Agent): Route[] {
         if (exchange.request.headers.accept?.includes('text/event-stream') === true)
           return follow(startOf(exchange, query.after), exchange);
         const restarted = isForeign(query.after ?? 0);
-        const after = restarted ? 0 : (query.after ?? 0);
+        const earliest = (agent.nextEvent() ?? 0) - 1 - (query.last ?? Number.POSITIVE_INFINITY);
+        const after = Math.max(restarted ? 0 : (query.after ?? 0), earliest);
         const events = await agent.eventsSince(after, query.limit);
         return { events, next: events.at(-1)?.seq ?? after, restarted };
       },

@@ -1,0 +1,55 @@
+/** The `events` command, which prints an agent's latest events and can follow new ones. */
+import { setTimeout as wait } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { errorText } from '../../base/error.ts';
+import { type AnyEvent, eventText } from '../../wire/event-text.ts';
+import { passes } from '../client/poll.ts';
+import type { Act, Context } from '../command.ts';
+import { wholeNumber } from '../option-values.ts';
+import { clean } from '../table.ts';
+
+export interface EventPage {
+  readonly events: readonly AnyEvent[];
+  readonly next: number;
+}
+
+const pageLimit = 1000;
+const pollMs = 500;
+
+export function eventLine(event: AnyEvent): string {
+  const { title, cause } = eventText(event);
+  return `${event.at}  ${clean(cause === '' ? title : `${title} (${cause})`)}\n`;
+}
+
+async function events({ client, io, options, print }: Context): Promise<void> {
+  const { last, type = '', follow } = options as { last: number; type?: string; follow?: true };
+  const ask = (query: Readonly<Record<string, number>>): Promise<EventPage> =>
+    client.call('GET', '/v1/events', { query: { ...query, limit: pageLimit } });
+  const wanted = (page: EventPage): AnyEvent[] =>
+    page.events.filter((event) => event.type.startsWith(type));
+  const show = (event: AnyEvent): void => print(event, () => eventLine(event));
+  let page = await ask({ last: type === '' ? last : pageLimit });
+  wanted(page)
+    .slice(last === 0 ? pageLimit : -last)
+    .forEach(show);
+  for (let isLost = false; follow === true; await wait(page.events.length < pageLimit ? pollMs : 0))
+    try {
+      page = await ask({ after: page.next });
+      wanted(page).forEach(show);
+      isLost = false;
+    } catch (thrown) {
+      if (!passes(thrown)) throw thrown;
+      if (!isLost) io.err(`bellwether: ${errorText(thrown)}; trying again\n`);
+      [isLost, page] = [true, { ...page, events: [] }];
+    }
+}
+
+export function addEventsCommand(program: Command, act: Act): void {
+  program
+    .command('events')
+    .description("show the agent's latest events with their causes; with --json, one a line")
+    .option('-f, --follow', 'keep printing new events')
+    .option('-n, --last <count>', 'how many past events, up to 1000', wholeNumber, 30)
+    .option('--type <prefix>', 'only types that begin with this, such as member or daemon')
+    .action(act(events));
+}
