@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const checks = [
   ['types', ['tsc']],
+  ['types of the dashboard', ['tsc', '--project', 'web']],
   ['lint and format', ['biome', 'check', '--error-on-warnings', '.']],
   ['dead code', ['knip', '--no-progress']],
 ];

@@ -124,6 +124,7 @@ function isBuilt() {
   const bundle = join(root, 'dist/bellwether.mjs');
   const sources = Math.max(
     newest(join(root, 'src')),
+    newest(join(root, 'web')),
     statSync(join(root, 'scripts/build.mjs')).mtimeMs,
     statSync(stamp).mtimeMs,
   );

@@ -41,6 +41,8 @@ export interface AccessRules {
 export interface Access {
   /** Throws `forbidden` or `unauthorized`; `write` is what the route says. */
   check(request: FastifyRequest, write: boolean): void;
+  /** The only check for a route that is `open`. */
+  checkHost(request: FastifyRequest): void;
 }
 
 const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -115,6 +117,7 @@ export function createAccess(rules: AccessRules): Access {
   }
 
   return {
+    checkHost,
     check(request, write) {
       const isSafe = safeVerbs.has(request.method);
       if (rules.openProbes && isSafe && probe.test(request.url)) return;

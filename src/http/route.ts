@@ -36,6 +36,8 @@ interface RouteBase {
    * ignored.
    */
   readonly probe?: true;
+  /** Never needs the token, because it returns nothing about the cluster. */
+  readonly open?: true;
   /** Content types of a body that the handler reads as a stream. */
   readonly streams?: readonly string[];
   /** Request headers to document, with their descriptions. */

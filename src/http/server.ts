@@ -26,6 +26,7 @@ import { createAlertRoutes } from './routes/alert.ts';
 import { createAuthorityRoutes } from './routes/authority.ts';
 import { createContentRoutes } from './routes/content.ts';
 import { createDaemonRoutes } from './routes/daemon.ts';
+import { createDashboardRoutes } from './routes/dashboard.ts';
 import { createEventRoutes } from './routes/event.ts';
 import { createFederationRoutes } from './routes/federation.ts';
 import { createHistoryRoutes } from './routes/history.ts';
@@ -103,6 +104,7 @@ function refuseByType(request: FastifyRequest, { streams, body }: Route, all: Se
 
 function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, version: string) {
   const routes: Route[] = [
+    ...createDashboardRoutes(),
     ...createProbeRoutes(agent),
     ...createStatusRoutes(agent, metrics),
     ...createContentRoutes(agent),
@@ -232,7 +234,8 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
       schema: schemaOf(each),
       onRequest: (request, reply, done) => {
         traceRequest(each.url, request, reply);
-        access.check(request, write);
+        if (each.open) access.checkHost(request);
+        else access.check(request, write);
         if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
         refuseByType(request, each, streams);
         inRequestOrder(request, reply, write, write ? done : () => gate(done));

@@ -81,6 +81,8 @@ export function tryText(
   const url = ` --url ${first.statusUrl}`;
   const token = `${url} --data ${first.data}`;
   return [
+    `The dashboard is at ${first.statusUrl}/ and at every other node's URL.`,
+    '',
     'Try, in another terminal:',
     `  ${program} status${url}`,
     `  ${program} search ${words} --url ${leecher.statusUrl}`,

@@ -1,0 +1,46 @@
+/** Debian's Chromium, installed if it is missing, with a page that records every console error. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import axe from 'axe-core';
+import { chromium, type Page } from 'playwright-core';
+import { expect } from 'vitest';
+
+export async function openBrowser() {
+  execFileSync(join(import.meta.dirname, '../../scripts/install-peers'), ['chromium']);
+  const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
+  const browser = await chromium.launch({ executablePath });
+  const page = await browser.newPage({ viewport: { width: 1360, height: 900 } });
+  page.setDefaultTimeout(60_000);
+  const errors: string[] = [];
+  page.on('pageerror', (error) => errors.push(String(error)));
+  page.on('console', (message) => {
+    if (message.type() === 'error') errors.push(`${message.text()} ${message.location().url}`);
+  });
+  return { page, errors, close: () => browser.close() };
+}
+
+const looks = [
+  { name: 'phone', width: 390, colorScheme: 'dark' },
+  { name: 'desktop', width: 1360, colorScheme: 'light' },
+] as const;
+
+/**
+ * Checks the page on a dark phone and a light desktop: it fits the width, and axe finds nothing
+ * serious. BELLWETHER_SCREENSHOTS names a folder for pictures of both.
+ */
+export async function checkLooks(page: Page, title: string): Promise<void> {
+  if (!(await page.evaluate('"axe" in window'))) await page.evaluate(axe.source);
+  for (const { name, width, colorScheme } of looks) {
+    await page.setViewportSize({ width, height: 900 });
+    await page.emulateMedia({ colorScheme });
+    const { violations } = await page.evaluate<axe.AxeResults>('axe.run({ preload: false })');
+    const serious = violations
+      .filter(({ impact }) => impact === 'serious' || impact === 'critical')
+      .flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`));
+    const folder = process.env.BELLWETHER_SCREENSHOTS;
+    if (folder)
+      await page.screenshot({ path: join(folder, `${title}-${name}.png`), fullPage: true });
+    expect.soft(serious, `${title} on a ${name}`).toEqual([]);
+    expect.soft(await page.evaluate('document.documentElement.scrollWidth'), title).toBe(width);
+  }
+}

@@ -1,0 +1,244 @@
+/** The dashboard in a real browser, on five agents. The one that serves it manages a real kubo. */
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import type { Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import type { DaemonView } from '../../src/daemons/api.ts';
+import { type Cluster, createCluster, freePorts, getJson } from '../e2e/cluster.ts';
+import { runCommand } from '../e2e/command.ts';
+import { daemonBinary } from './binaries.ts';
+import { checkLooks, openBrowser } from './browser.ts';
+
+const here = 'master-2';
+const markup = '<img src=x onerror=alert(1)>';
+let cluster: Cluster;
+let browser: Awaited<ReturnType<typeof openBrowser>>;
+let page: Page;
+
+const cli = (...words: string[]) =>
+  runCommand(cluster.program, [...words, '--data', cluster.node(here).data]);
+const sees = (text: string | RegExp) => page.getByText(text).first().waitFor();
+const press = (name: string) => page.getByRole('button', { name, exact: true }).first().click();
+const confirm = (name: string) => page.getByRole('dialog').getByRole('button', { name }).click();
+const follow = (name: string | RegExp) => page.getByRole('link', { name }).first().click();
+const open = (name: string) =>
+  page.getByRole('navigation', { name: 'Pages', exact: true }).getByRole('link', { name }).click();
+/** Chromium logs every failed request, also one that the test has asked for. */
+const expectFailed = (pattern: RegExp) => {
+  expect(browser.errors.length).toBeGreaterThan(0);
+  expect(browser.errors.splice(0).filter((error) => !pattern.test(error))).toEqual([]);
+};
+
+beforeAll(async () => {
+  const [rpc, gateway, swarm] = await freePorts(3);
+  const ipfs = {
+    mode: 'managed',
+    network: 'local',
+    binary: daemonBinary('ipfs'),
+    ports: { rpc, gateway, swarm },
+  };
+  cluster = await createCluster({
+    names: ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'],
+    timing: { holdMs: 1000, takeoverCooldownMs: 1000 },
+    configOf: (name) => (name === here ? { daemons: { ipfs, coolDownMs: 1000 } } : {}),
+  });
+  cluster.startAll();
+  browser = await openBrowser();
+  ({ page } = browser);
+  await cluster.voters(3);
+  await cluster.leader();
+  const notes = join(cluster.dir, 'notes');
+  mkdirSync(notes);
+  writeFileSync(join(notes, 'tides.md'), '# Tides\n\nThe [moon](moon.md) pulls the sea.');
+  writeFileSync(join(notes, 'moon.md'), `# Moon\n\nIt has craters. \`${markup}\``);
+  await cli('add', notes, '--name', markup, '--wait');
+  await page.goto(cluster.node(here).url);
+});
+
+afterEach(() => expect(browser.errors.splice(0)).toEqual([]));
+
+afterAll(async () => {
+  await browser.close();
+  if (cluster.node(here).running()) await cluster.signal(here, 'SIGTERM');
+  await cluster.stop();
+});
+
+test('the files are small, and come with a strict policy', async () => {
+  const answers = await Promise.all(
+    ['', 'ui/app.js', 'ui/app.css'].map((file) => fetch(`${cluster.node(here).url}/${file}`)),
+  );
+  expect(answers[0]?.headers.get('content-security-policy')).toMatch(
+    /^default-src 'none'; script-src 'self';/,
+  );
+  const bodies = await Promise.all(answers.map((answer) => answer.bytes()));
+  expect(gzipSync(Buffer.concat(bodies)).length).toBeLessThan(250_000);
+});
+
+test('Content shows names as text, asks for the token, and uploads, changes, downloads and removes', async () => {
+  await open('Content');
+  await page.getByRole('link', { name: markup }).waitFor();
+  expect(await page.locator('main img').count()).toBe(0);
+  await page
+    .locator('input[type=file]')
+    .setInputFiles({ name: 'a b.txt', mimeType: 'text/plain', buffer: Buffer.from('hello') });
+  await page.getByLabel('Token').fill('wrong');
+  await confirm('Continue');
+  await sees('The token was refused');
+  await checkLooks(page, 'token');
+  expectFailed(/status of 401/);
+  await page.getByLabel('Token').fill(cluster.token(here));
+  await page.keyboard.press('Enter');
+  await sees('Added a b.txt');
+
+  const box = await page.getByRole('region', { name: 'Upload' }).boundingBox();
+  const session = await page.context().newCDPSession(page);
+  const data = { items: [], files: [join(cluster.dir, 'dropped')], dragOperationsMask: 1 };
+  mkdirSync(join(cluster.dir, 'dropped/deep'), { recursive: true });
+  writeFileSync(join(cluster.dir, 'dropped/deep', `ü${'n'.repeat(150)}.txt`), 'dropped');
+  for (const type of ['dragEnter', 'dragOver', 'drop'] as const)
+    await session.send('Input.dispatchDragEvent', {
+      type,
+      x: (box?.x ?? 0) + 20,
+      y: (box?.y ?? 0) + 20,
+      data,
+    });
+  await page.getByRole('link', { name: 'dropped' }).waitFor();
+  const [dropped] = JSON.parse((await cli('pin', 'ls', '--name', 'dropped', '--json')).out);
+  expect((await cli('add', join(cluster.dir, 'dropped'))).out).toContain(dropped.cid);
+  await checkLooks(page, 'content');
+
+  await page.getByLabel('Name or CID').fill('a b');
+  await press('Filter');
+  await page.getByRole('link', { name: 'dropped' }).waitFor({ state: 'detached' });
+  await follow('a b.txt');
+  await press('Change policy');
+  await page.getByLabel('Labels').fill(`team=${markup}`);
+  await confirm('Save');
+  await sees(`team=${markup}`);
+  await checkLooks(page, 'pin');
+  const [download] = await Promise.all([page.waitForEvent('download'), press('Download a b.txt')]);
+  expect([download.suggestedFilename(), readFileSync(await download.path(), 'utf8')]).toEqual([
+    'a b.txt',
+    'hello',
+  ]);
+  await press('Remove');
+  await confirm('Remove');
+  await sees('The pin is removed');
+  await page.getByRole('link', { name: 'dropped' }).waitFor();
+  expect(await page.getByRole('link', { name: 'a b.txt' }).count()).toBe(0);
+});
+
+test('Search shows snippets as text, and the graph around a hit', async () => {
+  await open('Search');
+  await page.getByLabel('Words or a question').fill('craters');
+  await page.keyboard.press('Enter');
+  await sees(`It has craters. ${markup}`);
+  await page.locator('svg').getByText('tides.md').waitFor();
+  await checkLooks(page, 'search');
+});
+
+test('Nodes explains the election, answers what-if, and drains', async () => {
+  await open('Nodes');
+  const { election } = (await cluster.status(here)) ?? {};
+  for (const { name } of election?.voters.slice(0, 2) ?? []) await page.getByLabel(name).check();
+  await page.getByText('lost', { exact: true }).waitFor();
+  await checkLooks(page, 'nodes');
+  await follow('worker-2');
+  await sees(/It does not lead: in term \d+/);
+  await press('Drain');
+  await confirm('Drain');
+  await sees('It is drained');
+  await checkLooks(page, 'node');
+  await press('End drain');
+  await sees('worker-2 is back in service');
+});
+
+test('Settings refuses a wrong value with the reason, and changes a cluster-wide one', async () => {
+  await open('Settings');
+  const change = async (value: string) => {
+    await press('Change alerts.rules.member-failed.forMs');
+    await page.getByRole('dialog').getByLabel('Value').fill(value);
+    await confirm('Save');
+  };
+  await change('soon');
+  await sees(/Refused: .*member-failed/);
+  expectFailed(/status of 400/);
+  await change('1s');
+  await page.getByRole('button', { name: 'Reset alerts.rules.member-failed.forMs' }).waitFor();
+  await page.getByLabel('Filter').fill('t');
+  await checkLooks(page, 'settings');
+});
+
+test('Daemons shows a crash and the recovery of kubo, its log, and stops it', async () => {
+  await open('Daemons');
+  const card = page.getByRole('region', { name: /kubo/i });
+  await card.getByText('reachable', { exact: true }).waitFor();
+  await press('Log');
+  await expect
+    .poll(() => page.getByLabel('Log of').inputValue(), { timeout: 60_000 })
+    .toContain('Daemon is ready');
+  const { pid } = (await getJson<DaemonView>(
+    `${cluster.node(here).url}/v1/daemons/ipfs`,
+  )) as DaemonView;
+  process.kill(pid as number, 'SIGKILL');
+  await card.getByText('Last failure').waitFor();
+  await card.getByText('running', { exact: true }).waitFor();
+  await checkLooks(page, 'daemons');
+  await press('Stop');
+  await confirm('Stop');
+  await card.getByRole('button', { name: 'Start', exact: true }).waitFor();
+});
+
+test('Overview follows a failover, and Alerts and Events tell of it', async () => {
+  if ((await cluster.leader()) === here) await cli('switchover');
+  const old = await cluster.leader();
+  await open('Overview');
+  const leader = page.locator('.stat', { hasText: 'Leader' }).first();
+  await leader.getByText(old).waitFor();
+  await checkLooks(page, 'overview');
+  await cluster.signal(old, 'SIGKILL');
+  await leader.getByText(await cluster.leader()).waitFor();
+  await page.getByRole('region', { name: 'Needs attention' }).getByText('member-failed').waitFor();
+  await checkLooks(page, 'failover');
+  await open('Alerts');
+  await page
+    .getByRole('row', { name: /member-failed/ })
+    .getByRole('button')
+    .click();
+  await confirm('Silence');
+  await page.getByRole('region', { name: 'Silences' }).getByText('member-failed').waitFor();
+  await checkLooks(page, 'alerts');
+  await open('Events');
+  await press('Only problems');
+  await sees(`${old} has failed`);
+  await checkLooks(page, 'events');
+});
+
+test('a lost connection shows the age of the data, and the page recovers', async () => {
+  await open('Overview');
+  await cluster.signal(here, 'SIGTERM');
+  await sees(/What you see is \d+ s old/);
+  cluster.start(here);
+  await page.getByText('No current data').waitFor({ state: 'detached' });
+  await page.getByRole('region', { name: 'Recent events' }).getByText('Agent started').waitFor();
+  expectFailed(/Failed to load resource/);
+});
+
+test('a port beyond loopback serves the page without the token, and the page asks for it', async () => {
+  const config = join(cluster.dir, 'leecher-1.yaml');
+  writeFileSync(config, JSON.stringify({ httpHost: '0.0.0.0' }));
+  await cluster.signal('leecher-1', 'SIGTERM');
+  cluster.start('leecher-1');
+  const { url } = cluster.node('leecher-1');
+  const token = cluster.token('leecher-1');
+  await expect.poll(() => getJson(`${url}/v1/pins`, { token }), { timeout: 60_000 }).not.toBeNull();
+  await page.goto(`${url}/#/content`);
+  await page.getByLabel('Token').fill(token);
+  await press('Continue');
+  await follow('dropped');
+  await press('Remove');
+  await confirm('Remove');
+  await sees(/Refused: this node is a leecher/);
+  expectFailed(/status of 40[13]/);
+});

@@ -1,0 +1,137 @@
+/** Runs a change: asks for confirmation and for the token, then reports the outcome. */
+import type { ComponentChildren, VNode } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { ApiError, storedToken, storeToken } from './api.ts';
+import { refresh } from './live.ts';
+import { onSubmit } from './route.ts';
+
+type Fields = Record<string, string>;
+
+export interface Question {
+  readonly title: string;
+  /** Text, and any form fields. */
+  readonly body: ComponentChildren;
+  readonly confirm: string;
+  readonly harmful?: boolean;
+}
+
+interface Asked extends Question {
+  answer(fields: Fields | null): void;
+}
+
+interface Toast {
+  readonly text: string;
+  readonly failed: boolean;
+}
+
+const toastMs = 6000;
+let show: { question(asked: Asked | null): void; toast(toast: Toast | null): void } | null = null;
+
+/** Resolves with the form's fields, or with null if the user cancels. */
+const ask = (question: Question): Promise<Fields | null> =>
+  new Promise((answer) => show?.question({ ...question, answer }));
+
+export const tell = (text: string, failed = false): void => show?.toast({ text, failed });
+
+export const tokenFields = (
+  <>
+    <p>
+      It is in the file <code>http.token</code> in this agent's data folder. This tab keeps it until
+      you close it.
+    </p>
+    <label>
+      Token
+      <input name="token" type="password" required pattern="\s*[!-~]+\s*" autocomplete="off" />
+    </label>
+  </>
+);
+
+export function keepToken({ token = '' }: Fields): void {
+  storeToken(token.trim());
+  refresh();
+}
+
+/** Returns false if the user gives no token. */
+async function hasToken(refusal: string | null): Promise<boolean> {
+  if (refusal === null && storedToken() !== null) return true;
+  const body = [refusal !== null && <p class="notice bad">{refusal}</p>, tokenFields];
+  const fields = await ask({ title: 'Changes need the API token', body, confirm: 'Continue' });
+  if (fields !== null) keepToken(fields);
+  return fields !== null;
+}
+
+/** `change` resolves with the text that reports its success. */
+export async function act(
+  question: Question | null,
+  change: (fields: Fields) => Promise<string>,
+): Promise<void> {
+  const fields = question === null ? {} : await ask(question);
+  for (let refusal: string | null = null; fields !== null && (await hasToken(refusal)); )
+    try {
+      tell(await change(fields));
+      break;
+    } catch (thrown) {
+      const { message } = thrown as Error;
+      if (!(thrown instanceof ApiError) || thrown.status !== 401) {
+        const isUnknown =
+          thrown instanceof ApiError && (thrown.status === 0 || thrown.code === 'outcome-unknown');
+        tell(`${isUnknown ? 'It may or may not have happened' : 'Refused'}: ${message}`, true);
+        break;
+      }
+      storeToken(null);
+      refusal = `The token was refused: ${message.split(':')[0]}.`;
+    }
+  refresh();
+}
+
+function Dialog({ asked, close }: { asked: Asked; close(): void }): VNode {
+  const dialog = useRef<HTMLDialogElement>(null);
+  useEffect(() => dialog.current?.showModal(), []);
+  const end = (fields: Fields | null): void => {
+    dialog.current?.close();
+    close();
+    asked.answer(fields);
+  };
+  return (
+    <dialog ref={dialog} aria-labelledby="question" onCancel={() => end(null)}>
+      <form onSubmit={onSubmit(end)}>
+        <h2 id="question">{asked.title}</h2>
+        {asked.body}
+        <div class="buttons">
+          <button type="button" onClick={() => end(null)}>
+            Cancel
+          </button>
+          <button type="submit" class={asked.harmful ? 'danger' : 'primary'}>
+            {asked.confirm}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
+
+/** Shows questions and outcomes. A refusal stays until it is dismissed. */
+export function Overlays(): VNode {
+  const [asked, setAsked] = useState<Asked | null>(null);
+  const [toast, setToast] = useState<Toast | null>(null);
+  show = { question: setAsked, toast: setToast };
+  useEffect(() => {
+    const timer = toast?.failed === false ? setTimeout(() => setToast(null), toastMs) : undefined;
+    return () => clearTimeout(timer);
+  }, [toast]);
+  return (
+    <>
+      {asked && <Dialog key={asked} asked={asked} close={() => setAsked(null)} />}
+      <div role="status" class="toasts">
+        {toast && (
+          <p class={`notice ${toast.failed ? 'bad' : 'good'}`}>
+            <span>{toast.text}</span>
+            <button type="button" onClick={() => setToast(null)}>
+              Dismiss
+            </button>
+          </p>
+        )}
+      </div>
+    </>
+  );
+}

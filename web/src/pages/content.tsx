@@ -1,0 +1,126 @@
+/** The pins, a page at a time, with filters and upload. */
+import type { VNode } from 'preact';
+import type { ShownPin } from '../../../src/http/pin-listing.ts';
+import { get, urlOf } from '../api.ts';
+import { count, shortCid, size } from '../format.ts';
+import { usePolled } from '../live.ts';
+import { Card, Loaded, Table } from '../parts/layout.tsx';
+import { Upload } from '../parts/upload.tsx';
+import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
+import type { PageProps } from './page.ts';
+import { Copies, Labels, PinDetail } from './pin-detail.tsx';
+
+const pageSize = 50;
+/** A filter that matches little is followed for this many requests before the user is asked. */
+const requestsMax = 5;
+const states = ['pinned', 'under-replicated', 'queued', 'fetching', 'failed', 'unavailable'];
+
+interface PinPage {
+  readonly pins: readonly ShownPin[];
+  readonly next: string | null;
+}
+
+async function loadPins(query: Params): Promise<PinPage> {
+  let page: PinPage = { pins: [], next: query.after ?? '' };
+  for (let asked = 0; asked < requestsMax && page.pins.length === 0 && page.next !== null; asked++)
+    page = await get(urlOf(['v1', 'pins'], { ...query, after: page.next, limit: pageSize }));
+  return page;
+}
+
+export const Choice = (props: {
+  label: string;
+  name: string;
+  value?: string | undefined;
+  of: readonly string[];
+}): VNode => (
+  <label>
+    {props.label}
+    <select name={props.name} onChange={({ currentTarget }) => currentTarget.form?.requestSubmit()}>
+      <option value="">any</option>
+      {props.of.map((value) => (
+        <option key={value} selected={value === props.value}>
+          {value}
+        </option>
+      ))}
+    </select>
+  </label>
+);
+
+function Pins({ status, params }: PageProps): VNode {
+  const { name, label, state, node, after } = params;
+  const filter = { name, label, state, node };
+  const isFiltered = Object.values(filter).some(Boolean);
+  const key = JSON.stringify([filter, after]);
+  const live = usePolled(key, isFiltered ? 5000 : 2000, () => loadPins({ ...filter, after }));
+  // A CID in the name field opens that pin.
+  const apply = (fields: Params): void =>
+    goTo(
+      'content',
+      /^(Qm\w{44}|ba[a-z2-7]{50,})$/.test(fields.name?.trim() ?? '')
+        ? { cid: fields.name?.trim() }
+        : fields,
+    );
+  return (
+    <Card title={status.replication ? `Pins (${count(status.replication.pins)})` : 'Pins'}>
+      <form key={JSON.stringify(filter)} class="filters" onSubmit={onSubmit(apply)}>
+        <label>
+          Name or CID <input name="name" type="search" defaultValue={name} />
+        </label>
+        <label>
+          Label <input name="label" placeholder="key=value" defaultValue={label} />
+        </label>
+        <Choice label="State" name="state" value={state} of={states} />
+        <Choice
+          label="Node"
+          name="node"
+          value={node}
+          of={status.members.map((member) => member.name)}
+        />
+        <button type="submit">Filter</button>
+      </form>
+      <Loaded live={live}>
+        {({ pins, next }) => (
+          <>
+            <Table
+              rows={pins}
+              keyOf={({ cid }) => cid}
+              empty={
+                next !== null
+                  ? 'No match so far. The next page looks further.'
+                  : isFiltered
+                    ? 'No pin matches.'
+                    : 'No pins yet.'
+              }
+              columns={{
+                Name: (pin) => (
+                  <a href={linkTo('content', { cid: pin.cid })}>{pin.name || '(no name)'}</a>
+                ),
+                CID: ({ given }) => <code title={given}>{shortCid(given)}</code>,
+                Size: ({ bytes }) => size(bytes),
+                Copies: (pin) => <Copies pin={pin} />,
+                Nodes: ({ copies }) => copies.map((copy) => copy.node).join(', '),
+                Labels: (pin) => <Labels pin={pin} />,
+              }}
+            />
+            <nav class="buttons" aria-label="Pages of pins">
+              {after && <a href={linkTo('content', filter)}>First page</a>}
+              {next !== null && (
+                <a href={linkTo('content', { ...filter, after: next })}>Next page</a>
+              )}
+            </nav>
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function Content(props: PageProps): VNode {
+  if (props.params.cid !== undefined) return <PinDetail cid={props.params.cid} />;
+  return (
+    <>
+      <Upload />
+      <Pins {...props} />
+    </>
+  );
+}

@@ -1,0 +1,190 @@
+/** This machine's daemons: a card each, with controls and the live log. */
+import type { ComponentChildren, VNode } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { DaemonView } from '../../../src/daemons/api.ts';
+import { act } from '../actions.tsx';
+import { get, send, urlOf } from '../api.ts';
+import { count, moment, size, words } from '../format.ts';
+import { useLive, usePolled } from '../live.ts';
+import { Badge, Card, Empty, Facts, Loaded, type Tone } from '../parts/layout.tsx';
+import { dashboardOf } from './node-detail.tsx';
+import type { PageProps } from './page.ts';
+
+type Found = Readonly<Record<string, string | number | boolean | null | undefined>>;
+
+const linesMax = 500;
+const membersLinkedMax = 20;
+
+const number = (value: Found[string]): string =>
+  typeof value === 'string' ? value : count(value as number);
+const either = (value: Found[string], yes: string, no: string): string | null =>
+  typeof value === 'boolean' ? (value ? yes : no) : null;
+
+const factsOf: Readonly<Record<string, (found: Found) => Record<string, ComponentChildren>>> = {
+  ipfs: (found) => ({
+    Peers: number(found.peer_count),
+    Pins: number(found.pins_count),
+    Repository: size(found.repo_size as number),
+  }),
+  ipfs_cluster_service: (found) => ({
+    Peers: number(found.peer_count),
+    Pins: number(found.pins_count),
+    Sync: typeof found.pins_pinned === 'number' ? `${number(found.pins_pinned)} pinned here` : null,
+  }),
+  ipfs_cluster_follow: (found) => ({
+    Connection: either(found.leader_connected, 'connected', 'no trusted peer'),
+    Pins: number(found.pin_count),
+    Sync: either(found.pinset_in_sync, 'in sync', `${number(found.pinset_missing)} missing`),
+  }),
+  lotus: (found) => ({
+    Sync: found.sync_status,
+    Height: number(found.chain_height),
+    Peers: number(found.peers_count),
+    Balance: found.wallet_balance,
+  }),
+};
+
+function toneOf({ mode, state, desired, finding }: DaemonView): Tone {
+  if (mode === 'off' || desired === 'stopped') return 'plain';
+  if (state === 'running') return finding?.problems.length ? 'warn' : 'good';
+  return state === 'starting' ? 'warn' : 'bad';
+}
+
+function Log({ daemon }: { daemon: DaemonView }): VNode {
+  type Lines = { lines: readonly string[]; cursor: string };
+  const live = usePolled<Lines>(daemon.type, 1000, async (known) => {
+    const more = await get<Lines>(
+      urlOf(['v1', 'daemons', daemon.type, 'logs'], { after: known?.cursor, lines: linesMax }),
+    );
+    return { ...more, lines: [...(known?.lines ?? []), ...more.lines].slice(-linesMax) };
+  });
+  const box = useRef<HTMLTextAreaElement>(null);
+  /** The log follows new lines unless the user has scrolled up. */
+  const follows = useRef(true);
+  useLayoutEffect(() => {
+    if (follows.current) box.current?.scrollTo(0, box.current.scrollHeight);
+  }, [live.data?.cursor]);
+  return (
+    <Loaded live={live}>
+      {({ lines }) => (
+        <textarea
+          ref={box}
+          class="log"
+          readOnly
+          aria-label={`Log of ${daemon.title}`}
+          value={lines.join('\n')}
+          onScroll={({ currentTarget: { scrollTop, clientHeight, scrollHeight } }) => {
+            follows.current = scrollTop + clientHeight >= scrollHeight - 8;
+          }}
+        />
+      )}
+    </Loaded>
+  );
+}
+
+function control({ type, title }: DaemonView, action: 'start' | 'stop' | 'restart'): Promise<void> {
+  const consequence = action === 'stop' ? 'until you start it again' : 'until it is back';
+  const label = action === 'stop' ? 'Stop' : 'Restart';
+  const body = (
+    <p>Whatever depends on it, such as copies that it stores, is unavailable {consequence}.</p>
+  );
+  return act(
+    action === 'start'
+      ? null
+      : { title: `${label} ${title}?`, body, confirm: label, harmful: true },
+    async () => {
+      const now = await send<DaemonView>('POST', urlOf(['v1', 'daemons', type, action]), {});
+      return `${title} is ${words(now.state)}.`;
+    },
+  );
+}
+
+function Daemon({ daemon }: { daemon: DaemonView }): VNode {
+  const { title, type, mode, state, finding, ports, lastFailure, checkError } = daemon;
+  const [showsLog, setShowsLog] = useState(false);
+  const badge = <Badge tone={toneOf(daemon)}>{mode === 'off' ? 'off' : words(state)}</Badge>;
+  if (mode === 'off')
+    return (
+      <Card title={title} aside={badge}>
+        <Empty>
+          To use it, set <code>daemons.{type}.mode</code> to managed or external.
+        </Empty>
+      </Card>
+    );
+  const isReachable = state === 'running' && finding !== null && checkError === null;
+  const button = (action: 'start' | 'stop' | 'restart', label: string): VNode => (
+    <button type="button" onClick={() => control(daemon, action)}>
+      {label}
+    </button>
+  );
+  return (
+    <Card title={title} aside={badge}>
+      {!isReachable && checkError !== null && <p class="notice bad">{checkError}</p>}
+      {isReachable &&
+        finding.problems.map(({ code, text }) => (
+          <p key={code} class="notice warn">
+            {text}
+          </p>
+        ))}
+      <Facts
+        of={{
+          API: isReachable ? 'reachable' : 'not reachable',
+          Port: ports.api ?? Object.values(ports)[0] ?? (daemon.url && URL.parse(daemon.url)?.port),
+          Version: finding?.version,
+          ...factsOf[type]?.(isReachable ? finding.facts : {}),
+          Mode: mode,
+          ...(mode === 'managed' && { Restarts: daemon.restarts }),
+        }}
+      />
+      {lastFailure && (
+        <p class="muted">
+          Last failure at {moment(lastFailure.at)}: {lastFailure.detail.slice(0, 300)}
+        </p>
+      )}
+      {mode === 'managed' && (
+        <div class="buttons">
+          {daemon.pid === null ? button('start', 'Start') : button('restart', 'Restart')}
+          {daemon.desired === 'started' && button('stop', 'Stop')}
+          <button type="button" aria-pressed={showsLog} onClick={() => setShowsLog(!showsLog)}>
+            Log
+          </button>
+        </div>
+      )}
+      {showsLog && <Log daemon={daemon} />}
+    </Card>
+  );
+}
+
+export function Daemons({ status }: PageProps): VNode {
+  const live = useLive<{ daemons: readonly DaemonView[] }>('v1/daemons', 1000);
+  const others = status.members
+    .filter(({ name }) => name !== status.node.name)
+    .slice(0, membersLinkedMax);
+  return (
+    <>
+      <p class="badges">
+        <span class="muted">
+          These run on {status.node.name}.{others.length > 0 && ' Other nodes:'}
+        </span>
+        {others.map((member) => (
+          <a
+            key={member.name}
+            href={dashboardOf(member, 'daemons') ?? undefined}
+            class="badge plain"
+          >
+            {member.name}
+          </a>
+        ))}
+      </p>
+      <Loaded live={live}>
+        {({ daemons }) => (
+          <div class="columns">
+            {daemons.map((daemon) => (
+              <Daemon key={daemon.type} daemon={daemon} />
+            ))}
+          </div>
+        )}
+      </Loaded>
+    </>
+  );
+}

@@ -1,0 +1,193 @@
+/** One member: its score with the reasons, its machine, its history, and what can be done to it. */
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { MemberDetail, MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
+import type { DrainState } from '../../../src/operations/api.ts';
+import { act } from '../actions.tsx';
+import { send, urlOf } from '../api.ts';
+import { count, duration, plural, size, words } from '../format.ts';
+import { useLive } from '../live.ts';
+import { Chart } from '../parts/chart.tsx';
+import { Badge, Card, Empty, Facts, Loaded, Meter } from '../parts/layout.tsx';
+import { MemberState } from '../parts/member-state.tsx';
+import { linkTo } from '../route.ts';
+import { WhyNot } from './why-not.tsx';
+
+const hourMs = 3_600_000;
+const spans = {
+  '1 hour': hourMs,
+  '24 hours': 24 * hourMs,
+  '7 days': 168 * hourMs,
+  '90 days': 2160 * hourMs,
+};
+/** Members gossip their health more often than this. */
+const recordMsMax = 30_000;
+
+const percent = (value: number): string => `${Math.round(value)}%`;
+const usage = (value: number | null | undefined): VNode => (
+  <Meter
+    percent={value}
+    tone={(value ?? 0) >= 90 ? 'bad' : (value ?? 0) >= 80 ? 'warn' : 'accent'}
+  />
+);
+
+/** The link to a member's own dashboard. Its address comes from that member, so it is checked. */
+export const dashboardOf = ({ statusUrl }: MemberRow, page: string): string | null =>
+  /^https?:\/\/[^/?#]+$/.test(statusUrl ?? '') ? `${statusUrl}/${linkTo(page)}` : null;
+
+function Actions({ member, leads }: { member: MemberRow; leads: boolean }): VNode {
+  const { name, role, draining } = member;
+  const drains = urlOf(['v1', 'drains', name]);
+  const switchOver = (): Promise<void> =>
+    act(
+      {
+        title: leads ? `Move leadership away from ${name}?` : `Make ${name} the leader?`,
+        body: (
+          <p>
+            Writes wait for a moment. A member of higher rank takes over again later, unless it is
+            drained.
+          </p>
+        ),
+        confirm: 'Switch over',
+      },
+      async () => {
+        const { to } = await send<{ to: string }>(
+          'POST',
+          'v1/leader/transfer',
+          leads ? {} : { to: name },
+        );
+        return `${to} leads now.`;
+      },
+    );
+  const drain = (): Promise<void> =>
+    act(
+      {
+        title: `Drain ${name}?`,
+        body: (
+          <>
+            <p>Leadership and all of its copies move to other members, and it gets no new ones.</p>
+            <label>
+              Reason <input name="reason" maxLength={200} />
+            </label>
+          </>
+        ),
+        confirm: 'Drain',
+        harmful: true,
+      },
+      ({ reason }) =>
+        send('PUT', drains, { owner: 'dashboard', reason }).then(() => `${name} is draining.`),
+    );
+  const undrain = (): Promise<void> =>
+    act(null, () => send('DELETE', drains).then(() => `${name} is back in service.`));
+  if (role !== 'master' && role !== 'worker')
+    return <Badge>a {role} holds no copies and never leads</Badge>;
+  return (
+    <>
+      <button type="button" onClick={switchOver}>
+        {leads ? 'Hand over leadership' : 'Make leader'}
+      </button>
+      <button type="button" onClick={draining ? undrain : drain}>
+        {draining ? 'End drain' : 'Drain'}
+      </button>
+    </>
+  );
+}
+
+function Health({ detail }: { detail: MemberDetail }): VNode {
+  const { score, components, healthReasons, healthAgeMs, resources, daemons } = detail;
+  const meters = components.map((one) => [
+    words(one.name),
+    <Meter key={one.name} percent={one.score} text={String(one.score)} />,
+  ]);
+  const isOld = (healthAgeMs ?? 0) > recordMsMax || detail.state !== 'alive';
+  const age = isOld && healthAgeMs !== null && (
+    <Badge tone="warn">{duration(healthAgeMs)} old</Badge>
+  );
+  const running = Object.values(daemons).filter(({ mode }) => mode !== 'off');
+  return (
+    <div class="columns">
+      <Card title={`Health score ${count(score)}`} aside={age}>
+        <Facts of={Object.fromEntries(meters)} />
+        {healthReasons.length === 0 && <Empty>Nothing lowers the score.</Empty>}
+        <ul class="plain-list">
+          {healthReasons.map(({ component, code, deduction, detail: text }) => (
+            <li key={`${component} ${code}`}>
+              <Badge tone="warn">−{deduction}</Badge> {text}
+            </li>
+          ))}
+        </ul>
+      </Card>
+      <Card title="Machine" aside={age}>
+        <Facts
+          of={{
+            CPU: usage(resources?.cpuPercent),
+            Memory: usage(resources?.memoryPercent),
+            Disk: usage(resources?.diskPercent),
+            'Free disk': size(resources?.diskFreeBytes),
+            Load: resources?.load.map((load) => load.toFixed(2)).join(' '),
+            Size:
+              resources?.capacity &&
+              `${plural(resources.capacity.cores, 'core')}, ${size(resources.capacity.memoryBytes)}`,
+            Daemons: running.map(({ type, state }) => `${type} (${state})`).join(', ') || 'none',
+          }}
+        />
+      </Card>
+    </div>
+  );
+}
+
+export function NodeDetail({ status, name }: { status: StatusPage; name: string }): VNode {
+  const member = status.members.find((each) => each.name === name);
+  const detail = useLive<MemberDetail>(member ? urlOf(['v1', 'members', name]) : null);
+  const drain = useLive<DrainState>(member?.draining ? urlOf(['v1', 'drains', name]) : null).data;
+  const [spanMs, setSpan] = useState(hourMs);
+  if (member === undefined) return <Empty>No member is called “{name}”.</Empty>;
+  const own = dashboardOf(member, 'overview');
+  const chart = { node: name, spanMs, max: 100, format: percent };
+  const spanButtons = Object.entries(spans).map(([label, ms]) => (
+    <button key={label} type="button" aria-pressed={ms === spanMs} onClick={() => setSpan(ms)}>
+      {label}
+    </button>
+  ));
+  return (
+    <>
+      <Card
+        title={name}
+        aside={<Actions member={member} leads={status.election.leader?.name === name} />}
+      >
+        <WhyNot status={status} member={member} />
+        {drain && (
+          <p class={`notice ${drain.drained ? 'good' : 'warn'}`}>
+            {drain.drained
+              ? 'It is drained, and may be stopped.'
+              : `Draining: ${count(drain.allocated)} pins are still allocated to it.`}
+          </p>
+        )}
+        <Facts
+          of={{
+            State: <MemberState member={member} />,
+            Role: member.role,
+            Zone: member.zone,
+            Version: member.version,
+            Dashboard: own && <a href={own}>{member.statusUrl}</a>,
+            Pins: <a href={linkTo('content', { node: name })}>Copies on this node</a>,
+          }}
+        />
+      </Card>
+      <Loaded live={detail}>{(data) => <Health detail={data} />}</Loaded>
+      <Card title="History" aside={spanButtons}>
+        <div class="charts">
+          <Chart
+            {...chart}
+            title="Health score"
+            metric="health_score"
+            format={(score) => count(Math.round(score))}
+          />
+          <Chart {...chart} title="CPU" metric="cpu_percent" />
+          <Chart {...chart} title="Memory" metric="memory_percent" />
+          <Chart {...chart} title="Disk" metric="disk_percent" />
+        </div>
+      </Card>
+    </>
+  );
+}

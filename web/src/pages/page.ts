@@ -1,0 +1,41 @@
+/** What every page is given. */
+import type { StatusPage } from '../../../src/agent/status-document.ts';
+import type { Live } from '../live.ts';
+import type { Params } from '../route.ts';
+
+export interface Alert {
+  readonly rule: string;
+  readonly state: 'pending' | 'firing' | 'resolved';
+  readonly severity: string;
+  readonly node: string | null;
+  readonly since: string;
+  readonly detail: string;
+  readonly silenced: boolean;
+}
+
+export interface Alerts {
+  readonly alerts: readonly Alert[];
+  readonly silences: readonly {
+    id: string;
+    rule: string;
+    node: string | null;
+    until: string;
+    reason: string;
+  }[];
+  readonly deliveries: readonly {
+    receiver: string;
+    type: string;
+    ok: boolean;
+    at: string;
+    detail: string | null;
+  }[];
+}
+
+export interface PageProps {
+  readonly status: StatusPage;
+  readonly alerts: Live<Alerts>;
+  readonly params: Params;
+}
+
+export const firing = (alerts: Alerts | null): readonly Alert[] =>
+  alerts?.alerts.filter(({ state }) => state === 'firing') ?? [];

@@ -1,0 +1,167 @@
+/** One pin: its policy, each copy with its progress, and the changes that can be made to it. */
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { ShownPin } from '../../../src/http/pin-listing.ts';
+import { act } from '../actions.tsx';
+import { send, urlOf } from '../api.ts';
+import { moment, size, unknown } from '../format.ts';
+import { useLive } from '../live.ts';
+import { Download } from '../parts/download.tsx';
+import { Badge, Card, Facts, Loaded, Meter, Table } from '../parts/layout.tsx';
+import { goTo, linkTo } from '../route.ts';
+
+type Copy = ShownPin['copies'][number];
+
+function Progress({ copy: { status }, bytes }: { copy: Copy; bytes: number | null }): VNode {
+  const total = status?.bytesTotal ?? bytes;
+  const done = status?.bytesDone ?? 0;
+  return total ? <Meter percent={(100 * done) / total} /> : <span>{size(done)}</span>;
+}
+
+export function Copies({ pin }: { pin: ShownPin }): VNode {
+  const { verified, min, max, copies, bytes } = pin;
+  const fetching = copies.find(({ status }) => status?.state === 'fetching');
+  const tone =
+    verified === null ? 'plain' : verified >= min ? 'good' : verified > 0 ? 'warn' : 'bad';
+  return (
+    <span class="badges">
+      <Badge tone={tone}>
+        {verified ?? '?'} of {min === max ? min : `${min}–${max}`}
+      </Badge>
+      {fetching && <Progress copy={fetching} bytes={bytes} />}
+    </span>
+  );
+}
+
+const pairsOf = ({ labels }: ShownPin): string[] =>
+  Object.entries(labels).map((pair) => pair.join('='));
+
+export const Labels = ({ pin }: { pin: ShownPin }): VNode => (
+  <span class="badges">
+    {pairsOf(pin).length === 0
+      ? unknown
+      : pairsOf(pin).map((pair) => <Badge key={pair}>{pair}</Badge>)}
+  </span>
+);
+
+function labelsIn(text: string): Record<string, string> {
+  const lines = text.split(/\r?\n/).filter((line) => line.trim() !== '');
+  const wrong = lines.find((line) => !/^[^=]+=/.test(line));
+  if (wrong !== undefined) throw new Error(`the label “${wrong}” is not KEY=VALUE`);
+  return Object.fromEntries(lines.map((line) => line.split(/=(.*)/, 2)));
+}
+
+/** The version makes the change fail if somebody else has changed the pin meanwhile. */
+const urlAt = ({ cid, version }: ShownPin): string =>
+  urlOf(['v1', 'pins', cid], { expectedVersion: version });
+
+const changePolicy = (pin: ShownPin): Promise<void> =>
+  act(
+    {
+      title: 'Change the policy',
+      body: (
+        <>
+          <label>
+            Name <input name="name" defaultValue={pin.name} maxLength={512} />
+          </label>
+          <label>
+            Minimum copies{' '}
+            <input name="min" type="number" min={1} max={100} required defaultValue={pin.min} />
+          </label>
+          <label>
+            Maximum copies{' '}
+            <input name="max" type="number" min={1} max={100} required defaultValue={pin.max} />
+          </label>
+          <label>
+            Labels, one KEY=VALUE a line{' '}
+            <textarea name="labels" defaultValue={pairsOf(pin).join('\n')} />
+          </label>
+          <p>Copies above the maximum are deleted.</p>
+        </>
+      ),
+      confirm: 'Save',
+    },
+    async ({ name, min, max, labels = '' }) => {
+      await send('PUT', urlAt(pin), {
+        name,
+        min: Number(min),
+        max: Number(max),
+        labels: labelsIn(labels),
+      });
+      return 'The policy is changed.';
+    },
+  );
+
+export function PinDetail({ cid }: { cid: string }): VNode {
+  const [isRemoving, setRemoving] = useState(false);
+  const live = useLive<ShownPin>(urlOf(['v1', 'pins', cid]), isRemoving ? 60_000 : 1000);
+  const remove = async (pin: ShownPin): Promise<void> => {
+    const body = <p>Every node deletes its copy of “{pin.name || cid}”. This cannot be undone.</p>;
+    setRemoving(true);
+    await act({ title: 'Remove this pin?', body, confirm: 'Remove', harmful: true }, async () => {
+      await send('DELETE', urlAt(pin));
+      goTo('content');
+      await new Promise((resolve) =>
+        addEventListener('hashchange', () => setTimeout(resolve, 100), { once: true }),
+      );
+      return 'The pin is removed.';
+    });
+    setRemoving(false);
+  };
+  const buttons = (pin: ShownPin): VNode => (
+    <>
+      <Download cid={pin.cid} name={pin.name} />
+      <button type="button" onClick={() => changePolicy(pin)}>
+        Change policy
+      </button>
+      <button type="button" onClick={() => remove(pin)}>
+        Remove
+      </button>
+    </>
+  );
+  return (
+    <Loaded live={live}>
+      {(pin) => (
+        <>
+          <Card title={pin.name || '(no name)'} aside={buttons(pin)}>
+            <p>
+              <code>{pin.given}</code>
+            </p>
+            <Facts
+              of={{
+                Size: size(pin.bytes),
+                'Verified copies': <Copies pin={pin} />,
+                Labels: <Labels pin={pin} />,
+                Created: moment(pin.createdAt),
+                Expires: pin.expiresAt === null ? 'never' : moment(pin.expiresAt),
+              }}
+            />
+          </Card>
+          <Card title="Copies">
+            <Table
+              rows={pin.copies}
+              keyOf={({ peerId }) => peerId}
+              empty="No node has been chosen yet."
+              columns={{
+                Node: ({ node }) => <a href={linkTo('nodes', { name: node })}>{node}</a>,
+                State: ({ status, verified }) =>
+                  verified ? (
+                    <Badge tone="good">verified</Badge>
+                  ) : (
+                    <Badge tone="warn">{status?.state ?? 'not reported'}</Badge>
+                  ),
+                Progress: (copy) =>
+                  copy.verified ? (
+                    <Meter percent={100} tone="good" />
+                  ) : (
+                    <Progress copy={copy} bytes={pin.bytes} />
+                  ),
+                'Last error': ({ status }) => status?.lastError ?? unknown,
+              }}
+            />
+          </Card>
+        </>
+      )}
+    </Loaded>
+  );
+}

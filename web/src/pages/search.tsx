@@ -1,0 +1,111 @@
+/** Search, with the graph around the chosen hit. */
+import type { ComponentChildren, VNode } from 'preact';
+import { type FileHits, type Hit, searchModes } from '../../../src/search/api.ts';
+import { urlOf } from '../api.ts';
+import { plural, shortCid } from '../format.ts';
+import { useLive } from '../live.ts';
+import { Download } from '../parts/download.tsx';
+import { Graph } from '../parts/graph.tsx';
+import { Badge, Card, Empty, Loaded } from '../parts/layout.tsx';
+import { goTo, linkTo, onSubmit } from '../route.ts';
+import { Choice } from './content.tsx';
+import type { PageProps } from './page.ts';
+
+const mediaTypes = [
+  'text/*',
+  'text/markdown',
+  'text/html',
+  'application/pdf',
+  'application/json',
+  'image/*',
+];
+
+const nodeOf = ({ cid, path }: Hit): string => (path === '' ? cid : `${cid}/${path}`);
+
+/** Marks the words that begin like a word of the query. */
+function marked(snippet: string, query: string): ComponentChildren {
+  const word = /([\p{L}\p{N}]+)/u;
+  const stems = query
+    .toLowerCase()
+    .split(word)
+    .filter((part, at) => at % 2 === 1 && part.length > 3)
+    .map((part) => part.slice(0, Math.max(4, part.length - 3)));
+  const isWanted = (part: string): boolean =>
+    stems.some((stem) => part.toLowerCase().startsWith(stem));
+  return snippet
+    .split(word)
+    .map((part, at) => (isWanted(part) ? <mark key={at}>{part}</mark> : part));
+}
+
+export function Search({ status, params }: PageProps): VNode {
+  const { q = '', mode, mediaType } = params;
+  const query = { q, mode, mediaType };
+  const url = q.trim() === '' ? null : urlOf(['v1', 'search'], { ...query, limit: 20 });
+  const live = useLive<FileHits & { notice: string | null }>(url, 10_000);
+  const [best] = live.data?.hits ?? [];
+  const around = params.around ?? (best && nodeOf(best));
+  const linkOf = (node: string): string => linkTo('search', { ...query, around: node });
+  const { indexed, pending } = status.indexing;
+  return (
+    <>
+      <form key={url} class="card filters" onSubmit={onSubmit((fields) => goTo('search', fields))}>
+        <label class="wide">
+          Words or a question <input name="q" type="search" defaultValue={q} maxLength={2000} />
+        </label>
+        <Choice
+          label="Match by"
+          name="mode"
+          value={mode}
+          of={searchModes.filter((each) => each !== 'hybrid')}
+        />
+        <Choice label="Type" name="mediaType" value={mediaType} of={mediaTypes} />
+        <button type="submit" class="primary">
+          Search
+        </button>
+      </form>
+      {url === null ? (
+        <Empty>
+          {plural(indexed, 'file')} can be found
+          {pending > 0 && `; ${plural(pending, 'pin')} still to be indexed`}.
+        </Empty>
+      ) : (
+        <div class="columns">
+          <Card title="Results">
+            <Loaded live={live}>
+              {({ hits, notice }) => (
+                <>
+                  {notice !== null && <p class="notice warn">{notice}</p>}
+                  {hits.length === 0 && <Empty>Nothing was found.</Empty>}
+                  <ol class="hits">
+                    {hits.map((hit) => (
+                      <li key={nodeOf(hit)} aria-current={nodeOf(hit) === around}>
+                        <h3>
+                          <a href={linkOf(nodeOf(hit))}>
+                            {hit.path || hit.name || shortCid(hit.cid)}
+                          </a>
+                          {hit.mediaType && <Badge>{hit.mediaType}</Badge>}
+                        </h3>
+                        <p>{marked(hit.snippet, q)}</p>
+                        <div class="buttons">
+                          <Download cid={hit.cid} path={hit.path} name={hit.name} />
+                          <a href={linkTo('content', { cid: hit.cid })}>Pin {shortCid(hit.cid)}</a>
+                        </div>
+                      </li>
+                    ))}
+                  </ol>
+                </>
+              )}
+            </Loaded>
+          </Card>
+          {around !== undefined && (
+            <div class="sticky">
+              <Card title={`Graph around ${shortCid(around.split('/').at(-1) ?? '')}`}>
+                <Graph node={around} linkOf={linkOf} />
+              </Card>
+            </div>
+          )}
+        </div>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,132 @@
+/** The small building blocks of the pages. */
+import type { ComponentChildren, VNode } from 'preact';
+import { duration, unknown } from '../format.ts';
+import { type Live, useNow } from '../live.ts';
+
+export type Tone = 'good' | 'warn' | 'bad' | 'accent' | 'plain';
+
+interface Parent {
+  readonly children?: ComponentChildren;
+}
+
+export const Badge = ({ tone = 'plain', children }: Parent & { tone?: Tone }): VNode => (
+  <span class={`badge ${tone}`}>{children}</span>
+);
+
+export const Empty = ({ children }: Parent): VNode => <p class="empty">{children}</p>;
+
+export const Card = (props: Parent & { title: string; aside?: ComponentChildren }): VNode => (
+  <section class="card" aria-label={props.title}>
+    <header>
+      <h2>{props.title}</h2>
+      <div class="buttons">{props.aside}</div>
+    </header>
+    {props.children}
+  </section>
+);
+
+export const Stat = (props: { label: string; value: string; note: string; tone?: Tone }): VNode => (
+  <div class="card stat">
+    <dt>{props.label}</dt>
+    <dd class="value">{props.value}</dd>
+    <dd class={`note ${props.tone ?? 'plain'}`}>{props.note}</dd>
+  </div>
+);
+
+export const Facts = ({ of }: { of: Readonly<Record<string, ComponentChildren>> }): VNode => (
+  <dl class="facts">
+    {Object.entries(of).map(([name, value]) => (
+      <div key={name}>
+        <dt>{name}</dt>
+        <dd>{value ?? unknown}</dd>
+      </div>
+    ))}
+  </dl>
+);
+
+export function Meter(props: {
+  percent: number | null | undefined;
+  tone?: Tone;
+  text?: string;
+}): VNode {
+  const { percent, tone = 'accent' } = props;
+  if (typeof percent !== 'number') return <>{unknown}</>;
+  return (
+    <span class="meter">
+      <span class="track" aria-hidden="true">
+        <span class={tone} style={{ width: `${Math.min(100, percent)}%` }} />
+      </span>
+      {props.text ?? `${Math.round(percent)}%`}
+    </span>
+  );
+}
+
+interface TableProps<Row> {
+  readonly rows: readonly Row[];
+  readonly keyOf: (row: Row) => string;
+  readonly columns: Readonly<Record<string, (row: Row) => ComponentChildren>>;
+  readonly empty?: string;
+}
+
+/** On a narrow screen each row becomes a list, so each cell carries its heading. */
+export function Table<Row>({ rows, keyOf, columns, empty }: TableProps<Row>): VNode {
+  if (rows.length === 0) return <Empty>{empty}</Empty>;
+  return (
+    <table>
+      <thead>
+        <tr>
+          {Object.keys(columns).map((heading) => (
+            <th key={heading} scope="col">
+              {heading}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row) => (
+          <tr key={keyOf(row)}>
+            {Object.entries(columns).map(([heading, cell]) => (
+              <td key={heading} data-heading={heading}>
+                <div>{cell(row)}</div>
+              </td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+/** Data older than this says how old it is. */
+const freshMsMax = 5000;
+
+export const Age = ({ sinceMs }: { sinceMs: number }): VNode => <>{duration(useNow() - sinceMs)}</>;
+
+/** Shows live data, with its age if it could not be renewed or if the agent's copy lags. */
+export function Loaded<T>({
+  live,
+  children,
+}: {
+  live: Live<T>;
+  children(data: T): ComponentChildren;
+}): VNode {
+  const { data, error, atMs } = live;
+  if (data === null)
+    return error === null ? <Empty>Loading…</Empty> : <p class="notice warn">{error.message}</p>;
+  const { staleMs = 0 } = data as { staleMs?: number | null };
+  // A lost connection has one notice for the whole page.
+  const isOld = error === null ? staleMs === null || staleMs > freshMsMax : error.status !== 0;
+  return (
+    <>
+      {isOld && (
+        <p class="notice warn">
+          {staleMs === null
+            ? 'The age of this data is unknown'
+            : ['This is ', <Age key="age" sinceMs={atMs - staleMs} />, ' old']}
+          : {error?.message ?? 'this node does not hear a leader'}.
+        </p>
+      )}
+      {children(data)}
+    </>
+  );
+}

@@ -1,0 +1,30 @@
+/** How a member's state is named and coloured. */
+import type { VNode } from 'preact';
+import type { MemberRow } from '../../../src/agent/status-document.ts';
+import { words } from '../format.ts';
+import { Badge, type Tone } from './layout.tsx';
+
+export function toneOf({ state, health }: Pick<MemberRow, 'state' | 'health'>): Tone {
+  if (state !== 'alive') return state === 'failed' ? 'bad' : state === 'left' ? 'plain' : 'warn';
+  return ({ healthy: 'good', degraded: 'warn', unhealthy: 'bad', unknown: 'plain' } as const)[
+    health
+  ];
+}
+
+export function stateOf({ state, health }: Pick<MemberRow, 'state' | 'health'>): string {
+  if (state === 'alive') return health === 'unknown' ? state : health;
+  return state === 'left' ? 'stopped' : state;
+}
+
+export const MemberState = ({ member }: { member: MemberRow }): VNode => (
+  <span class="badges">
+    <Badge tone={toneOf(member)}>{stateOf(member)}</Badge>
+    {member.draining && <Badge tone="warn">draining</Badge>}
+    {member.flapping && <Badge tone="warn">flapping</Badge>}
+    {member.alarms.map((alarm) => (
+      <Badge key={alarm} tone="bad">
+        {words(alarm)}
+      </Badge>
+    ))}
+  </span>
+);

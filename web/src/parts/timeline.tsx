@@ -1,0 +1,61 @@
+/** This node's latest events, newest first, each with its cause. */
+import type { VNode } from 'preact';
+import { type AnyEvent, eventText } from '../../../src/wire/event-text.ts';
+import { get, urlOf } from '../api.ts';
+import { moment } from '../format.ts';
+import { type Live, usePolled } from '../live.ts';
+import { Empty } from './layout.tsx';
+
+interface EventPage {
+  readonly events: readonly AnyEvent[];
+  readonly next: number;
+  readonly restarted: boolean;
+}
+
+/** Loads the last `limit` events once, and then only the new ones. */
+export const useEvents = (limit: number): Live<EventPage> =>
+  usePolled<EventPage>(`events ${limit}`, 1500, async (known) => {
+    const page = await get<EventPage>(
+      urlOf(['v1', 'events'], { last: limit, after: known?.next, limit }),
+    );
+    const earlier = known === null || page.restarted ? [] : known.events;
+    return { ...page, events: [...earlier, ...page.events].slice(-limit) };
+  });
+
+export function Timeline({
+  events,
+  withData,
+}: {
+  events: readonly AnyEvent[];
+  withData?: boolean;
+}): VNode {
+  if (events.length === 0) return <Empty>No events.</Empty>;
+  return (
+    <ol class="timeline">
+      {events.toReversed().map((event) => {
+        const { title, cause, level } = eventText(event);
+        const text = [
+          <span key="title">{title}</span>,
+          cause && (
+            <span key="cause" class="muted">
+              {cause}
+            </span>
+          ),
+        ];
+        return (
+          <li key={event.seq} class={level}>
+            <time dateTime={event.at}>{moment(event.at)}</time>
+            {withData ? (
+              <details>
+                <summary>{text}</summary>
+                <pre>{JSON.stringify({ type: event.type, ...event.data }, null, 2)}</pre>
+              </details>
+            ) : (
+              <div>{text}</div>
+            )}
+          </li>
+        );
+      })}
+    </ol>
+  );
+}
