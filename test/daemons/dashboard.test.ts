@@ -56,7 +56,11 @@ beforeAll(async () => {
   await page.goto(cluster.node(here).url);
 });
 
-afterEach(() => expect(browser.errors.splice(0)).toEqual([]));
+afterEach(async () => {
+  // A dialog that a failed test left open would block the others.
+  await page.keyboard.press('Escape');
+  expect(browser.errors.splice(0)).toEqual([]);
+});
 
 afterAll(async () => {
   await browser.close();
@@ -82,12 +86,12 @@ test('Content shows names as text, asks for the token, and uploads, changes, dow
   await page
     .locator('input[type=file]')
     .setInputFiles({ name: 'a b.txt', mimeType: 'text/plain', buffer: Buffer.from('hello') });
-  await page.getByLabel('Token').fill('wrong');
+  await page.getByLabel('Token', { exact: true }).fill('wrong');
   await confirm('Continue');
   await sees('The token was refused');
   await checkLooks(page, 'token');
   expectFailed(/status of 401/);
-  await page.getByLabel('Token').fill(cluster.token(here));
+  await page.getByLabel('Token', { exact: true }).fill(cluster.token(here));
   await page.keyboard.press('Enter');
   await sees('Added a b.txt');
 
@@ -141,7 +145,7 @@ test('Search shows snippets as text, and the graph around a hit', async () => {
 test('Nodes explains the election, answers what-if, and drains', async () => {
   await open('Nodes');
   const { election } = (await cluster.status(here)) ?? {};
-  for (const { name } of election?.voters.slice(0, 2) ?? []) await page.getByLabel(name).check();
+  for (const { name } of election?.voters.slice(0, 2) ?? []) await page.getByRole('checkbox', { name }).check();
   await page.getByText('lost', { exact: true }).waitFor();
   await checkLooks(page, 'nodes');
   await follow('worker-2');
@@ -166,7 +170,7 @@ test('Settings refuses a wrong value with the reason, and changes a cluster-wide
   expectFailed(/status of 400/);
   await change('1s');
   await page.getByRole('button', { name: 'Reset alerts.rules.member-failed.forMs' }).waitFor();
-  await page.getByLabel('Filter').fill('t');
+  await page.getByLabel('Filter', { exact: true }).fill('t');
   await checkLooks(page, 'settings');
 });
 
@@ -234,7 +238,7 @@ test('a port beyond loopback serves the page without the token, and the page ask
   const token = cluster.token('leecher-1');
   await expect.poll(() => getJson(`${url}/v1/pins`, { token }), { timeout: 60_000 }).not.toBeNull();
   await page.goto(`${url}/#/content`);
-  await page.getByLabel('Token').fill(token);
+  await page.getByLabel('Token', { exact: true }).fill(token);
   await press('Continue');
   await follow('dropped');
   await press('Remove');

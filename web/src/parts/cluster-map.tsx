@@ -32,8 +32,9 @@ function Member({
     <a
       href={linkTo('nodes', { name })}
       class={`member ${toneOf(member)}`}
-      aria-label={titleOf(member)}
+      
     >
+      <title>{titleOf(member)}</title>
       <g transform={`translate(${x} ${y})`}>
         {leads && <circle r={radius + 9} class="halo" />}
         <circle r={radius} class="disc" />

@@ -72,7 +72,7 @@ function Drawing({ graph, linkOf }: { graph: Neighbors; linkOf(node: string): st
         />
       ))}
       {points.map((point) => (
-        <a key={point.id} href={linkOf(point.id)} aria-label={point.id}>
+        <a key={point.id} href={linkOf(point.id)}>
           <circle
             cx={point.x}
             cy={point.y}
