@@ -2,12 +2,14 @@
  * The set-up and clean-up of every demo: prepare a workspace, start five agents, wait for a leader,
  * run the work, and stop everything after success, failure or an interrupt.
  */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { EngineName } from '../../node/config/engine.ts';
 import type { Role } from '../../wire/member.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { clean } from '../table.ts';
-import { createLocalCluster, type LocalCluster } from './local-cluster.ts';
+import { createLocalCluster, type LocalCluster, type LocalNode } from './local-cluster.ts';
 import { actingLeader, allThere, type Leader, leaderOf, settleVoters, until } from './wait.ts';
 import { prepareWorkspace } from './workspace.ts';
 
@@ -93,6 +95,22 @@ async function started(cluster: LocalCluster, lost: ReadonlyMap<string, string>)
   });
 }
 
+/** The daemons of a killed agent keep running. A new one adopts them, and stops them. */
+async function revive(cluster: LocalCluster, lost: Map<string, string>, say: StageOptions['say']) {
+  const killed = cluster.nodes.filter(
+    ({ alive, data }) => !alive() && existsSync(join(data, 'daemons')),
+  );
+  const start = async (node: LocalNode): Promise<void> => {
+    lost.delete(node.name);
+    cluster.start(node.name);
+    const listens = async () => lost.has(node.name) || (await leaderOf(node)) !== null || null;
+    await until(`an answer of ${node.name}`, leaderMsMax, listens).catch(() =>
+      say(`the daemons of ${node.name} may still be running`),
+    );
+  };
+  await Promise.all(killed.map(start));
+}
+
 /** Runs `work` on a cluster that has a leader and sees all its members. */
 export async function onStage<T>(
   options: StageOptions,
@@ -139,6 +157,7 @@ export async function onStage<T>(
     whole = true;
     return result;
   } finally {
+    if (options.daemons || options.engine !== 'embedded') await revive(cluster, lost, say);
     await cluster.stop();
     if (whole) place.leave();
     else io.err(`bellwether: what the agents logged is in ${place.folder}\n`);
