@@ -1,6 +1,7 @@
 /**
- * The gauges of `/metrics` that an operator alerts on: leader, quorum, log, members, pins and disk.
- * All values come from memory, so a scrape sends no request. An unknown value has no sample.
+ * The gauges of `/metrics` that an operator alerts on: leader, quorum, log, members, pins and the
+ * machine. All values come from memory, so a scrape sends no request. An unknown value has no
+ * sample.
  */
 
 import type { HealthWatch } from '../health/api.ts';
@@ -41,6 +42,27 @@ function reportVoters(metrics: AgentMetrics, voting: () => VotingInput): void {
   );
 }
 
+/** Gauges from the `figures` of this node's health record: name, figure and help. */
+const figureGauges = [
+  ['content_stored_bytes', 'bytes_stored', 'Content stored on this node'],
+  ['content_free_bytes', 'bytes_free', 'Room for more content on this node'],
+  ['certificate_expiry_timestamp_seconds', 'certificate_expires', 'End of its certificate'],
+  ['lotus_epochs_behind', 'lotus_epochs_behind', 'Distance of the Filecoin node from the head'],
+  ['follower_pins_missing', 'follower_pins_missing', 'Pins that ipfs-cluster-follow still lacks'],
+  ['follower_connected', 'follower_connected', '1 if ipfs-cluster-follow has a trusted peer'],
+] as const;
+
+function reportMachine(metrics: AgentMetrics, { health, voting }: FigureSources): void {
+  for (const part of ['cpu', 'memory', 'disk'] as const)
+    metrics.gauge(`${part}_used_ratio`, `Use of the machine's ${part}, 0 to 1`, () => {
+      const percent = health.resources()?.[`${part}Percent`] ?? null;
+      return percent === null ? null : Math.round(percent * 10) / 1000;
+    });
+  const figures = () => health.of(voting().directory.self).record?.figures;
+  for (const [name, figure, help] of figureGauges)
+    metrics.gauge(name, help, () => figures()?.[figure] ?? null);
+}
+
 export function reportClusterMetrics(metrics: AgentMetrics, sources: FigureSources): void {
   const { leader, mode, voting, health, replication } = sources;
   metrics.gauge('has_leader', '1 if this node knows a leader and hears from it, else 0', () =>
@@ -56,6 +78,7 @@ export function reportClusterMetrics(metrics: AgentMetrics, sources: FigureSourc
   metrics.gauge('log_commit_index', 'Newest log entry known as committed', () => log().commitIndex);
   metrics.gauge('log_applied_index', 'Newest log entry applied here', () => log().appliedIndex);
   reportVoters(metrics, voting);
+  reportMachine(metrics, sources);
   metrics.gauges('members', 'Members by state, as seen here', 'state', () => {
     const counts = { alive: 0, suspect: 0, failed: 0, left: 0 };
     for (const { peerId } of voting().consensus.configuration.members)

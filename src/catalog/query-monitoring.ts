@@ -8,6 +8,7 @@ import {
 } from '../wire/monitoring-rows.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 import { type IndexRecord, indexGet } from './query-index.ts';
+import type { PinRow } from './schema.ts';
 
 export interface ChangedRow extends Pick<IndexRecord, 'value' | 'version'> {
   readonly name: MonitoringRowName;
@@ -15,7 +16,7 @@ export interface ChangedRow extends Pick<IndexRecord, 'value' | 'version'> {
 
 /** The monitoring rows whose version is not the given one. A missing row has version 0. */
 export const monitoringChanged = defineQuery(
-  z.record(z.enum(monitoringRowNames), z.int().min(0)),
+  z.partialRecord(z.enum(monitoringRowNames), z.int().min(0)),
   (db, known): ChangedRow[] =>
     monitoringRowNames.flatMap((name) => {
       const place = monitoringRowOf(name);
@@ -48,23 +49,26 @@ export interface PinGroupPage {
 
 /** Groups the next `limit` pins in CID order. */
 export const pinsGrouped = defineQuery(
-  z.object({ after: pageArgs.after, limit: z.int().min(1).max(20_000) }),
+  z.object({ after: pageArgs.after, limit: z.int().min(1).max(20_000).default(5000) }),
   (db, { after, limit }): PinGroupPage => {
-    const rows = statement(
-      db,
-      `SELECT max(cid) AS cid, peers, copies_min, copies_max, count(*) AS pins, total(bytes) AS bytes
-       FROM (SELECT * FROM pins WHERE cid > ? ORDER BY cid LIMIT ?)
-       GROUP BY peers, copies_min, copies_max ORDER BY 1`,
-    ).all(after ?? '', limit);
-    const groups = rows.map((row) => ({
-      cid: String(row.cid),
-      peers: JSON.parse(String(row.peers)) as PeerId[],
-      min: Number(row.copies_min),
-      max: Number(row.copies_max),
-      pins: Number(row.pins),
-      bytes: Number(row.bytes),
-    }));
-    const isFull = groups.reduce((sum, { pins }) => sum + pins, 0) === limit;
-    return { groups, next: isFull ? (groups.at(-1)?.cid ?? null) : null };
+    const sql = `SELECT cid, peers, copies_min, copies_max, bytes FROM pins
+      WHERE cid > ? ORDER BY cid LIMIT ?`;
+    const groups = new Map<string, PinGroup & { pins: number; bytes: number }>();
+    const rows = statement(db, sql).all(after ?? '', limit) as unknown as PinRow[];
+    for (const { cid, peers, copies_min: min, copies_max: max, bytes } of rows) {
+      const key = `${min} ${max} ${peers}`;
+      const group = groups.get(key) ?? {
+        cid,
+        peers: JSON.parse(peers),
+        min,
+        max,
+        pins: 0,
+        bytes: 0,
+      };
+      group.pins += 1;
+      group.bytes += bytes ?? 0;
+      groups.set(key, group);
+    }
+    return { groups: [...groups.values()], next: rows[limit - 1]?.cid ?? null };
   },
 );

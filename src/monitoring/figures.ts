@@ -43,7 +43,7 @@ export function daemonFigures(daemons: readonly DaemonView[]): Figures {
   return known({ ...Object.fromEntries(facts), daemon_restarts: restarts });
 }
 
-export interface GossipInput {
+interface GossipInput {
   readonly daemons: readonly DaemonView[];
   readonly replication: ReplicationSummary | null;
   /** Unix seconds. */
@@ -52,8 +52,7 @@ export interface GossipInput {
   readonly wallMs: Ms;
 }
 
-/** The `figures` of this node's health record. */
-export function gossipedFigures(input: GossipInput): Figures {
+function gossipedFigures(input: GossipInput): Figures {
   const { lotus_epochs_behind, follower_connected, follower_pins_missing } = daemonFigures(
     input.daemons,
   );
@@ -69,6 +68,19 @@ export function gossipedFigures(input: GossipInput): Figures {
     certificate_expires: input.certificateExpires,
     damage_repairs: repairs.length === 0 ? null : repairs.length,
   });
+}
+
+/**
+ * Returns the `figures` of this node's health record. Each look at the node's health builds that
+ * record, so the figures are collected at most once a second.
+ */
+export function createGossipedFigures(read: () => GossipInput): () => Figures {
+  let last = { atMs: Number.NEGATIVE_INFINITY, figures: {} };
+  return () => {
+    const atMs = performance.now();
+    if (atMs - last.atMs >= 1000) last = { atMs, figures: gossipedFigures(read()) };
+    return last.figures;
+  };
 }
 
 /** What the history keeps of any member. */

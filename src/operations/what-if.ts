@@ -15,7 +15,6 @@ import { createMutex } from '../system/mutex.ts';
 import type { Certificate } from '../wire/member.ts';
 import { type AssumedMember, createGroupPlanner, electionAfter } from './what-if-rules.ts';
 
-const pagePins = 5000;
 /** Planning yields to the event loop after this long. */
 const sliceMs: Ms = 2;
 const waitingMax = 32;
@@ -106,7 +105,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     let after: string | null = null;
     do {
       if (signal.aborted) throw new AgentError('unavailable', 'the request was cancelled');
-      const { value } = await stores.catalog.query('pins.grouped', { after, limit: pagePins });
+      const { value } = await stores.catalog.query('pins.grouped', { after });
       const { groups, next } = value as PinGroupPage;
       let yieldAtMs = performance.now() + sliceMs;
       for (const group of groups) {

@@ -7,15 +7,15 @@ import { repeated } from '../option-values.ts';
 import { clean, sizeOf } from '../table.ts';
 
 function outcomeText(outcome: Outcome): string {
-  const { lose, alreadyDown, quorum, leader, failureTolerance, pins } = outcome;
+  const { lose, alreadyDown, quorum, leader, failureTolerance, pins, pinsBelowMin } = outcome;
   const down = alreadyDown.length === 0 ? '' : ` (already down: ${alreadyDown.join(', ')})`;
-  const kept = `kept; ${failureTolerance} more ${failureTolerance === 1 ? 'voter' : 'voters'} may fail`;
+  const kept = `kept; ${failureTolerance || 'none'} of the remaining voters may fail`;
   const lines = [
     `Without ${lose.join(', ')}${down}:`,
     `  quorum          ${quorum ? kept : 'lost'}`,
     `  leader          ${leader ?? 'none, so no writes and no repairs'}`,
     `  pins lost       ${outcome.pinsLost} of ${pins}`,
-    `  below minimum   ${outcome.pinsBelowMin} at first, ${outcome.pinsStayingBelowMin} after repairs`,
+    `  below minimum   ${pinsBelowMin} at first, ${outcome.pinsStayingBelowMin} after repairs`,
     `  repairs copy    ${sizeOf(outcome.bytesToCopy)}`,
     ...outcome.notes.map((note) => `Note: ${note}.`),
   ];

@@ -28,7 +28,7 @@ function sourcesOf(now: { known: boolean; lost?: string; more?: number }) {
     }),
     health: {
       of: (id: string) => ({ state: stateOf(id) }),
-      resources: () => (now.known ? { diskFreeBytes: 1e12 } : null),
+      resources: () => (now.known ? { diskFreeBytes: 1e12, diskPercent: 72.2 } : null),
     },
     replication: () => (now.known ? { pins: 4, underReplicated: 1 } : null),
   } as unknown as FigureSources;
@@ -45,6 +45,7 @@ async function figuresOf(sources: FigureSources): Promise<Record<string, number>
 
 test('leader, quorum, log, members, pins and disk are figures', async () => {
   expect(await figuresOf(sourcesOf({ known: true }))).toMatchObject({
+    disk_used_ratio: 0.722,
     has_leader: 1,
     is_leader: 0,
     term: 7,

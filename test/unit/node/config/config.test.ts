@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse as parseYaml } from 'yaml';
 import { z } from 'zod';
 import { AgentError } from '../../../../src/base/error.ts';
+import { clusterWideKeys } from '../../../../src/node/config/cluster-settings.ts';
 import { loadConfig } from '../../../../src/node/config/config.ts';
 import { configSchema } from '../../../../src/node/config/schema.ts';
 
@@ -84,7 +85,12 @@ describe('sources', () => {
   test('the example file is a valid configuration with the documented defaults', () => {
     const flags = { nodeId: 'a', data: '/tmp/a' };
     const defaults = load({ ...flags, role: 'worker' });
-    expect(load({ ...flags, role: 'worker' }, {}, example)).toEqual(defaults);
+    const { origins, ...values } = load({ ...flags, role: 'worker' }, {}, example);
+    expect({ ...values, origins: defaults.origins }).toEqual(defaults);
+    // A copy of the example must not override the cluster's settings.
+    expect(clusterWideKeys.filter((key) => key in origins)).toEqual([]);
+    const rules = example.replace(/^ {2}# (?=rules:| {2}[a-z-]+: \{.* forMs:)/gm, '  ');
+    expect(load({ role: 'worker' }, {}, rules).alerts).toEqual(defaults.alerts);
     // The timing stands there as comments.
     const all = example.replace(/^ {2}# (?=\w+Ms\w*:)/gm, '  ');
     expect(parseYaml(all).timing).toEqual({ preset: 'lan', ...defaults.timing });

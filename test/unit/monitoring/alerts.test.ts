@@ -1,0 +1,204 @@
+/** Two nodes' alerting on one shared row and a virtual clock, with receivers in memory. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { createAlerting } from '../../../src/monitoring/alerts.ts';
+import type { Facts } from '../../../src/monitoring/rules/conditions.ts';
+import type { ReceiverConfig } from '../../../src/node/config/monitoring-schema.ts';
+import { defaultRules } from '../../../src/wire/alert-rules.ts';
+import { encode } from '../../../src/wire/cbor.ts';
+import type { MonitoringRows } from '../../../src/wire/monitoring-rows.ts';
+import { factsWith, wallMs } from './facts.ts';
+
+const hook = (name: string, more: Partial<ReceiverConfig> = {}): ReceiverConfig => {
+  return { type: 'webhook', url: `http://${name}.example/secret`, name, ...more };
+};
+const failed = factsWith({ state: 'failed' });
+
+function createWorld(receivers = [hook('ops')]) {
+  const world = {
+    nowMs: 0,
+    leader: 'a' as string | null,
+    term: 1,
+    canCommit: true,
+    commits: 0,
+    rows: {
+      settings: { values: {}, changes: [] },
+      silences: { silences: [] },
+      alerts: { alerts: [], deliveries: [] },
+    } as MonitoringRows,
+    behaviour: new Map<string, 'refuses' | 'hangs'>(),
+    attempts: [] as number[],
+    got: [] as string[],
+    events: [] as string[],
+  };
+  const nodeOf = (self: string) =>
+    createAlerting({
+      config: { receivers, rules: defaultRules },
+      self,
+      cluster: 'test',
+      clock: {
+        now: () => ({ monoMs: world.nowMs, skippedMs: 0 }),
+        wallMs: () => wallMs + world.nowMs,
+      },
+      rows: {
+        now: () => world.rows,
+        index: () => world.commits,
+        put: async (name, value) => {
+          if (!world.canCommit) return false;
+          world.rows = { ...world.rows, [name]: value };
+          world.commits += 1;
+          return true;
+        },
+      },
+      appliedIndex: () => world.commits,
+      actingTerm: () => (world.leader === self ? world.term : null),
+      send: async ({ name = '' }, { alerts }) => {
+        world.attempts.push(world.nowMs);
+        if (world.behaviour.get(name) === 'refuses') throw new Error('HTTP status 500');
+        if (world.behaviour.get(name) === 'hangs') await new Promise(() => undefined);
+        for (const { rule, state } of alerts) world.got.push(`${self}>${name} ${rule} ${state}`);
+      },
+      event: (type) => void (self === 'a' && world.events.push(type)),
+      trigger: () => undefined,
+      onFailure: (text) => expect.unreachable(text),
+    });
+  const nodes = { a: nodeOf('a'), c: nodeOf('c') };
+  /** Two rounds a second, the second of which stands for the triggered one. */
+  async function run(seconds: number, facts: Facts): Promise<void> {
+    for (let round = 0; round < 2 * seconds; round++) {
+      if (round % 2 === 0) world.nowMs += 1000;
+      for (const [self, node] of Object.entries(nodes)) node.round({ ...facts, self });
+      await nextTurn();
+    }
+  }
+  const states = (name: 'a' | 'c'): string[] => nodes[name].report().alerts.map((one) => one.state);
+  return Object.assign(world, { nodes, run, states });
+}
+
+test('a failed member fires after 30 s, and is sent once and resolved once', async () => {
+  const world = createWorld();
+  await world.run(30, failed);
+  expect([world.states('c'), world.got, world.commits]).toEqual([['pending'], [], 0]);
+  await world.run(100, failed);
+  expect(world.states('c')).toEqual(['firing']);
+  await world.run(100, factsWith());
+  expect(world.states('c')).toEqual(['resolved']);
+  expect(world.got).toEqual(['a>ops member-failed firing', 'a>ops member-failed resolved']);
+  expect(world.events).toEqual(['alert-firing', 'alert-resolved']);
+  expect(world.commits).toBe(4);
+  expect(world.nodes.c.report().deliveries).toMatchObject([{ receiver: 'ops', ok: true }]);
+  expect(JSON.stringify(world.rows)).not.toContain('secret');
+});
+
+test('a condition that ends in time leaves nothing behind', async () => {
+  const world = createWorld();
+  for (let time = 0; time < 3; time++) {
+    await world.run(20, failed);
+    await world.run(1, factsWith());
+  }
+  expect([world.states('a'), world.got, world.commits]).toEqual([[], [], 0]);
+});
+
+test('a failover restarts no duration, repeats nothing and resolves nothing unknown', async () => {
+  const world = createWorld();
+  await world.run(25, failed);
+  Object.assign(world, { leader: 'c', term: 2 });
+  await world.run(7, failed);
+  Object.assign(world, { leader: 'a', term: 3 });
+  await world.run(10, factsWith({ state: null, record: null }));
+  await world.run(60, failed);
+  expect(world.got).toEqual(['c>ops member-failed firing']);
+  await world.run(2, factsWith());
+  expect(world.got.slice(1)).toEqual(['a>ops member-failed resolved']);
+});
+
+test('an alert is not sent before it is committed, nor twice if its mark is not', async () => {
+  const world = createWorld();
+  world.canCommit = false;
+  await world.run(40, failed);
+  expect(world.got).toEqual([]);
+  world.behaviour.set('ops', 'refuses');
+  world.canCommit = true;
+  await world.run(1, failed);
+  world.behaviour.clear();
+  world.canCommit = false;
+  await world.run(40, failed);
+  expect(world.got).toEqual(['a>ops member-failed firing']);
+});
+
+test('a refused delivery backs off, shows on every node and is taken over', async () => {
+  const world = createWorld();
+  world.behaviour.set('ops', 'refuses');
+  await world.run(300, failed);
+  const pauses = world.attempts.slice(1).map((atMs, i) => (atMs - (world.attempts[i] ?? 0)) / 1000);
+  expect(pauses).toEqual([1, 2, 4, 8, 16, 32, 60, 60, 60]);
+  expect(world.commits).toBe(2);
+  const shown = { ok: false, detail: 'HTTP status 500', node: 'a' };
+  expect(world.nodes.c.report().deliveries).toMatchObject([shown]);
+  world.behaviour.clear();
+  Object.assign(world, { leader: 'c', term: 2 });
+  await world.run(2, failed);
+  expect(world.got).toEqual(['c>ops member-failed firing']);
+  expect(world.nodes.a.report().deliveries).toMatchObject([{ ok: true, node: 'c' }]);
+});
+
+test('a receiver that hangs delays no other, and a minimum severity is kept', async () => {
+  const world = createWorld([hook('slow'), hook('pager', { severity: 'critical' })]);
+  world.behaviour.set('slow', 'hangs');
+  await world.run(130, { ...failed, failureTolerance: 0 });
+  await world.run(2, factsWith());
+  expect(world.got).toEqual(['a>pager member-failed firing', 'a>pager member-failed resolved']);
+  world.nodes.a.stop();
+});
+
+test('a silence holds an alert back until it ends, but not a resolution', async () => {
+  const world = createWorld();
+  const silence = (node: string | null, seconds: number): void => {
+    const untilMs = wallMs + world.nowMs + seconds * 1000;
+    const silences = [{ id: 'x', rule: 'member-failed', node, untilMs, reason: '' }];
+    world.rows = { ...world.rows, silences: { silences } };
+  };
+  silence('b', 60);
+  await world.run(50, failed);
+  expect(world.nodes.c.report().alerts).toMatchObject([{ state: 'firing', silenced: true }]);
+  expect(world.got).toEqual([]);
+  await world.run(12, failed);
+  silence(null, 60);
+  await world.run(2, factsWith());
+  expect(world.got).toEqual(['a>ops member-failed firing', 'a>ops member-failed resolved']);
+});
+
+test('without a leader each node sends no-leader, and lists the other alerts', async () => {
+  const world = createWorld();
+  world.leader = null;
+  await world.run(40, { ...failed, leaderless: 'no-quorum' });
+  expect(world.states('c')).toEqual(['firing', 'firing']);
+  expect(world.got).toEqual(['a>ops no-leader firing', 'c>ops no-leader firing']);
+  Object.assign(world, { leader: 'a', term: 2 });
+  await world.run(5, factsWith());
+  expect(world.got.slice(2)).toEqual(['a>ops no-leader resolved', 'c>ops no-leader resolved']);
+});
+
+test('Alertmanager gets a firing alert every minute, at no cost to the log', async () => {
+  const world = createWorld([hook('am', { type: 'alertmanager' })]);
+  await world.run(220, failed);
+  expect([world.got.length, world.commits]).toEqual([4, 2]);
+});
+
+test('a storm of alerts fits into a log entry', async () => {
+  const world = createWorld(Array.from({ length: 16 }, (_, i) => hook(`r${i}`)));
+  const storm = (tag: string): Facts => ({
+    ...failed,
+    members: Array.from({ length: 400 }, (_, i) => {
+      return { name: `${tag}${i}`.padEnd(63, 'x'), state: 'failed', draining: false, record: null };
+    }),
+  });
+  for (const tag of ['a', 'b']) {
+    await world.run(1, storm(tag));
+    world.nowMs += 30_000;
+    await world.run(2, storm(tag));
+    for (let i = 0; i < 16; i++) world.behaviour.set(`r${i}`, 'refuses');
+  }
+  expect(world.rows.alerts.alerts).toHaveLength(600);
+  expect(encode(world.rows.alerts).length).toBeLessThan(512 * 1024);
+});

@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import type { DaemonView } from '../../../src/daemons/api.ts';
+import { createGossipedFigures, daemonFigures } from '../../../src/monitoring/figures.ts';
+import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
+
+const view = (type: string, state: string, facts: object): DaemonView =>
+  ({ type, mode: 'managed', state, restarts: 1, finding: { facts } }) as DaemonView;
+
+const daemons = [
+  view('ipfs', 'crash-loop', { peer_count: 9 }),
+  view('ipfs_cluster_follow', 'running', { leader_connected: false, pinset_missing: null }),
+  view('lotus', 'running', { chain_height: 7, epochs_behind: 12, peers_count: 'unavailable' }),
+];
+
+test('only known figures of running daemons count', () => {
+  expect(daemonFigures(daemons)).toEqual({
+    follower_connected: 0,
+    lotus_height: 7,
+    lotus_epochs_behind: 12,
+    daemon_restarts: 3,
+  });
+});
+
+test('a node gossips what the rules need, and the damage of the last hour', () => {
+  const damageAt = (at: string) => ({ type: 'damage-repaired', at }) as AgentEvent;
+  const figures = createGossipedFigures(() => ({
+    daemons,
+    replication: null,
+    certificateExpires: 5,
+    events: [damageAt('2030-01-01T10:59:00Z'), damageAt('2030-01-01T11:01:00Z')],
+    wallMs: Date.parse('2030-01-01T12:00:00Z'),
+  }));
+  expect(figures()).toEqual({
+    follower_connected: 0,
+    lotus_epochs_behind: 12,
+    certificate_expires: 5,
+    damage_repairs: 1,
+  });
+});

@@ -1,0 +1,92 @@
+import { expect, test } from 'vitest';
+import type { PinRecord } from '../../../src/catalog/query-pins.ts';
+import { createWhatIf, type WhatIfDeps } from '../../../src/operations/what-if.ts';
+import { type Role, rankOf, rightsOf } from '../../../src/wire/member.ts';
+import { createPinCatalog, pinRecord } from '../replication/pin-catalog.ts';
+
+const roles: Record<string, Role> = { m: 'master', w: 'worker', x: 'witness', l: 'leecher' };
+
+interface Setting {
+  readonly voters?: readonly string[];
+  readonly pins?: readonly PinRecord[];
+  readonly down?: string;
+  readonly draining?: string;
+  readonly full?: string;
+}
+
+/** m1 leads. A node's zone is its number. */
+function whatIf(lose: string, setting: Setting = {}, signal = new AbortController().signal) {
+  const { voters = ['m1', 'm2', 'w1', 'w2', 'x3'], pins = [], down, draining, full } = setting;
+  const members = ['m1', 'm2', 'w1', 'w2', 'x3', 'l3'].map((name) => {
+    const role = roles[name.charAt(0)] ?? 'leecher';
+    const rights = rightsOf(role, true);
+    return { name, peerId: name, role, rank: rankOf(role), zone: name.charAt(1), ...rights };
+  });
+  const catalog = createPinCatalog(pins);
+  const query = async (name: string, args: object) => ({
+    value: await catalog.query(name, { ...args, limit: 2 }),
+  });
+  const deps = {
+    node: {
+      directory: { configuration: () => ({ members, voters, outgoing: null }) },
+      leadership: { view: () => ({ leader: 'm1' }) },
+      stores: { catalog: { query } },
+    },
+    health: {
+      of: (peer: string) => ({
+        state: peer === down ? 'failed' : 'alive',
+        score: 100,
+        flapsForMs: 0,
+        record: { figures: { bytes_free: peer === full ? 0 : 1e9 } },
+      }),
+    },
+    votes: (peer: string) => peer !== down,
+    isDraining: (peer: string) => peer === draining,
+    isPaused: () => false,
+    replication: () => null,
+  } as unknown as WhatIfDeps;
+  const isZone = /^\d$/.test(lose);
+  const loss = { names: isZone ? [] : lose.split(','), zones: isZone ? [lose] : [] };
+  return createWhatIf(deps)(loss, signal);
+}
+
+test.each<[string, Setting, object]>([
+  ['w1', {}, { quorum: true, leader: 'm1', failureTolerance: 1 }],
+  ['m1', {}, { leader: 'm2' }],
+  ['m1', { draining: 'm2' }, { leader: 'w1' }],
+  ['m1,m2', {}, { quorum: true, leader: 'w1', failureTolerance: 0 }],
+  ['1', {}, { lose: ['m1', 'w1'], leader: 'm2' }],
+  ['1', { down: 'x3' }, { quorum: false, leader: null, alreadyDown: ['x3'] }],
+  ['m1,m2', { voters: ['m1', 'm2', 'w1'] }, { quorum: false }],
+  ['m1', { voters: ['m1', 'w2', 'x3'], draining: 'w2' }, { leader: 'w2' }],
+])('losing %s with %j', async (lose, setting, outcome) => {
+  expect(await whatIf(lose, setting)).toMatchObject(outcome);
+});
+
+const pins = [
+  pinRecord('a', ['w1'], { bytes: 1 }),
+  pinRecord('b', ['m1', 'w1'], { min: 2, max: 2, bytes: 10 }),
+  pinRecord('c', ['m1', 'w1'], { min: 2, max: 2, bytes: 100 }),
+  pinRecord('d', ['m1', 'm2', 'w1'], { min: 2, max: 3, bytes: 1000 }),
+  pinRecord('e', ['m1', 'm2', 'w1', 'w2'], { min: 4, max: 4, bytes: 10_000 }),
+  pinRecord('f', ['m2', 'w1', 'w2'], { min: 3, max: 3, bytes: 100_000 }),
+];
+
+test.each<[string, Setting, number[]]>([
+  ['l3', {}, [0, 0, 0, 0]],
+  ['w1', {}, [1, 5, 2, 100_110]],
+  ['w1', { full: 'm1' }, [1, 5, 3, 110]],
+  ['w1,m2', {}, [1, 6, 3, 101_110]],
+  ['w1,w2,x3', {}, [1, 5, 5, 0]],
+])('pins after losing %s with %j', async (lose, setting, expected) => {
+  const outcome = await whatIf(lose, { ...setting, pins });
+  const { pinsLost, pinsBelowMin, pinsStayingBelowMin, bytesToCopy } = outcome;
+  expect([pinsLost, pinsBelowMin, pinsStayingBelowMin, bytesToCopy]).toEqual(expected);
+  expect(outcome.pins).toBe(pins.length);
+});
+
+test('an unknown name or zone is refused, and a client that is gone ends the work', async () => {
+  await expect(whatIf('m1,m9')).rejects.toThrow('no member has the name m9; there are l3, m1');
+  await expect(whatIf('7')).rejects.toThrow('no member has the zone 7; there are 1, 2, 3');
+  await expect(whatIf('m1', { pins }, AbortSignal.abort())).rejects.toThrow('cancelled');
+});
