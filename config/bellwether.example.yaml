@@ -77,7 +77,18 @@ alerts:
   #   - { type: alertmanager, url: "http://alertmanager.example:9093" }
   #   - { type: email, url: "smtp://mail.example:587", from: bellwether@example.org, to: [ops@example.org] }
   # rules: # cluster-wide, like replication
-  #   disk: { enabled: true, severity: warning, threshold: 90, forMs: 1m }
+  #   no-leader: { enabled: true, severity: critical, forMs: 10s }
+  #   member-failed: { severity: critical, forMs: 30s }
+  #   no-failure-tolerance: { severity: warning, forMs: 2m, threshold: 1 } # voters
+  #   under-replicated: { severity: warning, forMs: 15m, threshold: 0 } # pins
+  #   disk: { severity: warning, forMs: 1m, threshold: 90 } # percent
+  #   memory: { severity: warning, forMs: 5m, threshold: 90 } # percent
+  #   cpu: { severity: warning, forMs: 15m, threshold: 90 } # percent
+  #   daemon-down: { severity: critical, forMs: 30s }
+  #   lotus-behind: { severity: warning, forMs: 10m, threshold: 10 } # epochs
+  #   follower-out-of-sync: { severity: warning, forMs: 10m, threshold: 0 } # pins
+  #   certificate-expiring: { severity: warning, forMs: 5m, threshold: 14 } # days
+  #   storage-damage: { severity: critical, forMs: 0, threshold: 0 } # repairs in an hour
 
 history:
   storeBytesMax: 67108864 # disk space for 90 days of figures

@@ -10,7 +10,7 @@ import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
-import { gossipedFigures } from '../monitoring/figures.ts';
+import { createGossipedFigures } from '../monitoring/figures.ts';
 import { type RunningMonitoring, startMonitoring } from '../monitoring/monitoring.ts';
 import { announce, announceAgainMs } from '../node/announce.ts';
 import { createLiveConfig } from '../node/config/cluster-settings.ts';
@@ -206,14 +206,13 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       contentUp: () =>
         started.certificate().role === 'witness' || (replication?.provider() ?? null) !== null,
       daemons: daemons.views,
-      figures: () =>
-        gossipedFigures({
-          daemons: daemons.views(),
-          replication: replication?.summary() ?? null,
-          certificateExpires: started.trust.own().claims.exp,
-          events: events.newest(),
-          wallMs: clock.wallMs(),
-        }),
+      figures: createGossipedFigures(() => ({
+        daemons: daemons.views(),
+        replication: replication?.summary() ?? null,
+        certificateExpires: started.trust.own().claims.exp,
+        events: events.newest(),
+        wallMs: clock.wallMs(),
+      })),
       bootstrapPeers: config.peers.length,
       dialOutOnly: config.dialOutOnly,
     });

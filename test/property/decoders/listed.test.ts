@@ -75,6 +75,8 @@ const own: Readonly<Record<string, string>> = {
   'catalog/apply-pins.ts': 'rows of this catalog',
   'catalog/query-federation.ts': 'rows of this catalog',
   'catalog/query-index.ts': 'rows of this catalog',
+  'catalog/query-monitoring.ts': 'rows of this catalog',
+  'monitoring/history/journal.ts': 'lines that this node wrote; a damaged one is skipped',
   'catalog/query-pins.ts': 'rows of this catalog',
   'catalog/query-placements.ts': 'rows of this catalog',
   'replication/federation/service-pinset.ts': 'rows that this process has written',
