@@ -79,7 +79,7 @@ export async function act(
         break;
       }
       storeToken(null);
-      refusal = `The token was refused: ${message.split(':')[0]}.`;
+      refusal = 'The token was refused.';
     }
   refresh();
 }
