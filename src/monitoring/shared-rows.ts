@@ -72,6 +72,8 @@ export function createSharedRows(deps: SharedRowsDeps): SharedRows {
   const put: SharedRows['put'] = async (name, value, timeoutMs) => {
     const row = { ...monitoringRowOf(name), value, expectedVersion: versions[name] };
     const result = await deps.propose({ type: 'index.put', ...row }, timeoutMs);
+    // A follower may get the result before the entry. The result stands even if it can't catch up.
+    if (deps.appliedIndex() < result.index) await deps.catchUp(timeoutMs).catch(() => undefined);
     await refresh();
     if (result.ok || result.code === 'conflict') return result.ok;
     throw new AgentError(result.code, result.detail);

@@ -14,7 +14,8 @@ import type { AlertReport } from '../api.ts';
 import { idOf, isUnsent, stateOf } from '../rules/alert-state.ts';
 import { repeatMs } from './message.ts';
 
-const sendTimeoutMs: Ms = 10_000;
+/** A mail takes several exchanges, and servers delay some on purpose. */
+const [postMsMax, mailMsMax]: [Ms, Ms] = [10_000, 120_000];
 const retryMsMin: Ms = 1000;
 const retryMsMax: Ms = 60_000;
 
@@ -74,7 +75,8 @@ export function createNotifier(deps: NotifierDeps): Notifier {
     const { config, id, name, last } = receiver;
     receiver.isBusy = true;
     const work = (signal: AbortSignal): Promise<void> => deps.send(config, alerts, signal);
-    const error = await withDeadline(sendTimeoutMs, name, work, stopping.signal).then(
+    const msMax = config.type === 'email' ? mailMsMax : postMsMax;
+    const error = await withDeadline(msMax, name, work, stopping.signal).then(
       () => null,
       (thrown: unknown) => errorText(thrown) || systemCode(thrown),
     );

@@ -11,7 +11,7 @@ import { version } from '../../system/version.ts';
 import { alertmanagerBodyOf, mailOf, type Notification, slackMessageOf } from './message.ts';
 
 /** Below the notifier's deadline, so that a silent mail server's connection is closed. */
-const mailSilenceMsMax: Ms = 9000;
+const mailSilenceMsMax: Ms = 30_000;
 
 interface Target {
   readonly url: URL;

@@ -101,4 +101,3 @@ export const tracingSchema = z.strictObject({
   /** The share of traces that are recorded. */
   sampleRatio: z.number().min(0).max(1).default(1),
 });
-export type TracingConfig = Readonly<z.infer<typeof tracingSchema>>;
