@@ -170,7 +170,7 @@ test('Settings refuses a wrong value with the reason, and changes a cluster-wide
   expectFailed(/status of 400/);
   await change('1s');
   await page.getByRole('button', { name: 'Reset alerts.rules.member-failed.forMs' }).waitFor();
-  await page.getByLabel('Filter', { exact: true }).fill('t');
+  await page.getByLabel('Filter', { exact: true }).fill('timing');
   await checkLooks(page, 'settings');
 });
 
@@ -220,12 +220,13 @@ test('Overview follows a failover, and Alerts and Events tell of it', async () =
 });
 
 test('a lost connection shows the age of the data, and the page recovers', async () => {
-  await open('Overview');
+  await open('Content');
+  await open('Events');
   await cluster.signal(here, 'SIGTERM');
   await sees(/What you see is \d+ s old/);
   cluster.start(here);
   await page.getByText('No current data').waitFor({ state: 'detached' });
-  await page.getByRole('region', { name: 'Recent events' }).getByText('Agent started').waitFor();
+  await sees('Agent is stopping');
   expectFailed(/Failed to load resource/);
 });
 

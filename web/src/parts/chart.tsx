@@ -111,11 +111,18 @@ function Plot({ points, format, max, title }: ChartProps & { points: Points }): 
   return <div ref={box} class="plot" role="img" aria-label={`${title}: ${range}`} />;
 }
 
+/** A young history fills few steps of a long span, so it is asked for again from its start. */
+async function loadPoints({ metric, node, spanMs }: ChartProps): Promise<{ points: Points }> {
+  const since = (from: number) =>
+    get<{ points: Points }>(urlOf(['v1', 'history'], { metric, node, from }));
+  const answer = await since(Date.now() - spanMs);
+  const [firstMs = 0] = answer.points[0] ?? [];
+  return firstMs > Date.now() - spanMs / 10 ? since(firstMs) : answer;
+}
+
 export function Chart(props: ChartProps): VNode {
   const { title, metric, node, spanMs, format } = props;
-  const live = usePolled(`${metric} ${node} ${spanMs}`, 10_000, () =>
-    get<{ points: Points }>(urlOf(['v1', 'history'], { metric, node, from: Date.now() - spanMs })),
-  );
+  const live = usePolled(`${metric} ${node} ${spanMs}`, 10_000, () => loadPoints(props));
   const last = live.data?.points.at(-1)?.[1];
   return (
     <figure class="chart">
