@@ -33,6 +33,10 @@ const titles: Readonly<Record<string, (data: Data) => string>> = {
   'member-failed': ({ name }) => `${name} has failed`,
   'member-left': ({ name }) => `${name} has stopped`,
   'health-changed': ({ to, score }) => `This node is ${to}, score ${score}`,
+  'drain.set': () => 'A drain has begun',
+  'drain.clear': () => 'A drain has ended',
+  'pause.set': ({ owner }) => `The cluster was paused by ${owner}`,
+  'pause.clear': () => 'The cluster was resumed',
   standing: ({ draining, paused }) =>
     `This node is ${draining ? 'draining' : 'in service'}${paused ? ', and paused' : ''}`,
 };
@@ -49,7 +53,8 @@ function causeOf({ reason, why, cause, detail, error, reasons, note, trouble }: 
     .flat()
     .filter((part): part is string => typeof part === 'string' && part !== '')
     .map((part) => (/^[a-z-]+$/.test(part) ? spaced(part) : part))
-    .join('; ');
+    .join('; ')
+    .replace(/\b12D3KooW\w{38}(\w{6})\b/g, 'peer …$1');
 }
 
 export function eventText({ type, data }: AnyEvent): EventText {

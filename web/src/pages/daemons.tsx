@@ -178,7 +178,7 @@ export function Daemons({ status }: PageProps): VNode {
       </p>
       <Loaded live={live}>
         {({ daemons }) => (
-          <div class="columns">
+          <div class="columns loose">
             {daemons.map((daemon) => (
               <Daemon key={daemon.type} daemon={daemon} />
             ))}

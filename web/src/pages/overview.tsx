@@ -12,7 +12,7 @@ import { firing, type PageProps } from './page.ts';
 
 const dayMs = 86_400_000;
 /** Every election and every pin causes several of these. The Events page has them. */
-const routine = /^(ballot|acting-changed|standing|plan-.*|dialable|order-executed)$/;
+const routine = /^(ballot|failure|acting-changed|standing|plan-.*|dialable|order-executed)$/;
 
 function Figures({ status }: { status: StatusPage }): VNode {
   const { election, counts, replication, indexing } = status;

@@ -48,8 +48,8 @@ export function WhatIf({ members }: { members: readonly MemberRow[] }): VNode {
               of={{
                 Quorum: <Badge tone={quorum ? 'good' : 'bad'}>{quorum ? 'kept' : 'lost'}</Badge>,
                 Leader: leader ?? 'none',
-                'Pins below their minimum': count(pinsBelowMin),
-                'Pins without any copy': (
+                'Pins below minimum': count(pinsBelowMin),
+                'Pins lost': (
                   <Badge tone={pinsLost > 0 ? 'bad' : 'good'}>{count(pinsLost)}</Badge>
                 ),
                 'To be copied': size(bytesToCopy),

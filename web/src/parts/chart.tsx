@@ -96,12 +96,16 @@ function Plot({ points, format, max, title }: ChartProps & { points: Points }): 
     );
     plot.current = made;
     const resize = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
-    const theme = new MutationObserver(() => made.redraw(true, true));
+    const redraw = (): void => made.redraw(true, true);
+    const theme = new MutationObserver(redraw);
+    const system = matchMedia('(prefers-color-scheme: dark)');
+    system.addEventListener('change', redraw);
     resize.observe(element);
     theme.observe(document.documentElement, { attributes: true });
     return () => {
       resize.disconnect();
       theme.disconnect();
+      system.removeEventListener('change', redraw);
       made.destroy();
     };
   }, []);

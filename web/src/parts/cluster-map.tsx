@@ -78,10 +78,11 @@ export function ClusterMap({ status }: { status: StatusPage }): VNode {
   const showsZone = status.members.some(({ zone }) => zone !== 'default');
   const top = Math.min(-20, ...ring.map(({ y }) => y)) - 34;
   const bottom = Math.max(20, ...ring.map(({ y }) => y)) + 66;
+  const side = Math.max(120, ...ring.map(({ x }) => Math.abs(x))) + 65;
   const rest = Map.groupBy(others.slice(ringMax), ({ zone }) => zone);
   return (
     <>
-      <svg class="map" viewBox={`-235 ${top} 470 ${bottom - top}`}>
+      <svg class="map" viewBox={`${-side} ${top} ${2 * side} ${bottom - top}`}>
         <title>The members around their leader</title>
         {leader &&
           ring.map(({ member, x, y }) => (
