@@ -13,8 +13,11 @@ const adderWaitMs: Ms = 2000;
 export interface Pacing {
   /** Begins a round. */
   begin(): void;
-  /** Takes a place in each peer's window. Returns false, and takes none, if one is full. */
-  admit(peers: readonly PeerId[]): boolean;
+  /**
+   * Takes a place in each peer's window. Returns false, and takes none, if one is full. Content
+   * that was just added has a single copy, so it gets twice the window.
+   */
+  admit(peers: readonly PeerId[], states: CopyStates): boolean;
   committed(index: LogIndex, takers: readonly PeerId[]): void;
   awaitsAdder(states: CopyStates): boolean;
 }
@@ -45,8 +48,10 @@ export function createPacing(deps: {
       for (const { peerId, totals } of deps.observed.nodes()) take(peerId, totals.fetching);
       for (const { peer, copies } of unreported) take(peer, copies);
     },
-    admit: (peers) => {
-      if (peers.some((peer) => (taken.get(peer) ?? 0) >= windowCopies)) return false;
+    admit: (peers, { pin, strays }) => {
+      const isJustAdded = pin.allocation.version === 0 && strays.length > 0;
+      const most = isJustAdded ? 2 * windowCopies : windowCopies;
+      if (peers.some((peer) => (taken.get(peer) ?? 0) >= most)) return false;
       for (const peer of peers) take(peer, 1);
       return true;
     },

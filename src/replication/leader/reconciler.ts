@@ -205,7 +205,7 @@ export function createReconciler(deps: ReconcilerDeps): Reconciler {
         return false;
       if ('reliesOn' in action)
         return action.reliesOn.every((peer) => isFreshlyProved(states.pin, peer, moment));
-      if (!pacing.awaitsAdder(states) && pacing.admit(takersOf(action))) return true;
+      if (!pacing.awaitsAdder(states) && pacing.admit(takersOf(action), states)) return true;
       scope.postpone(action.cid);
       return false;
     };
