@@ -47,7 +47,7 @@ import { createTasks } from './tasks.ts';
 const reportTimeoutMs: Ms = 3000;
 const readTimeoutMs: Ms = 60_000;
 /** In a burst, a round rests as after this much work, so that its groups grow. */
-const burstWorkMs: Ms = 30;
+const burstWorkMs: Ms = 50;
 const startTimeoutMs: Ms = 30_000;
 const repairBurstSeconds = 10;
 

@@ -25,7 +25,7 @@ const checksMax = 5000;
 /** The pages that a fast scan compares in one round. */
 const fastPagesMax = 20;
 /** A round with this many copies rests as after this much work, so that groups grow in a burst. */
-const [burstCopies, burstWorkMs] = [10, 35];
+const [burstCopies, burstWorkMs] = [10, 60];
 
 export interface PinTrackerDeps extends DropsDeps {
   readonly exceptions: Exceptions;

@@ -8,7 +8,7 @@ import type { CopyStates } from '../plan/copy-state.ts';
 import type { Observed } from './observed.ts';
 
 const windowCopies = 4000;
-const adderWaitMs: Ms = 2000;
+const adderWaitMs: Ms = 2500;
 
 export interface Pacing {
   /** Begins a round. */

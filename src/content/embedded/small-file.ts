@@ -1,0 +1,50 @@
+/**
+ * Recognizes an add of one small file. It can go to the content thread in one message, which costs
+ * a fraction of a stream with its own ports.
+ */
+import type { AddEntry } from '../api.ts';
+
+const smallBytesMax = 64 * 1024;
+
+export interface SmallFile {
+  readonly path: string;
+  readonly bytes: Uint8Array;
+}
+
+/** Yields what was read ahead, and then the rest. */
+async function* rejoined<T>(read: readonly T[], rest: AsyncIterator<T>): AsyncGenerator<T> {
+  try {
+    yield* read;
+    for (let next = await rest.next(); next.done !== true; next = await rest.next())
+      yield next.value;
+  } finally {
+    await rest.return?.();
+  }
+}
+
+/** Returns the file if the entries are just one small file, and otherwise all entries. */
+export async function smallFileOf(
+  entries: AsyncIterable<AddEntry>,
+): Promise<SmallFile | AsyncIterable<AddEntry>> {
+  const rest = entries[Symbol.asyncIterator]();
+  const first = await rest.next();
+  if (first.done === true) return rejoined([], rest);
+  const { path, content } = first.value;
+  if (content === null) return rejoined([first.value], rest);
+  const source = content[Symbol.asyncIterator]();
+  const chunks: Uint8Array[] = [];
+  const whole = { path, content: rejoined(chunks, source) };
+  let length = 0;
+  for (let next = await source.next(); next.done !== true; next = await source.next()) {
+    length += next.value.length;
+    if (length > smallBytesMax) {
+      chunks.push(next.value);
+      return rejoined([whole], rest);
+    }
+    // A source may reuse its buffer for the next chunk.
+    chunks.push(new Uint8Array(next.value));
+  }
+  const second = await rest.next();
+  if (second.done !== true) return rejoined([whole, second.value], rest);
+  return { path, bytes: new Uint8Array(Buffer.concat(chunks)) };
+}
