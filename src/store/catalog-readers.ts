@@ -12,7 +12,7 @@ import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
 /** Maximum number of queries that wait for a free reader. */
 const waitingMax = 1024;
 /** Most queries finish sooner than this, so only a longer wait starts another thread. */
-const growAfterMs: Ms = 50;
+const growAfterMs: Ms = 250;
 
 export interface CatalogReaders {
   ask(request: Request): Promise<unknown>;
