@@ -32,7 +32,8 @@ import { adoptOrphans, releaseOrphans } from './orphan-blocks.ts';
 import { createPinRunner } from './pin-runner.ts';
 import { statusOf } from './pin-table.ts';
 import { createPossession } from './possession.ts';
-import { type ImportEntry, importUnixfs } from './unixfs-import.ts';
+import type { SmallFile } from './small-file.ts';
+import { type ImportEntry, importSmallFile, importUnixfs } from './unixfs-import.ts';
 import {
   exportCar,
   type FilePart,
@@ -60,6 +61,7 @@ export interface ContentService {
   /** Applies to new connections. */
   setNetworkKeys(keys: NetworkKeys): void;
   setKubo(link: KuboLink): void;
+  addSmall(file: SmallFile, profile?: ImportProfile): Promise<StoredItem>;
   add(
     entries: AsyncIterable<ImportEntry>,
     onProgress: (bytes: number) => void,
@@ -208,6 +210,13 @@ export async function openContentService(
       return { ...(await pinStored(root)), ...sizes };
     });
 
+  const addSmall: ContentService['addSmall'] = (file, profile) =>
+    holding(async (holder) => {
+      const { root, ...sizes } = await importSmallFile({ sound }, holder, file, profile);
+      await store.flush(holder);
+      return { ...(await pinStored(root)), ...sizes };
+    });
+
   const addCar: ContentService['addCar'] = (car, onProgress) =>
     holding(async (holder) => {
       let done = 0;
@@ -291,6 +300,7 @@ export async function openContentService(
       keys = next;
     },
     add,
+    addSmall,
     addCar,
     block: (where, read) => readBlock({ ...reading, table }, where, read),
     cat: (where, read) => readFile(reading, where, read),

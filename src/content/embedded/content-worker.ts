@@ -160,6 +160,7 @@ function handlersOf(service: ContentService): OperationHandlers {
   return {
     add: (stream, profile) =>
       importFrom(stream, (entries, onProgress) => service.add(entries, onProgress, profile)),
+    addSmall: (file, profile) => service.addSmall(file, profile),
     addCar: (stream) =>
       importFrom(stream, (entries, onProgress) => service.addCar(bytesOf(entries), onProgress)),
     block: (where, timeoutMs) =>

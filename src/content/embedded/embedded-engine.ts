@@ -20,6 +20,7 @@ import type { KuboLink } from '../kubo/kubo-link.ts';
 import type { RefusedPeer } from './content-host.ts';
 import { spawnContentWorker } from './content-thread.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
+import { smallFileOf } from './small-file.ts';
 import type { Damage } from './worker-protocol.ts';
 import {
   type Call,
@@ -294,8 +295,14 @@ export function createEmbeddedEngine(
       await Promise.allSettled([ready]);
       if (worker === target) await Promise.allSettled([call('setNetworkKeys', [keys])]);
     },
-    add: (entries, onProgress, profile) =>
-      send(entries, onProgress, (port) => call('add', [port, profile], [port])),
+    add: async (entries, onProgress, profile) => {
+      const file = await smallFileOf(entries);
+      if (!('bytes' in file))
+        return send(file, onProgress, (port) => call('add', [port, profile], [port]));
+      const item = await call('addSmall', [file, profile]);
+      onProgress(item.bytes);
+      return item;
+    },
     addCar: (car, onProgress) =>
       send(asEntry(car), onProgress, (port) => call('addCar', [port], [port])),
     block: (where, { timeoutMs }) => call('block', [where, timeoutMs]),

@@ -3,6 +3,8 @@
  * after the other, as streams must be, and stored several at once. Memory is bounded by the
  * stream's window and the store's writes, not by file sizes; the tree of names is held in memory.
  */
+
+import { Readable } from 'node:stream';
 import {
   type ImporterOptions,
   type ImportResult,
@@ -10,12 +12,14 @@ import {
   importFile,
 } from 'ipfs-unixfs-importer';
 import { pipe } from 'it-pipe';
-import type { CID } from 'multiformats/cid';
+import { CID } from 'multiformats/cid';
+import { sha256 } from 'multiformats/hashes/sha2';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
-import { blockKey } from '../cid-text.ts';
+import { blockKey, rawCode } from '../cid-text.ts';
 import { entryNames } from '../entry-path.ts';
 import { type ImportProfile, importProfileDefault } from '../import-profile.ts';
+import type { SmallFile } from './small-file.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const filesAtOnceMax = 8;
@@ -163,6 +167,23 @@ export async function importUnixfs(
     (stored) => buildTree(stored, (children) => makeFolder(children, target, options)),
   );
   return { root, bytes, files };
+}
+
+/** With raw leaves, a file that fits into one block is that block. */
+export async function importSmallFile(
+  deps: ImportDeps,
+  holder: number,
+  { path, bytes }: SmallFile,
+  profile: ImportProfile = importProfileDefault,
+): Promise<Imported> {
+  if (profile === 'unixfs-v0-2015' || bytes.length === 0) {
+    const entries = Readable.from([{ path, content: Readable.from([bytes]) }]);
+    return importUnixfs(deps, holder, entries, () => undefined, profile);
+  }
+  entryNames(path);
+  const root = CID.createV1(rawCode, await sha256.digest(bytes));
+  await deps.sound.put(holder, blockKey(root), bytes);
+  return { root, bytes: bytes.length, files: 1 };
 }
 
 /** Maps a folder's path ('' for the top level) to its entries by name. */

@@ -13,6 +13,7 @@ import type { BackendEvent } from '../backend.ts';
 import type { ImportProfile } from '../import-profile.ts';
 import type { KuboLink, KuboOptions } from '../kubo/kubo-link.ts';
 import type { RefusedPeer } from './content-host.ts';
+import type { SmallFile } from './small-file.ts';
 import type { FilePart } from './unixfs-read.ts';
 
 /** The free space needed to rebuild the largest database in `dir` at any time. */
@@ -52,6 +53,7 @@ export interface EmbeddedOptions {
 /** The operations of the content thread. On the main thread each returns a promise. */
 export interface Operations {
   add(port: MessagePort, profile?: ImportProfile): StoredItem;
+  addSmall(file: SmallFile, profile?: ImportProfile): StoredItem;
   /** The CAR is the content of the only entry. */
   addCar(port: MessagePort): StoredItem[];
   block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
