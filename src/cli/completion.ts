@@ -3,7 +3,9 @@ import tab from '@bomb.sh/tab/commander';
 import type { Command } from 'commander';
 import type { Io } from './io.ts';
 
-/** The bash script needs this function from the package bash-completion, which servers often lack. */
+/**
+ * The bash script needs this function from the package bash-completion, which servers often lack.
+ */
 const bashFallback = `declare -F _get_comp_words_by_ref >/dev/null || _get_comp_words_by_ref() {
   words=("\${COMP_WORDS[@]}") cword=$COMP_CWORD
   cur=\${words[cword]} prev=\${words[cword - 1]}

@@ -145,7 +145,8 @@ test('Search shows snippets as text, and the graph around a hit', async () => {
 test('Nodes explains the election, answers what-if, and drains', async () => {
   await open('Nodes');
   const { election } = (await cluster.status(here)) ?? {};
-  for (const { name } of election?.voters.slice(0, 2) ?? []) await page.getByRole('checkbox', { name }).check();
+  for (const { name } of election?.voters.slice(0, 2) ?? [])
+    await page.getByRole('checkbox', { name }).check();
   await page.getByText('lost', { exact: true }).waitFor();
   await checkLooks(page, 'nodes');
   await follow('worker-2');

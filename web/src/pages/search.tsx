@@ -88,7 +88,9 @@ export function Search({ status, params }: PageProps): VNode {
                         <p>{marked(hit.snippet, q)}</p>
                         <div class="buttons">
                           <Download cid={hit.cid} path={hit.path} name={hit.name} />
-                          <a href={linkTo('content', { cid: hit.cid })}>In pin {shortCid(hit.cid)}</a>
+                          <a href={linkTo('content', { cid: hit.cid })}>
+                            In pin {shortCid(hit.cid)}
+                          </a>
                         </div>
                       </li>
                     ))}

@@ -49,9 +49,7 @@ export function WhatIf({ members }: { members: readonly MemberRow[] }): VNode {
                 Quorum: <Badge tone={quorum ? 'good' : 'bad'}>{quorum ? 'kept' : 'lost'}</Badge>,
                 Leader: leader ?? 'none',
                 'Pins below minimum': count(pinsBelowMin),
-                'Pins lost': (
-                  <Badge tone={pinsLost > 0 ? 'bad' : 'good'}>{count(pinsLost)}</Badge>
-                ),
+                'Pins lost': <Badge tone={pinsLost > 0 ? 'bad' : 'good'}>{count(pinsLost)}</Badge>,
                 'To be copied': size(bytesToCopy),
               }}
             />

@@ -29,11 +29,7 @@ function Member({
   const isAlive = state === 'alive';
   const note = isAlive ? (leads ? 'leader' : role) : stateOf(member);
   return (
-    <a
-      href={linkTo('nodes', { name })}
-      class={`member ${toneOf(member)}`}
-      
-    >
+    <a href={linkTo('nodes', { name })} class={`member ${toneOf(member)}`}>
       <title>{titleOf(member)}</title>
       <g transform={`translate(${x} ${y})`}>
         {leads && <circle r={radius + 9} class="halo" />}
