@@ -45,7 +45,7 @@ beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'bellwether-set-up-'));
   children = [];
   cpSync(scripts, join(root, 'scripts'), { recursive: true });
-  for (const folder of ['bin', 'src']) mkdirSync(join(root, folder));
+  for (const folder of ['bin', 'src', 'web']) mkdirSync(join(root, folder));
   mkdirSync(join(root, 'native'));
   for (const folder of ['.', 'native'])
     writeFileSync(join(root, folder, 'package-lock.json'), '{}');

@@ -26,12 +26,16 @@ const sources = {
   'metrics.txt': '/metrics',
 };
 
+const secretName = '(?:secret|token|password|passwd|api[_-]?key|credentials?)\\w{0,20}';
+/** A log line in JSON has its quotes escaped. */
+const quote = '(?:\\\\?")?';
+
 const secrets: readonly RegExp[] = [
   // Network keys and cluster secrets; JSON web tokens; libp2p private keys.
   /\b[0-9a-f]{64,}\b|\beyJ[\w-]+\.[\w-]+\.[\w-]+|\bCA[AE]S[\w+/]{60,}=*/gi,
   /(?<=:\/\/)[^\s/@"]+(?=@)/g,
   /(?<=\b(?:Bearer|Basic) )[\w+/.=-]{8,}/g,
-  /(?<=(?:secret|token|password|passwd|api[_-]?key|credentials?)\w{0,20}(?:\\?")? ?[=:] ?(?:\\?")?)[^\s"\\,&{}[\]]{6,}/gi,
+  new RegExp(`(?<=${secretName}${quote} ?[=:] ?${quote})[^\\s"\\\\,&{}[\\]]{6,}`, 'gi'),
 ];
 
 export const withoutSecrets = (text: string): string =>

@@ -124,9 +124,9 @@ export function createEventRoutes(agent: Agent): Route[] {
       access: 'read',
       query: z.strictObject({
         after: wholeNumber(0).optional(),
+        limit,
         /** Begins no earlier than this many events before the newest. */
         last: wholeNumber(0, 1000).optional(),
-        limit,
       }),
       headers: { 'Last-Event-ID': 'Where a broken stream goes on' },
       answers: {
