@@ -30,7 +30,8 @@ export async function smallFileOf(
   const first = await rest.next();
   if (first.done === true) return rejoined([], rest);
   const { path, content } = first.value;
-  if (content === null) return rejoined([first.value], rest);
+  // A file in a folder makes the folder the root.
+  if (content === null || path.includes('/')) return rejoined([first.value], rest);
   const source = content[Symbol.asyncIterator]();
   const chunks: Uint8Array[] = [];
   const whole = { path, content: rejoined(chunks, source) };

@@ -413,7 +413,8 @@ test('pins: add, ls, status, rm', async () => {
   const added = await run(['pin', 'add', cid, '--name', 'doc', '--min', '1', '--max', '2']);
   expect(added.out).toBe(
     `pinned ${cid}, version 1\n` +
-      '0 of 1-2 copies yet: members copy from each other, not from public IPFS\n',
+      '0 of 1-2 copies yet: the nodes ask members, their kubos and content.gateways; ' +
+      '--wait shows progress\n',
   );
   expect((await run(['pin', 'ls'])).out).toContain('0 of 1-2');
   expect((await run(['pin', 'status', cid])).out).toContain('doc');
