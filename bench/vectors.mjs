@@ -65,7 +65,9 @@ async function untilIndexed(cluster) {
   }
 }
 
-async function timed(asks) {
+/** The first passes warm up the compiler, and are not counted. */
+async function timed(asks, passes = 5) {
+  for (let pass = 1; pass < passes; pass++) for (const ask of asks) await ask();
   const [times, answers] = [[], []];
   for (const ask of asks) {
     const begunMs = performance.now();
@@ -98,6 +100,7 @@ async function vectorRows({ cluster, place }, node, count, random) {
         const jsonText = JSON.stringify({ vector: [...vectorAt(count + i)], exact });
         return () => node.client().call('POST', '/v1/search/vector', { jsonText });
       }),
+      exact ? 1 : 5,
     );
     const found = answers.flatMap(({ hits }, i) =>
       hits.filter(({ key }) => numpy.tops[i].includes(Number(key))),
@@ -141,7 +144,7 @@ export async function run({ count = 100_000, say }) {
     const prng = createPrng(1);
     const random = () => prng.float();
     const rows = await vectorRows(started, node, Number(count), random);
-    say('vectors are done');
+    for (const { what, unit, ours, peer } of rows) say(`${what}: ${ours} ${unit} (${peer})`);
     rows.push(...(await edgeRows(started, node, count * edgesPerNode, random)));
     return { rows, profileText: `${dimensions} dimensions, ${queryCount} queries, one at a time.` };
   } finally {

@@ -37,6 +37,7 @@ const titles: Readonly<Record<string, (data: Data) => string>> = {
   'drain.clear': () => 'A drain has ended',
   'pause.set': ({ owner }) => `The cluster was paused by ${owner}`,
   'pause.clear': () => 'The cluster was resumed',
+  'copies-short': ({ pins }) => `Pins that lack nodes for their copies: ${pins}`,
   standing: ({ draining, paused }) =>
     `This node is ${draining ? 'draining' : 'in service'}${paused ? ', and paused' : ''}`,
 };

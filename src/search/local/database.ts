@@ -99,5 +99,6 @@ export function openIndexDatabase(location: IndexLocation, catalogPath: string):
   db.exec(`PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; PRAGMA temp_store = MEMORY;
     PRAGMA journal_size_limit = 67108864`);
   db.prepare('ATTACH ? AS catalog').run(`${pathToFileURL(catalogPath).href}?mode=ro`);
+  db.exec('PRAGMA catalog.cache_size = -16000');
   return db;
 }

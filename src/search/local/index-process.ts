@@ -28,7 +28,11 @@ function openIndex(catalogPath: string) {
 }
 type Index = ReturnType<typeof openIndex>;
 
+const burstRows = 100;
+const pauseMs = 2000;
+
 let index: Index | null = null;
+let building: NodeJS.Timeout | null = null;
 
 function close(): void {
   index?.db.close();
@@ -61,8 +65,13 @@ const functions = {
     if (index?.catalogPath !== changes.catalogPath || isDeleted(location)) close();
     index ??= openIndex(changes.catalogPath);
     await using(({ db, derive }) => catchUp(db, derive, changes));
-    // Queries are exact for as long as this fails.
-    using(buildGraphs).catch(() => undefined);
+    // The graphs wait for a pause in a burst of writes, which would otherwise be slower.
+    if ((changes.rows?.length ?? 0) >= burstRows) building?.refresh();
+    building ??= setTimeout(() => {
+      building = null;
+      // Queries are exact for as long as this fails.
+      using(buildGraphs).catch(() => undefined);
+    }, pauseMs);
   },
   files: (query: FileQuery, meaning: Meaning | null) =>
     using(({ db, spaces }) => findFiles(db, spaces, query, meaning)),

@@ -1,6 +1,7 @@
 /** The first page: who leads, how much can fail, and what needs attention. */
 import type { VNode } from 'preact';
 import type { StatusPage } from '../../../src/agent/status-document.ts';
+import { type AnyEvent, eventText } from '../../../src/wire/event-text.ts';
 import { count, plural, size, unknown } from '../format.ts';
 import { Chart } from '../parts/chart.tsx';
 import { ClusterMap } from '../parts/cluster-map.tsx';
@@ -13,6 +14,13 @@ import { firing, type PageProps } from './page.ts';
 const dayMs = 86_400_000;
 /** Every election and every pin causes several of these. The Events page has them. */
 const routine = /^(ballot|failure|acting-changed|standing|plan-.*|dialable|order-executed)$/;
+
+/** The latest ones that are not routine. Of several with the same words, only the last. */
+function notable(events: readonly AnyEvent[]): AnyEvent[] {
+  const all = events.filter(({ type }) => !routine.test(type));
+  const titles = all.map((event) => eventText(event).title);
+  return all.filter((_, at) => titles.lastIndexOf(titles[at] ?? '') === at).slice(-7);
+}
 
 function Figures({ status }: { status: StatusPage }): VNode {
   const { election, counts, replication, indexing } = status;
@@ -113,13 +121,7 @@ export function Overview({ status, alerts }: PageProps): VNode {
             </ul>
           </Card>
           <Card title="Recent events" aside={<a href={linkTo('events')}>All events</a>}>
-            <Loaded live={events}>
-              {(page) => (
-                <Timeline
-                  events={page.events.filter(({ type }) => !routine.test(type)).slice(-6)}
-                />
-              )}
-            </Loaded>
+            <Loaded live={events}>{(page) => <Timeline events={notable(page.events)} />}</Loaded>
           </Card>
         </div>
       </div>
