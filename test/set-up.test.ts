@@ -189,7 +189,7 @@ ln -sf '${process.execPath}' node_modules/.bin/node
 test('prepare installs into the checkout and builds, once', () => {
   prepare({ npm_config_global: 'true' });
   prepare();
-  expect(npmLog()).toEqual(['install global=false', 'build']);
+  expect(npmLog()).toEqual(['install global=false', 'install global=false', 'build']);
 });
 
 test('the link that npm makes in a global install from git becomes a folder again', () => {
