@@ -44,7 +44,9 @@ export async function commandsOf(program: string, path: readonly string[] = []):
   if (exit !== 0) throw new Error(`${path.join(' ')} --help exited with code ${exit}: ${err}`);
   const flags = termsOf(out, 'Options').flatMap((term) => term.match(/(?<!\S)--?[\w-]+/g) ?? []);
   const found = flags.map((flag) => [...path, flag].join(' '));
-  for (const term of termsOf(out, 'Commands')) {
+  // Commands may be grouped under several headings.
+  const headings = [...out.matchAll(/^(?!Options|Arguments|Examples)(\w[\w ]*):$/gm)];
+  for (const term of headings.flatMap(([, heading = '']) => termsOf(out, heading))) {
     const [name = ''] = term.split(/[ |]/);
     if (name === 'help') continue;
     found.push([...path, name].join(' '));
