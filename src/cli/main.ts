@@ -75,6 +75,11 @@ async function runBy(node: string): Promise<void> {
 }
 
 async function run(): Promise<void> {
+  // A failed write to stderr (a full disk, a closed pipe) must not stop an agent.
+  process.stderr.on('error', () => undefined);
+  const { launch } = await import('./update/launcher.ts');
+  const refusal = await launch(process.argv.slice(2));
+  if (refusal !== null) process.exit(refusal);
   const [{ processIo }, { runProgram }] = await Promise.all([
     import('./io.ts'),
     import('./program.ts'),
@@ -84,8 +89,6 @@ async function run(): Promise<void> {
     if (error.code !== 'EPIPE') throw error;
     process.exit(0);
   });
-  // A failed write to stderr (a full disk, a closed pipe) must not stop an agent.
-  process.stderr.on('error', () => undefined);
   process.exitCode = await runProgram(process.argv.slice(2), processIo);
 }
 

@@ -9,7 +9,9 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../base/error.ts';
 import { filecoinStopMs } from '../daemons/timeouts.ts';
 import type { Config } from '../node/config/config.ts';
+import { readState } from '../operations/update/state.ts';
 import { writeDurablySync } from '../system/durable-file.ts';
+import { ownRelease } from '../system/release.ts';
 import { type RunResult, tryRun } from '../system/run.ts';
 import { ExitError, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
@@ -117,7 +119,12 @@ export function checkService(command: 'agent' | 'join', { running, units } = sys
 }
 
 /** Prefers the packaged Node: one that was installed by hand may move with its next update. */
-const programOf = (): string[] => [packagedNode() ?? process.execPath, process.argv[1] ?? ''];
+function programOf(data: string): string[] {
+  // A unit must not name an automatic update, which is deleted after later ones.
+  const installed = ownRelease === null ? undefined : readState(data)?.installed;
+  if (installed !== undefined) return [installed.node, installed.program];
+  return [packagedNode() ?? process.execPath, process.argv[1] ?? ''];
+}
 
 export interface ServiceFlags {
   readonly service?: boolean;
@@ -134,7 +141,7 @@ export async function checkServiceFlags(
   if (service === true) checkService(command);
   if (user === undefined) return null;
   if (service !== true) throw new ExitError('usage', '--user is only for --service');
-  const files = [...programOf(), file, networkKeyFile].flatMap((path) => path ?? []);
+  const files = [...programOf(data), file, networkKeyFile].flatMap((path) => path ?? []);
   return checkUser(user, { data, files: files.map((path) => resolve(path)) });
 }
 
@@ -177,7 +184,7 @@ export async function installService(
     (await systemd.control(['is-active', '--quiet', unit])).status === 0;
   const ranBefore = await isActive();
   try {
-    writeDurablySync(path, unitText(service, programOf()), 0o644);
+    writeDurablySync(path, unitText(service, programOf(String(service.options.data))), 0o644);
   } catch (cause) {
     const why = errorText(cause);
     throw new ExitError(

@@ -5,6 +5,7 @@ import type { ElectionReport, LeaderReport, WhyNot } from '../consensus/explain-
 import type { MemberState } from '../health/rules/watched-member.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { Role } from '../wire/member.ts';
+import type { Updates } from './update/api.ts';
 
 export type { ElectionReport, LeaderReport, WhyNot } from '../consensus/explain-election.ts';
 
@@ -124,6 +125,7 @@ export interface NetworkKeyOperations {
 
 export interface Operations {
   readonly networkKeys: NetworkKeyOperations;
+  readonly updates: Updates;
   switchover(how: { to: string | null; dryRun: boolean }): Promise<SwitchoverAnswer>;
   /** null: this node. */
   drain(name: string | null, by: By): Promise<DrainState>;

@@ -3,7 +3,7 @@
  * operations that operators call.
  */
 
-import type { Ms } from '../base/brand.ts';
+import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
@@ -20,6 +20,7 @@ import { createImpairment } from './leader-impairment.ts';
 import { createMaintenanceState, type MaintenanceState } from './maintenance-state.ts';
 import { createNetworkKeys } from './network-keys.ts';
 import { createOperations, type OperationsDeps } from './operations.ts';
+import { createUpdates, type UpdatesDeps } from './update/updates.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
 
@@ -40,12 +41,16 @@ export interface MaintenanceDeps {
   readonly suspend: (reason: string | null) => void;
   /** This node has left its cluster: the process should end. */
   readonly onLeft: () => void;
+  readonly updateHooks: UpdatesDeps['hooks'];
+  readonly readiness: UpdatesDeps['readiness'];
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
 export interface Maintenance {
   readonly operations: Operations;
   readonly maintenanceState: MaintenanceState;
+  /** Whether this is a new release that has passed its trial, and starts again at once. */
+  passedTrial(): boolean;
 }
 
 export function createMaintenance(deps: MaintenanceDeps): Maintenance {
@@ -65,8 +70,13 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
       node.replica.setMaintenanceFlags(next);
       deps.suspend(next.paused ? 'paused' : next.draining ? 'draining' : null);
     },
-    onOwnReservation: () => operations.handBack(),
-    onRound: () => networkKeys.round(),
+    onOwnReservation: () => {
+      if (!updates.holdsTurn()) operations.handBack();
+    },
+    onRound: () => {
+      networkKeys.round();
+      updates.round();
+    },
     onFailure: (error) => deps.onFailure('drains and pause were not read', error),
   });
 
@@ -79,6 +89,8 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     (deps.replication()?.tasks() ?? []).filter(
       ({ kind, state }) => kind === 'add' && state === 'running',
     ).length;
+  const isAlive = (peer: PeerId): boolean =>
+    ['alive', 'suspect'].includes(deps.health.of(peer).state);
   const operations = createOperations({
     node,
     config,
@@ -89,7 +101,7 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     adding,
     onFailure: deps.onFailure,
     replication: deps.need,
-    isAlive: (peer) => ['alive', 'suspect'].includes(deps.health.of(peer).state),
+    isAlive,
     leader: deps.leader,
     events: deps.events,
   });
@@ -112,5 +124,17 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     event,
     onFailure: deps.onFailure,
   });
-  return { operations: { ...operations, networkKeys }, maintenanceState };
+  const updates = createUpdates({
+    node,
+    operations,
+    isAlive,
+    event,
+    data: folder.path,
+    hooks: deps.updateHooks,
+    readiness: deps.readiness,
+    wallMs: () => clock.wallMs(),
+    onFailure: deps.onFailure,
+  });
+  const { passedTrial } = updates;
+  return { operations: { ...operations, networkKeys, updates }, maintenanceState, passedTrial };
 }

@@ -68,7 +68,7 @@ const pauseState = ({ owner, reason, sinceMs, expiresAtMs }: Pause): PauseState 
 
 export function createOperations(
   deps: OperationsDeps,
-): Omit<Operations, 'networkKeys'> & { handBack(): void } {
+): Omit<Operations, 'networkKeys' | 'updates'> & { handBack(): void } {
   const { node, clock, maintenanceState } = deps;
   const { directory, leadership, replica, self } = node;
   const switchover = createSwitchover(node);

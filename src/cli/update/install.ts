@@ -1,0 +1,121 @@
+/**
+ * Installs a release beside the running one. It is put together in a work folder and renamed into
+ * place, so a folder in `releases/` is always complete.
+ */
+import { createReadStream, existsSync } from 'node:fs';
+import { link, mkdir, mkdtemp, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { pipeline } from 'node:stream';
+import { createGunzip } from 'node:zlib';
+import { z } from 'zod';
+import { errorText } from '../../base/error.ts';
+import { readTar } from '../../http/tar-folder.ts';
+import type { Release } from '../../operations/update/state.ts';
+import { syncPath } from '../../system/durable-file.ts';
+import { releaseEntry, releaseNode, releasesFolder, updateFolder } from '../../system/release.ts';
+import { readStoredJson } from '../../system/stored-file.ts';
+import { createBudget, gibibyte, needRoom } from './disk-budget.ts';
+import type { Offer } from './source.ts';
+import { npm } from './tools.ts';
+
+const entriesMax = 20_000;
+
+const manifestSchema = z.object({
+  name: z.literal('bellwether'),
+  version: z.string().regex(/^\d+\.\d+\.\d+[\w.+-]{0,40}$/),
+  dependencies: z.record(z.string(), z.string()).default({}),
+});
+type Manifest = z.infer<typeof manifestSchema>;
+
+/** Compares the numbers of two versions; a pre-release counts as its release. */
+export function isOlder(version: string, than: string): boolean {
+  const numbers = (text: string): string => /\d+(\.\d+)*/.exec(text)?.[0] ?? '';
+  return numbers(version).localeCompare(numbers(than), 'en', { numeric: true }) < 0;
+}
+
+function manifestIn(folder: string): Manifest {
+  const manifest = readStoredJson(join(folder, 'package.json'), manifestSchema);
+  if (manifest !== null && existsSync(join(folder, releaseEntry))) return manifest;
+  throw new Error(`it lacks package/package.json or package/${releaseEntry}`);
+}
+
+/** The reader refuses links and paths that leave the folder. */
+async function unpack(tarball: string, folder: string): Promise<void> {
+  const limited = await createBudget(dirname(folder), 'the unpacked release', 2 * gibibyte);
+  // An error of either stream reaches the reader through the last one.
+  const archive = pipeline(createReadStream(tarball), createGunzip(), () => undefined);
+  let entries = 0;
+  for await (const { path, content } of readTar(archive)) {
+    if (++entries > entriesMax) throw new Error(`it has more than ${entriesMax} entries`);
+    if (content === null) continue;
+    const file = join(folder, path);
+    await mkdir(dirname(file), { recursive: true });
+    await writeFile(file, limited(content), { mode: 0o755 });
+  }
+}
+
+/** Gives the release a Node: this one if it is new enough, and otherwise the one that it names. */
+async function addRuntime(folder: string, { dependencies }: Manifest, work: string): Promise<void> {
+  const { node: wanted = '0', ...others } = dependencies;
+  if (Object.keys(others).length === 0 && !isOlder(process.versions.node, wanted)) {
+    const node = join(folder, releaseNode);
+    if (existsSync(node)) return;
+    await mkdir(dirname(node), { recursive: true });
+    // The Node of another release is deleted with that release.
+    const isOfRelease = process.execPath.includes('/update/releases/');
+    return (isOfRelease ? link : symlink)(process.execPath, node);
+  }
+  await needRoom(work, 'a new Node, which needs 512 MiB', gibibyte / 2);
+  const runtime = join(work, 'runtime');
+  await mkdir(runtime);
+  const manifest = { dependencies, allowScripts: { node: true } };
+  await writeFile(join(runtime, 'package.json'), JSON.stringify(manifest));
+  await npm(['install', '--prefix', runtime, '--no-audit', '--no-fund'], work);
+  await rename(join(runtime, 'node_modules'), join(folder, 'node_modules'));
+}
+
+async function syncTree(folder: string): Promise<void> {
+  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true }))
+    if (!entry.isSymbolicLink()) await syncPath(join(entry.parentPath, entry.name));
+  await syncPath(folder);
+}
+
+const workFolder = (data: string): string => join(updateFolder(data), 'work');
+
+/** Deletes all releases but these, and what a killed run has left. */
+export async function prune(data: string, kept: readonly (string | undefined)[]): Promise<void> {
+  const [work, releases] = [workFolder(data), releasesFolder(data)];
+  for (const folder of [work, releases]) await mkdir(folder, { recursive: true, mode: 0o700 });
+  // Moved first, so that a kill leaves no half of a release.
+  for (const id of await readdir(releases))
+    if (!kept.includes(id)) await rename(join(releases, id), await mkdtemp(join(work, 'old-')));
+  await rm(work, { recursive: true, force: true, maxRetries: 3 });
+}
+
+/** A dry run fetches and checks the release, and then discards it. */
+export async function install(data: string, offer: Offer, dryRun: boolean): Promise<Release> {
+  const { id } = offer;
+  const target = join(releasesFolder(data), id);
+  if (existsSync(target)) return { id, version: manifestIn(target).version };
+  await mkdir(workFolder(data), { recursive: true, mode: 0o700 });
+  const work = await mkdtemp(join(workFolder(data), 'new-'));
+  try {
+    const tarball = await offer.fetch(work);
+    const folder = join(work, 'unpacked', 'package');
+    const manifest = await unpack(tarball, dirname(folder))
+      .then(() => manifestIn(folder))
+      .catch((cause: unknown) => {
+        const why = errorText(cause).replace(`${dirname(folder)}/`, '');
+        throw new Error(`the release can't be unpacked as a tarball of 'npm pack': ${why}`);
+      });
+    if (dryRun) return { id, version: manifest.version };
+    await addRuntime(folder, manifest, work);
+    await syncTree(folder);
+    await mkdir(dirname(target), { recursive: true, mode: 0o700 });
+    await rename(folder, target);
+    await syncPath(dirname(target));
+    return { id, version: manifest.version };
+  } finally {
+    await rm(work, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,40 @@
+/** Finds the programs of a data folder, and replaces this process with one of them. */
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { ownProgram, releaseEntry, releaseNode, releasesFolder } from '../../system/release.ts';
+
+/** A Node binary and the file that it runs. */
+export type Program = readonly [node: string, entry: string];
+
+export const thisProgram: Program = [process.execPath, ownProgram];
+
+export function releaseProgram(data: string, id: string): Program {
+  const folder = join(releasesFolder(data), id);
+  const node = join(folder, releaseNode);
+  return [existsSync(node) ? node : process.execPath, join(folder, releaseEntry)];
+}
+
+/** The environment without what main.ts set for this program. The next one sets its own. */
+export function passedEnv(): NodeJS.ProcessEnv {
+  const { env } = process;
+  const { MALLOC_MMAP_THRESHOLD_, NODE_COMPILE_CACHE, ...others } = env;
+  const isOwnCache = NODE_COMPILE_CACHE === join(dirname(ownProgram), 'cache');
+  return {
+    ...others,
+    ...(MALLOC_MMAP_THRESHOLD_ !== '131072' && { MALLOC_MMAP_THRESHOLD_ }),
+    ...(!isOwnCache && { NODE_COMPILE_CACHE }),
+  };
+}
+
+export const passedFlags = (): string[] =>
+  process.execArgv.filter((flag) => flag !== '--no-memory-protection-keys');
+
+/** Keeps the pid, so that a supervisor or a terminal sees one process throughout. */
+export function become(
+  [node, entry]: Program,
+  words: readonly string[],
+  more: Readonly<Record<string, string>> = {},
+): void {
+  const env = Object.entries({ ...passedEnv(), ...more }).filter(([, set]) => set !== undefined);
+  process.execve?.(node, [node, ...passedFlags(), entry, ...words], Object.fromEntries(env));
+}

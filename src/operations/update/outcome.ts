@@ -1,0 +1,41 @@
+/** Decides what an update came to, as seen by the agent that starts after it. Pure. */
+import type { Ms } from '../../base/brand.ts';
+import type { Attempt, Outcome, UpdateState } from './state.ts';
+
+/** If the old version finds a leader this soon, the cluster was not why the new one was unready. */
+const controlMs: Ms = 15_000;
+
+/** `leaderAfterMs`: how long this agent took to find a working leader. */
+export function outcomeOf(attempt: Attempt, running: string | null, leaderAfterMs: Ms): Outcome {
+  const { run, release, verdict, detail } = attempt;
+  const outcome = (result: Outcome['result'], why: string): Outcome => ({
+    run,
+    release,
+    result,
+    detail: why,
+  });
+  if (running === release.id) return outcome('updated', '');
+  if (verdict === 'passed')
+    return outcome('rolled-back', 'it passed its trial, but its next start did not finish');
+  if (verdict === 'broken') return outcome('rolled-back', detail);
+  if (verdict !== 'unready') return outcome('failed', detail || 'the update was interrupted');
+  return leaderAfterMs <= controlMs
+    ? outcome('rolled-back', detail)
+    : outcome('failed', `${detail}; the old version found no leader either`);
+}
+
+/** The state once an agent has started: what it runs is what later starts must run. */
+export function stateAtStart(
+  state: UpdateState,
+  running: string | null,
+  installed: UpdateState['installed'],
+): UpdateState {
+  const { current, attempt } = state;
+  if (running === null) {
+    const isByHand = current !== null && installed.stamp !== state.installed.stamp;
+    const superseded = isByHand ? current.id : state.superseded;
+    return { ...state, installed, current: null, superseded };
+  }
+  if (running !== attempt?.release.id || running === current?.id) return state;
+  return { ...state, installed, current: attempt.release, previous: current, superseded: null };
+}
