@@ -11,6 +11,10 @@ httpHost: 127.0.0.1
 httpPort: 9099
 httpHosts: [] # extra names allowed in the Host header
 openProbes: false # true: /livez, /readyz, /leader and /metrics need no token
+http:
+  # tls: # the HTTP and MCP ports then speak only TLS; the files are reloaded when they change
+  #   certFile: /etc/bellwether/tls/fullchain.pem
+  #   keyFile: /etc/bellwether/tls/privkey.pem
 
 meshHost: 0.0.0.0
 meshPort: 4101 # 0: any free port

@@ -12,6 +12,8 @@ import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
 import { createGossipedFigures } from '../monitoring/figures.ts';
 import { type RunningMonitoring, startMonitoring } from '../monitoring/monitoring.ts';
+import { createAccessServices } from '../node/access/access-services.ts';
+import type { TlsCredentials } from '../node/access/tls-files.ts';
 import { announce, announceAgainMs } from '../node/announce.ts';
 import { createLiveConfig } from '../node/config/cluster-settings.ts';
 import type { Config } from '../node/config/config.ts';
@@ -54,6 +56,8 @@ const notJoined: Readiness = {
 };
 
 export interface AgentOptions {
+  /** The files of `http.tls`, already checked. */
+  readonly tls?: TlsCredentials | null;
   /** Restarts the agent once a failed disk accepts writes again. */
   readonly storeReturn?: DiskRecovery | null;
   /** Called once when the agent can't continue. The process should exit. */
@@ -141,6 +145,17 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       );
     return node;
   };
+  const { tls = null } = options;
+  const access = createAccessServices({
+    config,
+    clock,
+    metrics,
+    // Tokens stay valid while the agent stops, so that it can say so.
+    node: () => node ?? running(),
+    tls,
+    event,
+    onFailure,
+  });
   const seen = (): NodeView => {
     running();
     if (view === null) throw new AgentError('unavailable', 'the agent has not joined');
@@ -194,7 +209,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     stopTracing = await startTracing(config, onFailure);
     // The daemons are supervised whether or not this node ever joins.
     const begun = [starter.start(aborter.signal), openEvents(), daemons.start()] as const;
-    const [started] = await Promise.all(begun);
+    const [started] = await Promise.all([...begun, access.start()]);
     node = started;
     health = startHealth({
       node: started,
@@ -229,6 +244,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       indexing: () => searching().status(),
       mcp: () => mcp,
       kuboDown: () => kuboDown,
+      warnings: access.warnings,
       events: events.newest,
       holdsContent: () => (replication?.provider() ?? null) !== null,
       maintenanceState: () => maintenance?.maintenanceState ?? null,
@@ -311,6 +327,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     const leave = fatal || startFailed || (storeReturn?.follows() ?? false);
     await Promise.all([starter.stop(), daemons.stop({ leave }), searchStopped, monitoringStopped]);
     await stopTracing?.();
+    await access.stop();
     await eventStore?.close();
     metrics.stop();
     folder.release();
@@ -383,6 +400,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     pins: async (after, limit) => content().pins(after, limit),
     tasks: () => replication?.tasks() ?? [],
     token: folder.token,
+    access,
     get role() {
       return node?.certificate().role ?? config.role;
     },
@@ -397,8 +415,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       stopping ??= stopAll(reason);
       return stopping;
     },
-    setStatusUrl: (url) => {
-      statusUrl = url;
+    setStatusUrl: (url, named = url) => {
+      statusUrl = named;
       recordAgentUrl(folder.path, url);
       announceNow();
     },

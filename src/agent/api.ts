@@ -9,6 +9,7 @@ import type { AddEntry, BlockPlace, Span } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Monitoring } from '../monitoring/api.ts';
+import type { AccessServices } from '../node/access/api.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { IdentityApi } from '../node/trust/api.ts';
@@ -45,8 +46,8 @@ export interface Agent {
   start(): Promise<void>;
   /** Transfers leadership if this node leads, then stops everything in reverse order. */
   stop(reason: string): Promise<void>;
-  /** Sets the URL of the HTTP API and announces it to the other members. */
-  setStatusUrl(url: string): void;
+  /** Records the URL of the HTTP API, and announces it, or `named`, to the other members. */
+  setStatusUrl(url: string, named?: string): void;
   /** Sets what the status page says about the MCP port. */
   setMcp(state: StatusPage['mcp']): void;
   /** Throws `unavailable` before the agent has joined. */
@@ -118,6 +119,7 @@ export interface Agent {
   readonly recovery: Recovery;
   /** Checked in constant time against `Authorization: Bearer`. */
   readonly token: string;
+  readonly access: AccessServices;
   /** A leecher's HTTP API refuses writes. */
   readonly role: Role;
 }

@@ -14,6 +14,7 @@ import {
   federationTemplate,
   foreignTemplate,
 } from '../daemons/cluster/template.ts';
+import { openTemplatePort, type TemplatePort } from '../daemons/cluster/template-port.ts';
 import { createDaemons, type Daemons } from '../daemons/local-daemons.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { askPeerId } from '../mesh/ask-peer-id.ts';
@@ -82,13 +83,18 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
   const kuboIsStore = config.content.engine !== 'embedded';
   const common = { node, event: deps.event, onFailure: deps.onFailure };
   const nowMs = (): number => clock.now().monoMs;
+  let templatePort: TemplatePort | null = null;
+  const templateUrl = (): string =>
+    templatePort === null
+      ? templateUrlOf(deps.statusUrl(), deps.folder.token)
+      : templateUrlOf(templatePort.origin, templatePort.password);
   const federation = createFederation({
     ...common,
     config,
     nowMs,
     dataFolder: deps.folder.path,
     daemons: () => daemons,
-    templateUrl: () => templateUrlOf(deps.statusUrl(), deps.folder.token),
+    templateUrl,
     beforeStart: (ranBefore): Promise<void> => guard.beforeStart(ranBefore),
   });
   const guard = createPinGuard({
@@ -142,8 +148,13 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
 
   const nameOf = (peer: string): string => node()?.directory.nameOf(peer) ?? peer;
 
-  return {
+  const services: DaemonServices = {
     ...daemons,
+    start: async () => {
+      if (config.http.tls !== null && config.daemons.ipfs_cluster_follow !== undefined)
+        templatePort = await openTemplatePort(services.followTemplate);
+      await daemons.start();
+    },
     joined: () => {
       federation.start();
       guard.start();
@@ -156,6 +167,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       await Promise.all([mirror.stop(), guard.stop(), peering.stop(), followers.stop()]);
       await federation.stop();
       await daemons.stop(how);
+      templatePort?.close();
     },
     page: () => {
       const record = federation.record();
@@ -175,10 +187,9 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     },
     follows: () => {
       const { follow } = config.daemons.ipfs_cluster_follow ?? {};
-      const own = (): string => templateUrlOf(deps.statusUrl(), deps.folder.token);
       return {
         clusterName: follow?.clusterName ?? federationName,
-        url: follow?.initUrl ?? own(),
+        url: follow?.initUrl ?? templateUrl(),
       };
     },
     followTemplate: () => {
@@ -197,4 +208,5 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       return federationTemplate(view);
     },
   };
+  return services;
 }

@@ -9,7 +9,7 @@ import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Config } from '../node/config/config.ts';
 import { engineWarnings } from '../node/config/engine.ts';
-import { warningsOf } from '../node/config/warnings.ts';
+import { type Warning, warningsOf } from '../node/config/warnings.ts';
 import type { Node } from '../node/node.ts';
 import { clusterWallMs } from '../node/replica/cluster-clock.ts';
 import type { LeaderAnswer } from '../node/replica/leadership.ts';
@@ -49,6 +49,8 @@ export interface NodeViewDeps {
   readonly metrics: AgentMetrics;
   readonly startedAtMs: Ms;
   readonly statusUrl: () => string | null;
+  /** Of the parts that the view does not know. */
+  readonly warnings: () => Warning[];
   readonly health: HealthWatch;
   readonly replication: () => ReplicationSummary | null;
   /** Why this machine's kubo can't be used, or null. */
@@ -174,6 +176,7 @@ export function createNodeView(
       warnings: [
         ...warningsOf(deps.config, members, zoneAtStart, undialable),
         ...engineWarnings(deps.config, deps.kuboDown()),
+        ...deps.warnings(),
         ...incidentWarnings(deps.events(), deps.clock.wallMs()),
         ...(directory.isMember(node.self) ? [] : revokedWarnings(deps.events())),
       ],

@@ -32,6 +32,7 @@ export async function serveMcp(
       port: config.mcp.port,
       names: config.httpHosts,
       token: agent.token,
+      access: agent.access,
       openProbes: false,
       clientFor: (token) => createClient(url, token),
     }).catch((thrown: unknown) => {

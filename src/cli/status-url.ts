@@ -2,7 +2,10 @@
  * The URL of the HTTP API that an agent advertises. A wildcard address such as 0.0.0.0 is replaced
  * by an address of this machine.
  */
+import type { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import type { NetworkInterfaceInfo } from 'node:os';
+import { isLoopback } from '../http/access.ts';
 
 type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>;
 
@@ -18,8 +21,34 @@ function ownAddress(everywhere: string, interfaces: Interfaces): string | undefi
   return (four ?? six)?.address;
 }
 
-export function statusUrlOf(host: string, port: number, interfaces: Interfaces): string {
+export function statusUrlOf(
+  host: string,
+  port: number,
+  interfaces: Interfaces,
+  scheme: 'http' | 'https' = 'http',
+): string {
   const loopback = loopbackOf[host];
   const told = loopback === undefined ? host : (ownAddress(host, interfaces) ?? loopback);
-  return `http://${told.includes(':') ? `[${told}]` : told}:${port}`;
+  return `${scheme}://${told.includes(':') ? `[${told}]` : told}:${port}`;
+}
+
+/**
+ * The same URL under a name that the certificate covers, because clients would refuse any other.
+ * `names` come before the certificate's own.
+ */
+export function certifiedUrlOf(
+  url: string,
+  leaf: X509Certificate,
+  names: readonly string[],
+): string {
+  const named = new URL(url);
+  const host = named.hostname.replace(/^\[|\]$/g, '');
+  const own = [...(leaf.subjectAltName ?? '').matchAll(/(?:^|, )DNS:([\w.-]+)(?=,|$)/g)];
+  const found = [host, ...names, ...own.map(([, name = '']) => name)].find(
+    (name) =>
+      isLoopback(name) === isLoopback(host) &&
+      (isIP(name) === 0 ? leaf.checkHost(name) : leaf.checkIP(name)) !== undefined,
+  );
+  if (found !== undefined) named.hostname = isIP(found) === 6 ? `[${found}]` : found;
+  return named.origin;
 }

@@ -1,12 +1,17 @@
 /**
  * Access control, checked before a body is read. `Host` must be one of this node's names, which
  * defeats DNS rebinding. Cross-site browser requests cannot write. The token is required for
- * writes, and for everything when the server listens beyond loopback.
+ * writes, and for everything when the server listens beyond loopback. It is the node's own token,
+ * or an API token whose scope covers the route.
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { BlockList, isIP } from 'node:net';
-import type { FastifyRequest } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { assert } from '../base/assert.ts';
 import { AgentError } from '../base/error.ts';
+import type { AccessServices, Caller } from '../node/access/api.ts';
+import { apiTokenPrefix, covers, type Scope } from '../wire/api-token.ts';
+import { ProblemError } from './problem.ts';
 
 const loopback = new BlockList();
 loopback.addSubnet('127.0.0.0', 8, 'ipv4');
@@ -33,16 +38,34 @@ export interface AccessRules {
   readonly host: string;
   /** More names under which it may be called. */
   readonly names: readonly string[];
+  /** The node's own token. */
   readonly token: string;
+  readonly access: Omit<AccessServices, 'audit'>;
   /** Serve probes and metrics without a token, under any host name. */
   readonly openProbes: boolean;
 }
 
 export interface Access {
-  /** Throws `forbidden` or `unauthorized`; `write` is what the route says. */
-  check(request: FastifyRequest, write: boolean): void;
+  /**
+   * Rejects with `forbidden` or `unauthorized`. `write`: the token is needed on loopback too.
+   * Resolves with null if no token was needed and none was recognised.
+   */
+  check(request: FastifyRequest, write: boolean, scope?: Scope): Promise<Caller | null>;
+  /** Ends a response that still runs when its API token expires or is revoked. */
+  endWithToken(request: FastifyRequest, reply: FastifyReply): void;
   /** The only check for a route that is `open`. */
   checkHost(request: FastifyRequest): void;
+}
+
+const recheckMs = 2000;
+
+const callers = new WeakMap<FastifyRequest, Caller>();
+
+/** For the handler of a route that needs the token. */
+export function callerOf(request: FastifyRequest): Caller {
+  const caller = callers.get(request);
+  assert(caller !== undefined, 'a route that needs the token has a caller');
+  return caller;
 }
 
 const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -82,12 +105,15 @@ export function createAccess(rules: AccessRules): Access {
   const own = isIP(rules.host) === 0 ? [rules.host] : [];
   const names = new Set([...own, ...rules.names].map((name) => name.toLowerCase()));
   const beyondLoopback = !isLoopback(rules.host);
+  const { owner, tokens, certificate } = rules.access;
   const wanted = hash('sha256', rules.token, 'buffer');
 
   function isOurs(host: string | undefined, localAddress: string | undefined): boolean {
     const name = hostNameOf(host);
     if (name === null) return false;
     if (name === 'localhost' || names.has(name) || isLoopback(name)) return true;
+    const leaf = certificate?.current().leaf;
+    if (isIP(name) === 0 ? leaf?.checkHost(name) : leaf?.checkIP(name)) return true;
     // An address cannot be rebound, so the connection's local address is accepted too. A server on
     // `::` sees IPv4 addresses in their IPv6 form.
     return beyondLoopback && name === localAddress?.replace(/^::ffff:/, '');
@@ -106,24 +132,47 @@ export function createAccess(rules: AccessRules): Access {
     );
   }
 
-  function checkToken(request: FastifyRequest): void {
+  async function identify(request: FastifyRequest, write: boolean): Promise<Caller | null> {
     const given = tokenOf(request);
-    if (given !== undefined && timingSafeEqual(hash('sha256', given, 'buffer'), wanted)) return;
+    if (given !== undefined && timingSafeEqual(hash('sha256', given, 'buffer'), wanted))
+      return owner;
+    // An API token is checked even where none is needed, so that its holder learns of its end.
+    if (given?.startsWith(apiTokenPrefix)) return tokens.verify(given, write);
+    if (!write && !beyondLoopback) return null;
     throw new AgentError(
       'unauthorized',
       `${given === undefined ? 'no token was sent' : 'the token is wrong'}: send ` +
-        "'Authorization: Bearer TOKEN'; it is in the file http.token of the node's data folder",
+        "'Authorization: Bearer TOKEN'; it is in the file http.token of the node's data folder, " +
+        "or comes from 'bellwether api-token create'",
     );
   }
 
   return {
     checkHost,
-    check(request, write) {
+    async check(request, write, scope = 'read') {
       const isSafe = safeVerbs.has(request.method);
-      if (rules.openProbes && isSafe && probe.test(request.url)) return;
+      if (rules.openProbes && isSafe && probe.test(request.url)) return null;
       checkHost(request);
       if (!isSafe) refuseCrossSite(request);
-      if (write || beyondLoopback) checkToken(request);
+      const caller = await identify(request, write);
+      if (caller === null) return null;
+      if (!covers(caller.scope, scope))
+        throw new ProblemError(
+          'forbidden',
+          `the API token ${caller.id} has the scope ${caller.scope}, and this needs ${scope}`,
+          { requiredScope: scope },
+        );
+      callers.set(request, caller);
+      return caller;
+    },
+    endWithToken(request, { raw }) {
+      if ((callers.get(request) ?? owner) === owner || raw.closed) return;
+      const timer = setInterval(() => {
+        tokens.verify(tokenOf(request) ?? '', false).catch((thrown: unknown) => {
+          if (thrown instanceof AgentError && thrown.code === 'unauthorized') raw.destroy();
+        });
+      }, recheckMs).unref();
+      raw.once('close', () => clearInterval(timer));
     },
   };
 }

@@ -6,6 +6,7 @@ import { AgentError, systemCode } from '../base/error.ts';
 import type { AgentClient } from '../mcp/api.ts';
 import { type AccessRules, createAccess, tokenOf } from './access.ts';
 import { problemOf, sendProblem } from './problem.ts';
+import { followCertificate, listenHostOf, tlsOptions } from './tls.ts';
 
 export interface McpPortOptions extends AccessRules {
   /** If it is taken, the next free one is used. */
@@ -25,10 +26,19 @@ const portsTriedMax = 200;
 
 function createApp(options: McpPortOptions): FastifyInstance {
   const access = createAccess(options);
-  const app = Fastify({ bodyLimit: bodyBytesMax, forceCloseConnections: true });
+  const { certificate } = options.access;
+  const app = Fastify({
+    bodyLimit: bodyBytesMax,
+    forceCloseConnections: true,
+    ...tlsOptions(certificate),
+  });
+  followCertificate(app, certificate);
   app.server.maxConnections = connectionsMax;
   app.setErrorHandler((thrown, _request, reply) => sendProblem(reply, problemOf(thrown)));
-  app.addHook('onRequest', async (request) => access.check(request, false));
+  app.addHook('onRequest', async (request, reply) => {
+    await access.check(request, false);
+    access.endWithToken(request, reply);
+  });
   app.setNotFoundHandler(() => {
     throw new AgentError('not-found', 'this port serves the Model Context Protocol at /mcp');
   });
@@ -43,9 +53,10 @@ function createApp(options: McpPortOptions): FastifyInstance {
 
 export async function openMcpPort(options: McpPortOptions): Promise<McpPort> {
   const app = createApp(options);
+  const host = listenHostOf(options.host, options.access.certificate);
   for (let { port } = options; ; port++)
     try {
-      await app.listen({ host: options.host, port });
+      await app.listen({ host, port });
       return { port: (app.server.address() as AddressInfo).port, close: () => app.close() };
     } catch (thrown) {
       const isLast = port >= Math.min(65_535, options.port + portsTriedMax);

@@ -11,6 +11,7 @@ import { z } from 'zod';
 import type { Agent } from '../agent/api.ts';
 import { AgentError, systemCode } from '../base/error.ts';
 import { createAccess } from './access.ts';
+import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
 import { createCompatRoutes } from './compat/routes.ts';
 import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
 import { createGatewayRoutes } from './gateway/routes.ts';
@@ -23,6 +24,7 @@ import { createReadGate } from './read-gate.ts';
 import { inRequestSpan, traceRequest } from './request-tracing.ts';
 import { type Route, route } from './route.ts';
 import { createAlertRoutes } from './routes/alert.ts';
+import { createApiTokenRoutes } from './routes/api-token.ts';
 import { createAuthorityRoutes } from './routes/authority.ts';
 import { createContentRoutes } from './routes/content.ts';
 import { createDaemonRoutes } from './routes/daemon.ts';
@@ -43,6 +45,8 @@ import { createSettingRoutes } from './routes/setting.ts';
 import { createIndexRoutes } from './routes/shared-index.ts';
 import { createStatusRoutes } from './routes/status.ts';
 import { createWhatIfRoutes } from './routes/what-if.ts';
+import { scopeOf } from './scopes.ts';
+import { followCertificate, listenHostOf, tlsOptions } from './tls.ts';
 import { validatorOf } from './validation.ts';
 import { createUnknown, verbsOf, withoutBody } from './verbs.ts';
 
@@ -116,6 +120,7 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createSearchRoutes(agent),
     ...createIndexingRoutes(agent),
     ...createIdentityRoutes(agent),
+    ...createApiTokenRoutes(agent),
     ...createNetworkKeyRoutes(agent),
     ...createAuthorityRoutes(agent),
     ...createEventRoutes(agent),
@@ -172,7 +177,14 @@ function schemaOf({ method, url, params, query, body, streams }: Route): Record<
 export function createHttpServer(agent: Agent, options: HttpServerOptions): HttpServer {
   const { host, names, openProbes = false, version, onBug } = options;
   const metrics = createHttpMetrics();
-  const access = createAccess({ host, names, token: agent.token, openProbes });
+  const { audit, certificate } = agent.access;
+  const access = createAccess({
+    host,
+    names,
+    token: agent.token,
+    access: agent.access,
+    openProbes,
+  });
   const gate = createReadGate();
   const routes = routesOf(agent, metrics, version);
   const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
@@ -180,18 +192,18 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
     if (problem.code === 'internal') onBug(thrown, `${request.method} ${pathOf(request)}`);
     return sendProblem(reply, problem);
   };
+  // Our access check reports a missing Host header.
+  const http = { requireHostHeader: false };
   const app = Fastify({
     logger: false,
-    // Our access check reports a missing Host header.
-    http: { requireHostHeader: false },
+    http,
+    ...tlsOptions(certificate, http),
     clientErrorHandler: refuseBytes,
     frameworkErrors: (thrown, request, reply) => {
-      try {
-        access.check(request, false);
-        refuse(thrown, request, reply);
-      } catch (refused) {
-        refuse(refused, request, reply);
-      }
+      access.check(request, false).then(
+        () => void refuse(thrown, request, reply),
+        (refused: unknown) => void refuse(refused, request, reply),
+      );
     },
     bodyLimit: bodyBytesMax,
     forceCloseConnections: true,
@@ -200,6 +212,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
   });
   app.server.maxConnections = connectionsMax;
   answerEverybody(app.server);
+  followCertificate(app, certificate);
   app.removeContentTypeParser('text/plain');
   takeJson(app);
   const streams = new Set(routes.flatMap((each) => each.streams ?? []));
@@ -217,9 +230,9 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
   });
   const unknownPath = metrics.observer('unknown');
   const answerUnknown = createUnknown(routes);
-  app.setNotFoundHandler((request, reply) => {
+  app.setNotFoundHandler(async (request, reply) => {
     // An unauthorised client must not learn which paths exist.
-    access.check(request, false);
+    await access.check(request, false);
     answerUnknown(request, reply);
     unknownPath(reply.statusCode, reply.elapsedTime / 1000);
     return reply;
@@ -228,26 +241,37 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
     const write = each.access !== 'read';
     const name = `${each.method} ${each.url}`;
     const observe = metrics.observer(name);
+    const scope = scopeOf(each);
+    async function admit(request: FastifyRequest, reply: FastifyReply): Promise<void> {
+      if (each.open) return access.checkHost(request);
+      const caller = await access.check(request, write, scope);
+      access.endWithToken(request, reply);
+      if (caller && write && isAudited(each)) auditRequest(audit, caller, request, reply);
+      if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
+      refuseByType(request, each, streams);
+    }
+    async function admitChange(request: FastifyRequest, reply: FastifyReply): Promise<void> {
+      if (each.writesIf?.(request.body) !== true) return;
+      const caller = await access.check(request, true, 'admin');
+      if (caller) auditRequest(audit, caller, request, reply);
+    }
     const served: RouteOptions = {
       method: verbsOf(each),
       url: fastifyPath(each.url),
       schema: schemaOf(each),
       onRequest: (request, reply, done) => {
         traceRequest(each.url, request, reply);
-        if (each.open) access.checkHost(request);
-        else access.check(request, write);
-        if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
-        refuseByType(request, each, streams);
-        inRequestOrder(request, reply, write, write ? done : () => gate(done));
+        inRequestOrder(request, reply, write, () => {
+          admit(request, reply).then(() => (write ? done() : gate(done)), done);
+        });
       },
+      preSerialization: write ? [keepAnswer] : [],
       onResponse: (_request, reply, done) => {
         observe(reply.statusCode, reply.elapsedTime / 1000);
         done();
       },
-      handler: (request, reply) => {
-        if (each.writesIf?.(request.body) === true) access.check(request, true);
-        return inRequestSpan(request, () => each.handle({ request, reply }));
-      },
+      preHandler: each.writesIf === undefined ? [] : [admitChange],
+      handler: (request, reply) => inRequestSpan(request, () => each.handle({ request, reply })),
     };
     if (each.probe === true) {
       app.route({ ...served, onSend: withoutBody });
@@ -260,7 +284,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
     routes,
     async listen() {
       try {
-        await app.listen({ host, port: options.port });
+        await app.listen({ host: listenHostOf(host, certificate), port: options.port });
       } catch (thrown) {
         if (systemCode(thrown) === 'EADDRINUSE')
           throw new AgentError(

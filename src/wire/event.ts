@@ -84,6 +84,15 @@ type TrustEvents = {
   'network-keys-retired': { dropped: Names; kept: string; by: string; missed: Names };
 };
 
+type TokenChange = { id: string; name: string | null; scope: string; by: string };
+
+type AccessEvents = {
+  'api-token-created': TokenChange;
+  'api-token-revoked': TokenChange;
+  'tls-certificate-reloaded': { fingerprint: string; expiresAt: string };
+  'tls-certificate-refused': Detail;
+};
+
 type HealthEvents = Record<
   `member-${'alive' | 'suspect' | 'failed' | 'left'}`,
   Member & { from: string; why: string; by: Names; doubt: number }
@@ -191,6 +200,7 @@ export type EventData = AgentEvents &
   ConsensusEvents &
   RefusalEvents &
   TrustEvents &
+  AccessEvents &
   HealthEvents &
   OperationEvents &
   ReplicationEvents &

@@ -36,8 +36,8 @@ export const tell = (text: string, failed = false): void => show?.toast({ text, 
 export const tokenFields = (
   <>
     <p>
-      It is in the file <code>http.token</code> in this agent's data folder. This tab keeps it until
-      you close it.
+      Use one from <code>bellwether api-token create</code>, or the file <code>http.token</code> in
+      this agent's data folder. This tab keeps it until you close it.
     </p>
     <label>
       Token
@@ -72,14 +72,15 @@ export async function act(
       break;
     } catch (thrown) {
       const { message } = thrown as Error;
-      if (!(thrown instanceof ApiError) || thrown.status !== 401) {
+      if (!(thrown instanceof ApiError) || (thrown.status !== 401 && thrown.code !== 'scope')) {
         const isUnknown =
           thrown instanceof ApiError && (thrown.status === 0 || thrown.code === 'outcome-unknown');
         tell(`${isUnknown ? 'It may or may not have happened' : 'Refused'}: ${message}`, true);
         break;
       }
-      storeToken(null);
-      refusal = 'The token was refused.';
+      // A token that is too narrow for this change still shows the pages.
+      if (thrown.status === 401) storeToken(null);
+      refusal = `The token was refused: ${message}`;
     }
   refresh();
 }

@@ -6,6 +6,7 @@ const readMsMax = 15_000;
 export class ApiError extends Error {
   /** 0 if the agent did not answer. */
   readonly status: number;
+  /** That of the problem document, or `scope` if the token's scope is too narrow. */
   readonly code: string;
   constructor(status: number, code: string, detail: string) {
     super(detail);
@@ -38,8 +39,8 @@ export function urlOf(segments: readonly string[], query: Query = {}): string {
 export function errorOf(status: number, body: string): ApiError {
   if (status === 0) return new ApiError(0, 'unavailable', 'the agent does not answer');
   try {
-    const { code, detail } = JSON.parse(body) as { code: string; detail: string };
-    return new ApiError(status, code, detail);
+    const problem = JSON.parse(body) as { code: string; detail: string; requiredScope?: string };
+    return new ApiError(status, problem.requiredScope ? 'scope' : problem.code, problem.detail);
   } catch {
     return new ApiError(status, 'unavailable', `HTTP ${status}`);
   }

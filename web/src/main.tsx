@@ -89,10 +89,10 @@ function ThemeButton(): VNode {
   );
 }
 
-const SignIn = (): VNode => (
+const SignIn = ({ reason }: { reason: string }): VNode => (
   <form class="card sign-in" onSubmit={onSubmit(keepToken)}>
     <h2>This agent asks for its API token</h2>
-    {storedToken() !== null && <p class="notice bad">That token was refused.</p>}
+    {storedToken() !== null && <p class="notice bad">That token was refused: {reason}</p>}
     {tokenFields}
     <button type="submit" class="primary">
       Continue
@@ -161,7 +161,11 @@ function App(): VNode {
             </span>
           )}
         </div>
-        {live.error?.status === 401 ? <SignIn /> : <Notices live={live} />}
+        {live.error?.status === 401 ? (
+          <SignIn reason={live.error.message} />
+        ) : (
+          <Notices live={live} />
+        )}
         {status && <Page status={status} alerts={alerts} params={params} />}
         {live.data === null && live.error === null && <Empty>Loading…</Empty>}
       </main>

@@ -8,6 +8,7 @@ import { isatty } from 'node:tty';
 import type { Command } from 'commander';
 import { asAgentError } from '../../base/error.ts';
 import { filecoinStopMs } from '../../daemons/timeouts.ts';
+import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberEngine } from '../../node/config/engine.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
@@ -26,7 +27,7 @@ import {
   isStartedAgain,
   type ServiceFlags,
 } from '../service-unit.ts';
-import { statusUrlOf } from '../status-url.ts';
+import { certifiedUrlOf, statusUrlOf } from '../status-url.ts';
 
 /** A stop that hangs must not keep a service manager waiting for ever. */
 const stopMsMaxOf = ({ daemons }: Config): number =>
@@ -153,6 +154,7 @@ async function installAgent(given: ServiceFlags & Options, io: Io): Promise<numb
       'a service would make a new cluster whenever its folder is empty: make one by `init`, then ' +
         'start its agent with --service and without --start-cluster',
     );
+  await loadTls(config.http.tls);
   await checkServiceFlags('agent', given, config);
   const agent = { ...options, data, nodeId };
   await installService({ name: nodeId, user, options: agent, env: io.env }, io);
@@ -161,11 +163,12 @@ async function installAgent(given: ServiceFlags & Options, io: Io): Promise<numb
 
 export async function runAgent(options: Options, io: Io): Promise<number> {
   const config = configOf(options, io);
+  const tls = await loadTls(config.http.tls);
   const { ended, hooks } = watchForEnd(options.parentPipe === true);
   // The agent's packages are only loaded by the command that needs them.
   const { createAgent } = await import('../../agent/agent.ts');
   const { createHttpServer } = await import('../../http/server.ts');
-  const agent = await createAgent(config, { ...hooks, startsAgain });
+  const agent = await createAgent(config, { ...hooks, startsAgain, tls });
   if (options.engine !== undefined) rememberEngine(config.data, config.content.engine);
   const port = createHttpServer(agent, {
     host: config.httpHost,
@@ -179,9 +182,10 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
     },
   });
   const { port: number } = await port.listen();
-  const url = statusUrlOf(config.httpHost, number, networkInterfaces());
-  agent.setStatusUrl(url);
-  io.err(`${config.nodeId} (${config.role}) answers on ${url}\n`);
+  const url = statusUrlOf(config.httpHost, number, networkInterfaces(), tls ? 'https' : 'http');
+  const named = tls ? certifiedUrlOf(url, tls.leaf, config.httpHosts) : url;
+  agent.setStatusUrl(url, named);
+  io.err(`${config.nodeId} (${config.role}) answers on ${named}\n`);
   const closeMcp = await serveMcp(agent, config, url, io);
   const started = agent.start().then(
     () => {

@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { errorText, systemCode } from '../../base/error.ts';
+import { loadTls } from '../../node/access/tls-files.ts';
 import type { Config } from '../../node/config/config.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { parseNetworkKey } from '../../wire/network-key.ts';
@@ -32,6 +33,7 @@ async function checkListener(name: 'http' | 'mesh', host: string, port: number):
 }
 
 export async function checkListeners(config: Config): Promise<void> {
+  await loadTls(config.http.tls);
   await checkListener('http', config.httpHost, config.httpPort);
   if (!config.dialOutOnly) await checkListener('mesh', config.meshHost, config.meshPort);
 }

@@ -85,7 +85,8 @@ export function asTyped(schema: Schema, key: string, given: Given, expand: Expan
   const types = [schema, ...(schema.anyOf ?? [])].flatMap(({ type }) => type ?? []);
   const [type, ...others] = types.filter((each) => each !== 'null');
   if (others.length > 0) return value;
-  if (type === 'object' && isSection(value)) return sectionOf(schema, given, expand);
+  if (type === 'object' && isSection(value))
+    return sectionOf(schema.anyOf?.[0] ?? schema, given, expand);
   if (type === 'array' && isSection(schema.items)) {
     const items = schema.items as Schema;
     const list = typeof value === 'string' ? { value: listOf(value), source: undefined } : given;

@@ -83,6 +83,7 @@ function defaults(): Record<string, unknown> {
     httpPort: 9099,
     httpHosts: [],
     openProbes: false,
+    http: {},
     meshHost: '0.0.0.0',
     meshPort: 4101,
     announce: [],
@@ -138,7 +139,8 @@ function namesAt(path: readonly PropertyKey[]): string {
   let section = writtenSchema();
   for (const key of path) {
     const inner = typeof key === 'number' ? section.items : section.properties?.[String(key)];
-    section = isSection(inner) ? inner : {};
+    // A section that may be null is the first of two alternatives.
+    section = isSection(inner) ? (inner.anyOf?.[0] ?? inner) : {};
   }
   return Object.keys(section.properties ?? {}).join(', ');
 }
@@ -239,6 +241,12 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
       const text = env[variable]?.trimEnd() ?? '';
       if (key !== 'port' || !isServiceLink(text)) takeIn(section, key, text, variable);
     }
+  for (const key of ['certFile', 'keyFile']) {
+    const variable = variableOf(`http_tls_${key}`);
+    const file = env[variable]?.trimEnd();
+    const { tls = {} } = isSection(values.http) ? values.http : {};
+    if (file) takeIn('http', 'tls', { ...(tls as object), [key]: file }, variable);
+  }
   const { startDaemon, mcpPort, engine, ...named } = flags;
   take({ value: named, source: {} }, fromFlags);
   takeIn('mcp', 'port', mcpPort, fromFlags);

@@ -94,6 +94,13 @@ const contentSchema = z.strictObject({
   port: port.optional(),
 });
 
+const pemFile = z.string('must be the path of a PEM file').min(1);
+
+const httpSchema = z.strictObject({
+  /** With it the HTTP and MCP ports speak only TLS. The files are reloaded when they change. */
+  tls: z.strictObject({ certFile: pemFile, keyFile: pemFile }).nullable().default(null),
+});
+
 const copies = range('a number of copies', 1, 100);
 
 const replicationSchema = z.strictObject({
@@ -127,6 +134,7 @@ export const configSchema = z.strictObject({
   httpHosts: z.array(headerHost).max(32),
   /** `/livez`, `/readyz`, `/leader` and `/metrics` need no token. @default false */
   openProbes: z.boolean(),
+  http: httpSchema,
   /** Address the mesh listens on. @default 0.0.0.0 */
   meshHost: listenHost,
   /** @default 4101; 0 takes a free one */

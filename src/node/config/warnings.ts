@@ -17,6 +17,7 @@ export interface Warning {
     | 'stored-twice'
     | 'store-unavailable'
     | 'not-dialable'
+    | 'tls-certificate'
     | 'zone-not-certified';
   readonly detail: string;
   readonly remedy: string;

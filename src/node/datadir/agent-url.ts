@@ -1,5 +1,9 @@
-/** Records the URL of the agent's HTTP API in its data folder, where `--data FOLDER` finds it. */
-import { readFileSync, writeFileSync } from 'node:fs';
+/**
+ * Records the URL and the TLS certificate of the agent's HTTP API in its data folder, where
+ * `--data FOLDER` finds them.
+ */
+import type { X509Certificate } from 'node:crypto';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const fileIn = (folder: string): string => join(folder, 'http.url');
@@ -16,7 +20,29 @@ export function recordAgentUrl(folder: string, url: string): void {
 export function recordedAgentUrl(folder: string): URL | null {
   try {
     const url = new URL(readFileSync(fileIn(folder), 'utf8'));
-    return url.protocol === 'http:' ? url : null;
+    return /^https?:$/.test(url.protocol) ? url : null;
+  } catch {
+    return null;
+  }
+}
+
+const certificateIn = (folder: string): string => join(folder, 'http.crt');
+
+/** Records the certificates that the agent may show, without their chains. */
+export function recordAgentCertificate(folder: string, leaves: readonly X509Certificate[]): void {
+  const file = certificateIn(folder);
+  try {
+    writeFileSync(`${file}.tmp`, leaves.join(''));
+    renameSync(`${file}.tmp`, file);
+  } catch {
+    // Commands then need --ca-file, but a full disk must not stop the agent.
+  }
+}
+
+/** PEM text, or null if the folder has no readable record. */
+export function recordedAgentCertificates(folder: string): string | null {
+  try {
+    return readFileSync(certificateIn(folder), 'utf8');
   } catch {
     return null;
   }

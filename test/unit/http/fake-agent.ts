@@ -11,6 +11,8 @@ import type { MemberDetail, StatusPage } from '../../../src/agent/status-documen
 import { AgentError } from '../../../src/base/error.ts';
 import { pinPut, withKept } from '../../../src/catalog/pin-request.ts';
 import { type DaemonType, daemonTypes } from '../../../src/daemons/api.ts';
+import type { AuditEntry } from '../../../src/node/access/api.ts';
+import { type ApiTokenDeps, createApiTokens } from '../../../src/node/access/api-tokens.ts';
 import type { LeaderAnswer } from '../../../src/node/replica/leadership.ts';
 import type { AgentEvent } from '../../../src/node/telemetry/event-log.ts';
 import type { PinReport } from '../../../src/replication/pin-reports.ts';
@@ -72,6 +74,16 @@ function rootOf(paths: readonly string[]): string {
   return paths.every((path) => `${path}/`.startsWith(top)) ? top : '';
 }
 
+/** Real API tokens on a fake agent's index. Nothing is cached. */
+export const tokenDepsOf = (agent: () => Agent): ApiTokenDeps => ({
+  clock: { wallMs: Date.now, now: () => ({ monoMs: performance.now(), skippedMs: 0 }) },
+  appliedIndex: () => Number.POSITIVE_INFINITY,
+  query: (name, args) => agent().query(name, args, { consistency: 'local', timeoutMs: 1000 }),
+  catchUp: async () => undefined,
+  propose: (command, timeoutMs) => agent().propose(command, { idempotency: null, timeoutMs }),
+  event: () => undefined,
+});
+
 export function createFakeAgent(role: Role = 'master'): FakeAgent {
   const index = new Map<string, Entry>();
   const pins = new Map<string, PinReport>();
@@ -79,6 +91,7 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
   const events: AgentEvent[] = [];
   const listeners = new Set<(event: AgentEvent) => void>();
   const fakeDaemons = createFakeDaemons();
+  const changes: AuditEntry[] = [];
   let applied = 0;
 
   const conflict = (now: number): CommandResult => ({
@@ -144,6 +157,15 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
     listeners: 0,
     role,
     token,
+    access: {
+      owner: { id: 'node:master-1', name: null, scope: 'admin' },
+      tokens: createApiTokens(tokenDepsOf(() => agent)),
+      audit: {
+        record: (change) => changes.push({ seq: changes.length + 1, at: today, ...change }),
+        list: async (after, limit) => changes.slice(after, after + limit),
+      },
+      certificate: null,
+    },
     emit(type) {
       const event = { seq: events.length + 1, at: today, type, data: {} } as AgentEvent;
       events.push(event);

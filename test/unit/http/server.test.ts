@@ -143,10 +143,11 @@ describe('the port for administration is open neither to the network nor to any 
     expect(await ask('POST', '/leader')).toBe('POST /leader 403');
   });
 
-  test.each(['0.0.0.0', '::'])('on %s the address that was called is a name', (host) => {
-    const { check } = createAccess({ host, names: [], token, openProbes: false });
+  test.each(['0.0.0.0', '::'])('on %s the address that was called is a name', async (host) => {
+    const { access } = createFakeAgent();
+    const { check } = createAccess({ host, names: [], token, access, openProbes: false });
     const called = host === '::' ? '::ffff:10.0.0.7' : '10.0.0.7';
-    const to = (address: string) => () =>
+    const to = (address: string) =>
       check(
         {
           method: 'PUT',
@@ -156,8 +157,8 @@ describe('the port for administration is open neither to the network nor to any 
         } as FastifyRequest,
         true,
       );
-    expect(to('10.0.0.7')).not.toThrow();
-    expect(to('10.0.0.8')).toThrow(/10\.0\.0\.8/);
+    expect(await to('10.0.0.7')).toBe(access.owner);
+    await expect(to('10.0.0.8')).rejects.toThrow(/10\.0\.0\.8/);
   });
 
   test.each([

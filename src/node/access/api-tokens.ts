@@ -1,0 +1,195 @@
+/**
+ * Creates, lists, revokes and verifies API tokens. Each is one reserved row of the shared index, so
+ * every member can verify it from its own catalog, also without a leader.
+ */
+import { hash, randomBytes, timingSafeEqual } from 'node:crypto';
+import type { LogIndex, Ms } from '../../base/brand.ts';
+import type { Clock } from '../../base/clock.ts';
+import { AgentError } from '../../base/error.ts';
+import { refill } from '../../base/token-bucket.ts';
+import type { IndexRecord } from '../../catalog/query-index.ts';
+import {
+  type ApiTokenRow,
+  apiTokenRow,
+  apiTokenRows,
+  apiTokenText,
+  idInToken,
+} from '../../wire/api-token.ts';
+import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { EmitEvent } from '../../wire/event.ts';
+import type { ApiToken, ApiTokens } from './api.ts';
+
+const activeMax = 500;
+/** Expired and revoked tokens are kept to explain a refusal. Beyond this many the oldest go. */
+const endedMax = 200;
+/** Without a leader, the local catalog decides after this time. */
+const catchUpMsMax: Ms = 1000;
+/** Anybody can send unknown tokens, so only this many make the node ask the leader. */
+const unknownTokens = { burst: 20, pauseMs: 100 };
+
+export interface ApiTokenDeps {
+  readonly clock: Clock;
+  readonly appliedIndex: () => LogIndex;
+  readonly query: (
+    name: string,
+    args: unknown,
+  ) => Promise<{ value: unknown; appliedIndex: LogIndex }>;
+  /** Resolves once this node has applied every acknowledged write. */
+  readonly catchUp: (timeoutMs: Ms) => Promise<unknown>;
+  readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
+  readonly event: EmitEvent;
+}
+
+interface Stored {
+  readonly id: string;
+  readonly row: ApiTokenRow;
+}
+
+const { index, prefix } = apiTokenRows;
+const placeOf = (id: string) => ({ index, key: `${prefix}${id}` });
+const timeOf = (wallMs: Ms): string => new Date(wallMs).toISOString();
+const refusal = (why: string): AgentError => new AgentError('unauthorized', why);
+
+/** A row that this release cannot read grants nothing. */
+function storedOf(record: IndexRecord | null): Stored | null {
+  const { data: row } = apiTokenRow.safeParse(record?.value);
+  if (record === null || row === undefined) return null;
+  return { id: record.key.slice(prefix.length), row };
+}
+
+function shown({ id, row }: Stored, wallMs: Ms): ApiToken {
+  const { name, scope, createdBy, revokedBy, expiresAtMs, revokedAtMs } = row;
+  const unrevoked = expiresAtMs !== null && expiresAtMs <= wallMs ? 'expired' : 'active';
+  return {
+    id,
+    name,
+    scope,
+    state: revokedAtMs === null ? unrevoked : 'revoked',
+    createdAt: timeOf(row.createdAtMs),
+    createdBy,
+    expiresAt: expiresAtMs === null ? null : timeOf(expiresAtMs),
+    revokedAt: revokedAtMs === null ? null : timeOf(revokedAtMs),
+    revokedBy,
+  };
+}
+
+export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
+  const { clock, event } = deps;
+  /** Tokens as last read. An entry is current until the catalog applies anything. */
+  const cache = new Map<string, Stored & { readonly readIndex: LogIndex }>();
+  const asks = { left: unknownTokens.burst, countedMs: clock.now().monoMs };
+  const tryCatchUp = (): Promise<unknown> => deps.catchUp(catchUpMsMax).catch(() => undefined);
+
+  async function read(id: string): Promise<Stored | null> {
+    const cached = cache.get(id);
+    if (cached !== undefined && cached.readIndex >= deps.appliedIndex()) return cached;
+    const { value, appliedIndex } = await deps.query('index.get', placeOf(id));
+    const stored = storedOf(value as IndexRecord | null);
+    if (stored === null) cache.delete(id);
+    else cache.set(id, { ...stored, readIndex: appliedIndex });
+    return stored;
+  }
+
+  /** Newest first. */
+  async function readAll(): Promise<Stored[]> {
+    const all: Stored[] = [];
+    let after: string | null = null;
+    do {
+      const { value } = await deps.query('index.list', { index, prefix, after, limit: 1000 });
+      const page = value as { entries: IndexRecord[]; next: string | null };
+      all.push(...page.entries.flatMap((entry) => storedOf(entry) ?? []));
+      after = page.next;
+    } while (after !== null);
+    return all.sort((a, b) => b.row.createdAtMs - a.row.createdAtMs);
+  }
+
+  function mayAskForUnknown(): boolean {
+    refill(asks, unknownTokens.burst, unknownTokens.pauseMs, clock.now().monoMs);
+    if (asks.left < 1) return false;
+    asks.left -= 1;
+    return true;
+  }
+
+  async function commit(command: Command, timeoutMs: Ms): Promise<void> {
+    const result = await deps.propose(command, timeoutMs);
+    if (!result.ok) throw new AgentError(result.code, result.detail);
+    if (deps.appliedIndex() < result.index) await tryCatchUp();
+  }
+
+  return {
+    async verify(text, isChange) {
+      const id = idInToken(text);
+      if (id === null) throw refusal('the API token is truncated or mistyped');
+      const digest = hash('sha256', text, 'buffer');
+      const matches = (stored: Stored | null): stored is Stored =>
+        stored !== null && timingSafeEqual(digest, Buffer.from(stored.row.sha256, 'hex'));
+      const known = cache.get(id) ?? (await read(id));
+      // A token that was created on another node a moment ago may not have arrived yet.
+      if (known === null ? mayAskForUnknown() : isChange && matches(known)) await tryCatchUp();
+      const stored = await read(id);
+      if (!matches(stored))
+        throw refusal(`the API token ${id} is mistyped, or not one of this cluster's`);
+      const { name, scope, state, expiresAt, revokedAt } = shown(stored, clock.wallMs());
+      if (state === 'revoked') throw refusal(`the API token ${id} was revoked at ${revokedAt}`);
+      if (state === 'expired') throw refusal(`the API token ${id} expired at ${expiresAt}`);
+      return { id, name, scope };
+    },
+
+    async create({ scope, name, ttlMs }, by, timeoutMs) {
+      const all = await readAll();
+      const nowMs = clock.wallMs();
+      const ended = all.filter((stored) => shown(stored, nowMs).state !== 'active');
+      if (all.length - ended.length >= activeMax)
+        throw new AgentError('too-large', `there are ${activeMax} API tokens; revoke one first`);
+      const id = randomBytes(6).toString('hex');
+      const token = apiTokenText(id, randomBytes(32).toString('hex'));
+      const row: ApiTokenRow = {
+        sha256: hash('sha256', token, 'hex'),
+        scope,
+        name,
+        createdAtMs: nowMs,
+        createdBy: by.id,
+        expiresAtMs: ttlMs === null ? null : Math.round(nowMs + ttlMs),
+        revokedAtMs: null,
+        revokedBy: null,
+      };
+      await commit(
+        { type: 'index.put', ...placeOf(id), value: row, expectedVersion: 0 },
+        timeoutMs,
+      );
+      const commands = ended
+        .slice(endedMax)
+        .map(
+          (old): SimpleCommand => ({ type: 'index.rm', ...placeOf(old.id), expectedVersion: null }),
+        );
+      // If this fails, the next creation removes them.
+      if (commands.length > 0)
+        deps.propose({ type: 'batch', commands }, timeoutMs).catch(() => undefined);
+      event('api-token-created', { id, name, scope, by: by.id });
+      return { ...shown({ id, row }, nowMs), token };
+    },
+
+    async list() {
+      await tryCatchUp();
+      return (await readAll()).map((stored) => shown(stored, clock.wallMs()));
+    },
+
+    async revoke(id, by, timeoutMs) {
+      await deps.catchUp(timeoutMs);
+      const stored = await read(id);
+      if (stored === null)
+        throw new AgentError(
+          'not-found',
+          `no API token ${id}; 'bellwether api-token ls' lists them`,
+        );
+      if (stored.row.revokedAtMs !== null) return shown(stored, clock.wallMs());
+      const row = { ...stored.row, revokedAtMs: clock.wallMs(), revokedBy: by.id };
+      await commit(
+        { type: 'index.put', ...placeOf(id), value: row, expectedVersion: null },
+        timeoutMs,
+      );
+      event('api-token-revoked', { id, name: row.name, scope: row.scope, by: by.id });
+      return shown({ id, row }, clock.wallMs());
+    },
+  };
+}

@@ -1,0 +1,79 @@
+/** Who may call the HTTP API, and the record of what they changed. */
+import type { Ms } from '../../base/brand.ts';
+import type { Scope } from '../../wire/api-token.ts';
+import type { TlsCredentials } from './tls-files.ts';
+
+/** The token behind a request. */
+export interface Caller {
+  /** An API token's id, or `node:NAME` for that node's own token. */
+  readonly id: string;
+  readonly name: string | null;
+  readonly scope: Scope;
+}
+
+export interface ApiToken extends Caller {
+  readonly state: 'active' | 'expired' | 'revoked';
+  /** Times are RFC 3339. */
+  readonly createdAt: string;
+  readonly createdBy: string;
+  readonly expiresAt: string | null;
+  readonly revokedAt: string | null;
+  readonly revokedBy: string | null;
+}
+
+export interface TokenRequest {
+  readonly scope: Scope;
+  readonly name: string | null;
+  /** null: it never expires. */
+  readonly ttlMs: Ms | null;
+}
+
+export interface ApiTokens {
+  /**
+   * Throws `unauthorized` with the reason. For a change it first asks the leader, so that a token
+   * changes nothing once its revocation has been acknowledged.
+   */
+  verify(text: string, isChange: boolean): Promise<Caller>;
+  /** The token's text is returned here and stored nowhere. */
+  create(asked: TokenRequest, by: Caller, timeoutMs: Ms): Promise<ApiToken & { token: string }>;
+  /** Newest first. */
+  list(): Promise<ApiToken[]>;
+  /** Revoking a revoked token changes nothing. */
+  revoke(id: string, by: Caller, timeoutMs: Ms): Promise<ApiToken>;
+}
+
+export type Change = {
+  readonly token: Caller;
+  readonly method: string;
+  /** With the query. */
+  readonly path: string;
+  /** What the body and the answer name: CIDs, keys, nodes and ids. */
+  readonly subjects: readonly string[];
+  /** null: the client left before the answer, so the outcome is unknown. */
+  readonly status: number | null;
+  readonly address: string | null;
+};
+
+export type AuditEntry = Change & { readonly seq: number; readonly at: string };
+
+/** The changes that were requested from this node. */
+export interface AuditLog {
+  record(change: Change): void;
+  /** Oldest first. */
+  list(afterSeq: number, limit: number): Promise<AuditEntry[]>;
+}
+
+export interface ServedCertificate {
+  current(): TlsCredentials;
+  /** Returns the function that ends the calls. */
+  onChange(listener: (next: TlsCredentials) => void): () => void;
+}
+
+export interface AccessServices {
+  /** The caller that shows this node's own token. */
+  readonly owner: Caller;
+  readonly tokens: ApiTokens;
+  readonly audit: AuditLog;
+  /** null without `http.tls`. */
+  readonly certificate: ServedCertificate | null;
+}

@@ -1,0 +1,42 @@
+/** Cluster-wide API tokens: their scopes, their text, and the reserved index row of each. */
+import { z } from 'zod';
+import { reservedPrefix } from './reserved-keys.ts';
+
+/** Each scope includes those before it. */
+export const scopes = ['read', 'write', 'admin'] as const;
+export type Scope = (typeof scopes)[number];
+
+export const covers = (held: Scope, needed: Scope): boolean =>
+  scopes.indexOf(held) >= scopes.indexOf(needed);
+
+/** A token is `bwat_ID_SECRET`. The prefix tells it from a node's own token. */
+export const apiTokenPrefix = 'bwat_';
+export const apiTokenId = /^[0-9a-f]{12}$/;
+
+export const apiTokenText = (id: string, secret: string): string =>
+  `${apiTokenPrefix}${id}_${secret}`;
+
+/** null if the text is not a whole token. */
+export const idInToken = (text: string): string | null =>
+  /^bwat_([0-9a-f]{12})_[0-9a-f]{64}$/.exec(text)?.[1] ?? null;
+
+export const apiTokenRows = {
+  index: 'content_metadata',
+  prefix: `${reservedPrefix}api-token/`,
+} as const;
+
+/** Unix milliseconds, within the range of a date. */
+const wallMs = z.number().min(0).max(8.64e15);
+
+export const apiTokenRow = z.looseObject({
+  /** Of the whole text. The secret has 256 random bits, so a fast hash is enough. */
+  sha256: z.string().regex(/^[0-9a-f]{64}$/),
+  scope: z.enum(scopes),
+  name: z.string().nullable(),
+  createdAtMs: wallMs,
+  createdBy: z.string(),
+  expiresAtMs: wallMs.nullable(),
+  revokedAtMs: wallMs.nullable(),
+  revokedBy: z.string().nullable(),
+});
+export type ApiTokenRow = z.infer<typeof apiTokenRow>;

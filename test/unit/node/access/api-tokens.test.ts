@@ -1,0 +1,99 @@
+import { expect, test, vi } from 'vitest';
+import { AgentError } from '../../../../src/base/error.ts';
+import { type ApiTokenDeps, createApiTokens } from '../../../../src/node/access/api-tokens.ts';
+import { apiTokenRows } from '../../../../src/wire/api-token.ts';
+import { createFakeAgent, tokenDepsOf } from '../../http/fake-agent.ts';
+
+function setUp() {
+  const agent = createFakeAgent();
+  const time = { wallMs: Date.UTC(2026, 0) };
+  const clock = { wallMs: () => time.wallMs, now: () => ({ monoMs: 0, skippedMs: 0 }) };
+  const deps = { ...tokenDepsOf(() => agent), clock };
+  const tokens = createApiTokens(deps);
+  const { owner } = agent.access;
+  const create = (ttlMs: number | null = null) =>
+    tokens.create({ scope: 'write', name: 'ci', ttlMs }, owner, 1000);
+  /** A node whose catalog moves only when it asks the leader. */
+  async function follower(more: Partial<ApiTokenDeps> = {}) {
+    const listing = { ...apiTokenRows, limit: 1000 };
+    let seen = await deps.query('index.list', listing);
+    const catchUp = vi.fn(async () => {
+      seen = await deps.query('index.list', listing);
+    });
+    const lagging = createApiTokens({
+      ...deps,
+      catchUp,
+      appliedIndex: () => seen.appliedIndex,
+      query: async (_, args) => {
+        const { entries } = seen.value as { entries: { key: string }[] };
+        const value = entries.find(({ key }) => key === (args as { key: string }).key) ?? null;
+        return { value, appliedIndex: seen.appliedIndex };
+      },
+      ...more,
+    });
+    return { verify: lagging.verify, catchUp };
+  }
+  return { agent, time, tokens, owner, create, follower };
+}
+
+test('a token is stored only as a hash, and no other text passes for it', async () => {
+  const { agent, tokens, create } = setUp();
+  const { token, id } = await create();
+  expect(await tokens.verify(token, false)).toEqual({ id, name: 'ci', scope: 'write' });
+  expect(JSON.stringify([agent.proposals, await tokens.list()])).not.toContain(token.slice(-64));
+  const stored = /"sha256":"(\w+)"/.exec(JSON.stringify(agent.proposals))?.[1];
+  await expect(tokens.verify(`bwat_${id}_${stored}`, false)).rejects.toThrow(/is mistyped/);
+  await expect(tokens.verify(token.slice(0, -1), false)).rejects.toThrow(/truncated/);
+});
+
+test('an expired or revoked token is refused with the reason, but only to its holder', async () => {
+  const { time, tokens, owner, create } = setUp();
+  const [brief, other] = [await create(1000), await create()];
+  time.wallMs += 999;
+  await tokens.verify(brief.token, false);
+  time.wallMs += 1;
+  await expect(tokens.verify(brief.token, false)).rejects.toThrow(/expired at 2026-01-01T00:00:01/);
+  const revoked = await tokens.revoke(other.id, owner, 1000);
+  expect(revoked).toMatchObject({ state: 'revoked', revokedBy: 'node:master-1' });
+  time.wallMs += 1;
+  expect(await tokens.revoke(other.id, owner, 1000)).toEqual(revoked);
+  await expect(tokens.verify(other.token, false)).rejects.toThrow(/was revoked at/);
+  const guess = `bwat_${other.id}_${'0'.repeat(64)}`;
+  await expect(tokens.verify(guess, false)).rejects.toThrow(/is mistyped/);
+});
+
+test('a node that lags accepts a new token, and takes no change from a revoked one', async () => {
+  const { tokens, owner, create, follower } = setUp();
+  const { verify } = await follower();
+  const { token, id } = await create();
+  await verify(token, false);
+  await tokens.revoke(id, owner, 1000);
+  await expect(verify(token, true)).rejects.toThrow(/was revoked/);
+});
+
+test('known tokens work without a leader', async () => {
+  const { create, follower } = setUp();
+  const { token, id } = await create();
+  const catchUp = () => Promise.reject(new AgentError('no-quorum', 'no quorum'));
+  expect(await (await follower({ catchUp })).verify(token, true)).toMatchObject({ id });
+});
+
+test('a flood of made-up tokens does not reach the leader', async () => {
+  const { verify, catchUp } = await setUp().follower();
+  for (let i = 0; i < 100; i++) {
+    const madeUp = `bwat_${String(i).padStart(12, '0')}_${'0'.repeat(64)}`;
+    await expect(verify(madeUp, true)).rejects.toMatchObject({ code: 'unauthorized' });
+  }
+  expect(catchUp).toHaveBeenCalledTimes(20);
+});
+
+test('there are at most 500 active tokens, and the oldest ended ones are dropped', async () => {
+  const { time, tokens, create } = setUp();
+  const lasting = await create();
+  for (let i = 1; i < 500; i++) await create(1000);
+  await expect(create()).rejects.toMatchObject({ code: 'too-large' });
+  time.wallMs += 1000;
+  await create();
+  expect(await tokens.list()).toHaveLength(202);
+  await tokens.verify(lasting.token, true);
+});
