@@ -440,7 +440,13 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       return { value, appliedIndex, staleMs };
     },
     member: (name) => seen().member(name),
-    identity: () => running().identity,
+    identity: () => ({
+      ...running().identity,
+      retireAuthority: async (force) => {
+        await access.tokens.signAnew(ownProposalTimeoutMs);
+        return running().identity.retireAuthority(force);
+      },
+    }),
     get operations() {
       running();
       if (maintenance === null) throw new AgentError('unavailable', 'the agent has not joined');

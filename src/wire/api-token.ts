@@ -38,5 +38,7 @@ export const apiTokenRow = z.looseObject({
   expiresAtMs: wallMs.nullable(),
   revokedAtMs: wallMs.nullable(),
   revokedBy: z.string().nullable(),
+  /** By the CA. Only admin tokens have it, and they count only with it. */
+  signature: z.string().optional(),
 });
 export type ApiTokenRow = z.infer<typeof apiTokenRow>;

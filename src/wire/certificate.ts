@@ -37,6 +37,7 @@ export const statementKinds = [
   'possession',
   'retirement',
   'revocation',
+  'api-token',
 ] as const;
 export type StatementKind = (typeof statementKinds)[number];
 

@@ -11,7 +11,7 @@ const ttlSecondsMax = 10 * 366 * 86_400;
 const caller = z.object({ id: z.string(), name: z.string().nullable(), scope: z.enum(scopes) });
 
 const apiToken = caller.extend({
-  state: z.enum(['active', 'expired', 'revoked']),
+  state: z.enum(['active', 'expired', 'revoked', 'unsigned']),
   createdAt: z.string(),
   createdBy: z.string(),
   expiresAt: z.string().nullable(),
@@ -53,6 +53,7 @@ export function createApiTokenRoutes(agent: Agent): Route[] {
           description: 'The token; its text is shown only here',
           schema: apiToken.extend({ token: z.string() }),
         },
+        403: { description: 'Only a master creates admin tokens' },
       },
       handle: async ({ query, body: { scope, name = null, ttlSeconds } }, { request, reply }) => {
         const asked = { scope, name, ttlMs: ttlSeconds === undefined ? null : ttlSeconds * 1000 };

@@ -7,6 +7,7 @@ import type { Config } from '../config/config.ts';
 import type { Warning } from '../config/warnings.ts';
 import type { Node } from '../node.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
+import { createAdminSignatures } from './admin-signatures.ts';
 import type { AccessServices } from './api.ts';
 import { createApiTokens } from './api-tokens.ts';
 import { createAuditLog } from './audit-log.ts';
@@ -18,7 +19,7 @@ export interface AccessDeps {
   readonly clock: Clock;
   readonly metrics: AgentMetrics;
   /** Throws `unavailable` while the node has not joined. */
-  readonly node: () => Pick<Node, 'replica' | 'stores'>;
+  readonly node: () => Pick<Node, 'replica' | 'stores' | 'trust' | 'identity'>;
   /** The files of `http.tls`, as read at the start. */
   readonly tls: TlsCredentials | null;
   readonly event: EmitEvent;
@@ -66,6 +67,10 @@ export function createAccessServices(deps: AccessDeps): RunningAccessServices {
     tokens: createApiTokens({
       clock,
       event,
+      signatures: createAdminSignatures({
+        sign: (claims) => node().identity.signApiToken(claims),
+        keys: () => node().trust.authorities,
+      }),
       appliedIndex: () => node().stores.catalog.appliedIndex(),
       query: (name, args) => node().stores.catalog.query(name, args),
       catchUp: async (timeoutMs) => node().replica.read(timeoutMs),

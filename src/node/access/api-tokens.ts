@@ -17,6 +17,7 @@ import {
 } from '../../wire/api-token.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { EmitEvent } from '../../wire/event.ts';
+import type { AdminSignatures } from './admin-signatures.ts';
 import type { ApiToken, ApiTokens } from './api.ts';
 
 const activeMax = 500;
@@ -37,12 +38,14 @@ export interface ApiTokenDeps {
   /** Resolves once this node has applied every acknowledged write. */
   readonly catchUp: (timeoutMs: Ms) => Promise<unknown>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
+  readonly signatures: AdminSignatures;
   readonly event: EmitEvent;
 }
 
 interface Stored {
   readonly id: string;
   readonly row: ApiTokenRow;
+  readonly version: LogIndex;
 }
 
 const { index, prefix } = apiTokenRows;
@@ -54,10 +57,10 @@ const refusal = (why: string): AgentError => new AgentError('unauthorized', why)
 function storedOf(record: IndexRecord | null): Stored | null {
   const { data: row } = apiTokenRow.safeParse(record?.value);
   if (record === null || row === undefined) return null;
-  return { id: record.key.slice(prefix.length), row };
+  return { id: record.key.slice(prefix.length), row, version: record.version };
 }
 
-function shown({ id, row }: Stored, wallMs: Ms): ApiToken {
+function describe({ id, row }: Omit<Stored, 'version'>, wallMs: Ms): ApiToken {
   const { name, scope, createdBy, revokedBy, expiresAtMs, revokedAtMs } = row;
   const unrevoked = expiresAtMs !== null && expiresAtMs <= wallMs ? 'expired' : 'active';
   return {
@@ -74,7 +77,7 @@ function shown({ id, row }: Stored, wallMs: Ms): ApiToken {
 }
 
 export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
-  const { clock, event } = deps;
+  const { clock, signatures, event } = deps;
   /** Tokens as last read. An entry is current until the catalog applies anything. */
   const cache = new Map<string, Stored & { readonly readIndex: LogIndex }>();
   const asks = { left: unknownTokens.burst, countedMs: clock.now().monoMs };
@@ -103,6 +106,12 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     return all.sort((a, b) => b.row.createdAtMs - a.row.createdAtMs);
   }
 
+  async function shown(stored: Stored): Promise<ApiToken> {
+    const token = describe(stored, clock.wallMs());
+    if (token.scope !== 'admin' || token.state !== 'active') return token;
+    return (await signatures.signerOf(stored.row)) ? token : { ...token, state: 'unsigned' };
+  }
+
   function mayAskForUnknown(): boolean {
     refill(asks, unknownTokens.burst, unknownTokens.pauseMs, clock.now().monoMs);
     if (asks.left < 1) return false;
@@ -129,16 +138,18 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
       const stored = await read(id);
       if (!matches(stored))
         throw refusal(`the API token ${id} is mistyped, or not one of this cluster's`);
-      const { name, scope, state, expiresAt, revokedAt } = shown(stored, clock.wallMs());
+      const { name, scope, state, expiresAt, revokedAt } = await shown(stored);
       if (state === 'revoked') throw refusal(`the API token ${id} was revoked at ${revokedAt}`);
       if (state === 'expired') throw refusal(`the API token ${id} expired at ${expiresAt}`);
+      if (state === 'unsigned')
+        throw refusal(`the admin token ${id} is not signed by this cluster's CA; create a new one`);
       return { id, name, scope };
     },
 
     async create({ scope, name, ttlMs }, by, timeoutMs) {
       const all = await readAll();
       const nowMs = clock.wallMs();
-      const ended = all.filter((stored) => shown(stored, nowMs).state !== 'active');
+      const ended = all.filter((stored) => describe(stored, nowMs).state !== 'active');
       if (all.length - ended.length >= activeMax)
         throw new AgentError('too-large', `there are ${activeMax} API tokens; revoke one first`);
       const id = randomBytes(6).toString('hex');
@@ -153,6 +164,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
         revokedAtMs: null,
         revokedBy: null,
       };
+      if (scope === 'admin') row.signature = await signatures.sign(row);
       await commit(
         { type: 'index.put', ...placeOf(id), value: row, expectedVersion: 0 },
         timeoutMs,
@@ -166,12 +178,12 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
       if (commands.length > 0)
         deps.propose({ type: 'batch', commands }, timeoutMs).catch(() => undefined);
       event('api-token-created', { id, name, scope, by: by.id });
-      return { ...shown({ id, row }, nowMs), token };
+      return { ...describe({ id, row }, nowMs), token };
     },
 
     async list() {
       await tryCatchUp();
-      return (await readAll()).map((stored) => shown(stored, clock.wallMs()));
+      return Promise.all((await readAll()).map(shown));
     },
 
     async revoke(id, by, timeoutMs) {
@@ -182,14 +194,27 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
           'not-found',
           `no API token ${id}; 'bellwether api-token ls' lists them`,
         );
-      if (stored.row.revokedAtMs !== null) return shown(stored, clock.wallMs());
+      if (stored.row.revokedAtMs !== null) return shown(stored);
       const row = { ...stored.row, revokedAtMs: clock.wallMs(), revokedBy: by.id };
       await commit(
         { type: 'index.put', ...placeOf(id), value: row, expectedVersion: null },
         timeoutMs,
       );
       event('api-token-revoked', { id, name: row.name, scope: row.scope, by: by.id });
-      return shown({ id, row }, clock.wallMs());
+      return describe({ id, row }, clock.wallMs());
+    },
+
+    async signAnew(timeoutMs) {
+      await deps.catchUp(timeoutMs);
+      for (const { id, row, version } of await readAll()) {
+        if (row.revokedAtMs !== null || (await signatures.signerOf(row)) !== 'former') continue;
+        const value = { ...row, signature: await signatures.sign(row) };
+        // The version protects a revocation that comes in between.
+        await commit(
+          { type: 'index.put', ...placeOf(id), value, expectedVersion: version },
+          timeoutMs,
+        );
+      }
     },
   };
 }

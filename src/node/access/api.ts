@@ -12,7 +12,8 @@ export interface Caller {
 }
 
 export interface ApiToken extends Caller {
-  readonly state: 'active' | 'expired' | 'revoked';
+  /** `unsigned`: an admin token without a signature by an accepted CA key. */
+  readonly state: 'active' | 'expired' | 'revoked' | 'unsigned';
   /** Times are RFC 3339. */
   readonly createdAt: string;
   readonly createdBy: string;
@@ -34,12 +35,14 @@ export interface ApiTokens {
    * changes nothing once its revocation has been acknowledged.
    */
   verify(text: string, isChange: boolean): Promise<Caller>;
-  /** The token's text is returned here and stored nowhere. */
+  /** The token's text is returned here and stored nowhere. Only a master creates admin tokens. */
   create(asked: TokenRequest, by: Caller, timeoutMs: Ms): Promise<ApiToken & { token: string }>;
   /** Newest first. */
   list(): Promise<ApiToken[]>;
   /** Revoking a revoked token changes nothing. */
   revoke(id: string, by: Caller, timeoutMs: Ms): Promise<ApiToken>;
+  /** Signs the admin tokens of former CA keys with the current one, before those are retired. */
+  signAnew(timeoutMs: Ms): Promise<void>;
 }
 
 export type Change = {

@@ -80,6 +80,7 @@ export interface IdentityApi {
     ttlMs: Ms;
   }): Promise<TokenMade>;
   tokens(): Promise<TokenReport[]>;
+  signApiToken(claims: object): Promise<string>;
   /**
    * Forgets the member and refuses its key from now on. `member` is its name or its peer id. A name
    * that several keys have had is refused with a list of those keys.

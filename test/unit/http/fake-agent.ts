@@ -81,6 +81,7 @@ export const tokenDepsOf = (agent: () => Agent): ApiTokenDeps => ({
   query: (name, args) => agent().query(name, args, { consistency: 'local', timeoutMs: 1000 }),
   catchUp: async () => undefined,
   propose: (command, timeoutMs) => agent().propose(command, { idempotency: null, timeoutMs }),
+  signatures: { sign: async () => 'signed', signerOf: async () => 'current' },
   event: () => undefined,
 });
 
@@ -325,6 +326,7 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
         expiresAtMs: 0,
       }),
       tokens: async () => [],
+      signApiToken: async () => 'signed',
       setRole: async (name, role, zone) => {
         if (name === 'nobody') throw new AgentError('not-found', 'no member is called nobody');
         const changed = role !== 'worker';

@@ -312,5 +312,7 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     linked: deps.linked,
     openTokens: async () => (await tokens()).filter(({ state }) => state === 'open').length,
   });
-  return { createToken, tokens, revoke, setRole, ...rotation };
+  const signApiToken = async (claims: object): Promise<string> =>
+    signStatement(authority(), 'api-token', claims);
+  return { createToken, signApiToken, tokens, revoke, setRole, ...rotation };
 }

@@ -1,6 +1,12 @@
 import { expect, test, vi } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
+import { createAdminSignatures } from '../../../../src/node/access/admin-signatures.ts';
 import { type ApiTokenDeps, createApiTokens } from '../../../../src/node/access/api-tokens.ts';
+import {
+  createVerifier,
+  generateAuthority,
+  signStatement,
+} from '../../../../src/node/trust/signatures.ts';
 import { apiTokenRows } from '../../../../src/wire/api-token.ts';
 import { createFakeAgent, tokenDepsOf } from '../../http/fake-agent.ts';
 
@@ -96,4 +102,41 @@ test('there are at most 500 active tokens, and the oldest ended ones are dropped
   await create();
   expect(await tokens.list()).toHaveLength(202);
   await tokens.verify(lasting.token, true);
+});
+
+test('an admin token needs the signature of an accepted CA key, and survives a rotation', async () => {
+  const { agent, owner, create } = setUp();
+  const [first, second] = [await generateAuthority(), await generateAuthority()];
+  const verifier = await createVerifier([first.x, second.x]);
+  const ca = { signer: first, retired: '' };
+  const deps = tokenDepsOf(() => agent);
+  const signatures = createAdminSignatures({
+    sign: (claims) => signStatement(ca.signer, 'api-token', claims),
+    keys: () => ({
+      verifier: () => verifier,
+      signer: () => ca.signer.x,
+      refusal: (x) => (x === ca.retired ? { code: 'authority-retired', detail: '' } : null),
+    }),
+  });
+  const tokens = createApiTokens({ ...deps, signatures });
+  const createAdmin = () => tokens.create({ scope: 'admin', name: null, ttlMs: null }, owner, 1000);
+  const placeOf = (id: string) => ({ index: apiTokenRows.index, key: apiTokenRows.prefix + id });
+  const rowOf = async (id: string) =>
+    ((await deps.query('index.get', placeOf(id))).value as { value: { signature: string } }).value;
+  const admin = await createAdmin();
+
+  // What a voter could write into the log: its own token widened, with a copied signature.
+  const forged = await create();
+  const { signature } = await rowOf(admin.id);
+  const value = { ...(await rowOf(forged.id)), scope: 'admin', signature };
+  await deps.propose({ type: 'index.put', ...placeOf(forged.id), value, expectedVersion: null }, 1);
+  await expect(tokens.verify(forged.token, true)).rejects.toThrow(/not signed by this cluster's/);
+
+  ca.signer = second;
+  await tokens.signAnew(1000);
+  ca.signer = first;
+  const late = await createAdmin();
+  Object.assign(ca, { signer: second, retired: first.x });
+  const states = Object.fromEntries((await tokens.list()).map(({ id, state }) => [id, state]));
+  expect(states).toEqual({ [admin.id]: 'active', [forged.id]: 'unsigned', [late.id]: 'unsigned' });
 });
