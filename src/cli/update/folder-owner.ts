@@ -4,7 +4,7 @@ import { userInfo } from 'node:os';
 
 /** Root's other variables may hold secrets, or name folders that the owner can't use. */
 const kept =
-  /^(PATH|LANG|LC_\w+|TZ|NO_COLOR|BELLWETHER_\w+|\w+_PROXY|NODE_EXTRA_CA_CERTS|NPM_CONFIG_REGISTRY)$/i;
+  /^(PATH|LANG|LC_\w+|TZ|NO_COLOR|BELLWETHER_\w+|\w+_PROXY|\w+_CA_CERTS|NPM_CONFIG_REGISTRY)$/i;
 
 function homeOr(fallback: string): string {
   try {

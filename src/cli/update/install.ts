@@ -10,11 +10,11 @@ import { createGunzip } from 'node:zlib';
 import { z } from 'zod';
 import { errorText } from '../../base/error.ts';
 import { readTar } from '../../http/tar-folder.ts';
+import { createBudget, gibibyte, needRoom } from '../../operations/update/disk-budget.ts';
 import type { Release } from '../../operations/update/state.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import { releaseEntry, releaseNode, releasesFolder, updateFolder } from '../../system/release.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
-import { createBudget, gibibyte, needRoom } from './disk-budget.ts';
 import type { Offer } from './source.ts';
 import { npm } from './tools.ts';
 

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { errorText } from '../../base/error.ts';
 import type { UpdateSource } from '../../node/config/update-schema.ts';
+import { createBudget, gibibyte, needRoom } from '../../operations/update/disk-budget.ts';
 import { releaseIdPattern } from '../../system/release.ts';
-import { createBudget, gibibyte, needRoom } from './disk-budget.ts';
 import { git, npm } from './tools.ts';
 
 const askMsMax = 60_000;

@@ -21,7 +21,7 @@ export const git = (args: readonly string[], timeoutMs: Ms): Promise<string> =>
     env: { GIT_TERMINAL_PROMPT: '0', GIT_ALLOW_PROTOCOL: 'file:git:http:https:ssh', LC_ALL: 'C' },
   });
 
-/** The cache is in `work`, since a service user may have no home, and nothing would ever empty it. */
+/** The cache is in `work`: a service user may have no home, and nothing would empty it there. */
 export const npm = (args: readonly string[], work: string): Promise<string> =>
   tool('npm', [...args, '--ignore-scripts=false', '--loglevel=error'], {
     timeoutMs: buildMsMax,

@@ -8,6 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as wait } from 'node:timers/promises';
 import { errorText } from '../../base/error.ts';
 import { filecoinStopMs } from '../../daemons/timeouts.ts';
+import { isFull } from '../../operations/update/disk-budget.ts';
 import {
   type Attempt,
   detailCharactersMax,
@@ -17,7 +18,6 @@ import {
   type UpdateState,
   writeState,
 } from '../../operations/update/state.ts';
-import { diskFreeBytesMin, freeBytesOf } from '../../store/disk.ts';
 import { pause } from '../../system/deadline.ts';
 import { watchForEnd } from '../commands/agent.ts';
 import { exitCodes } from '../exit-code.ts';
@@ -105,7 +105,7 @@ export async function runTrial(
     observe(data, attempt, over.signal),
   ]);
   over.abort();
-  if (verdict !== 'passed' && (await freeBytesOf(data)) < diskFreeBytesMin)
+  if (verdict !== 'passed' && (await isFull(data)))
     ({ verdict, detail } = { verdict: 'stopped', detail: `the disk is full, and ${detail}` });
   const isRecorded = await record({ verdict, detail: detail.slice(0, detailCharactersMax) });
   const passed = isRecorded && verdict === 'passed';

@@ -49,7 +49,7 @@ export interface Updates {
 /** What the process that runs the agent does for an update. */
 export interface UpdateHooks {
   /** Throws if the agent could not start again, as with a configuration that has become invalid. */
-  check(): void;
+  check(): Promise<unknown>;
   /** Stops the agent, and runs the trial in its place. */
   restart(): void;
 }

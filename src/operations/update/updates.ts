@@ -123,7 +123,7 @@ export function createUpdates(deps: UpdatesDeps): RunningUpdates {
   async function begin(request: UpdateRequest): Promise<readonly Reason[]> {
     if (hooks === null)
       throw new AgentError('not-built', 'the agent cannot restart itself on this platform');
-    hooks.check();
+    await hooks.check();
     const own = ownObjection(request.release);
     const early = own === null ? await turn.check(request) : [own];
     if (early.length > 0 || request.dryRun) return early;

@@ -1,11 +1,15 @@
 /** Limits what an update writes, so that it never fills the disk under the running agent. */
 import { AgentError } from '../../base/error.ts';
 import { diskFreeBytesMin, freeBytesOf } from '../../store/disk.ts';
-import { sizeOf } from '../table.ts';
 
 const reserveBytes = 2 * diskFreeBytesMin;
 
 export const gibibyte = 1024 ** 3;
+
+const sizeOf = (bytes: number): string => `${Math.round(bytes / 1024 ** 2)} MiB`;
+
+export const isFull = async (folder: string): Promise<boolean> =>
+  (await freeBytesOf(folder)) < diskFreeBytesMin;
 
 function noRoom(folder: string, what: string, freeBytes: number): AgentError {
   const free = `${sizeOf(freeBytes)} are free, and ${sizeOf(reserveBytes)} stay free for the agent`;
