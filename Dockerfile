@@ -27,6 +27,8 @@ WORKDIR /data
 # The HTTP API listens on all addresses so that it can be published; every path then needs the
 # token. The health check and commands in the container take the port from BELLWETHER_HTTP_PORT.
 ENV BELLWETHER_DATA=/data BELLWETHER_HTTP_HOST=0.0.0.0
+# Makes `bellwether update` say that the image is to be replaced.
+ENV BELLWETHER_IMAGE=true
 VOLUME /data
 EXPOSE 4101 9099
 HEALTHCHECK --interval=10s --timeout=5s --start-period=20s --retries=3 CMD ["node", "-e", "const { BELLWETHER_DATA: data, BELLWETHER_HTTP_PORT: port } = process.env; const t = require('fs').readFileSync(data + '/http.token', 'utf8').trim(); fetch('http://127.0.0.1:' + (parseInt(port) || 9099) + '/livez', { headers: { authorization: 'Bearer ' + t } }).then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]

@@ -31,6 +31,7 @@ import { engineEvents } from '../node/trust/refusal-log.ts';
 import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
 import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import { createRecovery, type EpochOrder } from '../operations/recovery/recovery.ts';
+import type { UpdateHooks } from '../operations/update/api.ts';
 import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
@@ -66,6 +67,8 @@ export interface AgentOptions {
   readonly onNewEpoch?: (order: EpochOrder) => void;
   /** Called once this node has left its cluster. The process should exit. */
   readonly onLeft?: () => void;
+  /** Restarts the agent for an automatic update. */
+  readonly updateHooks?: UpdateHooks | null;
   /** Whether a start that fails with this error is retried. If so, the daemons keep running. */
   readonly startsAgain?: (error: unknown) => boolean;
 }
@@ -263,6 +266,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       suspend: daemons.suspend,
       events: events.newest,
       onLeft: () => options.onLeft?.(),
+      updateHooks: options.updateHooks ?? null,
+      readiness: view.readiness,
     });
     const { maintenanceState } = maintenance;
     replication = startContent(started, maintenanceState, health);
@@ -324,7 +329,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     await replication
       ?.stop()
       .catch((error: unknown) => onFailure('content did not stop cleanly', error));
-    const leave = fatal || startFailed || (storeReturn?.follows() ?? false);
+    const startsAtOnce = storeReturn?.follows() || maintenance?.passedTrial();
+    const leave = fatal || startFailed || startsAtOnce === true;
     await Promise.all([starter.stop(), daemons.stop({ leave }), searchStopped, monitoringStopped]);
     await stopTracing?.();
     await access.stop();

@@ -28,6 +28,8 @@ export interface MemberRow extends Pick<MemberHealth, 'state' | 'health' | 'scor
   readonly addresses: readonly string[];
   readonly statusUrl: string | null;
   readonly version: string | null;
+  /** The commit or checksum of an automatic update; null after an installation by hand. */
+  readonly release: string | null;
   readonly capabilities: readonly string[];
   readonly draining: boolean;
   readonly flapping: boolean;

@@ -22,6 +22,7 @@ import type { IdentityClashMonitor } from '../node/trust/identity-clash.ts';
 import type { RefusalLog } from '../node/trust/refusal-log.ts';
 import type { Verifier } from '../node/trust/verifier.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
+import { ownRelease } from '../system/release.ts';
 import { version } from '../system/version.ts';
 import { type Certificate, roles } from '../wire/member.ts';
 import type { FederationPage } from './daemon-services.ts';
@@ -110,6 +111,7 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
     addresses: self ? input.addresses : info.addresses,
     statusUrl: self ? input.statusUrl : info.statusUrl,
     version: self ? version : info.version,
+    release: self ? ownRelease : info.release,
     capabilities: (self ? input.holdsContent : info.content !== null) ? ['content'] : [],
     state,
     draining: input.draining.has(peerId),

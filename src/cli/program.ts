@@ -28,6 +28,7 @@ import { addSimCommand } from './commands/sim.ts';
 import { addStatusCommands } from './commands/status.ts';
 import { addSupportBundleCommand } from './commands/support-bundle.ts';
 import { addTopCommand } from './commands/top.ts';
+import { addUpdateCommand } from './commands/update.ts';
 import { addWhatIfCommand } from './commands/what-if.ts';
 import { addWhyCommands } from './commands/why.ts';
 import { addCompletionCommand } from './completion.ts';
@@ -127,6 +128,7 @@ export function createProgram(io: Io, exit: Run): Command {
   addBackupCommands(program, io, exit);
   addRecoveryCommands(program, io, exit);
   addAgentCommand(program, io, exit);
+  addUpdateCommand(program, io, exit);
   addJoinCommands(program, io, exit);
   addConfigCommands(program, io, exit, act);
   addDemoCommand(program, io, exit);

@@ -44,6 +44,7 @@ import { createSearchRoutes } from './routes/search.ts';
 import { createSettingRoutes } from './routes/setting.ts';
 import { createIndexRoutes } from './routes/shared-index.ts';
 import { createStatusRoutes } from './routes/status.ts';
+import { createUpdateRoutes } from './routes/update.ts';
 import { createWhatIfRoutes } from './routes/what-if.ts';
 import { scopeOf } from './scopes.ts';
 import { followCertificate, listenHostOf, tlsOptions } from './tls.ts';
@@ -129,6 +130,7 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createSettingRoutes(agent),
     ...createWhatIfRoutes(agent),
     ...createOperationRoutes(agent),
+    ...createUpdateRoutes(agent),
     ...createRecoveryRoutes(agent),
     ...createDaemonRoutes(agent),
     ...createCompatRoutes(agent),

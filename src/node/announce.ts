@@ -4,6 +4,7 @@
  */
 import type { Ms } from '../base/brand.ts';
 import type { Provider } from '../content/api.ts';
+import { ownRelease } from '../system/release.ts';
 import { version } from '../system/version.ts';
 import { encodeGossip } from '../wire/gossip.ts';
 import { republishIntervalMs } from '../wire/gossip-pace.ts';
@@ -30,6 +31,7 @@ export function announce(
     statusUrl,
     content: provider && { peerId: provider.peerId, addresses: [...provider.addresses] },
     version,
+    release: ownRelease,
     incarnation: node.mesh.incarnation,
     certificate: text,
   });

@@ -21,6 +21,8 @@ const spaced = (code: unknown): string => String(code).replace(/[-.]/g, ' ');
 const titles: Readonly<Record<string, (data: Data) => string>> = {
   started: ({ version }) => `Agent started, version ${version}`,
   stopping: () => 'Agent is stopping',
+  updated: ({ from, version }) => `Updated from ${from} to ${version}`,
+  'update-rolled-back': ({ version }) => `The update to ${version} was rolled back`,
   failure: ({ what }) => `Failure: ${what}`,
   'state-changed': ({ leader, term, state }) =>
     leader === null ? `No leader; this node is a ${state}` : `${leader} leads in term ${term}`,
@@ -47,9 +49,9 @@ const titles: Readonly<Record<string, (data: Data) => string>> = {
 };
 
 const levels: readonly (readonly [RegExp, EventText['level']])[] = [
-  [/fail|died|corrupt|clash|backwards|firing|alert$/, 'bad'],
+  [/fail|died|corrupt|clash|backwards|firing|rolled-back|alert$/, 'bad'],
   [/suspect|refused|short|unresponsive|degraded|damage|resigned|apart|deaf/, 'warn'],
-  [/alive|ready|recovered|restored|resolved|started/, 'good'],
+  [/alive|ready|recovered|restored|resolved|started|^updated/, 'good'],
 ];
 
 function causeOf({ reason, why, cause, detail, error, reasons, note, trouble }: Data): string {

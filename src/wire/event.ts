@@ -113,6 +113,12 @@ type OperationEvents = { [C in MaintenanceCommand as C['type']]: Fields<C> } & {
   'member-removed': { node: string; peerId: PeerId; how: 'left' | 'forgotten'; by: string };
 };
 
+/** `release` and `version` are null if the release could not be fetched. */
+type UpdateEvents = Record<
+  'updated' | 'update-rolled-back' | 'update-failed',
+  { release: string | null; version: string | null; from: string; detail: string }
+>;
+
 type Order = { from: PeerId; term: Term; epoch: string; fence: number };
 type Provider = { provider: { peerId: string; addresses: Names } };
 
@@ -203,6 +209,7 @@ export type EventData = AgentEvents &
   AccessEvents &
   HealthEvents &
   OperationEvents &
+  UpdateEvents &
   ReplicationEvents &
   FederationEvents &
   SearchEvents &

@@ -13,6 +13,7 @@ import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberEngine } from '../../node/config/engine.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
+import { trialVariable } from '../../operations/update/state.ts';
 import { version } from '../../system/version.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
@@ -28,6 +29,8 @@ import {
   type ServiceFlags,
 } from '../service-unit.ts';
 import { certifiedUrlOf, statusUrlOf } from '../status-url.ts';
+import { become, thisProgram } from '../update/program.ts';
+import { recordSettings } from '../update/settings.ts';
 
 /** A stop that hangs must not keep a service manager waiting for ever. */
 const stopMsMaxOf = ({ daemons }: Config): number =>
@@ -42,6 +45,8 @@ interface End {
   readonly newEpoch?: EpochOrder;
   /** Restart after the disk has recovered; the number of such restarts in a row. */
   readonly starts?: number;
+  /** The trial of a new release follows. */
+  readonly update?: true;
 }
 
 /** Passes the number of consecutive self-restarts to the next run. */
@@ -94,7 +99,11 @@ export function watchForEnd(parentPipe: boolean, hangsUp = hasTerminal()) {
       resolve({ reason: `new epoch ${newEpoch.epochId}`, exit: exitCodes.ok, newEpoch }),
     onLeft: (): void => resolve({ reason: 'left the cluster', exit: exitCodes.ok }),
   };
-  return { ended: promise, hooks };
+  const update = {
+    restart: (): void => resolve({ reason: 'update', exit: exitCodes.ok, update: true }),
+    isCancelled: (): boolean => signals > 0,
+  };
+  return { ended: promise, hooks, update };
 }
 
 /** Re-executes the agent in place, under the same pid. */
@@ -164,11 +173,14 @@ async function installAgent(given: ServiceFlags & Options, io: Io): Promise<numb
 export async function runAgent(options: Options, io: Io): Promise<number> {
   const config = configOf(options, io);
   const tls = await loadTls(config.http.tls);
-  const { ended, hooks } = watchForEnd(options.parentPipe === true);
+  const { ended, hooks, update } = watchForEnd(options.parentPipe === true);
   // The agent's packages are only loaded by the command that needs them.
   const { createAgent } = await import('../../agent/agent.ts');
   const { createHttpServer } = await import('../../http/server.ts');
-  const agent = await createAgent(config, { ...hooks, startsAgain, tls });
+  const check = () => loadTls(configOf(options, io).http.tls);
+  const updateHooks = process.execve ? { check, restart: update.restart } : null;
+  const agent = await createAgent(config, { ...hooks, startsAgain, tls, updateHooks });
+  await recordSettings(config.data, options.config, io);
   if (options.engine !== undefined) rememberEngine(config.data, config.content.engine);
   const port = createHttpServer(agent, {
     host: config.httpHost,
@@ -211,6 +223,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   if (end.thrown) return reportError(end.thrown, io, false);
   const words = startAgainBy(process.argv.slice(2), options);
   if (end.newEpoch) return beginEpoch(config.data, end.newEpoch, words, io);
+  if (end.update && !update.isCancelled()) become(thisProgram, words, { [trialVariable]: 'watch' });
   if (end.starts !== undefined && hooks.storeReturn?.follows())
     return startAnew(words, io, end.starts);
   if (end.exit !== exitCodes.ok) io.err(`bellwether: ${end.reason}\n`);

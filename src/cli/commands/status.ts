@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import type { LeaderAnswer } from '../../node/replica/leadership.ts';
 import type { FollowerTotals } from '../../replication/federation/follower-copies.ts';
+import { shortId } from '../../system/release.ts';
 import type { Client, Verb } from '../client/client.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -15,6 +16,8 @@ interface MemberRow {
   readonly score: number | null;
   readonly statusUrl: string | null;
   readonly zone: string;
+  readonly version?: string | null;
+  readonly release?: string | null;
   readonly lastSeenMs: number | null;
   readonly draining?: boolean;
   readonly flapping?: boolean;
@@ -95,7 +98,18 @@ export const stateText = ({
 
 const membersTable = (members: readonly MemberRow[], leader: string | null): string =>
   tableOf(
-    ['NAME', 'ROLE', 'STATE', 'HEALTH', 'SCORE', 'LEADS', 'ZONE', 'LAST SEEN', 'STATUS URL'],
+    [
+      'NAME',
+      'ROLE',
+      'STATE',
+      'HEALTH',
+      'SCORE',
+      'LEADS',
+      'ZONE',
+      'VERSION',
+      'LAST SEEN',
+      'STATUS URL',
+    ],
     members.map((each) => [
       each.name,
       each.role,
@@ -104,6 +118,7 @@ const membersTable = (members: readonly MemberRow[], leader: string | null): str
       each.score,
       each.name === leader ? 'yes' : '',
       each.zone,
+      each.release ? `${each.version}+${shortId(each.release)}` : (each.version ?? null),
       ageOf(each.lastSeenMs),
       each.statusUrl,
     ]),

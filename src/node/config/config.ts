@@ -24,6 +24,7 @@ import {
   crossFieldIssues,
   type Origin,
 } from './schema.ts';
+import { sourceInEnv, type UpdateConfig } from './update-schema.ts';
 import { parseConfigYaml } from './yaml.ts';
 
 export type { Config } from './schema.ts';
@@ -104,6 +105,7 @@ function defaults(): Record<string, unknown> {
     alerts: {},
     history: {},
     tracing: {},
+    update: {},
     daemons: {},
   };
 }
@@ -235,7 +237,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
     take({ value: { [section]: { [key]: value } }, source: {} }, from, true);
   };
   takeIn('tracing', 'endpoint', env[otlpVariable]?.trimEnd(), otlpVariable);
-  for (const section of ['index', 'mcp', 'tracing'] as const)
+  for (const section of ['index', 'mcp', 'tracing', 'update'] as const)
     for (const key of Object.keys(configSchema.shape[section].shape)) {
       const variable = variableOf(`${section}_${key}`);
       const text = env[variable]?.trimEnd() ?? '';
@@ -247,6 +249,8 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
     const { tls = {} } = isSection(values.http) ? values.http : {};
     if (file) takeIn('http', 'tls', { ...(tls as object), [key]: file }, variable);
   }
+  const source = sourceInEnv(env, (values.update as UpdateConfig).source);
+  takeIn('update', 'source', source, 'BELLWETHER_UPDATE_SOURCE_*');
   const { startDaemon, mcpPort, engine, ...named } = flags;
   take({ value: named, source: {} }, fromFlags);
   takeIn('mcp', 'port', mcpPort, fromFlags);
@@ -294,7 +298,17 @@ function validate({ values, origin, origins, issues }: Merged): Config {
 /** Loads an agent's configuration. Throws `bad-request` with a list of all validation issues. */
 export const loadConfig = (sources: ConfigSources): Config => validate(merge(sources));
 
-/** The same for a machine that may not have joined yet; its role is then null. */
+/** Loads only the section `update`; the others may depend on the agent's flags. */
+export function loadUpdateConfig(sources: ConfigSources): UpdateConfig {
+  const { values, origin, issues } = merge(sources);
+  const how = { reportInput: true, error: expecting('must be') };
+  const parsed = configSchema.pick({ update: true }).safeParse({ update: values.update }, how);
+  if (parsed.success && issues.length === 0) return parsed.data.update;
+  issues.push(...(parsed.error?.issues ?? []).map((issue) => issueText(issue, origin)));
+  throw new AgentError('bad-request', `configuration:\n  ${issues.join('\n  ')}`);
+}
+
+/** Like `loadConfig`, for a machine that may not have joined yet; its role is then null. */
 export function checkConfig(
   sources: ConfigSources,
 ): Omit<Config, 'role' | 'origins'> & { readonly role: Config['role'] | null } {

@@ -30,6 +30,7 @@ import {
   tracingSchema,
 } from './monitoring-schema.ts';
 import { indexIssues, indexSchema, mcpSchema } from './search-schema.ts';
+import { updateSchema } from './update-schema.ts';
 
 function range(what: string, min: number, max: number) {
   const error = `must be ${what}, ${min} to ${max}`;
@@ -174,6 +175,7 @@ export const configSchema = z.strictObject({
   alerts: alertsSchema,
   history: historySchema,
   tracing: tracingSchema,
+  update: updateSchema,
   /** The daemons on this machine. @default all off */
   daemons: daemonsSchema,
 });

@@ -123,7 +123,7 @@ function openLock(path: string): DatabaseSync {
  * Takes a lock that the kernel releases however the process ends: an open exclusive transaction on
  * an otherwise unused database.
  */
-function takeLock(path: string): DatabaseSync {
+export function takeLock(path: string): DatabaseSync {
   const db = openLock(path);
   try {
     db.exec('PRAGMA journal_mode = MEMORY; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE');

@@ -23,6 +23,8 @@ export interface NodeInfo {
   readonly addresses: readonly string[];
   readonly statusUrl: string | null;
   readonly version: string | null;
+  /** The id of the release that an automatic update installed. */
+  readonly release: string | null;
   readonly content: Provider | null;
   readonly incarnation: number | null;
   /** Monotonic time of its last message; null if there was none. */
@@ -62,6 +64,7 @@ interface Mutable {
   addresses: readonly string[];
   statusUrl: string | null;
   version: string | null;
+  release: string | null;
   content: Provider | null;
   incarnation: number | null;
   heardMs: Ms | null;
@@ -88,6 +91,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
       addresses: [],
       statusUrl: null,
       version: null,
+      release: null,
       content: null,
       incarnation: null,
       heardMs: null,
@@ -139,11 +143,12 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
     },
     gossip: (peer, record, nowMs) => {
       const entry = node(peer);
-      const { version, incarnation } = record;
+      const { version, release, incarnation } = record;
       if (record.addresses.length > 0) entry.addresses = record.addresses;
       entry.statusUrl = record.statusUrl;
       entry.content = record.content;
       if (typeof version === 'string') entry.version = version.slice(0, 64);
+      entry.release = typeof release === 'string' ? release.slice(0, 64) : null;
       if (typeof incarnation === 'number') entry.incarnation = incarnation;
       entry.heardMs = nowMs;
       changed();
@@ -168,6 +173,7 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
         addresses: entry?.addresses ?? [],
         statusUrl: entry?.statusUrl ?? null,
         version: entry?.version ?? null,
+        release: entry?.release ?? null,
         content: entry?.content ?? null,
         incarnation: entry?.incarnation ?? null,
         heardMs: entry?.heardMs ?? null,

@@ -54,6 +54,21 @@ export function createFakeOperations(leader: () => LeaderAnswer): FakeOperations
   });
   const fake: FakeOperations = {
     asked,
+    updates: {
+      status: async () => ({
+        version: '0.1.0',
+        release: null,
+        updating: null,
+        releases: [],
+        last: null,
+      }),
+      begin: async (request) => {
+        asked.push({ update: request });
+        return [];
+      },
+      retry: async (release) => void asked.push({ retry: release }),
+      failed: (detail) => void asked.push({ updateFailed: detail }),
+    },
     networkKeys: {
       show: async () => keysState(),
       rotate: async (owner) => {
