@@ -1,7 +1,6 @@
 /** One run of `bellwether update`: look at the source, install, wait for the turn, restart. */
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, statSync } from 'node:fs';
-import { getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { errorText } from '../../base/error.ts';
 import type { UpdateConfig } from '../../node/config/update-schema.ts';
@@ -58,8 +57,6 @@ interface Run {
 }
 
 const waitMsDefault = 3_600_000;
-/** A build must not take the processor from the agent. */
-const niceness = 15;
 
 async function ownFolder({ data, config }: UpdateOptions, env: Io['env']): Promise<string> {
   const words = [...(data ? [`--data=${data}`] : []), ...(config ? [`--config=${config}`] : [])];
@@ -128,7 +125,6 @@ async function apply(run: Run): Promise<Report> {
   if (options.retry) await clearRejection(data, offer.id);
   const reasons = await reasonsAgainst(data, { ...request, dryRun: true });
   refuseIfLasting(reasons);
-  if (getPriority() < niceness) setPriority(niceness);
   say(`fetching release ${shortId(offer.id)}`);
   const installing = pruneBeside(run).then(() => install(data, offer, dryRun));
   const release: Release = await reporting(data, dryRun, installing);

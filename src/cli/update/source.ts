@@ -2,8 +2,10 @@
 import { createHash } from 'node:crypto';
 import { createReadStream, statSync } from 'node:fs';
 import { readdir, writeFile } from 'node:fs/promises';
+import { getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { EnvHttpProxyAgent, interceptors } from 'undici';
 import { errorText } from '../../base/error.ts';
 import type { UpdateSource } from '../../node/config/update-schema.ts';
 import { createBudget, gibibyte, needRoom } from '../../operations/update/disk-budget.ts';
@@ -12,6 +14,8 @@ import { git, npm } from './tools.ts';
 
 const askMsMax = 60_000;
 const fetchMsMax = 15 * 60_000;
+/** A build yields to the agent, but still finishes on a busy machine. */
+const niceness = 5;
 
 export interface Offer {
   readonly id: string;
@@ -21,7 +25,6 @@ export interface Offer {
 
 /** Follows redirects and the proxy variables. The URL's user and password go in a header. */
 async function download(address: string): Promise<AsyncIterable<Uint8Array>> {
-  const { EnvHttpProxyAgent, interceptors } = await import('undici');
   const { origin, pathname, search, username, password } = new URL(address);
   const login = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString('base64');
   const agent = new EnvHttpProxyAgent({ headersTimeout: askMsMax, bodyTimeout: askMsMax });
@@ -99,6 +102,7 @@ async function gitOffer(url: string, ref: string): Promise<Offer> {
         return inClone('fetch', '--quiet', '--', url, name);
       });
       await inClone('checkout', '--quiet', '--detach', id);
+      if (getPriority() < niceness) setPriority(niceness);
       await npm(['pack', clone, '--pack-destination', work], work);
       const tarball = (await readdir(work)).find((file) => file.endsWith('.tgz'));
       if (tarball === undefined) throw new Error('npm pack made no tarball');
