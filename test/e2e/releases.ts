@@ -78,7 +78,7 @@ export interface StoredEvent {
 
 /** The node's events about its updates, including the stop that begins one. */
 export async function updateEvents(cluster: Cluster, name: string): Promise<StoredEvent[]> {
-  const url = `${cluster.node(name).url}/v1/events?last=1000&limit=1000`;
+  const url = `${cluster.node(name).url}/v1/events?after=0&limit=1000`;
   const { events = [] } = (await getJson<{ events: StoredEvent[] }>(url)) ?? {};
   return events.filter(({ type, data }) => type.startsWith('update') || data.reason === 'update');
 }

@@ -182,6 +182,8 @@ export async function runUpdate(options: UpdateOptions, io: Io) {
         "{file: URL_OR_PATH, sha256: HEX} in the agent's configuration file; see docs/updates.md",
     );
   const running = await runningIn(data);
+  // Git and npm must not depend on the caller's folder, which this user may not even read.
+  process.chdir(data);
   const onlyLooks = options.check === true || options.dryRun === true;
   const offer = await reporting(data, onlyLooks, offerOf(settings.source));
   const say = (text: string): void => io.err(`${clean(text)}\n`);
