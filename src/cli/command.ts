@@ -1,5 +1,5 @@
 /** The types that every command is written against. */
-import type { Client } from './client/client.ts';
+import type { Client } from '../client/index.ts';
 import type { Io } from './io.ts';
 
 export interface Context {

@@ -4,18 +4,20 @@
  * local token gives full control of the agent, so it is sent only to this machine. Reads work
  * without a token.
  */
+
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { asAgentError } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
+import type { Client } from '../client/index.ts';
 import { usersAt } from '../daemons/port-table.ts';
 import { isServiceLink } from '../node/config/config.ts';
 import { recordedAgentUrl } from '../node/datadir/agent-url.ts';
 import { expandHome, homeFolder } from '../system/home.ts';
 import { savedText } from '../system/saved-text.ts';
-import { type Client, createClient } from './client/client.ts';
-import { firstAnswering } from './client/first-answering.ts';
+import { connect } from './client/connect.ts';
+import { explained } from './client/failure.ts';
 import { isOwnUrl } from './client/is-loopback.ts';
 import { ExitError, exitCodeOf, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
@@ -144,11 +146,8 @@ function urlsOf(options: ConnectionOptions, env: Io['env']): string[] {
 }
 
 export function clientOf(options: ConnectionOptions, io: Io): Client {
-  const [first = urlDefault, ...others] = urlsOf(options, io.env);
-  const clientAt = (url: string): Client => createClient(url, tokenOf(url, options, io));
-  return others.length === 0
-    ? clientAt(first)
-    : firstAnswering([clientAt(first), ...others.map(clientAt)]);
+  const urls = urlsOf(options, io.env);
+  return connect(...urls.map((url) => ({ url, token: tokenOf(url, options, io) })));
 }
 
 /** Names the owner of a file that this user may not access, as a start with sudo leaves them. */
@@ -174,7 +173,8 @@ function messageOf(thrown: unknown): string {
 }
 
 /** Prints an error and returns its exit code. */
-export function reportError(thrown: unknown, io: Io, json: boolean): number {
+export function reportError(error: unknown, io: Io, json: boolean): number {
+  const thrown = explained(error);
   const isExit = thrown instanceof ExitError;
   const exit = isExit ? exitCodes[thrown.exit] : exitCodeOf(asAgentError(thrown).code);
   const code = isExit ? thrown.exit.replaceAll(' ', '-') : asAgentError(thrown).code;

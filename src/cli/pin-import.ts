@@ -19,10 +19,6 @@ const badAtStartMax = 100;
 const lineBytesMax = 100_000;
 const tellEveryMs = 5000;
 
-interface BatchAnswer {
-  readonly results: readonly { readonly ok: boolean; readonly detail?: string }[];
-}
-
 async function* fileBytes(path: string): AsyncGenerator<Uint8Array> {
   try {
     yield* createReadStream(path);
@@ -39,7 +35,7 @@ async function sourceOf({
 }: Context): Promise<AsyncIterable<Uint8Array>> {
   if ((path === undefined) !== (options.fromKubo === true))
     throw new ExitError('usage', 'give one of: a file, - for standard input, or --from-kubo');
-  if (path === undefined) return (await client.open('/v1/kubo/pins')).body;
+  if (path === undefined) return (await client.listKuboPins()).body;
   return path === '-' ? process.stdin : fileBytes(path);
 }
 
@@ -66,8 +62,8 @@ export async function importPins(context: Context): Promise<void> {
     batch.clear();
     batchBytes = 0;
     if (items.length === 0) return;
-    const json = { pin: items.map(({ pin }) => ({ ...pin, ...copies })) };
-    const { results } = await client.write<BatchAnswer>('POST', '/v1/pins/batch', { json });
+    const body = { pin: items.map(({ pin }) => ({ ...pin, ...copies })) };
+    const { results } = await client.batchPins({ body });
     for (const [i, { line }] of items.entries())
       if (results[i]?.ok) counts.pinned += 1;
       else refuse(line, results[i]?.detail ?? 'the agent gave no result');

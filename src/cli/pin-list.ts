@@ -4,10 +4,11 @@
  * - a JSON object of `ipfs pin ls --stream --enc=json`;
  * - a JSON object of `ipfs-cluster-service state export`, which is also what `pin export` writes.
  */
+
 import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
+import type { Pin } from '../client/index.ts';
 import { cidOf } from '../http/cid-reference.ts';
-import type { ShownPin } from '../http/pin-listing.ts';
 import { briefly, firstIssues } from '../wire/decode-checked.ts';
 
 /** An item of `POST /v1/pins/batch`. An existing pin keeps the fields that are left out. */
@@ -113,7 +114,7 @@ export function readPinLine(line: string, nowMs: number): PinLine {
   return kuboLine(Cid, Type, Name);
 }
 
-export const pinLineOf = ({ given, cid, name, min, max, labels, expiresAt }: ShownPin): string =>
+export const pinLineOf = ({ given, cid, name, min, max, labels, expiresAt }: Pin): string =>
   `${JSON.stringify({
     cid: given ?? cid,
     name,

@@ -1,55 +1,49 @@
 /**
  * Streams a local file or folder to an agent and waits for its copies; used by `add` and the demo.
  */
+
 import { basename, resolve } from 'node:path';
 import { AgentError } from '../base/error.ts';
+import type { AddedContent, Client, FreshPin, InputOf, Pin } from '../client/index.ts';
 import { carType } from '../http/media-type.ts';
-import type { PinReport } from '../replication/pin-reports.ts';
-import type { Client } from './client/client.ts';
+import { asMissing, type Missing } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
 import { ExitError } from './exit-code.ts';
 import { bytesOf, counted, type Tree, tarOf } from './local-tree.ts';
 import { clean } from './table.ts';
 
-export interface Added {
-  readonly cid: string;
-  /** Agents of release 0.1.0 send neither of these. */
-  readonly given?: string;
-  readonly roots?: readonly string[];
-  readonly name: string;
-  readonly bytes: number;
-  readonly blocks: number;
-  readonly files: number;
-  readonly min: number;
-  readonly max: number;
-  readonly version: number | null;
-  readonly index: number;
-}
-
 export interface UploadOptions {
   readonly name?: string | undefined;
   readonly min?: number | undefined;
   readonly max?: number | undefined;
-  readonly profile?: string | undefined;
+  readonly profile?: InputOf<'addContent'>['profile'];
   /** The file is a CAR whose DAGs are to be stored. */
   readonly car?: boolean | undefined;
   readonly index?: boolean | undefined;
   readonly onBytes?: (count: number) => void;
 }
 
-const fileType = ({ car }: UploadOptions): string => (car ? carType : 'application/octet-stream');
+const fileType = ({ car }: UploadOptions): InputOf<'addContent'>['contentType'] =>
+  car ? carType : 'application/octet-stream';
 
 /** The default is left out, since agents of release 0.1.0 refuse the field. */
-const indexOf = ({ index }: UploadOptions): string | undefined =>
-  index === false ? 'false' : undefined;
+const indexOf = ({ index }: UploadOptions): false | undefined =>
+  index === false ? false : undefined;
 
 export function upload(client: Client, path: string, tree: Tree, options: UploadOptions) {
   const { name = basename(resolve(path)), min, max, profile, onBytes = () => undefined } = options;
   const body = tree.isFolder ? tarOf(path, tree, onBytes) : bytesOf(path, onBytes);
-  const type = tree.isFolder ? 'application/x-tar' : fileType(options);
-  return client.call<Added>('POST', '/v1/content', {
-    query: { name, min, max, profile, index: indexOf(options), bytes: tree.bytes },
-    stream: { type, body },
+  const contentType = tree.isFolder ? 'application/x-tar' : fileType(options);
+  const index = indexOf(options);
+  return client.addContent({
+    name,
+    min,
+    max,
+    profile,
+    index,
+    bytes: tree.bytes,
+    contentType,
+    body,
   });
 }
 
@@ -60,30 +54,28 @@ export function uploadStream(
   options: UploadOptions,
 ) {
   const { name = 'stdin', min, max, profile, onBytes = () => undefined } = options;
-  return client.call<Added>('POST', '/v1/content', {
-    query: { name, min, max, profile, index: indexOf(options) },
-    stream: { type: fileType(options), body: counted(source, onBytes) },
-  });
+  const [index, contentType] = [indexOf(options), fileType(options)];
+  const body = counted(source, onBytes);
+  return client.addContent({ name, min, max, profile, index, contentType, body });
 }
 
 /** A pin or a not-found problem, each with the applied index of the answering node. */
-type PinAnswer = { readonly appliedIndex: number } & (PinReport | { readonly detail: string });
+type PinAnswer = FreshPin | Missing;
 
 /** The pin as of log entry `index`; null if this node has not applied that entry yet. */
 export async function pinSince(
   client: Client,
-  { cid, index }: Pick<Added, 'cid' | 'index'>,
+  { cid, index }: Pick<AddedContent, 'cid' | 'index'>,
 ): Promise<PinAnswer | null> {
-  const now = await client.call<PinAnswer>('GET', `/v1/pins/${cid}`, { acceptProblem: [404] });
+  const now = await client.getPin({ cid }).catch(asMissing);
   return now.appliedIndex < index ? null : now;
 }
 
 /** Whether the pin has its minimum of verified copies. */
-export const hasCopies = ({ verified, min }: PinReport): boolean =>
-  verified !== null && verified >= min;
+export const hasCopies = ({ verified, min }: Pin): boolean => verified !== null && verified >= min;
 
 /** Why a copy does not arrive, or null. */
-export function obstacleOf({ copies }: PinReport): string | null {
+export function obstacleOf({ copies }: Pin): string | null {
   const stuck = copies.find(({ status }) => status?.lastError && status.state !== 'pinned');
   return stuck === undefined ? null : `${stuck.node}: ${stuck.status?.lastError}`;
 }
@@ -91,10 +83,10 @@ export function obstacleOf({ copies }: PinReport): string | null {
 /** Waits until a pin has its minimum of verified copies, or throws after the deadline. */
 export async function waitForCopies(
   client: Client,
-  added: Pick<Added, 'cid' | 'index'> & Partial<Pick<Added, 'min'>>,
+  added: Pick<AddedContent, 'cid' | 'index'> & Partial<Pick<AddedContent, 'min'>>,
   deadlineMs: number,
-  onReport: (pin: PinReport) => void = () => undefined,
-): Promise<PinReport> {
+  onReport: (pin: Pin) => void = () => undefined,
+): Promise<Pin> {
   const pin = await askUntil<PinAnswer | null>(null, {
     // A follower may be behind, and lack the pin or show its earlier policy.
     ask: async () => {

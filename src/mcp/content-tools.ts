@@ -1,19 +1,12 @@
 /** Reads and adds content for the MCP tools, in pieces that fit into a message. */
+
 import { isUtf8 } from 'node:buffer';
-import { Readable } from 'node:stream';
-import { buffer } from 'node:stream/consumers';
 import { AgentError } from '../base/error.ts';
-import type { AgentClient } from './api.ts';
+import type { Client } from '../client/index.ts';
 
 /** JSON may need six characters for a byte. */
 export const readBytesMax = 16_384;
 const entriesMax = 200;
-
-interface Item {
-  readonly path: string;
-  readonly type: string;
-  readonly bytes: number;
-}
 
 export interface ContentPlace {
   readonly cid: string;
@@ -30,13 +23,10 @@ function textIn(bytes: Buffer, isEnd: boolean): Buffer | null {
     : (starts.find((start) => start.length > 0 && isUtf8(start)) ?? null);
 }
 
-export async function getContent(client: AgentClient, place: ContentPlace): Promise<object> {
+export async function getContent(client: Client, place: ContentPlace): Promise<object> {
   const { cid, path, offset, length } = place;
-  const url = [
-    '/v1/content',
-    ...[cid, ...path.split('/').filter(Boolean)].map(encodeURIComponent),
-  ].join('/');
-  const { items } = await client.call<{ items: Item[] }>('GET', url, { query: { list: 'true' } });
+  const at = { cid, path: path.split('/').filter(Boolean).join('/') };
+  const { items } = await (await client.getContentPath({ ...at, list: true })).json();
   const [file] = items;
   const nextAfter = (end: number, total: number): number | null => (end < total ? end : null);
   if (items.length !== 1 || file?.path !== '' || file.type !== 'file') {
@@ -51,7 +41,7 @@ export async function getContent(client: AgentClient, place: ContentPlace): Prom
   const about = { type: 'file', bytes: file.bytes, offset };
   if (offset >= file.bytes) return { ...about, text: '', nextOffset: null };
   const headers = { range: `bytes=${offset}-${offset + length - 1}` };
-  const bytes = await buffer(Readable.from((await client.open(url, { headers })).body));
+  const bytes = Buffer.from(await (await client.getContentPath(at, { headers })).bytes());
   const text = textIn(bytes, offset + bytes.length >= file.bytes);
   const content = text === null ? { base64: bytes.toString('base64') } : { text: text.toString() };
   return {
@@ -70,16 +60,10 @@ export interface NewContent {
 }
 
 export function addContent(
-  client: AgentClient,
+  client: Client,
   { text, base64, ...query }: NewContent,
 ): Promise<object> {
   if ((text === undefined) === (base64 === undefined))
     throw new AgentError('bad-request', 'give either text or base64');
-  const body = Readable.from([
-    text === undefined ? Buffer.from(base64 ?? '', 'base64') : Buffer.from(text),
-  ]);
-  return client.call('POST', '/v1/content', {
-    query,
-    stream: { type: 'application/octet-stream', body },
-  });
+  return client.addContent({ ...query, body: text ?? Buffer.from(base64 ?? '', 'base64') });
 }

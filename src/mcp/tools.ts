@@ -2,13 +2,14 @@
  * The MCP tools. Each calls the HTTP API with its caller's token, so it has that API's validation
  * and access rules.
  */
+
 import { McpServer, type ToolAnnotations } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { asAgentError } from '../base/error.ts';
+import type { Client } from '../client/index.ts';
 import { daemonTypes } from '../daemons/api.ts';
 import { directions, searchModes } from '../search/api.ts';
 import { version } from '../system/version.ts';
-import type { AgentClient } from './api.ts';
 import { bounded } from './bounded.ts';
 import { addContent, getContent, readBytesMax } from './content-tools.ts';
 
@@ -23,17 +24,8 @@ const copies = {
 };
 const daemon = z.enum(daemonTypes);
 
-interface Status {
-  readonly health: object;
-  readonly warnings: unknown;
-  readonly members: readonly Readonly<Record<string, unknown>>[];
-}
-
-export function createMcpServer(client: AgentClient): McpServer {
+export function createMcpServer(client: Client): McpServer {
   const server = new McpServer({ name: 'bellwether', version });
-  const get = <T extends object>(path: string, query = {}): Promise<T> =>
-    client.call<T>('GET', path, { query });
-  const below = (path: string, name: string): string => `${path}/${encodeURIComponent(name)}`;
 
   function tool<Shape extends z.ZodRawShape>(
     name: string,
@@ -61,10 +53,10 @@ export function createMcpServer(client: AgentClient): McpServer {
     reads,
     'The cluster as this node sees it: leader, quorum, pins, indexing, warnings.',
     {},
-    () => get('/status'),
+    () => client.getStatus(),
   );
   tool('members', reads, 'Every member with its role, state and health.', {}, () =>
-    get('/v1/members'),
+    client.listMembers(),
   );
   tool(
     'health',
@@ -72,8 +64,8 @@ export function createMcpServer(client: AgentClient): McpServer {
     "This node's health score with its reasons, and each member's score; or one member in detail.",
     { node: z.string().min(1).max(128).optional().describe("A member's name") },
     async ({ node }) => {
-      if (node !== undefined) return get(below('/v1/members', node));
-      const { health: own, warnings, members } = await get<Status>('/status');
+      if (node !== undefined) return client.getMember({ name: node });
+      const { health: own, warnings, members } = await client.getStatus();
       const scores = members.map(({ name, state, health, score }) => ({
         name,
         state,
@@ -84,9 +76,9 @@ export function createMcpServer(client: AgentClient): McpServer {
     },
   );
   tool('why_leader', reads, 'Why the present leader leads, or why there is none.', {}, async () => {
-    const { members } = await get<Status>('/status');
-    const names = new Map(members.map(({ peerId, name }) => [peerId, name]));
-    const report = JSON.stringify(await get('/v1/why/leader'));
+    const { members } = await client.getStatus();
+    const names = new Map<unknown, string>(members.map(({ peerId, name }) => [peerId, name]));
+    const report = JSON.stringify(await client.explainLeader());
     return JSON.parse(report, (_key, value: unknown) => names.get(value) ?? value) as object;
   });
   tool(
@@ -101,7 +93,8 @@ export function createMcpServer(client: AgentClient): McpServer {
       mediaType: z.string().max(200).optional().describe('Such as application/pdf or text/*'),
       label: z.string().max(320).optional().describe('Only pins with this KEY=VALUE'),
     },
-    ({ query, ...rest }) => get('/v1/search', { q: query, ...rest }),
+    ({ query, label, ...rest }) =>
+      client.searchFiles({ q: query, label: label === undefined ? [] : [label], ...rest }),
   );
   tool(
     'graph_neighbors',
@@ -118,7 +111,7 @@ export function createMcpServer(client: AgentClient): McpServer {
         .describe('Only such edges, such as contains or links_to'),
       limit: z.int().min(1).max(500).default(100).describe('Maximum number of nodes'),
     },
-    (query) => get('/v1/graph/neighbors', query),
+    (query) => client.getGraphNeighbors(query),
   );
   tool(
     'get_content',
@@ -149,7 +142,7 @@ export function createMcpServer(client: AgentClient): McpServer {
     reads,
     'A page of pins with their copies. Pass next as after for the following page.',
     { after: z.string().max(1024).optional(), limit: z.int().min(1).max(50).default(20) },
-    (query) => get('/v1/pins', query),
+    (query) => client.listPins(query),
   );
   tool(
     'pin',
@@ -161,28 +154,28 @@ export function createMcpServer(client: AgentClient): McpServer {
       labels: z.record(z.string(), z.string()).optional(),
       ...copies,
     },
-    (json) => client.write('POST', '/v1/pins', { json }),
+    (body) => client.addPin({ body }),
   );
   tool(
     'unpin',
     destroys,
     'Removes a pin. All nodes then delete its content. Needs the token.',
     { cid },
-    (pin) => client.write('DELETE', below('/v1/pins', pin.cid)),
+    (pin) => client.deletePin(pin),
   );
   tool(
     'daemon_status',
     reads,
     "The state of this machine's kubo, ipfs-cluster and Lotus daemons, or of one of them.",
     { daemon: daemon.optional() },
-    (input) => get(input.daemon === undefined ? '/v1/daemons' : below('/v1/daemons', input.daemon)),
+    ({ daemon: type }) => (type === undefined ? client.listDaemons() : client.getDaemon({ type })),
   );
   tool(
     'daemon_action',
     destroys,
     'Starts, stops or restarts a daemon that this agent manages. Needs the token.',
     { daemon, action: z.enum(['start', 'stop', 'restart']) },
-    (input) => client.call('POST', `${below('/v1/daemons', input.daemon)}/${input.action}`),
+    (input) => client[`${input.action}Daemon`]({ type: input.daemon }),
   );
   return server;
 }

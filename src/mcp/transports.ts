@@ -1,15 +1,16 @@
 /** Serves the tools over streamable HTTP or stdio. The SDK is large, so import this on demand. */
+
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { toNodeHandler } from '@modelcontextprotocol/node';
 import { createMcpHandler } from '@modelcontextprotocol/server';
 import { serveStdio } from '@modelcontextprotocol/server/stdio';
-import type { AgentClient } from './api.ts';
+import type { Client } from '../client/index.ts';
 import { createMcpServer } from './tools.ts';
 
 /** Answers one request. There are no sessions, so each has its own server and client. */
 export async function serveRequest(
-  client: AgentClient,
+  client: Client,
   request: IncomingMessage,
   response: ServerResponse,
   body: unknown,
@@ -20,7 +21,7 @@ export async function serveRequest(
 }
 
 /** Resolves when the client has closed standard input. */
-export async function serveOnStdio(client: AgentClient): Promise<void> {
+export async function serveOnStdio(client: Client): Promise<void> {
   const server = serveStdio(() => createMcpServer(client));
   await once(process.stdin, 'close');
   await server.close();

@@ -8,15 +8,14 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { z } from 'zod';
 import {
-  actionAnswer,
-  backend,
-  daemonStatusAnswer,
-  enveloped,
-  healthCheck,
-  logs,
-  overview,
-  realtime,
-} from '../../src/http/compat/schemas.ts';
+  CompatAction,
+  CompatBackendStatus,
+  CompatDaemonStatus,
+  CompatHealthCheck,
+  CompatLogs,
+  CompatOverview,
+  CompatRealtimeMetrics,
+} from '../../src/http/answers/compat.ts';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { reportTiming } from '../timing.ts';
 import { daemonBinary } from './binaries.ts';
@@ -79,8 +78,11 @@ async function call<T extends z.ZodType>(
 }
 
 const ipfs = async () =>
-  (await call(enveloped(backend), 'GET', '/api/dashboard/backends/ipfs/status')).data;
-const ipfsUntil = (what: string, wanted: (one: z.infer<typeof backend>) => boolean) =>
+  (await call(CompatBackendStatus, 'GET', '/api/dashboard/backends/ipfs/status')).data;
+const ipfsUntil = (
+  what: string,
+  wanted: (one: z.infer<typeof CompatBackendStatus>['data']) => boolean,
+) =>
   until(
     `kubo is ${what}`,
     async () => {
@@ -90,18 +92,18 @@ const ipfsUntil = (what: string, wanted: (one: z.infer<typeof backend>) => boole
     { deadlineMs: 120_000, everyMs: 200, seen: ipfs },
   );
 const act = (action: string) =>
-  call(enveloped(actionAnswer), 'POST', '/api/dashboard/daemon/action', {
+  call(CompatAction, 'POST', '/api/dashboard/daemon/action', {
     daemon_name: 'ipfs',
     action,
   });
 
 const reads = [
-  ['/api/dashboard/status', enveloped(overview)],
-  ['/api/dashboard/metrics/realtime', enveloped(realtime)],
-  ['/api/dashboard/backends/ipfs/status', enveloped(backend)],
-  ['/api/dashboard/backends/lotus/status', enveloped(backend)],
-  ['/api/dashboard/backends/libp2p/status', enveloped(backend)],
-  ['/api/dashboard/logs/ipfs', enveloped(logs)],
+  ['/api/dashboard/status', CompatOverview],
+  ['/api/dashboard/metrics/realtime', CompatRealtimeMetrics],
+  ['/api/dashboard/backends/ipfs/status', CompatBackendStatus],
+  ['/api/dashboard/backends/lotus/status', CompatBackendStatus],
+  ['/api/dashboard/backends/libp2p/status', CompatBackendStatus],
+  ['/api/dashboard/logs/ipfs', CompatLogs],
 ] as const;
 async function readAll(): Promise<number[]> {
   const tookMs: number[] = [];
@@ -121,20 +123,20 @@ test('a live kubo beside a lotus without its program', async () => {
     detailed_info: { version: expect.stringMatching(/^\d+\.\d+/), peer_count: expect.any(Number) },
   });
   await readAll();
-  const status = await call(daemonStatusAnswer, 'POST', '/api/v0/ipfs/daemon/status', {
+  const status = await call(CompatDaemonStatus, 'POST', '/api/v0/ipfs/daemon/status', {
     daemon_type: 'ipfs',
     timeout: 10,
   });
   expect(status).toMatchObject({ success: true, overall_status: 'running', status_code: 200 });
   expect(status.daemons.ipfs?.details.detailed_status).toContain('kubo');
-  const lotus = await call(enveloped(backend), 'GET', '/api/dashboard/backends/lotus/status');
+  const lotus = await call(CompatBackendStatus, 'GET', '/api/dashboard/backends/lotus/status');
   expect(lotus.data).toMatchObject({
     status: 'error',
     health: 'unhealthy',
     detailed_info: { version: 'unavailable', wallet_balance: 'unavailable', chain_height: 0 },
   });
   expect(lotus.data.status_message).toContain('binary-missing');
-  const lines = await call(enveloped(logs), 'GET', '/api/dashboard/logs/ipfs?lines=1000');
+  const lines = await call(CompatLogs, 'GET', '/api/dashboard/logs/ipfs?lines=1000');
   expect(lines.data.logs.some(({ message }) => message.includes('Daemon is ready'))).toBe(true);
 });
 
@@ -163,7 +165,7 @@ test('stopped and started by its callers', async () => {
   const { status, health, daemon_pid } = await ipfs();
   expect([status, health, daemon_pid]).toEqual(['stopped', 'unhealthy', null]);
   await readAll();
-  const stopped = await call(daemonStatusAnswer, 'POST', '/api/v0/ipfs/daemon/status', {
+  const stopped = await call(CompatDaemonStatus, 'POST', '/api/v0/ipfs/daemon/status', {
     daemon_type: 'ipfs',
   });
   expect(stopped).toMatchObject({ success: false, overall_status: 'stopped', status_code: 200 });
@@ -172,7 +174,7 @@ test('stopped and started by its callers', async () => {
   const again = await ipfsUntil('back', ({ health: now }) => now === 'healthy');
   pid = again.daemon_pid;
   expect((await act('start')).data.details).toMatchObject({ status: 'already_running_healthy' });
-  const checked = await call(enveloped(healthCheck), 'POST', '/api/dashboard/health/check', {
+  const checked = await call(CompatHealthCheck, 'POST', '/api/dashboard/health/check', {
     force_check: true,
   });
   expect(checked.data.results.ipfs).toMatchObject({ health: 'healthy' });

@@ -5,6 +5,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { AgentError, type ErrorCode } from '../../base/error.ts';
 import { ExitError } from '../exit-code.ts';
+import { explained } from './failure.ts';
 
 const pollMs = 300;
 
@@ -19,7 +20,8 @@ const passing: readonly ErrorCode[] = [
 ];
 
 /** Whether the error is transient, so that a retry may succeed. */
-export function passes(thrown: unknown): boolean {
+export function passes(error: unknown): boolean {
+  const thrown = explained(error);
   if (thrown instanceof ExitError) return thrown.exit === 'no agent';
   return thrown instanceof AgentError && passing.includes(thrown.code);
 }

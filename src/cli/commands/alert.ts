@@ -1,6 +1,7 @@
 /** The `alerts` commands. */
+
 import { Argument, type Command } from 'commander';
-import type { AlertReport, Silence } from '../../monitoring/api.ts';
+import type { AlertReport, InputOf } from '../../client/index.ts';
 import { ruleNames } from '../../wire/alert-rules.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMs } from '../option-values.ts';
@@ -36,22 +37,19 @@ function alertsText({ alerts, silences, deliveries, receivers }: AlertReport): s
 }
 
 async function list({ client, print }: Context): Promise<void> {
-  const report = await client.call<AlertReport>('GET', '/v1/alerts');
+  const report = await client.listAlerts();
   print(report, () => alertsText(report));
 }
 
 async function silence({ client, args: [rule], options, print }: Context): Promise<void> {
-  const json = { rule, node: options.node, durationMs: options.for, reason: options.reason };
-  const made = await client.write<Silence>('POST', '/v1/alerts/silences', { json });
+  const body = { rule, node: options.node, durationMs: options.for, reason: options.reason };
+  const made = await client.createSilence({ body } as InputOf<'createSilence'>);
   const what = `${made.rule} is silenced for ${made.node ?? 'all nodes'} until ${made.until}`;
   print(made, () => `${what}; 'bellwether alerts unsilence ${made.id}' ends that\n`);
 }
 
 async function unsilence({ client, args: [id = ''], print }: Context): Promise<void> {
-  const ended = await client.call<Silence>(
-    'DELETE',
-    `/v1/alerts/silences/${encodeURIComponent(id)}`,
-  );
+  const ended = await client.deleteSilence({ id });
   print(ended, () => `the silence of ${ended.rule} for ${ended.node ?? 'all nodes'} has ended\n`);
 }
 

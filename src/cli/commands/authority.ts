@@ -1,10 +1,11 @@
 /** The `authority` commands: list, rotate and retire the CA's keys. */
+
 import type { Command } from 'commander';
-import type { AuthorityReport, AuthorityRetired, AuthorityRotated } from '../../node/trust/api.ts';
+import type { Authorities } from '../../client/index.ts';
 import type { Act } from '../command.ts';
 import { tableOf } from '../table.ts';
 
-function page({ authorities, members, statementsIgnored }: AuthorityReport): string {
+function page({ authorities, members, statementsIgnored }: Authorities): string {
   const keys = authorities.map(({ fingerprint, state }) => [fingerprint, state]);
   const rows = members.map(({ name, role, authority, followed }) => [
     name,
@@ -31,7 +32,7 @@ export function addAuthorityCommands(program: Command, act: Act): void {
     .description('list the CA keys, and which one certified each member')
     .action(
       act(async ({ client, print }) => {
-        const report = await client.call<AuthorityReport>('GET', '/v1/authority');
+        const report = await client.getAuthority();
         print(report, () => page(report));
       }),
     );
@@ -40,7 +41,7 @@ export function addAuthorityCommands(program: Command, act: Act): void {
     .description('create a new signing key; older keys can no longer admit machines')
     .action(
       act(async ({ client, print }) => {
-        const done = await client.call<AuthorityRotated>('POST', '/v1/authority/rotate');
+        const done = await client.rotateAuthority();
         const { fingerprint, was, heldBy, waiting, tokensEnded } = done;
         const later = waiting.length === 0 ? '' : `; not linked: ${waiting.join(', ')}`;
         const tokens = tokensEnded === 0 ? '' : `${tokensEnded} open join tokens ended with it\n`;
@@ -58,8 +59,8 @@ export function addAuthorityCommands(program: Command, act: Act): void {
     .option('--force', 'retire even if some members have no certificate from the new key')
     .action(
       act(async ({ client, options, print }) => {
-        const json = { force: options.force === true };
-        const done = await client.call<AuthorityRetired>('POST', '/v1/authority/retire', { json });
+        const body = { force: options.force === true };
+        const done = await client.retireAuthority({ body });
         const { fingerprint, retired, behind } = done;
         const late = behind.length === 0 ? '' : `to ask for a certificate: ${behind.join(', ')}\n`;
         print(

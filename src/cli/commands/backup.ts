@@ -83,9 +83,7 @@ async function makeBackup(file: string, options: Options, io: Io) {
   const path = targetOf(file);
   const client = clientOf(options, io);
   const make = async (draft: string) => {
-    const { body } = await client.open('/v1/backup', {
-      query: { blocks: options.withBlocks === true ? 'true' : undefined },
-    });
+    const { body } = await client.getBackup({ blocks: options.withBlocks === true || undefined });
     await intoFile(draft, body, 0o600);
     await syncPath(draft);
     const { readBackup } = await loadRestore();

@@ -2,12 +2,12 @@
  * The `config` commands. `check` loads the configuration as `agent` does, and starts nothing. The
  * others read an agent's settings and change the cluster-wide ones.
  */
+
 import type { Command } from 'commander';
 import { stringify } from 'yaml';
 import { AgentError } from '../../base/error.ts';
-import type { SettingChange } from '../../monitoring/api.ts';
+import type { Setting } from '../../client/index.ts';
 import { checkConfig } from '../../node/config/config.ts';
-import type { Setting } from '../../node/config/setting-list.ts';
 import type { Act, Context, Run } from '../command.ts';
 import { runAndReport, withConnection } from '../connection.ts';
 import type { Io } from '../io.ts';
@@ -34,7 +34,7 @@ const settingText = (setting: Setting): string =>
   `${clean(`${setting.key} = ${valueText(setting)} (${sourceText(setting)})`)}\n`;
 
 async function get({ client, args: [key], print }: Context): Promise<void> {
-  const all = (await client.call<{ settings: Setting[] }>('GET', '/v1/settings')).settings;
+  const all = (await client.listSettings()).settings;
   const exact = all.find((one) => one.key === key);
   if (exact !== undefined) return print(exact, () => settingText(exact));
   const settings = all.filter((one) => key === undefined || one.key.startsWith(`${key}.`));
@@ -47,15 +47,14 @@ async function get({ client, args: [key], print }: Context): Promise<void> {
 }
 
 async function change({ client, args: [key = '', value], print }: Context): Promise<void> {
-  const path = `/v1/settings/${encodeURIComponent(key)}`;
   const setting = await (value === undefined
-    ? client.write<Setting>('DELETE', path)
-    : client.write<Setting>('PUT', path, { json: { value } }));
+    ? client.unsetSetting({ key })
+    : client.setSetting({ key, body: { value } }));
   print(setting, () => settingText(setting));
 }
 
 async function history({ client, args: [key], print }: Context): Promise<void> {
-  const all = await client.call<{ changes: SettingChange[] }>('GET', '/v1/settings/history');
+  const all = await client.listSettingChanges();
   const changes = all.changes.filter(
     (one) => key === undefined || `${one.key}.`.startsWith(`${key}.`),
   );

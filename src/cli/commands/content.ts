@@ -1,9 +1,11 @@
 /** The `add` and `get` commands, which stream files and folders to and from an agent. */
+
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
+import type { Client, Download } from '../../client/index.ts';
 import { cidReferenceOf } from '../../http/cid-reference.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -53,6 +55,7 @@ async function addOne(context: Context, path: string, tree: Tree | null): Promis
     // After a refusal, an open pipe would keep the process alive.
     if (tree === null) process.stdin.destroy();
   });
+  // Agents of release 0.1.0 send neither `given` nor `roots`.
   const { cid, given = cid, roots = [cid] } = added;
   const waiting = limitMs > 0 ? roots : [];
   const [pin] = await Promise.all(
@@ -88,20 +91,25 @@ async function add(context: Context): Promise<void> {
   for (const [path, tree] of listed) await addOne(context, path, tree);
 }
 
+function download(client: Client, what: string, isCar: boolean): Promise<Download> {
+  const { cid, spelling, names } = cidReferenceOf(what);
+  const path = names.join('/');
+  if (!isCar)
+    return path === '' ? client.getContent({ cid }) : client.getContentPath({ cid, path });
+  const car = { cid: spelling.startsWith('Qm') ? spelling : cid, format: 'car' } as const;
+  return path === '' ? client.getGatewayContent(car) : client.getGatewayPath({ ...car, path });
+}
+
 async function get({ client, io, args: [what = ''], options, print }: Context): Promise<void> {
   const { cid, spelling, names } = cidReferenceOf(what);
   const isCar = options.car === true;
-  const start = isCar
-    ? ['/ipfs', spelling.startsWith('Qm') ? spelling : cid]
-    : ['/v1/content', cid];
-  const path = [...start, ...names.map(encodeURIComponent)].join('/');
   const name =
     basename(names.at(-1) ?? (spelling.includes('/') ? cid : spelling)) + (isCar ? '.car' : '');
   // A stored file named `-` is not standard output.
   const target = (options.output as string | undefined) ?? (name === '-' ? './-' : name);
   if (target !== '-' && existsSync(target))
     throw new ExitError('failure', `${target} already exists; give another name with --output`);
-  const { headers, body } = await client.open(path, isCar ? { query: { format: 'car' } } : {});
+  const { headers, body } = await download(client, what, isCar);
   if (target === '-') {
     await pipeline(body, process.stdout, { end: false });
     return;

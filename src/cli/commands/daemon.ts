@@ -2,10 +2,11 @@
  * The `daemon` commands: state, start, stop, restart, logs and auto-healing of the daemons on the
  * agent's machine. A failed start exits with code 1 and the reason.
  */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { type DaemonView, waitingOf } from '../../daemons/api.ts';
-import type { Client } from '../client/client.ts';
+import type { Daemon, DaemonLogs } from '../../client/index.ts';
+import { waitingOf } from '../../daemons/api.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { waitMs, wholeNumber } from '../option-values.ts';
@@ -14,30 +15,25 @@ import { tableOf } from '../table.ts';
 const followEveryMs = 500;
 const typeHelp = 'ipfs, ipfs_cluster_service, ipfs_cluster_follow or lotus';
 
-interface Output {
-  readonly lines: readonly string[];
-  readonly cursor: string;
-}
+/** The agent checks the name. */
+const typeOf = ([type]: Context['args']) => type as Daemon['type'];
 
-const pathOf = (type: string | undefined, rest = ''): string =>
-  `/v1/daemons/${encodeURIComponent(type ?? '')}${rest}`;
-
-const portsOf = ({ ports }: DaemonView): string =>
+const portsOf = ({ ports }: Daemon): string =>
   Object.entries(ports)
     .map(([name, port]) => `${name} ${port}`)
     .join(', ');
 
-function waitsOf(view: DaemonView): string {
+function waitsOf(view: Daemon): string {
   const { cooldownMsRemaining, held } = view;
   if (held !== null) return waitingOf(view) ?? `not healed: ${held}`;
   return cooldownMsRemaining > 0 ? `next start in ${Math.ceil(cooldownMsRemaining / 1000)} s` : '';
 }
 
 /** The last probe's result, or its error if the daemon has stopped responding. */
-const detailOf = ({ finding, checkError }: DaemonView): string | null =>
+const detailOf = ({ finding, checkError }: Daemon): string | null =>
   finding && (checkError ?? finding.detail);
 
-const daemonTable = (daemons: readonly DaemonView[]): string =>
+const daemonTable = (daemons: readonly Daemon[]): string =>
   tableOf(
     ['DAEMON', 'MODE', 'STATE', 'WANTED', 'PID', 'RESTARTS', 'HEAL', 'DETAIL'],
     daemons.map((each) => [
@@ -52,7 +48,7 @@ const daemonTable = (daemons: readonly DaemonView[]): string =>
     ]),
   );
 
-function daemonText(view: DaemonView): string {
+function daemonText(view: Daemon): string {
   const { lastFailure, finding } = view;
   const lines: [string, string | null][] = [
     ['daemon', `${view.type} (${view.title}), ${view.mode}`],
@@ -78,15 +74,14 @@ function daemonText(view: DaemonView): string {
     .join('');
 }
 
-async function followOutput({ client, io, args, json }: Context, from: Output): Promise<void> {
-  const show = ({ lines }: Output): void => {
+async function followOutput({ client, io, args, json }: Context, from: DaemonLogs): Promise<void> {
+  const show = ({ lines }: DaemonLogs): void => {
     for (const line of lines) io.out(json ? `${JSON.stringify({ line })}\n` : `${line}\n`);
   };
   show(from);
   for (let { cursor } = from; ; ) {
     await wait(followEveryMs);
-    const query = { after: cursor, lines: 1000 };
-    const next = await client.call<Output>('GET', pathOf(args[0], '/logs'), { query });
+    const next = await client.getDaemonLogs({ type: typeOf(args), after: cursor, lines: 1000 });
     show(next);
     cursor = next.cursor;
   }
@@ -103,11 +98,11 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
   if (what !== 'stop') command.option('--force', 'skip the cool-down');
   command.action(
     act(async ({ client, print, args, options }) => {
-      const json = {
+      const body = {
         force: options.force === true,
-        timeoutMs: options.timeout ?? 60_000,
+        timeoutMs: Number(options.timeout ?? 60_000),
       };
-      const view = await client.call<DaemonView>('POST', pathOf(args[0], `/${what}`), { json });
+      const view = await client[`${what}Daemon`]({ type: typeOf(args), body });
       if (view.state !== targetState[what]) {
         const { lastFailure } = view;
         const failure = lastFailure && `${lastFailure.cause}, ${lastFailure.detail}`;
@@ -119,9 +114,6 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
   );
 }
 
-const list = (client: Client): Promise<{ daemons: DaemonView[] }> =>
-  client.call('GET', '/v1/daemons');
-
 export function addDaemonCommands(program: Command, act: Act): void {
   const daemon = program.command('daemon').description("manage the daemons on the agent's machine");
   daemon
@@ -129,7 +121,7 @@ export function addDaemonCommands(program: Command, act: Act): void {
     .description('list daemons and their state')
     .action(
       act(async ({ client, print }) => {
-        const { daemons } = await list(client);
+        const { daemons } = await client.listDaemons();
         print(daemons, () => daemonTable(daemons));
       }),
     );
@@ -139,8 +131,7 @@ export function addDaemonCommands(program: Command, act: Act): void {
     .argument('<daemon>', typeHelp)
     .action(
       act(async ({ client, print, args }) => {
-        const query = { timeoutMs: 5000 };
-        const view = await client.call<DaemonView>('GET', pathOf(args[0]), { query });
+        const view = await client.getDaemon({ type: typeOf(args), timeoutMs: 5000 });
         print(view, () => daemonText(view));
       }),
     );
@@ -156,8 +147,8 @@ export function addDaemonCommands(program: Command, act: Act): void {
     .action(
       act(async (context) => {
         const { client, print, args, options } = context;
-        const query = { lines: options.lines as number };
-        const found = await client.call<Output>('GET', pathOf(args[0], '/logs'), { query });
+        const lines = options.lines as number;
+        const found = await client.getDaemonLogs({ type: typeOf(args), lines });
         if (options.follow === true) await followOutput(context, found);
         else print(found, () => found.lines.map((line) => `${line}\n`).join(''));
       }),
@@ -169,11 +160,11 @@ export function addDaemonCommands(program: Command, act: Act): void {
     .argument('<on|off>', 'on: restart the daemon when it fails')
     .action(
       act(async ({ client, print, args }) => {
-        const [type, word] = args;
+        const [, word] = args;
         if (word !== 'on' && word !== 'off')
           throw new ExitError('usage', `heal: got '${word}'. It takes on or off`);
-        const json = { auto_heal: word === 'on' };
-        const view = await client.call<DaemonView>('PUT', pathOf(type), { json });
+        const body = { auto_heal: word === 'on' };
+        const view = await client.updateDaemon({ type: typeOf(args), body });
         print(view, () => `${view.title}: healing is ${view.autoHeal ? 'on' : 'off'}\n`);
       }),
     );

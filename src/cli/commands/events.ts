@@ -1,33 +1,31 @@
 /** The `events` command, which prints an agent's latest events and can follow new ones. */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { errorText } from '../../base/error.ts';
-import { type AnyEvent, eventText } from '../../wire/event-text.ts';
+import type { AgentEvent, EventPage } from '../../client/index.ts';
+import { eventText } from '../../wire/event-text.ts';
+import { explained } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { wholeNumber } from '../option-values.ts';
 import { clean } from '../table.ts';
 
-export interface EventPage {
-  readonly events: readonly AnyEvent[];
-  readonly next: number;
-}
-
 const pageLimit = 1000;
 const pollMs = 500;
 
-export function eventLine(event: AnyEvent): string {
-  const { title, cause } = eventText(event);
+export function eventLine(event: AgentEvent): string {
+  const { title, cause } = eventText({ ...event, data: { ...event.data } });
   return `${event.at}  ${clean(cause === '' ? title : `${title} (${cause})`)}\n`;
 }
 
 async function events({ client, io, options, print }: Context): Promise<void> {
   const { last, type = '', follow } = options as { last: number; type?: string; follow?: true };
-  const ask = (query: Readonly<Record<string, number>>): Promise<EventPage> =>
-    client.call('GET', '/v1/events', { query: { ...query, limit: pageLimit } });
-  const wanted = (page: EventPage): AnyEvent[] =>
+  const ask = (query: { last: number } | { after: number }): Promise<EventPage> =>
+    client.listEvents({ ...query, limit: pageLimit });
+  const wanted = (page: EventPage): AgentEvent[] =>
     page.events.filter((event) => event.type.startsWith(type));
-  const show = (event: AnyEvent): void => print(event, () => eventLine(event));
+  const show = (event: AgentEvent): void => print(event, () => eventLine(event));
   let page = await ask({ last: type === '' ? last : pageLimit });
   wanted(page)
     .slice(last === 0 ? pageLimit : -last)
@@ -39,7 +37,7 @@ async function events({ client, io, options, print }: Context): Promise<void> {
       isLost = false;
     } catch (thrown) {
       if (!passes(thrown)) throw thrown;
-      if (!isLost) io.err(`bellwether: ${errorText(thrown)}; trying again\n`);
+      if (!isLost) io.err(`bellwether: ${errorText(explained(thrown))}; trying again\n`);
       [isLost, page] = [true, { ...page, events: [] }];
     }
 }

@@ -1,13 +1,15 @@
 /** The `graph` commands, which query and export the knowledge graph. */
+
 import { type Command, Option } from 'commander';
-import { directions, type Edge, type Neighbors, type Path } from '../../search/api.ts';
+import type { GraphEdge, IndexEntry, InputOf } from '../../client/index.ts';
+import { directions } from '../../search/api.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { wholeNumber } from '../option-values.ts';
 import { clean, tableOf } from '../table.ts';
-import { type IndexEntry, pagesOf } from './index-transfer.ts';
+import { pagesOf } from './index-transfer.ts';
 
-type Options = Readonly<Record<string, string | undefined>>;
+type Options = Omit<InputOf<'getGraphNeighbors'>, 'node'>;
 
 const quoted = (text: string): string =>
   `"${text.replace(/["\\]/g, '\\$&').replace(/\r?\n|\r/g, '\\n')}"`;
@@ -21,27 +23,27 @@ const iri = (name: string, base: string): string =>
 const formats = {
   dot: {
     head: 'digraph bellwether {\n',
-    edge: ({ from, to, type }: Edge) =>
+    edge: ({ from, to, type }: GraphEdge) =>
       `  ${quoted(from)} -> ${quoted(to)} [label=${quoted(type)}];\n`,
     node: (name: string) => `  ${quoted(name)};\n`,
     tail: '}\n',
   },
   ntriples: {
     head: '',
-    edge: ({ from, to, type }: Edge) =>
+    edge: ({ from, to, type }: GraphEdge) =>
       `${iri(from, 'node')} ${iri(type, 'type')} ${iri(to, 'node')} .\n`,
     node: () => '',
     tail: '',
   },
 };
 
-const isEdge = (value: IndexEntry['value']): value is IndexEntry['value'] & Edge =>
+const isEdge = (value: IndexEntry['value']): value is IndexEntry['value'] & GraphEdge =>
   [value.from, value.to, value.type].every((field) => typeof field === 'string' && field !== '');
 
 async function exportGraph({ client, io, options }: Context): Promise<void> {
   const format = formats[options.format as keyof typeof formats];
   let { head } = format;
-  for await (const entries of pagesOf(client, 'knowledge_graph', { derived: 'true' })) {
+  for await (const entries of pagesOf(client, 'knowledge_graph', { derived: true })) {
     const lines = entries.map(({ key, value }) =>
       isEdge(value) ? format.edge(value) : format.node(key),
     );
@@ -51,10 +53,9 @@ async function exportGraph({ client, io, options }: Context): Promise<void> {
   io.out(format.tail);
 }
 
-async function neighbors({ client, args: [node], options, print }: Context): Promise<void> {
+async function neighbors({ client, args: [node = ''], options, print }: Context): Promise<void> {
   const { depth, direction, type, limit } = options as Options;
-  const query = { node, depth, direction, type, limit };
-  const answer = await client.call<Neighbors>('GET', '/v1/graph/neighbors', { query });
+  const answer = await client.getGraphNeighbors({ node, depth, direction, type, limit });
   print(answer, () => {
     const rows = answer.edges.map((edge) => [edge.from, edge.type, edge.to]);
     const cut = answer.truncated ? `cut at ${answer.nodes.length} nodes; --limit shows more\n` : '';
@@ -64,10 +65,15 @@ async function neighbors({ client, args: [node], options, print }: Context): Pro
   });
 }
 
-async function path({ client, args: [from, to], options, json, print }: Context): Promise<void> {
+async function path({
+  client,
+  args: [from = '', to = ''],
+  options,
+  json,
+  print,
+}: Context): Promise<void> {
   const { depth, direction, type } = options as Options;
-  const query = { from, to, depth, direction, type };
-  const answer = await client.call<Path>('GET', '/v1/graph/path', { query });
+  const answer = await client.getGraphPath({ from, to, depth, direction, type });
   if (answer.path === null && !json)
     throw new ExitError(
       'not found',

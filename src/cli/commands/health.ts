@@ -1,39 +1,12 @@
 /** The `health` command: the health of all members, or the details of one. */
+
 import type { Command } from 'commander';
+import type { Member, MemberDetail, Resources } from '../../client/index.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
 
-interface Row {
-  readonly name: string;
-  readonly role: string;
-  readonly state: string;
-  readonly health: string;
-  readonly score: number | null;
-  readonly lastSeenMs: number | null;
-}
-
-interface Member extends Row {
-  readonly healthReasons: readonly {
-    readonly component: string;
-    readonly code: string;
-    readonly deduction: number;
-    readonly detail: string;
-  }[];
-  readonly components: readonly { readonly name: string; readonly score: number }[];
-  readonly healthAgeMs: number | null;
-  readonly daemons: Readonly<
-    Record<string, { mode: string; state: string; score: number | null; version: string | null }>
-  >;
-  readonly resources: {
-    readonly cpuPercent: number | null;
-    readonly memoryPercent: number;
-    readonly diskPercent: number | null;
-    readonly diskFreeBytes: number | null;
-    readonly load: readonly number[];
-    readonly gpu: { readonly gpu_count: number } | null;
-  } | null;
-}
+type Row = Pick<Member, 'name' | 'role' | 'state' | 'health' | 'score' | 'lastSeenMs'>;
 
 const allText = (members: readonly Row[]): string =>
   tableOf(
@@ -48,7 +21,7 @@ const allText = (members: readonly Row[]): string =>
     ]),
   );
 
-function machineText(resources: NonNullable<Member['resources']>): string {
+function machineText(resources: Resources): string {
   const { cpuPercent, memoryPercent, diskPercent, diskFreeBytes, load, gpu } = resources;
   return [
     `cpu ${cpuPercent ?? '-'} %`,
@@ -59,7 +32,7 @@ function machineText(resources: NonNullable<Member['resources']>): string {
   ].join('; ');
 }
 
-function oneText(member: Member): string {
+function oneText(member: MemberDetail): string {
   const { name, role, state, health, score, healthAgeMs, resources } = member;
   const lines = [
     `${name}, ${role}: ${health}${score === null ? '' : ` ${score}`}, ${state}; ` +
@@ -99,7 +72,7 @@ export function addHealthCommand(program: Command, act: Act): void {
     .action(
       act(async ({ client, print, args: [node] }) => {
         if (node === undefined) {
-          const { members } = await client.call<{ members: Row[] }>('GET', '/v1/members');
+          const { members } = await client.listMembers();
           const rows = members.map(({ name, role, state, health, score, lastSeenMs }) => ({
             name,
             role,
@@ -111,8 +84,7 @@ export function addHealthCommand(program: Command, act: Act): void {
           print(rows, () => allText(rows));
           return;
         }
-        const path = `/v1/members/${encodeURIComponent(node)}`;
-        const member = await client.call<Member>('GET', path);
+        const member = await client.getMember({ name: node });
         if (member.name !== node) throw new ExitError('failure', 'another member answered');
         print(member, () => oneText(member));
       }),

@@ -1,21 +1,12 @@
 /** The `token`, `role` and `revoke` commands. They need a running master. */
+
 import { type Command, InvalidArgumentError } from 'commander';
-import type { RoleSet } from '../../node/trust/api.ts';
+import type { InputOf, Role } from '../../client/index.ts';
 import { roles } from '../../wire/member.ts';
 import type { Act } from '../command.ts';
 import { durationMs } from '../option-values.ts';
 import { programText } from '../program-name.ts';
 import { tableOf } from '../table.ts';
-
-interface TokenRow {
-  readonly id: string;
-  readonly role: string;
-  readonly name: string | null;
-  readonly zone: string | null;
-  readonly state: string;
-  readonly usedBy: string | null;
-  readonly expiresAt: string;
-}
 
 const secondsOf = (text: string): number => durationMs(text) / 1000;
 
@@ -36,10 +27,8 @@ export function addIdentityCommands(program: Command, act: Act): void {
     .action(
       act(async ({ client, io, options, print }) => {
         const { role, name, zone, ttl } = options;
-        const json = { role, name, zone, ttlSeconds: ttl };
-        const made = await client.call<TokenRow & { token: string }>('POST', '/v1/tokens', {
-          json,
-        });
+        const body = { role, name, zone, ttlSeconds: ttl };
+        const made = await client.createJoinToken({ body } as InputOf<'createJoinToken'>);
         // Only the token goes to standard output, so that a script can capture it.
         io.err(`for one ${made.role}, once, until ${made.expiresAt}; on that machine:\n`);
         io.err('  bellwether join TOKEN\n');
@@ -53,7 +42,7 @@ export function addIdentityCommands(program: Command, act: Act): void {
     .description('list tokens and their state')
     .action(
       act(async ({ client, print }) => {
-        const { tokens } = await client.call<{ tokens: TokenRow[] }>('GET', '/v1/tokens');
+        const { tokens } = await client.listJoinTokens();
         const rows = tokens.map((row) => [
           row.id,
           row.role,
@@ -77,8 +66,8 @@ export function addIdentityCommands(program: Command, act: Act): void {
     .option('--zone <zone>', 'its new failure zone (default: unchanged)')
     .action(
       act(async ({ client, args: [name = '', role = ''], options: { zone }, print }) => {
-        const path = `/v1/members/${encodeURIComponent(name)}/role`;
-        const done = await client.call<RoleSet>('POST', path, { json: { role, zone } });
+        const body = { role: role as Role, zone: zone as string | undefined };
+        const done = await client.setMemberRole({ name, body });
         const led = done.handedOver ? ', and transferred leadership first' : '';
         const was = done.was === done.role ? 'as before' : `now, it was a ${done.was}${led}`;
         const now = done.changed ? was : 'already';
@@ -92,10 +81,8 @@ export function addIdentityCommands(program: Command, act: Act): void {
     .option('--reason <text>', 'reason to record')
     .action(
       act(async ({ client, args: [name = ''], options, print }) => {
-        const path = `/v1/members/${encodeURIComponent(name)}/revoke`;
-        const done = await client.call<{ revoked: string; peerId: string }>('POST', path, {
-          json: { reason: options.reason },
-        });
+        const body = { reason: options.reason as string | undefined };
+        const done = await client.revokeMember({ name, body });
         print(done, () => `${done.revoked} (${done.peerId}) is removed, and its key is refused\n`);
       }),
     );

@@ -1,22 +1,18 @@
 /** `index import` and `index export`, which stream rows as JSON Lines of `{key, value}`. */
+
 import { createReadStream } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { AgentError, errorText } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
+import { type Client, type IndexEntry, type IndexType, jsonText } from '../../client/index.ts';
 import { indexTypes } from '../../wire/command.ts';
-import type { Client } from '../client/client.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { drained } from '../io.ts';
 import { type Line, linesOf } from '../lines.ts';
 import { createProgress } from '../progress.ts';
 import { clean } from '../table.ts';
-
-export interface IndexEntry {
-  readonly key: string;
-  readonly value: Readonly<Record<string, unknown>>;
-}
 
 /** A request's body may have a megabyte. */
 const lineBytesMax = 1_000_000;
@@ -34,8 +30,6 @@ interface Operation {
   /** The line's own text is sent, since parsing it here would round large numbers. */
   readonly json: string;
 }
-
-const pathOf = (type: string): string => `/v1/index/${encodeURIComponent(type)}`;
 
 /** The operation of a line, or what is wrong with it. */
 function operationOf({ number, text, error }: Line): Operation | string {
@@ -55,11 +49,11 @@ function operationOf({ number, text, error }: Line): Operation | string {
   return { line: number, key, json: `{"op":"put",${text.trim().slice(1)}` };
 }
 
-async function commit(client: Client, type: string, batch: readonly Operation[]): Promise<void> {
-  const jsonText = `{"operations":[${batch.map(({ json }) => json).join(',')}]}`;
+async function commit(client: Client, type: IndexType, batch: readonly Operation[]): Promise<void> {
+  const body = jsonText(`{"operations":[${batch.map(({ json }) => json).join(',')}]}`);
   for (let retries = 0; ; retries++)
     try {
-      return void (await client.write('POST', pathOf(type), { jsonText }));
+      return void (await client.batchIndexEntries({ type, body }));
     } catch (thrown) {
       const code = thrown instanceof AgentError ? thrown.code : '';
       if (!['not-leader', 'no-quorum', 'overloaded'].includes(code) || retries === retriesMax)
@@ -79,9 +73,10 @@ async function* bytesOf(file: string, onBytes: (count: number) => void): AsyncIt
   }
 }
 
-async function importRows({ client, io, args: [type = '', file = ''], print }: Context) {
+async function importRows({ client, io, args, print }: Context) {
+  const [type, file] = args as [IndexType, string];
   // A wrong type fails here once, and not on every line.
-  await client.call('GET', pathOf(type), { query: { limit: 1 } });
+  await client.listIndexEntries({ type, limit: 1 });
   const progress = createProgress(io, file, null);
   const total = { imported: 0, failed: 0, errors: [] as { line: number; error: string }[] };
   const fail = (line: number, error: string): void => {
@@ -144,28 +139,23 @@ async function importRows({ client, io, args: [type = '', file = ''], print }: C
 /** The rows of an index, a page at a time. */
 export async function* pagesOf(
   client: Client,
-  type: string,
-  query: Readonly<Record<string, string | undefined>>,
+  type: IndexType,
+  query: { readonly prefix?: string | undefined; readonly derived?: true | undefined },
 ): AsyncIterable<readonly IndexEntry[]> {
   let after: string | undefined;
   do {
-    const page = await client.call<{ entries: IndexEntry[]; next: string | null }>(
-      'GET',
-      pathOf(type),
-      {
-        query: { ...query, after, limit: 200 },
-      },
-    );
+    const page = await client.listIndexEntries({ type, ...query, after, limit: 200 });
     yield page.entries;
     await drained();
     after = page.next ?? undefined;
   } while (after !== undefined);
 }
 
-async function exportRows({ client, io, args: [type = ''], options }: Context): Promise<void> {
-  const query = { prefix: options.prefix as string, derived: options.derived ? 'true' : undefined };
+async function exportRows({ client, io, args, options }: Context): Promise<void> {
+  const [type] = args as [IndexType];
+  const { prefix, derived } = options as { prefix?: string; derived?: true };
   const progress = process.stdout.isTTY ? null : createProgress(io, type, null);
-  for await (const entries of pagesOf(client, type, query)) {
+  for await (const entries of pagesOf(client, type, { prefix, derived })) {
     const text = entries.map(({ key, value }) => `${JSON.stringify({ key, value })}\n`).join('');
     io.out(text);
     progress?.add(text.length);

@@ -1,13 +1,14 @@
 /** The `network-key` commands: rotate the private network's key and show each member's progress. */
+
 import type { Command } from 'commander';
-import type { NetworkKeysState } from '../../operations/api.ts';
+import type { NetworkKeys } from '../../client/index.ts';
 import type { Act, Context } from '../command.ts';
 import { tableOf } from '../table.ts';
 import { ownerOf } from './operation.ts';
 
-const path = '/v1/network-keys';
+type Step = 'addNetworkKey' | 'switchNetworkKey' | 'retireNetworkKeys';
 
-function stateText({ keys, members, next }: NetworkKeysState): string {
+function stateText({ keys, members, next }: NetworkKeys): string {
   const keyRows = keys.map(({ fingerprint, state, since, by }) => [
     fingerprint,
     state,
@@ -30,10 +31,10 @@ function stateText({ keys, members, next }: NetworkKeysState): string {
 }
 
 /** Performs one step of the rotation and prints the resulting state. */
-async function step({ client, options, print }: Context, where: string): Promise<void> {
+async function step({ client, options, print }: Context, which: Step): Promise<void> {
   const force = options.force === true ? { force: true } : {};
-  const json = { owner: ownerOf(), ...force };
-  const state = await client.call<NetworkKeysState>('POST', `${path}${where}`, { json });
+  const body = { owner: ownerOf(), ...force };
+  const state = await client[which]({ body });
   print(state, () => stateText(state));
 }
 
@@ -46,22 +47,22 @@ export function addNetworkKeyCommands(program: Command, act: Act): void {
     .description('list the keys, and which ones each member uses')
     .action(
       act(async ({ client, print }) => {
-        const state = await client.call<NetworkKeysState>('GET', path);
+        const state = await client.listNetworkKeys();
         print(state, () => stateText(state));
       }),
     );
   group
     .command('rotate')
     .description('add a new key; it is used once every running member accepts it')
-    .action(act((context) => step(context, '')));
+    .action(act((context) => step(context, 'addNetworkKey')));
   group
     .command('switch')
     .description('use the new key now; the leader does this automatically unless paused')
     .option('--force', 'switch even if some running members do not accept it yet')
-    .action(act((context) => step(context, '/switch')));
+    .action(act((context) => step(context, 'switchNetworkKey')));
   group
     .command('retire')
     .description('drop the older keys; nodes that have only those are refused')
     .option('--force', 'retire even if some members lack the new key; they must join again')
-    .action(act((context) => step(context, '/retire')));
+    .action(act((context) => step(context, 'retireNetworkKeys')));
 }

@@ -2,18 +2,18 @@
  * The maintenance commands: `switchover`, `drain`, `pause`, `leave`, `forget` and `safe-to-stop`.
  * Each exits with code 0 only if the requested state was reached.
  */
+
 import { hostname, userInfo } from 'node:os';
 import type { Command } from 'commander';
 import { AgentError, asAgentError } from '../../base/error.ts';
-import type {
-  Candidate,
-  DrainState,
-  PauseState,
-  SafeToStop,
-  SwitchoverAnswer,
-} from '../../operations/api.ts';
-import type { Role } from '../../wire/member.ts';
-import type { Client } from '../client/client.ts';
+import {
+  type Candidate,
+  type Client,
+  ClientError,
+  type Drain,
+  type Pause,
+  type SafeToStop,
+} from '../../client/index.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -49,36 +49,21 @@ const candidatesText = (candidates: readonly Candidate[]): string =>
 
 async function switchover({ client, options, print }: Context): Promise<void> {
   const { to, dryRun = false } = options as { to?: string; dryRun?: boolean };
-  const json = { ...(to === undefined ? {} : { to }), dryRun };
-  type Refusal = { readonly detail: string; readonly candidates?: readonly Candidate[] };
-  const answer = await client.call<SwitchoverAnswer & Refusal>('POST', '/v1/leader/transfer', {
-    json,
-    acceptProblem: [409],
+  const answer = await client.transferLeadership({ body: { to, dryRun } }).catch((thrown) => {
+    if (!(thrown instanceof ClientError) || thrown.status !== 409) throw thrown;
+    const table = candidatesText(thrown.problem?.candidates ?? []);
+    const text = `leadership was not transferred: ${thrown.message}\n${table}`;
+    throw new ExitError('conflict', text.trimEnd());
   });
-  const { candidates = [], from, term } = answer;
-  if (typeof answer.moved !== 'boolean')
-    throw new ExitError(
-      'conflict',
-      `leadership was not transferred: ${answer.detail}\n${candidatesText(candidates)}`.trimEnd(),
-    );
+  const { candidates, from, term } = answer;
   if (dryRun)
     print(answer, () => `${from} would hand over to ${answer.to}\n${candidatesText(candidates)}`);
   else print(answer, () => `${answer.to} leads in term ${term}, after ${from}\n`);
 }
 
-interface Self {
-  readonly name: string;
-  readonly role: Role;
-}
+const selfOf = async (client: Client) => (await client.getStatus()).node;
 
-const selfOf = async (client: Client): Promise<Self> => {
-  const page = await client.call<{ node: Self }>('GET', '/status');
-  return page.node;
-};
-
-const drainPath = (name: string): string => `/v1/drains/${encodeURIComponent(name)}`;
-
-function drainText(state: DrainState): string {
+function drainText(state: Drain): string {
   const { name, drained, leads, pinsAtRisk, allocated } = state;
   if (!state.draining) return `${name} is not draining\n`;
   if (drained) return `${name} is drained: it does not lead, and no pin depends on it\n`;
@@ -89,29 +74,25 @@ function drainText(state: DrainState): string {
   return `${name} is draining: ${lead}${relying}${placed}\n`;
 }
 
-function pauseText({ by, reason, until }: PauseState): string {
+function pauseText({ by, reason, until }: Pause): string {
   const why = reason === '' ? '' : ` (${reason})`;
   const end = until === null ? '' : `, or until ${until}`;
   return `${by} paused the cluster${why}: nothing is copied until somebody resumes${end}`;
 }
 
 /** Polls until the node is drained, the time is over, or a pause blocks the drain. */
-async function untilDrained(
-  client: Client,
-  begun: DrainState,
-  limitMs: number,
-): Promise<DrainState> {
+async function untilDrained(client: Client, begun: Drain, limitMs: number): Promise<Drain> {
   const { name } = begun;
-  type ProgressReport = { readonly state: DrainState; readonly pause: PauseState | null };
+  type ProgressReport = { readonly state: Drain; readonly pause: Pause | null };
   const first: ProgressReport = { state: begun, pause: null };
   const { state, pause } = await askUntil(first, {
     ask: async (): Promise<ProgressReport> => {
-      const now = await client.call<DrainState>('GET', drainPath(name));
+      const now = await client.getDrain({ name });
       // A pause blocks only the drain of a node whose copies are still needed.
       if ((now.pinsAtRisk ?? 0) === 0) return { state: now, pause: null };
       return {
         state: now,
-        ...(await client.call<Pick<ProgressReport, 'pause'>>('GET', '/v1/pause')),
+        ...(await client.getPause()),
       };
     },
     done: (seen) => seen.state.drained || !seen.state.draining || seen.pause !== null,
@@ -128,8 +109,8 @@ async function drain({ client, args: [given], options, print }: Context): Promis
   const name = given ?? (await selfOf(client)).name;
   const { reason = '', wait: waits } = options as { reason?: string; wait?: true | number };
   const limitMs = typeof waits === 'number' ? waits : drainMsDefault;
-  const json = { owner: ownerOf(), reason };
-  const begun = await client.call<DrainState>('PUT', drainPath(name), { json });
+  const body = { owner: ownerOf(), reason };
+  const begun = await client.drainMember({ name, body });
   const state = waits === undefined ? begun : await untilDrained(client, begun, limitMs);
   print(state, () => drainText(state));
 }
@@ -139,11 +120,9 @@ const leaveReason = 'leaves';
 
 /** Drains the node, and returns whether the drain exists only for the leave. */
 async function drainToLeave(client: Client, name: string): Promise<boolean> {
-  const before = await client.call<DrainState>('GET', drainPath(name));
-  const json = { owner: ownerOf(), reason: leaveReason };
-  const begun = before.draining
-    ? before
-    : await client.call<DrainState>('PUT', drainPath(name), { json });
+  const before = await client.getDrain({ name });
+  const body = { owner: ownerOf(), reason: leaveReason };
+  const begun = before.draining ? before : await client.drainMember({ name, body });
   await untilDrained(client, begun, drainMsDefault);
   return !before.draining || before.reason === leaveReason;
 }
@@ -151,15 +130,12 @@ async function drainToLeave(client: Client, name: string): Promise<boolean> {
 /** The leave was refused: undoes the drain, and adds the result to the error. */
 async function stay(client: Client, name: string, refusal: AgentError): Promise<AgentError> {
   const { code, message } = refusal;
-  const stands = await client.call('DELETE', drainPath(name)).then(
+  const stands = await client.undrainMember({ name }).then(
     () => 'it is not drained any more',
     (thrown: unknown) => `it is still drained (${asAgentError(thrown).message}): use undrain`,
   );
   return new AgentError(code, `${message}\n${name} stays; ${stands}`, { cause: refusal });
 }
-
-const mayStop = (client: Client): Promise<SafeToStop> =>
-  client.call('GET', '/safe-to-stop', { accept: [503] });
 
 const untilSafe = async (ask: () => Promise<SafeToStop>, limitMs: number): Promise<SafeToStop> =>
   askUntil(await ask(), { ask, done: ({ safe }) => safe, limitMs });
@@ -168,11 +144,12 @@ async function leave({ client, options, print }: Context): Promise<void> {
   const { drain: drains = false, force = false } = options as { drain?: boolean; force?: boolean };
   const { name, role } = await selfOf(client);
   // A leecher cannot be drained; copies from an earlier role are moved automatically.
-  if (drains && role === 'leecher') await untilSafe(() => mayStop(client), drainMsDefault);
+  if (drains && role === 'leecher') await untilSafe(() => client.getSafeToStop(), drainMsDefault);
   const undrains = drains && role !== 'leecher' && (await drainToLeave(client, name));
-  const json = { force, owner: ownerOf() };
-  const done = await client.call('POST', '/v1/leave', { json }).catch(async (thrown: unknown) => {
-    const refused = thrown instanceof AgentError && thrown.code !== 'outcome-unknown';
+  const body = { force, owner: ownerOf() };
+  const done = await client.leaveCluster({ body }).catch(async (thrown: unknown) => {
+    const refused =
+      thrown instanceof ClientError && thrown.problem && thrown.code !== 'outcome-unknown';
     throw undrains && refused ? await stay(client, name, thrown) : thrown;
   });
   print(done, () => `${name} has left the cluster; its agent is stopping\n`);
@@ -180,8 +157,8 @@ async function leave({ client, options, print }: Context): Promise<void> {
 
 async function pause({ client, options, print }: Context): Promise<void> {
   const { reason = '', for: forMs = null } = options as { reason?: string; for?: number };
-  const json = { owner: ownerOf(), reason, forMs };
-  const state = await client.call<PauseState>('PUT', '/v1/pause', { json });
+  const body = { owner: ownerOf(), reason, forMs };
+  const state = await client.pauseCluster({ body });
   const until = state.until === null ? 'until somebody resumes' : `until ${state.until}`;
   print(state, () => `automatic actions are paused ${until}, by ${state.by}\n`);
 }
@@ -198,22 +175,20 @@ interface StopOptions {
 async function safeToStop({ client, options, print }: Context): Promise<void> {
   const { reserve, wait: waits, release } = options as StopOptions;
   if (release) {
-    const done = await client.call('DELETE', '/v1/safe-to-stop');
+    const done = await client.releaseStop();
     print(done, () => 'the stop reservation is released\n');
     return;
   }
-  const json = { forMs: typeof reserve === 'number' ? reserve : reservationMsDefault };
+  const body = { forMs: typeof reserve === 'number' ? reserve : reservationMsDefault };
   const ask = (): Promise<SafeToStop> =>
-    reserve === undefined
-      ? mayStop(client)
-      : client.call('POST', '/v1/safe-to-stop', { json, accept: [503] });
+    reserve === undefined ? client.getSafeToStop() : client.reserveStop({ body });
   const answer = await untilSafe(ask, waits === true ? waitMsDefault : (waits ?? 0));
   if (!answer.safe)
     throw new ExitError(
       'not now',
       answer.reasons.map(({ code, detail }) => `${code}: ${detail}`).join('\n'),
     );
-  const turn = `, and nobody else for ${json.forMs / 1000} s or until it is back`;
+  const turn = `, and nobody else for ${body.forMs / 1000} s or until it is back`;
   const isReserved = reserve !== undefined && answer.reserved !== false;
   print(answer, () => `this node may stop${isReserved ? turn : ''}\n`);
 }
@@ -237,7 +212,7 @@ function addMemberCommands(program: Command, act: Act): void {
     .action(
       act(async ({ client, args: [given], print }) => {
         const name = given ?? (await selfOf(client)).name;
-        const state = await client.call<DrainState>('DELETE', drainPath(name));
+        const state = await client.undrainMember({ name });
         print(state, () => drainText(state));
       }),
     );
@@ -254,9 +229,8 @@ function addMemberCommands(program: Command, act: Act): void {
     .option('--force', 'remove it even if it is alive or holds the last CA key')
     .action(
       act(async ({ client, args: [name = ''], options, print }) => {
-        const query = { owner: ownerOf(), force: options.force === true ? 'true' : 'false' };
-        const path = `/v1/members/${encodeURIComponent(name)}`;
-        const done = await client.call<{ peerId: string }>('DELETE', path, { query });
+        const force = options.force === true;
+        const done = await client.forgetMember({ name, owner: ownerOf(), force });
         const more =
           'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +
           `also, on a master: ${programText()} revoke ${done.peerId}`;
@@ -284,7 +258,7 @@ export function addOperationCommands(program: Command, act: Act): void {
     .description('resume automatic actions')
     .action(
       act(async ({ client, print }) => {
-        const done = await client.call('DELETE', '/v1/pause');
+        const done = await client.resumeCluster();
         print(done, () => 'automatic actions are resumed\n');
       }),
     );

@@ -1,20 +1,13 @@
 /** The `pin` commands: set each CID's replication policy and show where its copies are. */
+
 import type { Command } from 'commander';
+import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
 import { cidOf, cidReferenceOf } from '../../http/cid-reference.ts';
-import type { ShownPin } from '../../http/pin-listing.ts';
-import type { PinReport } from '../../replication/pin-reports.ts';
-import type { Client } from '../client/client.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
 import { ageOf, asOf, clean, sizeOf, tableOf } from '../table.ts';
 import { obstacleOf, pinSince, waitForCopies, waitLimitMs } from '../upload.ts';
-
-interface Written {
-  readonly cid: string;
-  readonly version: number | null;
-  readonly index: number;
-}
 
 const pageSize = 500;
 /** A replica older than this causes a warning; the node may have been cut off for days. */
@@ -26,41 +19,35 @@ const tellEveryMs = 1000;
 
 const cidHelp = 'CID, /ipfs/CID, ipfs://CID or gateway URL';
 
-/** Agents of release 0.1.0 send no `given`. */
-type Pin = PinReport & { readonly given?: string };
-
-/** The CID as it was given, if that is another spelling. */
+/** The CID as it was given, if that is another spelling. Release 0.1.0 does not send it. */
 const spellingOf = ({ cid, given = cid }: Pin): string | null => (given === cid ? null : given);
 
-const pinPath = (cid: string | undefined): string => `/v1/pins/${cidOf(cid ?? '')}`;
-
-/** The same with the CID as it was written, which the agent keeps for listings. */
-function givenPath(text: string): string {
-  const path = pinPath(text);
+/** The CID as it was written, which the agent keeps for listings. */
+function asGiven(text: string): string {
+  const cid = cidOf(text);
   const { spelling } = cidReferenceOf(text.trim());
-  return /^\w+$/.test(spelling) ? `/v1/pins/${spelling}` : path;
+  return /^\w+$/.test(spelling) ? spelling : cid;
 }
 
 /** The expiry is sent as a duration, because this machine's clock may be wrong. */
 const endIn = (ms: number) => (Number.isFinite(ms) ? { expiresInMs: ms } : { expiresAt: null });
 
-const confirmation = ({ confirmMany }: Readonly<Record<string, unknown>>) => ({
-  confirmMany: confirmMany === true ? 'true' : undefined,
-});
+/** A flag that is not set is left out, since agents of release 0.1.0 refuse some. */
+type Flags = { readonly confirmMany?: true; readonly index?: true };
 
 /** `3 of 2-3`: verified copies, and how many are wanted; `?` while no leader knows. */
-export const copiesText = ({ verified, checking, min, max }: PinReport): string =>
+export const copiesText = ({ verified, checking, min, max }: Pin): string =>
   `${verified ?? '?'} of ${min === max ? min : `${min}-${max}`}` +
   (verified === null && checking ? ', checking' : '');
 
 /** Who has a verified copy. */
-export function holdersText({ verified, copies }: PinReport): string {
+export function holdersText({ verified, copies }: Pin): string {
   if (verified === null) return '?';
   const holders = copies.filter((copy) => copy.verified);
   return holders.map(({ node }) => node).join(', ');
 }
 
-const labelsText = ({ labels }: PinReport): string =>
+const labelsText = ({ labels }: Pin): string =>
   Object.entries(labels)
     .map(([key, value]) => `${key}=${value}`)
     .join(', ');
@@ -107,7 +94,7 @@ export function pinsText(pins: readonly Pin[]): string {
 }
 
 /** The pin that was just written; null if this node has not applied it in time. */
-async function pinAsWritten(client: Client, written: Written): Promise<PinReport | null> {
+async function pinAsWritten(client: Client, written: PinWritten): Promise<Pin | null> {
   const ask = () => pinSince(client, written);
   try {
     const done = (now: unknown) => now !== null;
@@ -119,7 +106,7 @@ async function pinAsWritten(client: Client, written: Written): Promise<PinReport
 }
 
 /** Notes what the user may not expect: an earlier expiry, or that no member has the content. */
-function surprisesText(pin: PinReport): string {
+function surprisesText(pin: Pin): string {
   const { expiresAt, verified } = pin;
   const end = `the pin expires at ${expiresAt}; use --expire-in never to keep it\n`;
   const origin = 'the nodes ask members, their kubos and content.gateways; --wait shows progress';
@@ -135,28 +122,19 @@ function warnIfStale({ io }: Context, ages: readonly (number | null)[]): void {
   io.err(`bellwether: this node's copy, ${age}; newer changes may be missing\n`);
 }
 
-interface Filters {
-  readonly state?: string;
-  readonly name?: string;
-  readonly node?: string;
-  readonly label?: readonly string[];
-}
-
-interface Page {
-  readonly pins: readonly ShownPin[];
-  readonly next: string | null;
-  readonly staleMs: number | null;
-}
-
 /** Yields the pins that match the command's filters, page by page. */
-async function* pagesOf(context: Context): AsyncGenerator<readonly ShownPin[]> {
-  const { state, name, node, label = [] } = context.options as Filters;
-  const labels = new URLSearchParams(label.map((each): [string, string] => ['label', each]));
-  const path = label.length === 0 ? '/v1/pins' : `/v1/pins?${labels}`;
+async function* pagesOf(context: Context): AsyncGenerator<readonly Pin[]> {
+  const { state, name, node, label } = context.options as InputOf<'listPins'>;
   const ages: (number | null)[] = [];
   for (let after: string | undefined, more = true; more; ) {
-    const query = { after, limit: pageSize, state, name, node };
-    const page: Page = await context.client.call('GET', path, { query });
+    const page = await context.client.listPins({
+      after,
+      limit: pageSize,
+      state,
+      name,
+      node,
+      label,
+    });
     yield page.pins;
     ages.push(page.staleMs);
     more = page.next !== null;
@@ -166,7 +144,7 @@ async function* pagesOf(context: Context): AsyncGenerator<readonly ShownPin[]> {
 }
 
 async function list(context: Context): Promise<void> {
-  const pins: ShownPin[] = [];
+  const pins: Pin[] = [];
   for await (const page of pagesOf(context)) pins.push(...page);
   context.print(pins, () => pinsText(pins));
 }
@@ -176,7 +154,7 @@ async function exportPins(context: Context): Promise<void> {
   for await (const page of pagesOf(context)) context.io.out(page.map(pinLineOf).join(''));
 }
 
-function progressText(pin: PinReport): string {
+function progressText(pin: Pin): string {
   const copies = pin.copies.map(({ node, status }) => {
     if (status?.state !== 'fetching') return `${node} ${status?.state ?? 'queued'}`;
     const total = status.bytesTotal === null ? '' : ` of ${sizeOf(status.bytesTotal)}`;
@@ -188,12 +166,12 @@ function progressText(pin: PinReport): string {
 /** Waits for the pin's copies. Progress is one line on a terminal, else a line for each change. */
 async function watchCopies(
   { client, io }: Context,
-  written: Written,
+  written: PinWritten,
   limitMs: number,
-): Promise<PinReport> {
+): Promise<Pin> {
   const erase = io.watched ? '\r\x1b[K' : '';
   const told = { text: '', atMs: -Infinity, obstacle: '' };
-  const tell = (pin: PinReport): void => {
+  const tell = (pin: Pin): void => {
     const obstacle = obstacleOf(pin) ?? told.obstacle;
     if (obstacle !== told.obstacle) io.err(`${erase}bellwether: ${clean(obstacle)}\n`);
     told.obstacle = obstacle;
@@ -249,10 +227,9 @@ export function addPinCommands(program: Command, act: Act): void {
         } = context;
         const { name, min, max, label: labels, expireIn } = options;
         const end = typeof expireIn === 'number' ? endIn(expireIn) : {};
-        const done = await client.write<Written>('PUT', givenPath(cid), {
-          query: { ...confirmation(options), index: options.index ? 'true' : undefined },
-          json: { name, min, max, labels, ...end },
-        });
+        const { confirmMany, index } = options as Flags;
+        const body = { name, min, max, labels, ...end } as InputOf<'putPin'>['body'];
+        const done = await client.putPin({ cid: asGiven(cid), confirmMany, index, body });
         const limitMs = waitLimitMs(options);
         const now = await (limitMs > 0
           ? watchCopies(context, done, limitMs)
@@ -270,9 +247,9 @@ export function addPinCommands(program: Command, act: Act): void {
     .argument('<cid>', cidHelp)
     .option('--confirm-many', 'confirm, although many pins were removed within the last hour')
     .action(
-      act(async ({ client, args: [cid], options, print }) => {
-        const query = confirmation(options);
-        const done = await client.write<Written>('DELETE', pinPath(cid), { query });
+      act(async ({ client, args: [cid = ''], options, print }) => {
+        const { confirmMany } = options as Flags;
+        const done = await client.deletePin({ cid: cidOf(cid), confirmMany });
         print(done, () => `unpinned ${done.cid}\n`);
       }),
     );
@@ -299,8 +276,7 @@ export function addPinCommands(program: Command, act: Act): void {
     .action(
       act(async (context) => {
         const { client, args, print } = context;
-        const path = pinPath(args[0]);
-        const report = await client.call<PinReport & Pick<Page, 'staleMs'>>('GET', path);
+        const report = await client.getPin({ cid: cidOf(args[0] ?? '') });
         warnIfStale(context, [report.staleMs]);
         print(report, () => pinText(report));
       }),

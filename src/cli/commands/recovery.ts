@@ -2,12 +2,12 @@
  * The commands for a lost quorum or a damaged store. `recover` calls a running survivor and shows
  * what may be lost before it acts. `rejoin` and `repair` work on the data folder of a stopped node.
  */
+
 import { createInterface } from 'node:readline/promises';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { errorText } from '../../base/error.ts';
-import type { ForcedEpoch, RecoveryPlan } from '../../operations/recovery/api.ts';
-import type { Client } from '../client/client.ts';
+import type { Client, ForcedEpoch, RecoveryPlan } from '../../client/index.ts';
 import type { Run } from '../command.ts';
 import { clientOf, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
@@ -56,10 +56,7 @@ async function begun(client: Client, forced: ForcedEpoch): Promise<void> {
   const endMs = performance.now() + beginMsMax;
   for (let last = 'nothing'; ; await wait(pollMs)) {
     try {
-      const { cluster, election } = await client.call<{
-        cluster: { epochId: string };
-        election: { acting: boolean };
-      }>('GET', '/status');
+      const { cluster, election } = await client.getStatus();
       if (cluster.epochId === forced.epochId && election.acting) return;
       last = `epoch ${cluster.epochId}, ${election.acting ? 'acting' : 'not acting'}`;
     } catch (thrown) {
@@ -78,7 +75,7 @@ async function recover(options: Options, io: Io) {
     throw new ExitError('usage', 'recover: --force-new-epoch is required');
   const client = clientOf(options, io);
   try {
-    const plan = await client.call<RecoveryPlan>('GET', '/v1/recovery');
+    const plan = await client.getRecoveryPlan();
     if (!options.json) io.err(planText(plan));
     if (plan.quorum)
       throw new ExitError(
@@ -88,7 +85,7 @@ async function recover(options: Options, io: Io) {
     const oldEpoch = await confirmed(plan, options, io);
     if (oldEpoch !== plan.epoch)
       throw new ExitError('refused', `got ${oldEpoch}; the old epoch is ${plan.epoch}`);
-    const forced = await client.call<ForcedEpoch>('POST', '/v1/recovery', { json: { oldEpoch } });
+    const forced = await client.forceNewEpoch({ body: { oldEpoch } });
     await begun(client, forced);
     const text =
       `${plan.name} leads alone in epoch ${forced.epoch} (${forced.epochId}).\n` +

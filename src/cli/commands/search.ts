@@ -1,14 +1,16 @@
 /** The `search` command, and the `index` commands about indexing. */
+
 import { type Command, Option } from 'commander';
-import type { IndexingReport } from '../../http/routes/indexing.ts';
-import { type FileHits, type Hit, type Problem, searchModes } from '../../search/api.ts';
+import type { FileHit, IndexingProblem, IndexingReport, InputOf } from '../../client/index.ts';
+import { searchModes } from '../../search/api.ts';
 import type { Act, Context } from '../command.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
-const placeOf = ({ cid, path }: Problem | Hit): string => (path === '' ? cid : `${cid}/${path}`);
+const placeOf = ({ cid, path }: IndexingProblem | FileHit): string =>
+  path === '' ? cid : `${cid}/${path}`;
 
-export function hitsText(hits: readonly Hit[]): string {
+export function hitsText(hits: readonly FileHit[]): string {
   const lines = hits.map((hit, at) => {
     const type = hit.mediaType === null ? '' : `  (${hit.mediaType})`;
     const title = `${at + 1}. ${hit.name || '(no name)'}${type}`;
@@ -18,12 +20,10 @@ export function hitsText(hits: readonly Hit[]): string {
 }
 
 async function search({ client, io, args, options, print }: Context): Promise<void> {
-  const { mode, limit, mediaType, label } = options as Record<string, string | undefined>;
+  const { mode, limit, mediaType, label } = options as Partial<InputOf<'searchFiles'>>;
   const consistency = options.linearizable === true ? 'linearizable' : undefined;
-  const query = { q: args.join(' '), mode, limit, mediaType, label, consistency };
-  const answer = await client.call<FileHits & { notice: string | null }>('GET', '/v1/search', {
-    query,
-  });
+  const q = args.join(' ');
+  const answer = await client.searchFiles({ q, mode, limit, mediaType, label, consistency });
   if (answer.notice !== null) io.err(`bellwether: ${clean(answer.notice)}\n`);
   print(answer, () => hitsText(answer.hits));
 }
@@ -40,7 +40,8 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
       `rows with an unusable vector: ${totals.unusable.count}`,
       `search index on this node: ${sizeOf(totals.bytes)}`,
     );
-  const problems = (list: readonly Problem[]) => list.map((one) => [placeOf(one), one.error]);
+  const problems = (list: readonly IndexingProblem[]) =>
+    list.map((one) => [placeOf(one), one.error]);
   const tables: Parameters<typeof tableOf>[] = [
     [
       ['COLLECTION', 'DIMENSIONS', 'VECTORS'],
@@ -58,11 +59,7 @@ async function rebuild({ client, args: [cid], print }: Context): Promise<void> {
   let queued = 0;
   let after: string | undefined;
   do {
-    const page = await client.write<{ queued: number; next: string | null }>(
-      'POST',
-      '/v1/indexing/rebuild',
-      { json: { cid, after } },
-    );
+    const page = await client.rebuildIndexing({ body: { cid, after } });
     queued += page.queued;
     after = page.next ?? undefined;
   } while (after !== undefined);
@@ -89,8 +86,7 @@ export function addIndexingCommands(index: Command, act: Act): void {
     .option('--limit <count>', 'maximum number of failures, up to 1000', wholeNumber, 100)
     .action(
       act(async ({ client, options, print }) => {
-        const query = { limit: options.limit as number };
-        const report = await client.call<IndexingReport>('GET', '/v1/indexing', { query });
+        const report = await client.getIndexing({ limit: options.limit as number });
         print(report, () => statusText(report));
       }),
     );

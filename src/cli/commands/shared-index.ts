@@ -1,12 +1,21 @@
 /** The `index` commands, which read and write entries of the shared index. */
+
 import { readFileSync } from 'node:fs';
 import { buffer as readBytes } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { AgentError, errorText } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
+import {
+  type FreshIndexEntry,
+  type IndexPage,
+  type IndexType,
+  type InputOf,
+  jsonText,
+} from '../../client/index.ts';
 import { expandHome } from '../../system/home.ts';
 import { savedText } from '../../system/saved-text.ts';
 import { indexTypes } from '../../wire/command.ts';
+import { asMissing, type Missing } from '../client/failure.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -15,28 +24,6 @@ import { asOf, tableOf } from '../table.ts';
 import { addIndexTransferCommands } from './index-transfer.ts';
 import { addIndexingCommands } from './search.ts';
 
-interface Written {
-  readonly key: string;
-  readonly version: number | null;
-  readonly index: number;
-}
-
-interface Entry {
-  readonly key: string;
-  readonly value: unknown;
-  readonly version: number;
-}
-
-interface Page {
-  readonly entries: readonly Entry[];
-  readonly next: string | null;
-}
-
-interface Fresh {
-  readonly appliedIndex: number;
-  readonly staleMs: number | null;
-}
-
 const typeHelp = `one of ${indexTypes.join(', ')}`;
 const valueHelp = 'a JSON object, @FILE, or - for standard input';
 const valueCharactersShown = 80;
@@ -44,8 +31,8 @@ const waitMsDefault = 600_000;
 /** The limit of one long poll, since proxies close idle requests. */
 const requestMsMax = 30_000;
 
-const entryPath = (type: string | undefined, key: string | undefined): string =>
-  `/v1/index/${encodeURIComponent(type ?? '')}/${encodeURIComponent(key ?? '')}`;
+/** The agent checks the type. */
+const entryOf = ([type, key = '']: Context['args']) => ({ type: type as IndexType, key });
 
 function contentOf(file: string): Buffer {
   try {
@@ -78,23 +65,24 @@ async function valueFrom({ io }: Context, given = ''): Promise<string> {
 
 async function put(context: Context, given: string | undefined, version?: string) {
   const { client, args, print } = context;
-  const [type, key] = args;
   if (version !== undefined && !/^\d+$/.test(version))
     throw new ExitError('usage', `VERSION: got '${version}'. It takes a whole number from 0`);
-  const done = await client.write<Written>('PUT', entryPath(type, key), {
-    jsonText: await valueFrom(context, given),
-    query: { expectedVersion: version },
-  });
+  const body = jsonText(await valueFrom(context, given));
+  const expectedVersion = version === undefined ? undefined : Number(version);
+  const done = await client.putIndexEntry({ ...entryOf(args), expectedVersion, body });
   print(done, () => `${done.key} is at version ${done.version}\n`);
 }
 
-const freshText = ({ appliedIndex, staleMs }: Fresh): string =>
+const freshText = ({
+  appliedIndex,
+  staleMs,
+}: Pick<IndexPage, 'appliedIndex' | 'staleMs'>): string =>
   `(this node's copy at log index ${appliedIndex}, ${asOf(staleMs)})`;
 
-const consistencyOf = (options: Context['options']): string | undefined =>
+const consistencyOf = (options: Context['options']): 'linearizable' | undefined =>
   options.linearizable === true ? 'linearizable' : undefined;
 
-type Answer = Fresh & (Entry | { readonly detail: string });
+type Answer = FreshIndexEntry | Missing;
 type Read = (wait: { unlessVersion?: number; waitMs?: number }) => Promise<Answer>;
 
 /** Polls until the entry's version differs from `known`; with 0, until the entry exists. */
@@ -113,11 +101,11 @@ async function otherThan(known: number, limitMs: number, read: Read): Promise<An
   throw new ExitError('not now', text);
 }
 
-async function get({ client, args: [type, key], options, print }: Context): Promise<void> {
+async function get({ client, args, options, print }: Context): Promise<void> {
   const { unlessVersion, wait } = options as { unlessVersion?: number; wait?: true | number };
   const read: Read = (more) => {
     const query = { consistency: consistencyOf(options), ...more };
-    return client.call('GET', entryPath(type, key), { query, acceptProblem: [404] });
+    return client.getIndexEntry({ ...entryOf(args), ...query }).catch(asMissing);
   };
   const limitMs = typeof wait === 'number' ? wait : waitMsDefault;
   const waits = unlessVersion !== undefined || wait !== undefined;
@@ -128,11 +116,9 @@ async function get({ client, args: [type, key], options, print }: Context): Prom
 }
 
 async function list({ client, args: [type = ''], options, print }: Context): Promise<void> {
-  const { prefix, limit, after } = options as Record<string, string | undefined>;
-  const derived = options.derived === true ? 'true' : undefined;
+  const { prefix, limit, after, derived } = options as Partial<InputOf<'listIndexEntries'>>;
   const query = { prefix, limit, after, derived, consistency: consistencyOf(options) };
-  const path = `/v1/index/${encodeURIComponent(type)}`;
-  const page = await client.call<Page & Fresh>('GET', path, { query });
+  const page = await client.listIndexEntries({ type: type as IndexType, ...query });
   print(page, () => {
     const rows = page.entries.map((entry) => [
       entry.key,
@@ -193,9 +179,9 @@ export function addIndexCommands(program: Command, act: Act): void {
     .argument('<key>')
     .option('--if-version <version>', 'only if it is at this version', wholeNumber)
     .action(
-      act(async ({ client, args: [type, key], options, print }) => {
-        const query = { expectedVersion: options.ifVersion as number | undefined };
-        const done = await client.write<Written>('DELETE', entryPath(type, key), { query });
+      act(async ({ client, args, options, print }) => {
+        const expectedVersion = options.ifVersion as number | undefined;
+        const done = await client.deleteIndexEntry({ ...entryOf(args), expectedVersion });
         print(done, () => `removed ${done.key}\n`);
       }),
     );

@@ -1,82 +1,14 @@
 /** The `status`, `members` and `leader` commands. */
+
 import type { Command } from 'commander';
-import type { LeaderAnswer } from '../../node/replica/leadership.ts';
-import type { FollowerTotals } from '../../replication/federation/follower-copies.ts';
-import type { Client, Verb } from '../client/client.ts';
+import type { DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
 
-interface MemberRow {
-  readonly name: string;
-  readonly role: string;
-  readonly state: string;
-  readonly health: string;
-  readonly score: number | null;
-  readonly statusUrl: string | null;
-  readonly zone: string;
-  readonly lastSeenMs: number | null;
-  readonly draining?: boolean;
-  readonly flapping?: boolean;
-  /** No longer a member. */
-  readonly departed?: true;
-  readonly alarms?: readonly string[];
-}
-
-/** The fields of `/status` that are printed. Those that an older agent lacks are optional. */
-interface Page {
-  readonly mode: 'normal' | 'degraded';
-  readonly degradedReason: string | null;
-  readonly warnings?: readonly { readonly detail: string; readonly remedy: string }[];
-  readonly cluster: {
-    readonly id: string;
-    readonly name: string;
-    readonly epoch: number;
-    readonly epochId: string;
-    readonly strays: readonly {
-      readonly name: string;
-      readonly epoch: number;
-      readonly epochId: string;
-    }[];
-  };
-  readonly node: {
-    readonly name: string;
-    readonly role: string;
-    readonly version: string;
-    readonly canLead: boolean;
-    readonly cannotLeadReason: string | null;
-  };
-  readonly election: {
-    readonly state: string;
-    readonly acting: boolean;
-    readonly leader: { readonly name: string; readonly role: string } | null;
-    readonly term: number;
-    readonly voters: readonly { readonly name: string }[];
-    readonly quorum: number;
-    readonly failureTolerance: number;
-  };
-  readonly members: readonly MemberRow[];
-  /** Former members, which left or were forgotten. */
-  readonly departed?: readonly MemberRow[];
-  readonly paused?: {
-    readonly by: string;
-    readonly reason: string;
-    readonly until: string | null;
-  } | null;
-  readonly publishesContent?: boolean;
-  readonly content?: { readonly engine: string };
-  readonly federation?: { readonly followers?: readonly FollowerTotals[] } | null;
-  readonly log: { readonly commitIndex: number; readonly appliedIndex: number };
-  readonly replication: {
-    readonly pins: number;
-    readonly underReplicated: number;
-    readonly checking?: number | null;
-    readonly fetching: number;
-    readonly failed: number;
-    readonly bytesStored: number;
-    readonly bytesFree: number;
-  } | null;
-}
+/** A member or a former one, of which less is known. */
+type MemberRow = (Member | DepartedMember) &
+  Partial<Omit<Member, 'state'>> & { readonly departed?: true };
 
 /** `/status` calls a cleanly stopped member `left`; the table keeps that for former members. */
 export const stateText = ({
@@ -104,12 +36,13 @@ const membersTable = (members: readonly MemberRow[], leader: string | null): str
       each.score,
       each.name === leader ? 'yes' : '',
       each.zone,
-      ageOf(each.lastSeenMs),
+      ageOf(each.lastSeenMs ?? null),
       each.statusUrl,
     ]),
   );
 
-function statusText(page: Page): string {
+/** Agents of release 0.1.0 leave some of the fields out. */
+function statusText(page: Status): string {
   const { cluster, node, election, log, replication } = page;
   const leads = election.leader
     ? `${election.leader.name} (${election.leader.role})`
@@ -160,11 +93,7 @@ function statusText(page: Page): string {
   return `${told}\n${membersTable(page.members, election.leader?.name ?? null)}`;
 }
 
-/** Calls `/leader`, whose 503 response names the leader when it is another node. */
-export const leaderNow = (client: Client): Promise<LeaderAnswer> =>
-  client.call('GET' satisfies Verb, '/leader', { accept: [503] });
-
-const leaderText = ({ leader, term, acting }: LeaderAnswer): string =>
+const leaderText = ({ leader, term, acting }: Leadership): string =>
   `${leader?.name} (${leader?.role}) leads in term ${term}${acting ? ', and is this node' : ''}` +
   `${leader?.statusUrl ? `; its API is at ${leader.statusUrl}` : ''}\n`;
 
@@ -174,7 +103,7 @@ export function addStatusCommands(program: Command, act: Act): void {
     .description('show the leader, members, log and pins as this agent sees them')
     .action(
       act(async ({ client, print }) => {
-        const page = await client.call<Page>('GET', '/status');
+        const page = await client.getStatus();
         print(page, () => statusText(page));
       }),
     );
@@ -183,7 +112,7 @@ export function addStatusCommands(program: Command, act: Act): void {
     .description('list members with role, state and API URL')
     .action(
       act(async ({ client, print }) => {
-        const page = await client.call<Page>('GET', '/status');
+        const page = await client.getStatus();
         const { members, departed = [], election } = page;
         const more = { departed: true, lastSeenMs: null, statusUrl: null } as const;
         const gone = departed.map((each) => ({ ...each, ...more }));
@@ -196,7 +125,7 @@ export function addStatusCommands(program: Command, act: Act): void {
     .description('show the leader; exits with 5 if there is none')
     .action(
       act(async ({ client, print }) => {
-        const answer = await leaderNow(client);
+        const answer = await client.getLeader();
         if (answer.leader === null)
           throw new ExitError('no leader', `nobody leads: ${answer.reason ?? 'no reason given'}`);
         print(answer, () => leaderText(answer));

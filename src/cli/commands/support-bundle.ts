@@ -4,12 +4,10 @@
  */
 import { createWriteStream, existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
-import { text as readText } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import type { Command } from 'commander';
 import { errorText } from '../../base/error.ts';
-import type { DaemonView } from '../../daemons/api.ts';
 import { writeTar } from '../../http/tar-folder.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -46,7 +44,7 @@ async function collect({ client, options, print }: Context): Promise<void> {
   const target = (options.output as string | undefined) ?? `bellwether-support-${stamp}.tar.gz`;
   if (existsSync(target))
     throw new ExitError('failure', `${target} already exists; give another name with --output`);
-  const { daemons } = await client.call<{ daemons: DaemonView[] }>('GET', '/v1/daemons');
+  const { daemons } = await client.listDaemons();
   const logs = daemons
     .filter(({ mode }) => mode === 'managed')
     .map(({ type }) => [`${type}-log.json`, `/v1/daemons/${type}/logs?lines=1000`] as const);
@@ -54,8 +52,8 @@ async function collect({ client, options, print }: Context): Promise<void> {
   const missing: string[] = [];
   for (const [name, path] of [...Object.entries(sources), ...logs])
     try {
-      const { body } = await client.open(path);
-      files.set(name, Buffer.from(withoutSecrets(await readText(Readable.from(body)))));
+      const answer = await client.download(path);
+      files.set(name, Buffer.from(withoutSecrets(await answer.text())));
     } catch (thrown) {
       missing.push(withoutSecrets(`${name}: ${errorText(thrown)}`));
     }

@@ -1,23 +1,20 @@
 /** The `top` command: the cluster on one screen. */
+
 import type { Command } from 'commander';
-import type { MemberDetail, StatusPage } from '../../agent/status-document.ts';
+import type { Status } from '../../client/index.ts';
 import type { Act, Context } from '../command.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
-import { type EventPage, eventLine } from './events.ts';
+import { eventLine } from './events.ts';
 import { stateText } from './status.ts';
 
 /** Those with the lowest scores are shown. */
 const membersMax = 30;
 const eventsShown = 8;
 
-interface Alerts {
-  readonly alerts: readonly { rule: string; state: string; severity: string; detail: string }[];
-}
-
 const percent = (value: number | null | undefined): string | null =>
   typeof value === 'number' ? `${Math.round(value)}%` : null;
 
-function summaryOf({ election, replication, indexing, counts, ...page }: StatusPage): string[] {
+function summaryOf({ election, replication, indexing, counts, ...page }: Status): string[] {
   const { leader, term, voters, failureTolerance } = election;
   const state = page.degradedReason === null ? 'normal' : `DEGRADED: ${page.degradedReason}`;
   return [
@@ -34,9 +31,9 @@ function summaryOf({ election, replication, indexing, counts, ...page }: StatusP
 
 async function top({ client, print }: Context): Promise<void> {
   const [status, { alerts }, { events }] = await Promise.all([
-    client.call<StatusPage>('GET', '/status'),
-    client.call<Alerts>('GET', '/v1/alerts'),
-    client.call<EventPage>('GET', '/v1/events', { query: { last: eventsShown } }),
+    client.getStatus(),
+    client.listAlerts(),
+    client.listEvents({ last: eventsShown }),
   ]);
   const worst = status.members
     .toSorted((a, b) => (a.score ?? -1) - (b.score ?? -1))
@@ -44,9 +41,7 @@ async function top({ client, print }: Context): Promise<void> {
   const members = await Promise.all(
     status.members
       .filter((member) => worst.includes(member))
-      .map(({ name }) =>
-        client.call<MemberDetail>('GET', `/v1/members/${encodeURIComponent(name)}`),
-      ),
+      .map(({ name }) => client.getMember({ name })),
   );
   const firing = alerts.filter(({ state }) => state === 'firing');
   print({ status, members, alerts: firing, events }, () => {

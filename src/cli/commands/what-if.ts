@@ -1,12 +1,13 @@
 /** The `what-if` command. */
+
 import type { Command } from 'commander';
-import type { Outcome } from '../../operations/what-if.ts';
+import type { LossOutcome } from '../../client/index.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { repeated } from '../option-values.ts';
 import { clean, sizeOf } from '../table.ts';
 
-function outcomeText(outcome: Outcome): string {
+function outcomeText(outcome: LossOutcome): string {
   const { lose, alreadyDown, quorum, leader, failureTolerance, pins, pinsBelowMin } = outcome;
   const down = alreadyDown.length === 0 ? '' : ` (already down: ${alreadyDown.join(', ')})`;
   const kept = `kept; ${failureTolerance || 'none'} of the remaining voters may fail`;
@@ -30,7 +31,7 @@ async function whatIf({ client, args, options, print }: Context): Promise<void> 
       'usage',
       "name what is lost: 'what-if lose NAME...' or 'what-if --zone ZONE'",
     );
-  const outcome = await client.call<Outcome>('GET', '/v1/what-if', { query: { lose, zone } });
+  const outcome = await client.whatIf({ lose, zone });
   print(outcome, () => outcomeText(outcome));
 }
 

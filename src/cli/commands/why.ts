@@ -1,15 +1,14 @@
 /** The `why` and `why-not` commands, which explain elections by recounting the stored ballots. */
+
 import type { Command } from 'commander';
-import type { ElectionReport, LeaderReport, TermReport, WhyNot } from '../../operations/api.ts';
-import type { Client } from '../client/client.ts';
+import type { Client, ElectionReport, TermReport } from '../../client/index.ts';
 import type { Act } from '../command.ts';
 import { tableOf } from '../table.ts';
 
 type NameOf = (peer: string) => string;
 
 async function namesOf(client: Client): Promise<NameOf> {
-  type Row = { readonly peerId: string; readonly name: string };
-  const page = await client.call<{ members: Row[]; departed?: Row[] }>('GET', '/status');
+  const page = await client.getStatus();
   const names = new Map(
     [...(page.departed ?? []), ...page.members].map((row) => [row.peerId, row.name]),
   );
@@ -61,7 +60,7 @@ export function addWhyCommands(program: Command, act: Act): void {
     .description('show how the current leader was elected')
     .action(
       act(async ({ client, print }) => {
-        const account = await client.call<LeaderReport>('GET', '/v1/why/leader');
+        const account = await client.explainLeader();
         const nameOf = await namesOf(client);
         const { leader, term, election } = account;
         print(account, () =>
@@ -77,8 +76,8 @@ export function addWhyCommands(program: Command, act: Act): void {
     .argument('<term>')
     .action(
       act(async ({ client, args: [term = ''], print }) => {
-        const path = `/v1/why/elections/${encodeURIComponent(term)}`;
-        const account = await client.call<TermReport>('GET', path);
+        // The agent names the mistake in a term that is no number.
+        const account = await client.explainElection({ term: term as unknown as number });
         const nameOf = await namesOf(client);
         print(account, () => termText(account, nameOf));
       }),
@@ -89,10 +88,7 @@ export function addWhyCommands(program: Command, act: Act): void {
     .argument('<name>')
     .action(
       act(async ({ client, args: [name = ''], print }) => {
-        const answer = await client.call<WhyNot>(
-          'GET',
-          `/v1/why/members/${encodeURIComponent(name)}`,
-        );
+        const answer = await client.explainMember({ name });
         const nameOf = await namesOf(client);
         const { term, winner, code } = answer;
         print(answer, () => `${name}: ${code} (term ${term}, ${nameOf(winner)} leads)\n`);

@@ -2,13 +2,13 @@
  * The demo's content: splits a path into pins, waits for their copies, and compares what a node
  * returns with the original files.
  */
+
 import { createHash } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { Readable } from 'node:stream';
+import type { Client, Pin } from '../../client/index.ts';
 import { readTar } from '../../http/tar-folder.ts';
-import type { PinReport } from '../../replication/pin-reports.ts';
-import type { Client } from '../client/client.ts';
 import { ExitError } from '../exit-code.ts';
 import { bytesOf, type Tree, treeOf } from '../local-tree.ts';
 import { hasCopies, upload } from '../upload.ts';
@@ -60,7 +60,7 @@ export async function addParts(
 }
 
 /** Whether every copy that the leader allocated is verified. */
-const settled = (pin: PinReport): boolean =>
+const settled = (pin: Pin): boolean =>
   hasCopies(pin) && (pin.verified ?? 0) >= Math.min(pin.max, pin.allocations.length);
 
 /** Waits until `enough` holds for each pin (default: all allocated copies are verified). */
@@ -68,9 +68,9 @@ export async function waitForPins(
   node: () => LocalNode,
   cids: readonly string[],
   deadlineMs: number,
-  enough: (pin: PinReport) => boolean = settled,
-): Promise<PinReport[]> {
-  const reports: PinReport[] = [];
+  enough: (pin: Pin) => boolean = settled,
+): Promise<Pin[]> {
+  const reports: Pin[] = [];
   for (const cid of new Set(cids))
     reports.push(
       await until(`the verified copies of ${cid}`, deadlineMs, async () => {
@@ -89,7 +89,7 @@ async function hashOf(source: AsyncIterable<Uint8Array>): Promise<string> {
 
 /** Whether what a node gives for a pin equals the files it was made of. */
 export async function sameBack(client: Client, { cid, path, tree }: PinnedPart): Promise<boolean> {
-  const { body } = await client.open(`/v1/content/${cid}`);
+  const { body } = await client.getContent({ cid });
   if (!tree.isFolder)
     return (await hashOf(body)) === (await hashOf(bytesOf(path, () => undefined)));
   const got = new Map<string, string>();

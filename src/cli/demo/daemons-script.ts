@@ -4,8 +4,8 @@
  * follower's default port. It prints the measurements as one JSON object.
  */
 
-import type { DaemonType, DaemonView } from '../../daemons/api.ts';
-import type { AgentEvent } from '../../node/telemetry/event-log.ts';
+import type { AgentEvent, Daemon } from '../../client/index.ts';
+import type { DaemonType } from '../../daemons/api.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import type { DemoOptions } from './command.ts';
@@ -23,28 +23,26 @@ const probeEveryMs = 25;
 
 const rounded = (ms: number): number => Math.round(ms);
 
-async function daemonsOf(node: LocalNode): Promise<DaemonView[] | null> {
-  const page = await asked(() =>
-    node.client().call<{ daemons: DaemonView[] }>('GET', '/v1/daemons'),
-  );
+async function daemonsOf(node: LocalNode): Promise<Daemon[] | null> {
+  const page = await asked(() => node.client().listDaemons());
   return page?.daemons.filter(({ mode }) => mode === 'managed') ?? null;
 }
 
-async function daemonOf(node: LocalNode, type: DaemonType): Promise<DaemonView | null> {
+async function daemonOf(node: LocalNode, type: DaemonType): Promise<Daemon | null> {
   return (await daemonsOf(node))?.find((daemon) => daemon.type === type) ?? null;
 }
 
-const works = ({ state, finding }: DaemonView): boolean =>
+const works = ({ state, finding }: Daemon): boolean =>
   state === 'running' && finding?.ready === true;
 
 /** Waits until every daemon of the node works; answers them. */
-export const allWork = (node: LocalNode): Promise<DaemonView[]> =>
+export const allWork = (node: LocalNode): Promise<Daemon[]> =>
   until(`every daemon of ${node.name} works`, healthyMsMax, async () => {
     const daemons = await daemonsOf(node);
     return daemons !== null && daemons.length > 0 && daemons.every(works) ? daemons : null;
   });
 
-const working = (node: LocalNode, type: DaemonType, isIt: (view: DaemonView) => boolean) =>
+const working = (node: LocalNode, type: DaemonType, isIt: (view: Daemon) => boolean) =>
   until(
     `${type} of ${node.name} works again`,
     healMsMax,
@@ -55,7 +53,7 @@ const working = (node: LocalNode, type: DaemonType, isIt: (view: DaemonView) => 
     probeEveryMs,
   );
 
-const pidOf = ({ pid, type }: DaemonView): number => {
+const pidOf = ({ pid, type }: Daemon): number => {
   if (pid === null) throw new Error(`${type} has no process`);
   return pid;
 };
@@ -124,7 +122,7 @@ async function freeze(node: LocalNode, type: DaemonType) {
   return { daemon: type, unresponsiveMs, healedMs, cause: after.lastFailure?.cause ?? null };
 }
 
-const pidsOf = (daemons: readonly DaemonView[]): Record<string, number> =>
+const pidsOf = (daemons: readonly Daemon[]): Record<string, number> =>
   Object.fromEntries(daemons.map((daemon) => [daemon.type, pidOf(daemon)]));
 
 /** Kills an agent. Its daemons keep running, and the next agent adopts them. */
@@ -162,7 +160,7 @@ async function followers(stage: Stage, pins: number) {
 
 async function eventsOf(node: LocalNode): Promise<AgentEvent[]> {
   const query = { after: 0, limit: 1000 };
-  const page = await node.client().call<{ events: AgentEvent[] }>('GET', '/v1/events', { query });
+  const page = await node.client().listEvents(query);
   return page.events;
 }
 

@@ -5,9 +5,8 @@
 
 import { join } from 'node:path';
 import { errorText } from '../../base/error.ts';
-import type { DaemonView } from '../../daemons/api.ts';
+import type { Daemon, Pin } from '../../client/index.ts';
 import { findBinary, shippedFile } from '../../daemons/binaries.ts';
-import type { PinReport } from '../../replication/pin-reports.ts';
 import { copiesText, holdersText } from '../commands/pin.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
@@ -39,13 +38,13 @@ function nodesText(stage: Stage, leader: string): string {
   );
 }
 
-const pinsText = (pins: readonly PinReport[]): string =>
+const pinsText = (pins: readonly Pin[]): string =>
   tableOf(
     ['NAME', 'SIZE', 'COPIES', 'WHERE', 'CID'],
     pins.map((pin) => [pin.name, sizeOf(pin.bytes), copiesText(pin), holdersText(pin), pin.cid]),
   );
 
-const daemonsText = ({ cluster }: Stage, seen: readonly (readonly DaemonView[])[]): string =>
+const daemonsText = ({ cluster }: Stage, seen: readonly (readonly Daemon[])[]): string =>
   tableOf(
     ['NODE', 'DAEMON', 'PID', 'API', 'DETAIL'],
     cluster.nodes.flatMap(({ name }, i) =>
@@ -54,7 +53,7 @@ const daemonsText = ({ cluster }: Stage, seen: readonly (readonly DaemonView[])[
   );
 
 /** Commands that show the copies in a holder's kubo, and pin content from there. */
-function kuboText({ cluster }: Stage, [pin]: readonly PinReport[]): string {
+function kuboText({ cluster }: Stage, [pin]: readonly Pin[]): string {
   const holder = pin?.copies.find(({ verified }) => verified)?.node ?? 'master-1';
   const { data, statusUrl } = cluster.node(holder);
   const ipfs = findBinary(['ipfs'], undefined, process.env);

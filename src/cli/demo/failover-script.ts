@@ -3,8 +3,9 @@
  * checks that nothing is lost. It prints the measurements as one JSON object, whose fields are
  * public.
  */
+
 import { randomBytes } from 'node:crypto';
-import type { Client } from '../client/client.ts';
+import type { Client } from '../../client/index.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { sizeOf } from '../table.ts';
@@ -73,11 +74,7 @@ async function auditAll(scene: Scene, writer: Writer) {
 }
 
 async function indexOf(client: Client): Promise<string> {
-  const { entries } = await client.call<{ entries: unknown[] }>(
-    'GET',
-    '/v1/index/content_metadata',
-    { query: { limit: 1000 } },
-  );
+  const { entries } = await client.listIndexEntries({ type: 'content_metadata', limit: 1000 });
   return JSON.stringify(entries);
 }
 
@@ -91,7 +88,7 @@ async function checkLeecher(
   const same: boolean[] = [];
   for (const pin of pins) same.push(await sameBack(client, pin));
   const refusal = await client
-    .call('PUT', '/v1/index/knowledge_graph/refused', { json: {} })
+    .putIndexEntry({ type: 'knowledge_graph', key: 'refused', body: {} })
     .then(() => null)
     .catch((thrown: { code?: string }) => thrown.code ?? 'unknown');
   const sameIndex = (await indexOf(client)) === (await indexOf(leader.client()));

@@ -3,8 +3,9 @@
  * worker permanently. Before each kill, the remaining nodes must have a quorum and enough verified
  * copies.
  */
+
 import { randomBytes } from 'node:crypto';
-import type { PinReport } from '../../replication/pin-reports.ts';
+import type { Pin } from '../../client/index.ts';
 import { ExitError } from '../exit-code.ts';
 import { hasCopies } from '../upload.ts';
 import { type PinnedPart, waitForPins } from './content.ts';
@@ -98,12 +99,12 @@ async function secureCopies(scene: Scene, leader: LocalNode, victim: string): Pr
   for (const { cid } of scene.pins) {
     const pin = await pinOf(leader, cid);
     if (pin !== null && copiesOn(pin, stay) < min) {
-      await leader.client().write('PUT', `/v1/pins/${cid}`, { json: { min: min + 1 } });
+      await leader.client().putPin({ cid, body: { min: min + 1 } });
       raised.push(cid);
     }
   }
   const cids = scene.pins.map(({ cid }) => cid);
-  const enough = (pin: PinReport): boolean => copiesOn(pin, stay) >= min;
+  const enough = (pin: Pin): boolean => copiesOn(pin, stay) >= min;
   await waitForPins(() => leader, cids, copiesMsMax, enough);
   return raised;
 }
@@ -153,7 +154,7 @@ export async function killLeader(scene: Scene, victim: Leader): Promise<Killed> 
     await cluster
       .node(leader.name)
       .client()
-      .write('PUT', `/v1/pins/${cid}`, { json: { min: scene.copies.min } });
+      .putPin({ cid, body: { min: scene.copies.min } });
   const killed = { leader, failoverMs: ackMs - killedMs, actingMs: actingAtMs - killedMs };
   scene.say(
     `killed ${victim.name}: ${first.name} takes writes after ` +
@@ -192,16 +193,8 @@ export async function takeBack(scene: Scene, name: string, from: Leader) {
 async function addSpares(leader: LocalNode): Promise<string[]> {
   const cids: string[] = [];
   for (let i = 1; i <= sparePins; i++) {
-    const bytes = randomBytes(spareBytes);
-    const { cid } = await leader.client().call<{ cid: string }>('POST', '/v1/content', {
-      query: { name: `spare-${i}`, min: 2, max: 2 },
-      stream: {
-        type: 'application/octet-stream',
-        body: (async function* () {
-          yield bytes;
-        })(),
-      },
-    });
+    const spare = { name: `spare-${i}`, min: 2, max: 2, body: randomBytes(spareBytes) };
+    const { cid } = await leader.client().addContent(spare);
     cids.push(cid);
   }
   return cids;
@@ -215,11 +208,11 @@ export async function repairAfterLoss(scene: Scene, victim: string, leaderName: 
   const stay = stayers(scene, victim);
   await settleVoters(cluster, leader);
   // Every pin at its minimum, and a copy of each on a node that stays.
-  const enough = (pin: PinReport): boolean => hasCopies(pin) && copiesOn(pin, stay) > 0;
+  const enough = (pin: Pin): boolean => hasCopies(pin) && copiesOn(pin, stay) > 0;
   const before = await waitForPins(() => leader, cids, copiesMsMax, enough);
   const short = before.filter((pin) => copiesOn(pin, stay) < pin.min);
   const killedMs = await cluster.kill(victim);
-  const restored = (pin: PinReport): boolean => copiesOn(pin, stay) >= pin.min;
+  const restored = (pin: Pin): boolean => copiesOn(pin, stay) >= pin.min;
   const after = await waitForPins(() => leader, cids, copiesMsMax, restored);
   const seconds = Math.round(performance.now() - killedMs) / 1000;
   scene.say(`lost ${victim}: ${short.length} pins were short and are repaired after ${seconds} s`);

@@ -2,14 +2,16 @@
  * Runs agents as child processes. Each watches a pipe that the kernel closes when this process
  * exits, so none outlives the demo. Only processes started here are signalled.
  */
+
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { execa } from 'execa';
+import type { Client } from '../../client/index.ts';
 import type { Role } from '../../wire/member.ts';
-import { type Client, createClient } from '../client/client.ts';
+import { connect } from '../client/connect.ts';
 import { tokenFileName } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 
@@ -110,7 +112,7 @@ function createNode(plan: NodePlan, first: NodePlan, options: LocalClusterOption
     alive,
     pid: () => running().pid ?? 0,
     client() {
-      known ??= createClient(statusUrl, tokenIn(join(plan.data, tokenFileName)));
+      known ??= connect({ url: statusUrl, token: tokenIn(join(plan.data, tokenFileName)) });
       return known;
     },
     lastLogLine: () => readFileSync(log, 'utf8').trimEnd().split('\n').at(-1) ?? '',

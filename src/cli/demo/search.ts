@@ -1,5 +1,4 @@
 /** The demo's search: it asks the leecher about the files that were added. */
-import type { FileHits, IndexingStatus } from '../../search/api.ts';
 import { hitsText } from '../commands/search.ts';
 import type { Part } from './content.ts';
 import type { LocalCluster } from './local-cluster.ts';
@@ -19,8 +18,7 @@ export function demoWords(parts: readonly Part[], isManual: boolean): string {
 
 export async function searchText(cluster: LocalCluster, words: string): Promise<string> {
   const node = cluster.node('leecher-1');
-  const indexing = async (asked = node): Promise<IndexingStatus> =>
-    (await asked.client().call<{ indexing: IndexingStatus }>('GET', '/status')).indexing;
+  const indexing = async (asked = node) => (await asked.client().getStatus()).indexing;
   const isSettled = async (): Promise<true | null> => {
     const { pending, indexed } = await indexing();
     const all = await Promise.all(cluster.living().map((each) => indexing(each)));
@@ -29,10 +27,7 @@ export async function searchText(cluster: LocalCluster, words: string): Promise<
     return indexed > 0 && (pending === 0 || lacksModel) ? true : null;
   };
   await until('the index', waitMsMax, isSettled, 250).catch(() => undefined);
-  const query = { q: words, limit: 3 };
-  const { hits, notice } = await node
-    .client()
-    .call<FileHits & { notice: string | null }>('GET', '/v1/search', { query });
+  const { hits, notice } = await node.client().searchFiles({ q: words, limit: 3 });
   const { pending } = await indexing();
   const notes = [notice, pending > 0 && `${pending} pins are still being indexed`].filter(Boolean);
   const note = notes.length === 0 ? '' : `(${notes.join('; ')})\n`;

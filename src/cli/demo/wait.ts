@@ -2,10 +2,10 @@
  * The conditions that the demo waits for. Each wait has a deadline and names its condition when it
  * fails. Agents are queried only through the public HTTP API.
  */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import { AgentError } from '../../base/error.ts';
-import type { LeaderAnswer } from '../../node/replica/leadership.ts';
-import type { PinReport } from '../../replication/pin-reports.ts';
+import type { Leadership, Pin, Status } from '../../client/index.ts';
 import { ExitError } from '../exit-code.ts';
 import type { LocalCluster, LocalNode } from './local-cluster.ts';
 
@@ -46,8 +46,8 @@ export async function asked<T>(ask: () => Promise<T>): Promise<T | null> {
   }
 }
 
-export const leaderOf = (node: LocalNode): Promise<LeaderAnswer | null> =>
-  asked(() => node.client().call<LeaderAnswer>('GET', '/leader', { accept: [503] }));
+export const leaderOf = (node: LocalNode): Promise<Leadership | null> =>
+  asked(() => node.client().getLeader());
 
 /** The node that reports itself as the acting leader. */
 export async function actingLeader(cluster: LocalCluster): Promise<Leader | null> {
@@ -57,14 +57,8 @@ export async function actingLeader(cluster: LocalCluster): Promise<Leader | null
   return { name: acting.leader.name, role: acting.leader.role, term: acting.term };
 }
 
-interface Page {
-  readonly members: readonly { readonly name: string; readonly state: string }[];
-  readonly election: { readonly voters: readonly { readonly name: string }[] };
-  readonly log: { readonly commitIndex: number; readonly appliedIndex: number };
-}
-
-export const pageOf = (node: LocalNode): Promise<Page | null> =>
-  asked(() => node.client().call<Page>('GET', '/status'));
+export const pageOf = (node: LocalNode): Promise<Status | null> =>
+  asked(() => node.client().getStatus());
 
 /** Names of the voters, as the leader knows them. */
 export async function votersOf(leader: LocalNode): Promise<string[] | null> {
@@ -72,28 +66,22 @@ export async function votersOf(leader: LocalNode): Promise<string[] | null> {
   return page ? page.election.voters.map(({ name }) => name) : null;
 }
 
-interface Event {
-  readonly type: string;
-  readonly data: { readonly outgoing?: unknown };
-}
-
 /**
  * Whether a joint configuration is in force. It needs both the old and the new majority, so losing
  * one of two old voters would block it. null if the node does not respond.
  */
 async function changing(node: LocalNode): Promise<boolean | null> {
-  let last: Event | null = null;
+  let isJoint = false;
   for (let after = 0, more = true; more; ) {
     const query = { after, limit: 1000 };
-    const page = await asked(() =>
-      node.client().call<{ events: Event[]; next: number }>('GET', '/v1/events', { query }),
-    );
+    const page = await asked(() => node.client().listEvents(query));
     if (page === null) return null;
-    last = page.events.findLast(({ type }) => type === 'configuration-changed') ?? last;
+    for (const { type, data } of page.events)
+      if (type === 'configuration-changed') isJoint = data.outgoing !== null;
     more = page.events.length > 0;
     after = page.next;
   }
-  return last !== null && last.data.outgoing !== null;
+  return isJoint;
 }
 
 /** Waits until one node may be lost: three voters, all of them running. */
@@ -125,9 +113,9 @@ export async function allThere(cluster: LocalCluster, leader: LocalNode): Promis
   return cluster.living().every(({ name }) => alive.has(name)) ? true : null;
 }
 
-export const pinOf = (node: LocalNode, cid: string): Promise<PinReport | null> =>
-  asked(() => node.client().call<PinReport>('GET', `/v1/pins/${cid}`));
+export const pinOf = (node: LocalNode, cid: string): Promise<Pin | null> =>
+  asked(() => node.client().getPin({ cid }));
 
 /** How many verified copies a pin has on the named nodes. */
-export const copiesOn = (pin: PinReport, names: ReadonlySet<string>): number =>
+export const copiesOn = (pin: Pin, names: ReadonlySet<string>): number =>
   pin.copies.filter(({ node, verified }) => verified && names.has(node)).length;

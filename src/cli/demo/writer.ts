@@ -48,7 +48,7 @@ export interface Writer {
 
 export function createWriter(node: LocalNode, run: string): Writer {
   /** The acknowledged version of each write, by its number. */
-  const acknowledged = new Map<number, number>();
+  const acknowledged = new Map<number, number | null>();
   const ackMs: number[] = [];
   let next = 1;
   let running = false;
@@ -56,13 +56,12 @@ export function createWriter(node: LocalNode, run: string): Writer {
 
   async function write(): Promise<void> {
     const n = next++;
-    const path = `/v1/index/${indexType}/${run}-${n}`;
-    const headers = { 'idempotency-key': `${run}-${n}` };
-    const query = { timeoutMs: writeTimeoutMs };
+    const key = `${run}-${n}`;
+    const entry = { type: indexType, key, timeoutMs: writeTimeoutMs, body: { n } } as const;
     for (;;) {
       try {
-        const options = { json: { n }, headers, query };
-        const { version } = await node.client().call<{ version: number }>('PUT', path, options);
+        const options = { idempotencyKey: key, retryMs: 0 };
+        const { version } = await node.client().putIndexEntry(entry, options);
         acknowledged.set(n, version);
         ackMs.push(performance.now());
         return;
@@ -88,11 +87,9 @@ export function createWriter(node: LocalNode, run: string): Writer {
   async function entriesOn(at: LocalNode) {
     const found = new Map<string, number[]>();
     for (let after: string | undefined, more = true; more; ) {
-      const page: { entries: { key: string; version: number }[]; next: string | null } = await at
+      const page = await at
         .client()
-        .call('GET', `/v1/index/${indexType}`, {
-          query: { prefix: `${run}-`, limit: pageSize, after },
-        });
+        .listIndexEntries({ type: indexType, prefix: `${run}-`, limit: pageSize, after });
       for (const { key, version } of page.entries)
         found.set(key, [...(found.get(key) ?? []), version]);
       more = page.next !== null;

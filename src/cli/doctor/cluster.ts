@@ -2,53 +2,31 @@
  * Turns the agent's status into findings with remedies: degraded mode, this node's health, failed
  * members, missing links, identity clashes and refused connections.
  */
+
 import { asAgentError } from '../../base/error.ts';
-import { type Client, isAbsent } from '../client/client.ts';
+import {
+  type Client,
+  ClientError,
+  type Member,
+  type MemberDetail,
+  type Status,
+  type Trust,
+} from '../../client/index.ts';
+import { explained } from '../client/failure.ts';
 import type { Finding } from './machine.ts';
 
 /** Older refusals remain on the status page but are not reported here. */
 const refusedRecentMs = 10 * 60_000;
 
-export interface Page {
-  readonly node: { readonly name: string };
-  readonly mode: string;
-  readonly degradedReason: string | null;
-  readonly warnings?: readonly {
-    readonly code: string;
-    readonly detail: string;
-    readonly remedy: string;
-  }[];
-  readonly members: readonly {
-    readonly name: string;
-    readonly state: string;
-    readonly alarms?: readonly string[];
-    readonly dialable?: boolean | null;
-    readonly notDialledBy?: readonly string[];
-  }[];
-  readonly trust?: {
-    readonly connectionsRefused?: {
-      readonly total: number;
-      readonly last: {
-        readonly at: string;
-        readonly address: string;
-        readonly host: string;
-        readonly detail: string;
-      } | null;
-    };
-  };
-  readonly health: {
-    readonly reasons: readonly {
-      readonly component: string;
-      readonly code: string;
-      readonly detail: string;
-    }[];
-  };
-}
-
-export interface Member {
-  readonly name: string;
-  readonly unreachable: readonly string[];
-}
+/** The parts of the status that are judged. */
+export type Page = Pick<Status, 'mode' | 'degradedReason'> & {
+  readonly node: Pick<Status['node'], 'name'>;
+  readonly health: Pick<Status['health'], 'reasons'>;
+  readonly warnings?: Status['warnings'];
+  readonly members: readonly (Pick<Member, 'name' | 'state'> & Partial<Member>)[];
+  readonly trust?: Partial<Trust>;
+};
+type Links = Pick<MemberDetail, 'name' | 'unreachable'>;
 
 const problem = (what: string, detail: string, remedy: string): Finding => ({
   state: 'problem',
@@ -112,7 +90,7 @@ function refusedFindings({ trust }: Page, wallMs: number): Finding[] {
   ];
 }
 
-function linksFindings(members: readonly Member[]): Finding[] {
+function linksFindings(members: readonly Links[]): Finding[] {
   return members.flatMap(({ name, unreachable }) =>
     unreachable.map((other) =>
       problem(
@@ -141,7 +119,7 @@ const remedies: Readonly<Record<string, string>> = {
 /** All findings, in display order. */
 export function findingsOf(
   page: Page,
-  members: readonly Member[],
+  members: readonly Links[],
   wallMs: number,
 ): readonly Finding[] {
   const { node, mode, degradedReason, health } = page;
@@ -171,21 +149,19 @@ export function findingsOf(
   ];
 }
 
-export async function checkCluster(client: Client): Promise<readonly Finding[]> {
+export async function checkCluster(
+  client: Pick<Client, 'getStatus' | 'getMember'>,
+): Promise<readonly Finding[]> {
   let page: Page;
   try {
-    page = await client.call<Page>('GET', '/status');
+    page = await client.getStatus();
   } catch (thrown) {
-    const { message: detail } = asAgentError(thrown);
-    if (!isAbsent(thrown))
+    const { message: detail } = asAgentError(explained(thrown));
+    if (!(thrown instanceof ClientError && thrown.reason === 'unreachable'))
       return [problem('agent', detail, 'its log says more, and /readyz what it waits for')];
     const remedy = 'bellwether agent starts one; --url selects another';
     return [{ state: 'missing', what: 'agent', detail, remedy }];
   }
-  const members = await Promise.all(
-    page.members.map(({ name }) =>
-      client.call<Member>('GET', `/v1/members/${encodeURIComponent(name)}`),
-    ),
-  );
+  const members = await Promise.all(page.members.map(({ name }) => client.getMember({ name })));
   return findingsOf(page, members, Date.now());
 }

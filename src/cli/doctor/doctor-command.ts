@@ -77,7 +77,7 @@ export function addDoctorCommand(program: Command, act: Act): void {
             listening: { tcp: listeningPorts(), udp: listeningPorts('udp') },
           }),
           checkCluster(client),
-          client.call<{ content?: { engine: string } }>('GET', '/status').catch(() => null),
+          client.getStatus().catch(() => null),
         ]);
         const engine = engineFinding(engineFor(installs), page?.content?.engine ?? null);
         const findings = [...machine, engine, ...cluster];

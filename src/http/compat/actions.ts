@@ -3,10 +3,10 @@
  * daemon's state afterwards. A refusal (external, cooling down) stays an error.
  */
 import type { DaemonView } from '../../daemons/api.ts';
+import type { ActionAnswer } from './answer-types.ts';
 import { asOf, isResponsive } from './backends.ts';
 import { type ApiDaemon, type CompatDeps, nowText } from './names.ts';
 import { clusterOf } from './overview.ts';
-import type { ActionAnswer } from './schemas.ts';
 
 const actMsMax = 60_000;
 

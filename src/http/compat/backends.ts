@@ -4,9 +4,9 @@
  */
 import type { DaemonView } from '../../daemons/api.ts';
 import { gradeOf, healthyFrom } from '../../health/rules/grade.ts';
+import type { Backend } from './answer-types.ts';
 import { type BackendName, type CompatDeps, daemonOf } from './names.ts';
 import type { Page } from './page.ts';
-import type { Backend } from './schemas.ts';
 import { unavailableInfo } from './unavailable-info.ts';
 
 const titles: Readonly<Record<BackendName, string>> = {
@@ -59,7 +59,7 @@ function messageOf(view: DaemonView): string {
 }
 
 function errorsOf({ lastFailure, checkError, lastCheckAt }: DaemonView): Backend['errors'] {
-  const errors: Backend['errors'] = [];
+  const errors: Backend['errors'][number][] = [];
   if (checkError !== null && lastCheckAt !== null)
     errors.push({ timestamp: lastCheckAt, error: checkError });
   if (lastFailure !== null)

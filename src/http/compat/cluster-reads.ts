@@ -34,7 +34,8 @@ export type Read<T> = T & {
   readonly error?: string;
 };
 
-type DaemonAnswer = { peers: unknown[] } | { pins: unknown[] } | Record<string, unknown>;
+type Json = z.infer<typeof anything>;
+type DaemonAnswer = { peers: Json[] } | { pins: Json[] } | Json;
 
 interface Last<T> {
   readonly url: string;
@@ -45,13 +46,13 @@ interface Last<T> {
 }
 
 export interface ClusterReads {
-  id(name: Which): Promise<Read<Record<string, unknown>>>;
-  peers(name: Which): Promise<Read<{ peers: unknown[] }>>;
+  id(name: Which): Promise<Read<Json>>;
+  peers(name: Which): Promise<Read<{ peers: Json[] }>>;
   /** One page of the pins, sorted by CID. */
   pins(
     name: Which,
     page: { readonly offset: number; readonly limit: number },
-  ): Promise<Read<{ pins: unknown[]; total: number; next_offset: number | null }>>;
+  ): Promise<Read<{ pins: Json[]; total: number; next_offset: number | null }>>;
 }
 
 /** Resolves after `ms`, or when `done` does. */
@@ -117,20 +118,15 @@ export function createClusterReads(deps: CompatDeps): ClusterReads {
 
   return {
     id: (name) =>
-      read<Record<string, unknown>>('id', name, {}, (client, signal) =>
+      read<Json>('id', name, {}, (client, signal) =>
         client.json(anything, { path: '/id', signal }),
       ),
     peers: (name) =>
-      read<{ peers: unknown[] }>('peers', name, { peers: [] }, async (client, signal) => ({
+      read<{ peers: Json[] }>('peers', name, { peers: [] }, async (client, signal) => ({
         peers: await client.lines(anything, { path: '/peers', signal }),
       })),
     pins: async (name, { offset, limit }) => {
-      const { pins, ...told } = await read<{ pins: unknown[] }>(
-        'pins',
-        name,
-        { pins: [] },
-        listPins,
-      );
+      const { pins, ...told } = await read<{ pins: Json[] }>('pins', name, { pins: [] }, listPins);
       const end = offset + limit;
       const next_offset = end < pins.length ? end : null;
       return { ...told, pins: pins.slice(offset, end), total: pins.length, next_offset };

@@ -14,26 +14,14 @@ import {
   which,
 } from './cluster-reads.ts';
 import type { CompatDeps } from './names.ts';
-import { enveloped } from './schemas.ts';
 
 const params = z.object({ which });
-const errors = z.array(z.string());
-const settings = { service_config: anything.nullable(), identity_config: anything.nullable() };
-/** `last_check`: when the daemon returned this; `error`: why there is nothing newer. */
-const answerFields = {
-  success: z.boolean(),
-  last_check: z.string().nullable(),
-  error: z.string().optional(),
-};
 const fresh = 'What the daemon answers within a moment, else its last answer and the time of it';
-
-const listAnswer = (fields: z.ZodRawShape) => ({
-  200: { description: fresh, schema: enveloped(z.object({ ...answerFields, ...fields })) },
-});
 
 function createReadRoutes(reads: ClusterReads): Route[] {
   return [
     route({
+      operationId: 'compatGetClusterStatus',
       method: 'GET',
       url: '/api/dashboard/cluster/{which}/status',
       summary: "The daemon's own /id",
@@ -42,7 +30,7 @@ function createReadRoutes(reads: ClusterReads): Route[] {
       answers: {
         200: {
           description: fresh,
-          schema: enveloped(z.looseObject(answerFields)),
+          schema: 'CompatClusterStatus',
         },
       },
       handle: async ({ params: { which: name } }) => {
@@ -51,18 +39,20 @@ function createReadRoutes(reads: ClusterReads): Route[] {
       },
     }),
     route({
+      operationId: 'compatListClusterPeers',
       method: 'GET',
       url: '/api/dashboard/cluster/{which}/peers',
       summary: 'The peers as the daemon itself lists them',
       access: 'read',
       params,
-      answers: listAnswer({ peers: z.array(anything) }),
+      answers: { 200: { description: fresh, schema: 'CompatClusterPeers' } },
       handle: async ({ params: { which: name } }) => {
         const data = await reads.peers(name);
         return { success: data.success, data };
       },
     }),
     route({
+      operationId: 'compatListClusterPins',
       method: 'GET',
       url: '/api/dashboard/cluster/{which}/pins',
       summary: 'The pins as the daemon itself lists them',
@@ -72,11 +62,7 @@ function createReadRoutes(reads: ClusterReads): Route[] {
         offset: z.coerce.number().int().min(0).default(0),
         limit: z.coerce.number().int().min(1).max(pinsPageMax).default(pinsPageMax),
       }),
-      answers: listAnswer({
-        pins: z.array(anything),
-        total: z.int(),
-        next_offset: z.int().nullable(),
-      }),
+      answers: { 200: { description: fresh, schema: 'CompatClusterPins' } },
       handle: async ({ params: { which: name }, query }) => {
         const data = await reads.pins(name, query);
         return { success: data.success, data };
@@ -89,6 +75,7 @@ function createSettings(deps: CompatDeps): Route[] {
   const viewOf = (name: Which) => deps.daemons.one(typeOf(name)).view();
   return [
     route({
+      operationId: 'compatGetClusterConfig',
       method: 'GET',
       url: '/api/dashboard/cluster/config/{which}',
       summary: 'The settings of a cluster daemon, without its secrets',
@@ -97,9 +84,7 @@ function createSettings(deps: CompatDeps): Route[] {
       answers: {
         200: {
           description: 'Settings',
-          schema: enveloped(
-            z.object({ success: z.boolean(), config_exists: z.boolean(), ...settings, errors }),
-          ),
+          schema: 'CompatClusterConfig',
         },
       },
       handle: async ({ params: { which: name } }) => {
@@ -108,6 +93,7 @@ function createSettings(deps: CompatDeps): Route[] {
       },
     }),
     route({
+      operationId: 'compatUpdateClusterConfig',
       method: 'PUT',
       url: '/api/dashboard/cluster/config/{which}',
       summary: 'Merges a part of the settings in; a copy of the old ones is kept',
@@ -117,15 +103,7 @@ function createSettings(deps: CompatDeps): Route[] {
       answers: {
         200: {
           description: 'Changed; they count from the next start',
-          schema: enveloped(
-            z.object({
-              success: z.boolean(),
-              config_updated: z.boolean(),
-              updated_config: anything,
-              restart_required: z.boolean(),
-              errors,
-            }),
-          ),
+          schema: 'CompatClusterConfigUpdate',
         },
       },
       handle: async ({ params: { which: name }, body }) => {
@@ -134,6 +112,7 @@ function createSettings(deps: CompatDeps): Route[] {
       },
     }),
     route({
+      operationId: 'compatCreateClusterConfig',
       method: 'POST',
       url: '/api/dashboard/cluster/config/create',
       summary: 'Makes the settings of a cluster daemon by its own init',
@@ -147,15 +126,7 @@ function createSettings(deps: CompatDeps): Route[] {
       answers: {
         200: {
           description: 'Made',
-          schema: enveloped(
-            z.object({
-              success: z.boolean(),
-              config_created: z.boolean(),
-              identity_created: z.boolean(),
-              ...settings,
-              errors,
-            }),
-          ),
+          schema: 'CompatClusterConfigCreation',
         },
       },
       handle: async ({ body }) => {

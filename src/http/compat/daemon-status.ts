@@ -7,8 +7,8 @@ import { randomUUID } from 'node:crypto';
 import { asAgentError } from '../../base/error.ts';
 import { type DaemonType, type DaemonView, daemonTypes } from '../../daemons/api.ts';
 import { isRequired } from '../../health/daemon-health.ts';
+import type { DaemonStatus, DaemonStatusAnswer } from './answer-types.ts';
 import type { ApiDaemon, CompatDeps } from './names.ts';
-import type { DaemonStatus, DaemonStatusAnswer } from './schemas.ts';
 
 export interface StatusRequest {
   readonly type: DaemonType | null;

@@ -5,10 +5,10 @@
 import type { DaemonView } from '../../daemons/api.ts';
 import { holdersOf, listeningPorts } from '../../daemons/port-table.ts';
 import type { IndexTotals } from '../../search/api.ts';
+import type { Alert, Backend, Cluster, Overview, Realtime } from './answer-types.ts';
 import { asOf, backendOf, isResponsive, statusOf } from './backends.ts';
 import { type BackendName, backendNames, type CompatDeps } from './names.ts';
 import { type Page, pageOf } from './page.ts';
-import type { Alert, Backend, Cluster, Overview } from './schemas.ts';
 
 export interface Snapshot {
   readonly page: Page;
@@ -210,14 +210,19 @@ export function overviewOf(snapshot: Snapshot, totals: IndexTotals | null): Over
   };
 }
 
-const section = (backend: Backend, names: readonly string[]) => ({
-  status: backend.status,
-  health: backend.health,
-  ...Object.fromEntries(names.map((name) => [name, backend.detailed_info[name] ?? null])),
-  last_check: backend.last_check,
-});
+/** A daemon's `detailed_info` has all of these fields, also while it is down. */
+const section = <Section>(
+  backend: Backend,
+  names: readonly (keyof Section & keyof Backend['detailed_info'])[],
+) =>
+  ({
+    status: backend.status,
+    health: backend.health,
+    ...Object.fromEntries(names.map((name) => [name, backend.detailed_info[name] ?? null])),
+    last_check: backend.last_check,
+  }) as Section;
 
-export function realtimeOf(snapshot: Snapshot, deps: CompatDeps): Record<string, unknown> {
+export function realtimeOf(snapshot: Snapshot, deps: CompatDeps): Realtime {
   const { backends, at } = snapshot;
   const tally = tallyOf(backends);
   const used = deps.resources();
@@ -254,14 +259,14 @@ export function realtimeOf(snapshot: Snapshot, deps: CompatDeps): Record<string,
       system_health: systemHealth,
       overall_score: (tally.percentage + systemHealth) / 2,
     },
-    lotus: section(backends.lotus, [
+    lotus: section<Realtime['lotus']>(backends.lotus, [
       'version',
       'sync_status',
       'chain_height',
       'peers_count',
       'wallet_balance',
     ]),
-    cluster_follow: section(backends.ipfs_cluster_follow, [
+    cluster_follow: section<Realtime['cluster_follow']>(backends.ipfs_cluster_follow, [
       'api_port',
       'api_reachable',
       'connection_status',

@@ -21,16 +21,6 @@ import {
   nowText,
 } from './names.ts';
 import { isConfigured, overviewOf, realtimeOf, takeSnapshot } from './overview.ts';
-import {
-  actionAnswer,
-  backend,
-  daemonStatusAnswer,
-  enveloped,
-  healthCheck,
-  logs,
-  overview,
-  realtime,
-} from './schemas.ts';
 
 /** The timeout of a forced probe. */
 const checkMsMax = 10_000;
@@ -39,8 +29,8 @@ const refusals = {
   409: { description: '`daemon-external`, `daemon-off` or `cooling-down`; nothing was done' },
   422: { description: 'A wrong field: `{detail:[{loc,msg,type}]}`' },
 };
-const answer = <T extends z.ZodType>(description: string, schema: T) => ({
-  200: { description, schema: enveloped(schema) },
+const answer = <const Name>(description: string, schema: Name) => ({
+  200: { description, schema },
   ...refusals,
 });
 
@@ -106,11 +96,12 @@ async function restartBackend(deps: CompatDeps, name: BackendName) {
 function createReads(deps: CompatDeps): Route[] {
   return [
     route({
+      operationId: 'compatGetOverview',
       method: 'GET',
       url: '/api/dashboard/status',
       summary: 'Everything the dashboard shows',
       access: 'read',
-      answers: answer('The overview', overview),
+      answers: answer('The overview', 'CompatOverview'),
       handle: async () => {
         const snapshot = await takeSnapshot(deps);
         const { index, indexing } = await deps.status();
@@ -126,26 +117,29 @@ function createReads(deps: CompatDeps): Route[] {
       },
     }),
     route({
+      operationId: 'compatGetRealtimeMetrics',
       method: 'GET',
       url: '/api/dashboard/metrics/realtime',
       summary: 'The figures that are asked for most often',
       access: 'read',
-      answers: answer('Figures', realtime),
+      answers: answer('Figures', 'CompatRealtimeMetrics'),
       handle: async () => ({ success: true, data: realtimeOf(await takeSnapshot(deps), deps) }),
     }),
     route({
+      operationId: 'compatGetBackend',
       method: 'GET',
       url: '/api/dashboard/backends/{name}/status',
       summary: 'One backend',
       access: 'read',
       params: z.object({ name: backendName }),
-      answers: answer('The backend', backend),
+      answers: answer('The backend', 'CompatBackendStatus'),
       handle: async ({ params: { name } }) => ({
         success: true,
         data: (await takeSnapshot(deps)).backends[name],
       }),
     }),
     route({
+      operationId: 'compatGetLogs',
       method: 'GET',
       url: '/api/dashboard/logs/{backend}',
       summary: 'The newest lines that a backend logged, newest first',
@@ -158,13 +152,14 @@ function createReads(deps: CompatDeps): Route[] {
           .regex(/^[a-zA-Z]{1,16}$/)
           .optional(),
       }),
-      answers: answer('Lines', logs),
+      answers: answer('Lines', 'CompatLogs'),
       handle: async ({ params, query }) => ({
         success: true,
         data: { logs: await logsOf(deps, params.backend, query) },
       }),
     }),
     route({
+      operationId: 'compatCheckHealth',
       method: 'POST',
       url: '/api/dashboard/health/check',
       summary: 'The health of the backends; with `force_check` after a new probe',
@@ -176,7 +171,7 @@ function createReads(deps: CompatDeps): Route[] {
           include_metrics: z.boolean().default(true),
         })
         .nullish(),
-      answers: answer('Results by backend', healthCheck),
+      answers: answer('Results by backend', 'CompatHealthCheck'),
       handle: ({ body }) =>
         checkBackends(deps, {
           name: body?.backend_name ?? undefined,
@@ -185,13 +180,14 @@ function createReads(deps: CompatDeps): Route[] {
         }),
     }),
     route({
+      operationId: 'compatGetDaemonStatus',
       method: 'POST',
       url: '/api/v0/ipfs/daemon/status',
       summary: 'Whether the daemons run, looked up at the call',
       access: 'read',
       body: statusBody.nullish(),
       answers: {
-        200: { description: 'Also of stopped and failed ones', schema: daemonStatusAnswer },
+        200: { description: 'Also of stopped and failed ones', schema: 'CompatDaemonStatus' },
         422: refusals[422],
       },
       handle: ({ body }) =>
@@ -207,13 +203,14 @@ function createReads(deps: CompatDeps): Route[] {
 function createActs(deps: CompatDeps, reads: ClusterReads): Route[] {
   return [
     route({
+      operationId: 'compatDaemonAction',
       method: 'POST',
       url: '/api/dashboard/daemon/action',
       summary: 'Starts, stops or restarts a daemon, or returns its state',
       access: 'read',
       writesIf: acts,
       body: actionBody,
-      answers: answer('What came of it', actionAnswer),
+      answers: answer('What came of it', 'CompatAction'),
       handle: async ({ body }) => {
         const { daemon_name: type, action, force, auto_heal: autoHeal } = body;
         const more = autoHeal === undefined ? {} : { autoHeal };
@@ -222,13 +219,14 @@ function createActs(deps: CompatDeps, reads: ClusterReads): Route[] {
       },
     }),
     route({
+      operationId: 'compatClusterAction',
       method: 'POST',
       url: '/api/dashboard/cluster/action',
       summary: 'The same for the cluster service; `peers` lists its peers',
       access: 'read',
       writesIf: acts,
       body: clusterActionBody,
-      answers: answer('What came of it', actionAnswer),
+      answers: answer('What came of it', 'CompatAction'),
       handle: async ({ body: { action, force_restart: force } }) => {
         const type = 'ipfs_cluster_service';
         if (action === 'peers') {
@@ -242,12 +240,13 @@ function createActs(deps: CompatDeps, reads: ClusterReads): Route[] {
       },
     }),
     route({
+      operationId: 'compatRestartBackend',
       method: 'POST',
       url: '/api/dashboard/backends/{name}/restart',
       summary: 'Restarts a backend; libp2p redials, rediscovers and rejoins gossip',
       access: 'local-write',
       params: z.object({ name: backendName }),
-      answers: answer('What came of it', actionAnswer),
+      answers: answer('What came of it', 'CompatAction'),
       handle: async ({ params: { name } }) => {
         const data = await restartBackend(deps, name);
         return { success: data.success, data };

@@ -51,6 +51,7 @@ export function createGatewayRoutes(agent: Agent): Route[] {
   return [
     route({
       ...common,
+      operationId: 'getGatewayContent',
       url: '/ipfs/{cid}',
       summary: 'IPFS gateway: content that the cluster pins',
       params: z.object({ cid: cidField }),
@@ -59,6 +60,7 @@ export function createGatewayRoutes(agent: Agent): Route[] {
     }),
     route({
       ...common,
+      operationId: 'getGatewayPath',
       url: '/ipfs/{cid}/{*path}',
       summary: 'IPFS gateway: a path in content that the cluster pins',
       params: z.object({ cid: cidField, '*': z.string().max(4096) }),

@@ -11,14 +11,15 @@ import {
   type Pin,
   type PinStatus,
   pinBody,
-  pinStatus,
   statuses,
 } from './schemas.ts';
 import { filterOf, progressOf } from './status.ts';
 
 const asksAtOnce = 32;
 const params = z.object({ requestid: z.string() });
-const accepted = { 202: { description: 'The request is committed', schema: pinStatus } };
+const accepted = {
+  202: { description: 'The request is committed', schema: 'PinRequestStatus' },
+} as const;
 const unknown = { 404: { description: 'There is no such request' } };
 
 export function createPinningRoutes(agent: Agent): Route[] {
@@ -61,6 +62,7 @@ export function createPinningRoutes(agent: Agent): Route[] {
 
   return [
     route({
+      operationId: 'listPinRequests',
       method: 'GET',
       url: '/pinning/pins',
       summary: 'Pinning Service API: requests, newest first; without a filter the pinned ones',
@@ -69,12 +71,13 @@ export function createPinningRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: '`count` includes the matches beyond `limit`',
-          schema: z.object({ count: z.int(), results: z.array(pinStatus) }),
+          schema: 'PinRequestList',
         },
       },
       handle: ({ query }) => list(query),
     }),
     route({
+      operationId: 'addPinRequest',
       method: 'POST',
       url: '/pinning/pins',
       summary: 'Pinning Service API: requests a pin',
@@ -84,15 +87,17 @@ export function createPinningRoutes(agent: Agent): Route[] {
       handle: ({ body }, exchange) => add(exchange, body),
     }),
     route({
+      operationId: 'getPinRequest',
       method: 'GET',
       url: '/pinning/pins/{requestid}',
       summary: 'Pinning Service API: one request',
       access: 'local-write',
       params,
-      answers: { 200: { description: 'The request', schema: pinStatus }, ...unknown },
+      answers: { 200: { description: 'The request', schema: 'PinRequestStatus' }, ...unknown },
       handle: async ({ params }) => statusOf(await requests.get(params.requestid)),
     }),
     route({
+      operationId: 'replacePinRequest',
       method: 'POST',
       url: '/pinning/pins/{requestid}',
       summary: 'Pinning Service API: replaces a request by a new one',
@@ -103,6 +108,7 @@ export function createPinningRoutes(agent: Agent): Route[] {
       handle: ({ params, body }, exchange) => add(exchange, body, params.requestid),
     }),
     route({
+      operationId: 'deletePinRequest',
       method: 'DELETE',
       url: '/pinning/pins/{requestid}',
       summary: 'Pinning Service API: removes a request, and its pin if nothing else needs that',

@@ -1,6 +1,7 @@
 /** The objects and the list filters of the IPFS Pinning Service API, version 1.0.0. */
 import { z } from 'zod';
 import { cidField, wholeNumber } from '../fields.ts';
+import type { Sent } from '../route.ts';
 
 const pinBytesMax = 32 * 1024;
 
@@ -11,7 +12,7 @@ const meta = z
   .record(z.string(), z.string())
   .refine((pairs) => Object.keys(pairs).length <= 1000, 'It takes at most 1000 keys');
 
-const pinFields = z.object({
+export const pinFields = z.object({
   cid: cidField,
   name: name.optional(),
   origins: z.array(z.string()).max(20).optional(),
@@ -24,15 +25,7 @@ export const pinBody = pinFields.refine(
   `It takes at most ${pinBytesMax} bytes`,
 );
 
-export const pinStatus = z.object({
-  requestid: z.string(),
-  status: z.enum(statuses),
-  created: z.string(),
-  pin: pinFields,
-  delegates: z.array(z.string()),
-  info: z.record(z.string(), z.string()),
-});
-export type PinStatus = z.infer<typeof pinStatus>;
+export type PinStatus = Sent<'PinRequestStatus'>;
 
 /** A list with commas. Some clients repeat the parameter instead. */
 const listOf = <Item extends z.ZodType>(item: Item, max: number) =>

@@ -1,7 +1,6 @@
 /** Routes that list alerts and silence them. */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
-import { alertReportSchema, silenceSchema } from '../../monitoring/api.ts';
 import { ruleNames } from '../../wire/alert-rules.ts';
 import { orDuration, timeoutMs } from '../fields.ts';
 import { type Route, route } from '../route.ts';
@@ -18,14 +17,16 @@ const silenceRequest = z.strictObject({
 export function createAlertRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'listAlerts',
       method: 'GET',
       url: '/v1/alerts',
       summary: 'Firing, pending and recently resolved alerts, silences, and the last deliveries',
       access: 'read',
-      answers: { 200: { description: 'As this node sees them', schema: alertReportSchema } },
+      answers: { 200: { description: 'As this node sees them', schema: 'AlertReport' } },
       handle: () => agent.monitoring().alerts.report(),
     }),
     route({
+      operationId: 'createSilence',
       method: 'POST',
       url: '/v1/alerts/silences',
       summary: "Stops a rule's notifications for a while, for one node or for all",
@@ -33,11 +34,12 @@ export function createAlertRoutes(agent: Agent): Route[] {
       query: z.strictObject({ timeoutMs }),
       body: silenceRequest,
       answers: {
-        200: { description: 'It replaces one for the same rule and node', schema: silenceSchema },
+        200: { description: 'It replaces one for the same rule and node', schema: 'Silence' },
       },
       handle: ({ query, body }) => agent.monitoring().alerts.silence(body, query.timeoutMs),
     }),
     route({
+      operationId: 'deleteSilence',
       method: 'DELETE',
       url: '/v1/alerts/silences/{id}',
       summary: 'Ends a silence',
@@ -45,7 +47,7 @@ export function createAlertRoutes(agent: Agent): Route[] {
       params: z.strictObject({ id: z.string().min(1).max(64) }),
       query: z.strictObject({ timeoutMs }),
       answers: {
-        200: { description: 'The silence that has ended', schema: silenceSchema },
+        200: { description: 'The silence that has ended', schema: 'Silence' },
         404: { description: 'No such silence' },
       },
       handle: ({ params, query }) =>

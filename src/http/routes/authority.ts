@@ -4,15 +4,12 @@
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
-import { roles } from '../../wire/member.ts';
 import { type Route, route } from '../route.ts';
-
-const fingerprint = z.string();
-const names = z.array(z.string());
 
 export function createAuthorityRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'getAuthority',
       method: 'GET',
       url: '/v1/authority',
       summary: 'The CA keys, and which one certified each member',
@@ -20,26 +17,13 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'Oldest key first; members as far as this node saw their certificates',
-          schema: z.object({
-            authorities: z.array(
-              z.object({ fingerprint, state: z.enum(['signing', 'accepted', 'retired']) }),
-            ),
-            members: z.array(
-              z.object({
-                name: z.string(),
-                peerId: z.string(),
-                role: z.enum(roles),
-                authority: fingerprint.nullable(),
-                followed: z.boolean(),
-              }),
-            ),
-            statementsIgnored: z.number(),
-          }),
+          schema: 'Authorities',
         },
       },
       handle: async () => agent.identity().authorities(),
     }),
     route({
+      operationId: 'rotateAuthority',
       method: 'POST',
       url: '/v1/authority/rotate',
       summary: 'Creates a new signing key; masters only',
@@ -47,13 +31,7 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'It signs; members take a certificate of it within seconds',
-          schema: z.object({
-            fingerprint,
-            was: fingerprint,
-            heldBy: names,
-            waiting: names,
-            tokensEnded: z.number(),
-          }),
+          schema: 'AuthorityRotation',
         },
         403: { description: 'This node is not a master' },
         409: {
@@ -63,6 +41,7 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
       handle: () => agent.identity().rotateAuthority(),
     }),
     route({
+      operationId: 'retireAuthority',
       method: 'POST',
       url: '/v1/authority/retire',
       summary: 'Retires the older CA keys; masters only',
@@ -71,7 +50,7 @@ export function createAuthorityRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'What the former keys signed gives no rights any more',
-          schema: z.object({ fingerprint, retired: z.array(fingerprint), behind: names }),
+          schema: 'AuthorityRetirement',
         },
         403: { description: 'This node is not a master' },
         409: { description: 'There is no former key, or members are certified by one' },

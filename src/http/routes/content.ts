@@ -21,7 +21,7 @@ import {
   wholeNumber,
 } from '../fields.ts';
 import { carType, mediaTypeOf } from '../media-type.ts';
-import { type Exchange, type Route, route } from '../route.ts';
+import { type Exchange, type Route, route, type Sent } from '../route.ts';
 import { pathInside, readTar, writeTar } from '../tar-folder.ts';
 import { wrongField } from '../validation.ts';
 
@@ -39,42 +39,19 @@ const addQuery = z.strictObject({
   /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
   bytes: wholeNumber(0).optional(),
 });
-const added = z.object({
-  cid: z.string(),
-  /** The CID as IPFS tools print it: `Qm…` for a CIDv0. */
-  given: z.string(),
-  /** Every CID that was pinned; a CAR may have several roots. */
-  roots: z.array(z.string()),
-  name: z.string(),
-  bytes: z.int(),
-  blocks: z.int(),
-  files: z.int(),
-  min: z.int(),
-  max: z.int(),
-  version: z.int().nullable(),
-  index: z.int(),
-  task: z.string(),
-});
-const item = z.object({
-  path: z.string(),
-  type: z.enum(['file', 'directory']),
-  bytes: z.int(),
-  cid: z.string().optional(),
-});
-const listing = z.object({ cid: z.string(), path: z.string(), items: z.array(item) });
 const getQuery = z.strictObject({ list: z.enum(['true', 'false']).default('false') });
 const getHeaders = { Range: 'One range of a file, such as bytes=0-99, bytes=100- or bytes=-100' };
 const getAnswers = {
   200: {
     description: 'The bytes of a file, or a folder as tar; with `list=true` what is in it',
-    schema: listing,
+    schema: 'ContentListing',
     types: [fileType, tarType, 'application/json'],
   },
   206: { description: 'The part of a file that one `Range` of bytes names', types: [fileType] },
   304: { description: 'If-None-Match names this CID: content never changes' },
   404: { description: 'Nothing is there under this path' },
   416: { description: 'The file ends before the `Range` begins' },
-};
+} as const;
 
 /** The name of a single file is not part of its content, so the pin may have any name. */
 async function* oneFile(content: AsyncIterable<Uint8Array>): AsyncIterable<AddEntry> {
@@ -185,7 +162,7 @@ async function get(
   const etag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
   if (!at.list && request.headers['if-none-match'] === etag) return reply.code(304).send();
   const items: readonly Listing[] = await agent.ls(cid, path);
-  if (at.list) return { cid, path, items };
+  if (at.list) return { cid, path, items } satisfies Sent<'ContentListing'>;
   guard(exchange);
   const [only] = items;
   if (items.length === 1 && only?.path === '' && only.type === 'file') {
@@ -203,6 +180,7 @@ export function createContentRoutes(agent: Agent): Route[] {
   const list = (query: z.infer<typeof getQuery>): boolean => query.list === 'true';
   return [
     route({
+      operationId: 'addContent',
       method: 'POST',
       url: '/v1/content',
       summary: 'Stores a file, a folder sent as tar, or the DAGs of a CAR, and pins it',
@@ -211,12 +189,13 @@ export function createContentRoutes(agent: Agent): Route[] {
       streams: bodyTypes,
       headers: { 'Idempotency-Key': 'A repeat with the same content pins it only once' },
       answers: {
-        201: { description: 'Stored here and its pin is committed', schema: added },
+        201: { description: 'Stored here and its pin is committed', schema: 'AddedContent' },
         507: { description: 'Not enough free space on this node' },
       },
       handle: ({ query }, exchange) => add(agent, query, exchange),
     }),
     route({
+      operationId: 'getContent',
       method: 'GET',
       url: '/v1/content/{cid}',
       summary: 'A file, or a folder as tar; `?list=true` names what is in it as JSON',
@@ -229,6 +208,7 @@ export function createContentRoutes(agent: Agent): Route[] {
         get(agent, { cid: params.cid, path: '', list: list(query) }, exchange),
     }),
     route({
+      operationId: 'getContentPath',
       method: 'GET',
       url: '/v1/content/{cid}/{*path}',
       summary: 'What lies under a path of a folder',

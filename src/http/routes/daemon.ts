@@ -6,51 +6,12 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import { daemonTypes } from '../../daemons/api.ts';
-import { daemonStates } from '../../daemons/supervise/api.ts';
 import { limit, orDuration, wholeNumber } from '../fields.ts';
 import { type Route, route } from '../route.ts';
 
 /** As in /api/: `ipfs_cluster` is the service. */
 const typeNames = [...daemonTypes, 'ipfs_cluster'] as const;
 const params = z.object({ type: z.enum(typeNames) });
-
-const daemon = z.object({
-  type: z.enum(daemonTypes),
-  title: z.string(),
-  mode: z.enum(['managed', 'external', 'off']),
-  desired: z.enum(['started', 'stopped']),
-  state: z.enum(daemonStates),
-  autoHeal: z.boolean(),
-  pid: z.int().nullable(),
-  adopted: z.boolean(),
-  ports: z.record(z.string(), z.int()),
-  url: z.string().nullable(),
-  folder: z.string().nullable(),
-  binary: z.string().nullable(),
-  restarts: z.int(),
-  failures: z.int(),
-  cooldownMsRemaining: z.int(),
-  held: z.string().nullable(),
-  steady: z.boolean(),
-  lastFailure: z.object({ cause: z.string(), detail: z.string(), at: z.string() }).nullable(),
-  lastHealAt: z.string().nullable(),
-  alertSince: z.string().nullable(),
-  finding: z
-    .object({
-      ready: z.boolean(),
-      version: z.string().nullable(),
-      detail: z.string(),
-      progress: z.string().nullable(),
-      facts: z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()])),
-      problems: z.array(z.object({ code: z.string(), text: z.string() })),
-    })
-    .nullable(),
-  findingAt: z.string().nullable(),
-  lastCheckAt: z.string().nullable(),
-  checkError: z.string().nullable(),
-  unenforced: z.array(z.string()),
-  notes: z.array(z.string()),
-});
 
 const actTimeoutMs = z.int().min(1).max(120_000);
 const actBody = z
@@ -74,6 +35,7 @@ export function createDaemonRoutes(agent: Agent): Route[] {
 
   const actRoutes = (['start', 'stop', 'restart'] as const).map((what) =>
     route({
+      operationId: `${what}Daemon`,
       method: 'POST',
       url: `/v1/daemons/{type}/${what}`,
       summary: acts[what],
@@ -83,7 +45,7 @@ export function createDaemonRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'The daemon after success, failure or timeout',
-          schema: daemon,
+          schema: 'Daemon',
         },
         ...refusals,
       },
@@ -97,37 +59,41 @@ export function createDaemonRoutes(agent: Agent): Route[] {
 
   return [
     route({
+      operationId: 'listDaemons',
       method: 'GET',
       url: '/v1/daemons',
       summary: 'The daemons of this node, as of their last probe',
       access: 'read',
       answers: {
-        200: { description: 'Daemons', schema: z.object({ daemons: z.array(daemon) }) },
+        200: { description: 'Daemons', schema: 'DaemonList' },
       },
       handle: () => ({ daemons: agent.daemons.views() }),
     }),
     route({
+      operationId: 'getDaemon',
       method: 'GET',
       url: '/v1/daemons/{type}',
       summary: 'One daemon; with `timeoutMs` after a new probe with that timeout',
       access: 'read',
       params,
       query: z.strictObject({ timeoutMs: orDuration(wholeNumber(1, 60_000)).optional() }),
-      answers: { 200: { description: 'The daemon', schema: daemon }, ...refusals },
+      answers: { 200: { description: 'The daemon', schema: 'Daemon' }, ...refusals },
       handle: ({ params: { type }, query }) =>
         query.timeoutMs === undefined ? one(type).view() : one(type).check(query.timeoutMs),
     }),
     route({
+      operationId: 'updateDaemon',
       method: 'PUT',
       url: '/v1/daemons/{type}',
       summary: 'Switches healing on or off; kept over restarts',
       access: 'local-write',
       params,
       body: z.strictObject({ auto_heal: z.boolean() }),
-      answers: { 200: { description: 'The daemon', schema: daemon }, ...refusals },
+      answers: { 200: { description: 'The daemon', schema: 'Daemon' }, ...refusals },
       handle: ({ params: { type }, body }) => one(type).setAutoHeal(body.auto_heal),
     }),
     route({
+      operationId: 'getDaemonLogs',
       method: 'GET',
       url: '/v1/daemons/{type}/logs',
       summary: 'What the daemon printed: the newest lines, or those after a cursor',
@@ -143,7 +109,7 @@ export function createDaemonRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'Lines, oldest first; `cursor` goes into `after`',
-          schema: z.object({ lines: z.array(z.string()), cursor: z.string() }),
+          schema: 'DaemonLogs',
         },
         ...refusals,
       },

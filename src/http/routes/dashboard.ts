@@ -49,6 +49,7 @@ async function send(name: FileName, { request, reply }: Exchange): Promise<unkno
 
 export const createDashboardRoutes = (): Route[] => [
   route({
+    operationId: 'getDashboard',
     method: 'GET',
     url: '/',
     summary: 'The dashboard',
@@ -58,6 +59,7 @@ export const createDashboardRoutes = (): Route[] => [
     handle: (_, exchange) => send('index.html', exchange),
   }),
   route({
+    operationId: 'getDashboardFile',
     method: 'GET',
     url: '/ui/{file}',
     summary: "The dashboard's script, styles and icon",

@@ -8,19 +8,12 @@ import type { Agent } from '../../agent/api.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { AgentEvent } from '../../node/telemetry/event-log.ts';
 import { limit, wholeNumber } from '../fields.ts';
-import { type Exchange, type Route, route } from '../route.ts';
+import { type Exchange, type Route, route, type Sent } from '../route.ts';
 
 const followersMax = 64;
 const backlogBytesMax = 256 * 1024;
 const pageEventsMax = 100;
 const keepAliveMs = 15_000;
-
-const event = z.object({
-  seq: z.int(),
-  at: z.string(),
-  type: z.string(),
-  data: z.record(z.string(), z.unknown()),
-});
 
 const frame = ({ seq, at, type, data }: AgentEvent): string =>
   `id: ${seq}\nevent: ${type.replace(/[\r\n]/g, ' ')}\n` +
@@ -118,6 +111,7 @@ export function createEventRoutes(agent: Agent): Route[] {
 
   return [
     route({
+      operationId: 'listEvents',
       method: 'GET',
       url: '/v1/events',
       summary: 'Events of this node; with `Accept: text/event-stream` it follows them',
@@ -134,7 +128,7 @@ export function createEventRoutes(agent: Agent): Route[] {
           description:
             'Events after `after`, oldest first; `next` goes into `after`. `restarted`: this ' +
             'node never had `after`, it was set up anew, and this begins with its oldest event',
-          schema: z.object({ events: z.array(event), next: z.int(), restarted: z.boolean() }),
+          schema: 'EventPage',
           types: ['application/json', 'text/event-stream'],
         },
       },
@@ -145,7 +139,7 @@ export function createEventRoutes(agent: Agent): Route[] {
         const earliest = (agent.nextEvent() ?? 0) - 1 - (query.last ?? Number.POSITIVE_INFINITY);
         const after = Math.max(restarted ? 0 : (query.after ?? 0), earliest);
         const events = await agent.eventsSince(after, query.limit);
-        return { events, next: events.at(-1)?.seq ?? after, restarted };
+        return { events, next: events.at(-1)?.seq ?? after, restarted } satisfies Sent<'EventPage'>;
       },
     }),
   ];

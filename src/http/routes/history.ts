@@ -27,29 +27,6 @@ const historyQuery = z.strictObject({
   node: z.string().min(1).max(63).optional(),
 });
 
-const series = z.object({
-  metric: z.string(),
-  unit: z.string(),
-  /** null: the answering node. */
-  node: z.string().nullable(),
-  from: z.int(),
-  to: z.int(),
-  step: z.int(),
-  points: z.array(z.tuple([z.int(), z.number()])),
-});
-
-const metricList = z.object({
-  metrics: z.array(
-    z.object({
-      name: z.string(),
-      unit: z.string(),
-      description: z.string(),
-      perMember: z.boolean(),
-      aggregation: z.enum(['mean', 'max']),
-    }),
-  ),
-});
-
 /** Fills in the range and the step, and refuses those beyond the limits. */
 function rangeOf(asked: z.infer<typeof historyQuery>): { from: Ms; to: Ms; step: Ms } {
   const { to = Date.now(), from = Math.max(0, to - rangeMsDefault) } = asked;
@@ -68,16 +45,20 @@ function rangeOf(asked: z.infer<typeof historyQuery>): { from: Ms; to: Ms; step:
 export function createHistoryRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'getHistory',
       method: 'GET',
       url: '/v1/history',
       summary: 'One figure over time, by default for the last hour; times are Unix milliseconds',
       access: 'read',
       query: historyQuery,
       answers: {
-        200: { description: 'Oldest first; a step without samples has no point', schema: series },
+        200: {
+          description: 'Oldest first; a step without samples has no point',
+          schema: 'History',
+        },
         404: { description: 'No such node' },
       },
-      handle: async ({ query }): Promise<z.infer<typeof series>> => {
+      handle: async ({ query }) => {
         const { metric, node = null } = query;
         const { from, to, step } = rangeOf(query);
         const asked = { metric, node, fromMs: from, toMs: to, stepMs: step };
@@ -94,11 +75,14 @@ export function createHistoryRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'listHistoryMetrics',
       method: 'GET',
       url: '/v1/history/metrics',
       summary: 'The figures that the history keeps',
       access: 'read',
-      answers: { 200: { description: 'Their names, units and meanings', schema: metricList } },
+      answers: {
+        200: { description: 'Their names, units and meanings', schema: 'HistoryMetricList' },
+      },
       handle: () => ({ metrics: historyMetrics }),
     }),
   ];

@@ -15,16 +15,10 @@ const role = z.enum(roles);
 const zone = z.string().min(1).max(63);
 const ttlSecondsMax = 30 * 86_400;
 
-const tokenFields = {
-  id: z.string(),
-  role,
-  name: z.string().nullable(),
-  expiresAt: z.string(),
-};
-
 export function createIdentityRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'createJoinToken',
       method: 'POST',
       url: '/v1/tokens',
       summary: 'Makes a one-time token for `bellwether join`; only a master can',
@@ -38,7 +32,7 @@ export function createIdentityRoutes(agent: Agent): Route[] {
       answers: {
         201: {
           description: 'The token; it is shown once',
-          schema: z.object({ token: z.string(), ...tokenFields }),
+          schema: 'NewJoinToken',
         },
         403: { description: 'This node is not a master' },
       },
@@ -50,10 +44,12 @@ export function createIdentityRoutes(agent: Agent): Route[] {
           ttlMs: body.ttlSeconds * 1000,
         });
         const expiresAt = new Date(expiresAtMs).toISOString();
-        return reply.code(201).send({ token, id, role, name, expiresAt });
+        reply.code(201);
+        return { token, id, role, name, expiresAt };
       },
     }),
     route({
+      operationId: 'listJoinTokens',
       method: 'GET',
       url: '/v1/tokens',
       summary: 'The tokens that were made, newest first, without their texts',
@@ -61,16 +57,7 @@ export function createIdentityRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'Tokens',
-          schema: z.object({
-            tokens: z.array(
-              z.object({
-                ...tokenFields,
-                zone: z.string().nullable(),
-                state: z.enum(['open', 'used', 'expired']),
-                usedBy: z.string().nullable(),
-              }),
-            ),
-          }),
+          schema: 'JoinTokenList',
         },
       },
       handle: async () => ({
@@ -81,6 +68,7 @@ export function createIdentityRoutes(agent: Agent): Route[] {
       }),
     }),
     route({
+      operationId: 'setMemberRole',
       method: 'POST',
       url: '/v1/members/{name}/role',
       summary: 'Certifies a member in another role, in place; only a master can',
@@ -90,15 +78,7 @@ export function createIdentityRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'It has the role; the member itself follows within a second of hearing it',
-          schema: z.object({
-            name: z.string(),
-            peerId: z.string(),
-            role,
-            was: role,
-            zone: z.string(),
-            changed: z.boolean(),
-            handedOver: z.boolean(),
-          }),
+          schema: 'RoleChange',
         },
         403: { description: 'This node is not a master' },
         404: { description: 'No such member' },
@@ -108,6 +88,7 @@ export function createIdentityRoutes(agent: Agent): Route[] {
         agent.identity().setRole(params.name, body.role, body.zone ?? null),
     }),
     route({
+      operationId: 'revokeMember',
       method: 'POST',
       url: '/v1/members/{name}/revoke',
       summary: 'Forgets a member, by name or peer id, and refuses its key; only a master can',
@@ -117,7 +98,7 @@ export function createIdentityRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'Revoked',
-          schema: z.object({ revoked: z.string(), peerId: z.string() }),
+          schema: 'Revocation',
         },
         404: { description: 'No such member' },
         409: { description: 'It leads, or several keys have had that name: give the peer id' },

@@ -6,46 +6,10 @@ import { AgentError } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import { cidOf } from '../cid-reference.ts';
-import {
-  after,
-  appliedOf,
-  cidField,
-  freshness,
-  limit,
-  timeoutMs,
-  withFreshness,
-} from '../fields.ts';
+import { after, appliedOf, cidField, limit, timeoutMs, withFreshness } from '../fields.ts';
 import { type Route, route } from '../route.ts';
 
 const pinsPerRequest = 1000;
-
-const problems = z.array(z.object({ cid: z.string(), path: z.string(), error: z.string() }));
-const totals = z.object({
-  collections: z.array(
-    z.object({ name: z.string(), dimensions: z.int(), vectors: z.int(), backlog: z.int() }),
-  ),
-  unusable: z.object({
-    count: z.int(),
-    rows: z.array(z.object({ key: z.string(), error: z.string() })),
-  }),
-  graph: z.object({ nodes: z.int(), edges: z.int() }),
-  bytes: z.int(),
-});
-const indexing = z.object({
-  pending: z.int(),
-  indexed: z.int(),
-  failed: z.int(),
-  embedder: z.object({
-    name: z.string().nullable(),
-    state: z.enum(['off', 'idle', 'loading', 'ready', 'unavailable']),
-    detail: z.string().nullable(),
-  }),
-  failures: problems,
-  retrying: problems,
-  totals: totals.nullable(),
-  ...freshness,
-});
-export type IndexingReport = z.infer<typeof indexing>;
 
 /** Throws if this node must not ask for indexing. */
 export function checkIndexing(agent: Agent): void {
@@ -67,12 +31,15 @@ export function createIndexingRoutes(agent: Agent): Route[] {
 
   return [
     route({
+      operationId: 'getIndexing',
       method: 'GET',
       url: '/v1/indexing',
       summary: "The progress of indexing, what failed and why, and the size of this node's index",
       access: 'read',
       query: z.strictObject({ limit }),
-      answers: { 200: { description: 'At most `limit` problems of each kind', schema: indexing } },
+      answers: {
+        200: { description: 'At most `limit` problems of each kind', schema: 'IndexingReport' },
+      },
       handle: async ({ query }, { reply }) => {
         const search = agent.search();
         const [fresh, sizes] = [agent.freshness(), await search.totals()];
@@ -81,6 +48,7 @@ export function createIndexingRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'rebuildIndexing',
       method: 'POST',
       url: '/v1/indexing/rebuild',
       summary: `Indexes one pin anew, or without \`cid\` the next ${pinsPerRequest} of all pins`,
@@ -90,7 +58,7 @@ export function createIndexingRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'Queued; `next` goes into `after`, null at the end',
-          schema: z.object({ queued: z.int(), next: z.string().nullable() }),
+          schema: 'IndexingQueued',
         },
         404: { description: 'No such pin' },
       },

@@ -48,6 +48,7 @@ function* textOf(pins: readonly Line[]): Generator<string> {
 
 export const createKuboPinsRoute = (agent: Agent): Route =>
   route({
+    operationId: 'listKuboPins',
     method: 'GET',
     url: '/v1/kubo/pins',
     summary: "The recursive pins of this machine's kubo, one `{Cid, Name}` per line",

@@ -8,7 +8,6 @@ import { stopTurnMsMax } from '../../wire/operation-command.ts';
 import { orDuration, wholeNumber } from '../fields.ts';
 import { ProblemError } from '../problem.ts';
 import { type Route, route } from '../route.ts';
-import { leaderAnswer } from './probe.ts';
 
 const name = z.object({ name: z.string().min(1).max(128) });
 const owner = z.string().min(1).max(128).default('unknown');
@@ -17,49 +16,12 @@ const by = z.strictObject({ owner, reason: why }).nullish();
 const someone = { owner: 'unknown', reason: '' };
 const reservationMsDefault = 60_000;
 const forMsMax = 30 * 86_400_000;
-
-const candidate = z.object({
-  name: z.string(),
-  peerId: z.string(),
-  role: z.string(),
-  rank: z.int(),
-  electable: z.boolean(),
-  reason: z.string().nullable(),
-  detail: z.string().nullable(),
-});
-const switched = leaderAnswer.extend({
-  moved: z.boolean(),
-  from: z.string(),
-  to: z.string().nullable(),
-  refused: z.string().nullable(),
-  candidates: z.array(candidate),
-});
-const drain = z.object({
-  name: z.string(),
-  peerId: z.string(),
-  draining: z.boolean(),
-  drained: z.boolean(),
-  leads: z.boolean(),
-  owner: z.string().nullable(),
-  reason: z.string().nullable(),
-  since: z.string().nullable(),
-  pinsAtRisk: z.int().nullable(),
-  allocated: z.int().nullable(),
-});
-const pause = z.object({
-  by: z.string(),
-  reason: z.string(),
-  since: z.string(),
-  until: z.string().nullable(),
-});
-const reasons = z.array(z.object({ code: z.string(), detail: z.string() }));
-const safety = z.object({ safe: z.boolean(), reserved: z.boolean().optional(), reasons });
-const account = z.record(z.string(), z.unknown());
-const done = z.object({ done: z.literal(true) });
+const done = { done: true } as const;
 
 function leadershipRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'transferLeadership',
       method: 'POST',
       url: '/v1/leader/transfer',
       summary: 'Transfers leadership, after checking that the candidate can lead',
@@ -74,7 +36,7 @@ function leadershipRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'Done and confirmed by the new leader, or a dry run',
-          schema: switched,
+          schema: 'Transfer',
         },
         409: { description: 'It did not happen; `candidates` tells why for each of them' },
         503: { description: 'No leader is known; nothing changed' },
@@ -88,30 +50,33 @@ function leadershipRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'explainLeader',
       method: 'GET',
       url: '/v1/why/leader',
       summary: 'The ballot that elected the leader, recounted',
       access: 'read',
-      answers: { 200: { description: 'Leader, term and ballot', schema: account } },
+      answers: { 200: { description: 'Leader, term and ballot', schema: 'LeaderReport' } },
       handle: () => agent.operations.whyLeader(),
     }),
     route({
+      operationId: 'explainMember',
       method: 'GET',
       url: '/v1/why/members/{name}',
       summary: 'Why this member does not lead: one code',
       access: 'read',
       params: name,
-      answers: { 200: { description: 'The code', schema: account } },
+      answers: { 200: { description: 'The code', schema: 'WhyNot' } },
       handle: ({ params }) => agent.operations.whyNot(params.name),
     }),
     route({
+      operationId: 'explainElection',
       method: 'GET',
       url: '/v1/why/elections/{term}',
       summary: 'The ballots of a term, won and lost, recounted',
       access: 'read',
       params: z.object({ term: wholeNumber(0) }),
       answers: {
-        200: { description: 'The election', schema: account },
+        200: { description: 'The election', schema: 'TermReport' },
         404: { description: 'Nobody remembers a ballot of that term' },
       },
       handle: ({ params }) => agent.operations.whyElection(params.term),
@@ -122,15 +87,17 @@ function leadershipRoutes(agent: Agent): Route[] {
 function memberRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'getDrain',
       method: 'GET',
       url: '/v1/drains/{name}',
       summary: 'How far a member is drained',
       access: 'read',
       params: name,
-      answers: { 200: { description: 'The drain', schema: drain } },
+      answers: { 200: { description: 'The drain', schema: 'Drain' } },
       handle: ({ params }) => agent.operations.drainState(params.name),
     }),
     route({
+      operationId: 'drainMember',
       method: 'PUT',
       url: '/v1/drains/{name}',
       summary: 'Drains a member: moves leadership and copies away from it',
@@ -138,20 +105,22 @@ function memberRoutes(agent: Agent): Route[] {
       fromLeecher: (where) => `name the node and send it to ${where}: drain NAME`,
       params: name,
       body: by,
-      answers: { 200: { description: 'The drain', schema: drain } },
+      answers: { 200: { description: 'The drain', schema: 'Drain' } },
       handle: ({ params, body }) => agent.operations.drain(params.name, body ?? someone),
     }),
     route({
+      operationId: 'undrainMember',
       method: 'DELETE',
       url: '/v1/drains/{name}',
       summary: 'Ends a drain',
       access: 'write',
       fromLeecher: (where) => `name the node and send it to ${where}: undrain NAME`,
       params: name,
-      answers: { 200: { description: 'Not draining any more', schema: drain } },
+      answers: { 200: { description: 'Not draining any more', schema: 'Drain' } },
       handle: ({ params }) => agent.operations.undrain(params.name),
     }),
     route({
+      operationId: 'forgetMember',
       method: 'DELETE',
       url: '/v1/members/{name}',
       summary: 'Forgets a member that is gone for good; it stays gone until it joins anew',
@@ -159,30 +128,31 @@ function memberRoutes(agent: Agent): Route[] {
       params: name,
       query: z.strictObject({ force: z.stringbool().default(false), owner }),
       answers: {
-        200: { description: 'Forgotten', schema: done.extend({ peerId: z.string() }) },
+        200: { description: 'Forgotten', schema: 'Forgotten' },
         409: { description: 'It is alive, this node, or the last that has the CA key' },
         503: { description: 'No quorum for the change of voters; nothing changed' },
       },
       handle: async ({ params, query }) => {
         const { peerId } = await agent.operations.forget(params.name, query);
-        return { done: true, peerId };
+        return { ...done, peerId };
       },
     }),
     route({
+      operationId: 'leaveCluster',
       method: 'POST',
       url: '/v1/leave',
       summary: 'This node stops being a member; its process ends soon after',
       access: 'local-write',
       body: z.strictObject({ force: z.boolean().default(false), owner }).nullish(),
       answers: {
-        200: { description: 'It has left', schema: done },
+        200: { description: 'It has left', schema: 'Done' },
         409: {
           description: 'Quorum, copies, the CA key or leadership depend on this node',
         },
       },
       handle: async ({ body }) => {
         await agent.operations.leave(body ?? { force: false, owner: someone.owner });
-        return { done: true };
+        return done;
       },
     }),
   ];
@@ -191,14 +161,16 @@ function memberRoutes(agent: Agent): Route[] {
 function clusterRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'getPause',
       method: 'GET',
       url: '/v1/pause',
       summary: 'The pause in force, or null',
       access: 'read',
-      answers: { 200: { description: 'Pause', schema: z.object({ pause: pause.nullable() }) } },
+      answers: { 200: { description: 'Pause', schema: 'PauseInForce' } },
       handle: async () => ({ pause: await agent.operations.paused() }),
     }),
     route({
+      operationId: 'pauseCluster',
       method: 'PUT',
       url: '/v1/pause',
       summary: 'Pauses every automatic action of the cluster, until resumed or for a time',
@@ -210,21 +182,22 @@ function clusterRoutes(agent: Agent): Route[] {
           forMs: orDuration(z.int().min(1).max(forMsMax)).nullish(),
         })
         .nullish(),
-      answers: { 200: { description: 'Paused', schema: pause } },
+      answers: { 200: { description: 'Paused', schema: 'Pause' } },
       handle: ({ body }) => agent.operations.pause(body ?? someone, body?.forMs ?? null),
     }),
     route({
+      operationId: 'resumeCluster',
       method: 'DELETE',
       url: '/v1/pause',
       summary: 'Ends the pause',
       access: 'write',
       answers: {
-        200: { description: 'Automatic actions go on', schema: done },
+        200: { description: 'Automatic actions go on', schema: 'Done' },
         404: { description: 'Nothing was paused' },
       },
       handle: async () => {
         await agent.operations.resume();
-        return { done: true };
+        return done;
       },
     }),
   ];
@@ -233,14 +206,15 @@ function clusterRoutes(agent: Agent): Route[] {
 function stopRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'getSafeToStop',
       method: 'GET',
       url: '/safe-to-stop',
       probe: true,
       summary: 'Stopping this node keeps the quorum and every pin at its minimum; asks the leader',
       access: 'read',
       answers: {
-        200: { description: 'It may stop now', schema: safety },
-        503: { description: 'It should not: the reasons', schema: safety },
+        200: { description: 'It may stop now', schema: 'SafeToStop' },
+        503: { description: 'It should not: the reasons', schema: 'SafeToStop' },
       },
       handle: async (_, { reply }) => {
         const answer = await agent.operations.safeToStop(null);
@@ -249,6 +223,7 @@ function stopRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'reserveStop',
       method: 'POST',
       url: '/v1/safe-to-stop',
       summary: 'Checks and reserves a stop; no other node may stop until this one is back',
@@ -259,8 +234,8 @@ function stopRoutes(agent: Agent): Route[] {
         })
         .nullish(),
       answers: {
-        200: { description: 'It may stop now, and holds the reservation', schema: safety },
-        503: { description: 'It should not: the reasons', schema: safety },
+        200: { description: 'It may stop now, and holds the reservation', schema: 'SafeToStop' },
+        503: { description: 'It should not: the reasons', schema: 'SafeToStop' },
       },
       handle: async ({ body }, { reply }) => {
         const answer = await agent.operations.safeToStop(body?.forMs ?? reservationMsDefault);
@@ -269,17 +244,18 @@ function stopRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'releaseStop',
       method: 'DELETE',
       url: '/v1/safe-to-stop',
       summary: 'Releases the stop reservation',
       access: 'local-write',
       answers: {
-        200: { description: 'Another node may reserve a stop', schema: done },
+        200: { description: 'Another node may reserve a stop', schema: 'Done' },
         404: { description: 'It had none' },
       },
       handle: async () => {
         await agent.operations.stay();
-        return { done: true };
+        return done;
       },
     }),
   ];

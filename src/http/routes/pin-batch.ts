@@ -21,7 +21,7 @@ import {
   proposeFor,
   timeoutMs,
 } from '../fields.ts';
-import { type Exchange, type Route, route } from '../route.ts';
+import { type Exchange, type Route, route, type Sent } from '../route.ts';
 import { endOf, policy } from './pin.ts';
 
 const itemsMax = 1000;
@@ -37,20 +37,6 @@ const batchBody = z.strictObject({
   unpin: z.array(cidField).default([]),
 });
 const batchQuery = z.strictObject({ timeoutMs, confirmMany: z.stringbool().default(false) });
-const itemResult = z.object({
-  cid: z.string(),
-  action: z.enum(['pin', 'unpin']),
-  ok: z.boolean(),
-  /** The pin's version after a successful `pin`. */
-  version: z.int().optional(),
-  code: z.string().optional(),
-  detail: z.string().optional(),
-});
-const batchAnswer = z.object({
-  /** The log entry; null if no item was valid. */
-  index: z.int().nullable(),
-  results: z.array(itemResult),
-});
 
 type Body = z.infer<typeof batchBody>;
 type Query = z.infer<typeof batchQuery>;
@@ -129,7 +115,7 @@ async function withRemovalsChecked(items: Item[], agent: Agent, query: Query): P
   });
 }
 
-const answerOf = (items: readonly Item[], index: number | null): z.infer<typeof batchAnswer> => ({
+const answerOf = (items: readonly Item[], index: number | null): Sent<'PinBatchResult'> => ({
   index,
   results: items.map(({ cid, action, change }) => {
     if (change instanceof AgentError)
@@ -159,6 +145,7 @@ export function createPinBatchRoutes(agent: Agent): Route[] {
   let running = 0;
   return [
     route({
+      operationId: 'batchPins',
       method: 'POST',
       url: '/v1/pins/batch',
       summary: `Pins and unpins up to ${itemsMax} CIDs, with a result for each`,
@@ -167,7 +154,10 @@ export function createPinBatchRoutes(agent: Agent): Route[] {
       body: batchBody,
       headers: { 'Idempotency-Key': 'A repeat with the same key changes nothing, on any node' },
       answers: {
-        200: { description: 'The results of `pin`, then those of `unpin`', schema: batchAnswer },
+        200: {
+          description: 'The results of `pin`, then those of `unpin`',
+          schema: 'PinBatchResult',
+        },
         409: { description: '`needs-confirmation`: too many removals; nothing was changed' },
         413: { description: 'Too many CIDs or bytes; nothing was changed' },
       },

@@ -20,7 +20,6 @@ import {
   contentCidOf,
   expectedVersion,
   expectedVersionOf,
-  freshness,
   limit,
   orDuration,
   pinName,
@@ -60,30 +59,6 @@ export const policy = {
 const pinRequest = z.strictObject(policy);
 type PinRequestBody = z.infer<typeof pinRequest>;
 
-const pinReport = z.object({
-  cid: z.string(),
-  /** The CID as it was written when the pin was made. */
-  given: z.string(),
-  name: z.string(),
-  bytes: z.int().nullable(),
-  blocks: z.int().nullable(),
-  min: z.int(),
-  max: z.int(),
-  labels: z.record(z.string(), z.string()),
-  /** null if it never expires. */
-  expiresAt: z.string().nullable(),
-  createdAt: z.string(),
-  version: z.int(),
-  allocations: z.array(z.string()),
-  verified: z.int().nullable(),
-  checking: z.int().nullable(),
-  copies: z.array(z.record(z.string(), z.unknown())),
-  /** Copies on ipfs-cluster followers, which are not counted. Listings omit them. */
-  followerCopies: z
-    .array(z.object({ node: z.string(), state: z.string(), bytes: z.int().nullable() }))
-    .optional(),
-});
-const written = z.object({ cid: z.string(), version: z.int().nullable(), index: z.int() });
 const cidParams = z.object({ cid: cidField });
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
 const countedQuery = writeQuery.extend({ confirmMany: z.stringbool().default(false) });
@@ -162,6 +137,7 @@ export function createPinRoutes(agent: Agent): Route[] {
   return [
     createKuboPinsRoute(agent),
     route({
+      operationId: 'listPins',
       method: 'GET',
       url: '/v1/pins',
       summary: 'Pins in the order of their CIDs, with their copies',
@@ -171,7 +147,7 @@ export function createPinRoutes(agent: Agent): Route[] {
         200: {
           description:
             'A page, which a filter may leave empty; `next` goes into `after`, null at the end',
-          schema: z.object({ pins: z.array(pinReport), next: z.string().nullable(), ...freshness }),
+          schema: 'PinPage',
         },
       },
       handle: async ({ query }, { reply }) => {
@@ -182,6 +158,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'getPin',
       method: 'GET',
       url: '/v1/pins/{cid}',
       summary: 'One pin with its copies per node',
@@ -189,7 +166,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       params: cidParams,
       query: z.strictObject({}),
       answers: {
-        200: { description: 'The pin', schema: pinReport.extend(freshness) },
+        200: { description: 'The pin', schema: 'FreshPin' },
         404: { description: 'Not pinned, as far as this node knows: `appliedIndex`' },
       },
       handle: async ({ params }, { reply }) => {
@@ -203,6 +180,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'putPin',
       method: 'PUT',
       url: '/v1/pins/{cid}',
       summary: 'Pins a CID, or changes its policy',
@@ -211,10 +189,11 @@ export function createPinRoutes(agent: Agent): Route[] {
       query: putQuery,
       body: pinRequest.nullish(),
       headers: { ...writeHeaders, 'If-None-Match': '* : it must not be pinned yet' },
-      answers: { 200: { description: 'Committed and applied', schema: written } },
+      answers: { 200: { description: 'Committed and applied', schema: 'PinWritten' } },
       handle: ({ params, query, body }, exchange) => put(params.cid, body ?? {}, query, exchange),
     }),
     route({
+      operationId: 'addPin',
       method: 'POST',
       url: '/v1/pins',
       summary: 'Pins a CID named in the body',
@@ -222,10 +201,11 @@ export function createPinRoutes(agent: Agent): Route[] {
       query: putQuery,
       body: z.strictObject({ cid: cidField, ...policy }),
       headers: writeHeaders,
-      answers: { 200: { description: 'Committed and applied', schema: written } },
+      answers: { 200: { description: 'Committed and applied', schema: 'PinWritten' } },
       handle: ({ query, body: { cid, ...wanted } }, exchange) => put(cid, wanted, query, exchange),
     }),
     route({
+      operationId: 'deletePin',
       method: 'DELETE',
       url: '/v1/pins/{cid}',
       summary: 'Unpins; nodes delete the blocks once they have applied it',
@@ -234,7 +214,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       query: countedQuery,
       headers: writeHeaders,
       answers: {
-        200: { description: 'Committed and applied', schema: written },
+        200: { description: 'Committed and applied', schema: 'PinWritten' },
         404: { description: 'Not pinned' },
         409: { description: 'Another version, or `needs-confirmation`: many are gone already' },
       },

@@ -9,27 +9,10 @@ import { type Route, route } from '../route.ts';
 
 const backupType = 'application/octet-stream';
 
-const plan = z.looseObject({
-  name: z.string(),
-  epoch: z.int(),
-  epochId: z.string(),
-  lastIndex: z.int(),
-  commitIndex: z.int(),
-  voters: z.array(z.record(z.string(), z.unknown())),
-  quorum: z.boolean(),
-  lostMembers: z.array(z.string()),
-  pinsOnlyOnLost: z.object({ count: z.int(), first: z.array(z.string()) }),
-  warnings: z.array(z.string()),
-});
-const forced = z.object({
-  epoch: z.int(),
-  epochId: z.string(),
-  parentEpochId: z.string(),
-});
-
 export function createRecoveryRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'getBackup',
       method: 'GET',
       url: '/v1/backup',
       summary: 'A backup of catalog, configuration and epoch, consistent and with its checksums',
@@ -45,21 +28,24 @@ export function createRecoveryRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'getRecoveryPlan',
       method: 'GET',
       url: '/v1/recovery',
       summary: 'Asks every old voter and tells what a new epoch by force may lose',
       access: 'read',
-      answers: { 200: { description: 'What is known now', schema: plan } },
+      answers: { 200: { description: 'What is known now', schema: 'RecoveryPlan' } },
       handle: () => agent.recovery.plan(),
     }),
     route({
+      operationId: 'forceNewEpoch',
       method: 'POST',
       url: '/v1/recovery',
       summary: 'Forces a new epoch with this node as its only voter; the agent starts again in it',
       access: 'write',
+      actsOnThisNode: true,
       body: z.strictObject({ oldEpoch: z.int().min(1) }),
       answers: {
-        202: { description: 'Decided: the new epoch', schema: forced },
+        202: { description: 'Decided: the new epoch', schema: 'ForcedEpoch' },
         409: { description: 'Another epoch, or a majority of the old voters can decide' },
       },
       handle: async ({ body }, { reply }) => {

@@ -4,14 +4,13 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { type Answer, directions, searchModes } from '../../search/api.ts';
 import { dimensionsMax } from '../../search/plan/vectors.ts';
-import { consistency, freshness, timeoutMs, wholeNumber, withFreshness } from '../fields.ts';
+import { consistency, timeoutMs, wholeNumber, withFreshness } from '../fields.ts';
 import { type Route, route } from '../route.ts';
 
 const hitsMax = 200;
 const conditionsMax = 16;
 
 const reading = { consistency, timeoutMs };
-const noted = { ...freshness, notice: z.string().nullable() };
 const nodeId = z.string().min(1).max(4096);
 const walk = {
   direction: z.enum(directions).default('out'),
@@ -30,14 +29,6 @@ const filesQuery = z.strictObject({
     .preprocess((given) => [given].flat(), z.array(z.string().min(1).max(320)).max(conditionsMax))
     .optional(),
   ...reading,
-});
-const fileHit = z.object({
-  cid: z.string(),
-  path: z.string(),
-  name: z.string(),
-  mediaType: z.string().nullable(),
-  score: z.number(),
-  snippet: z.string(),
 });
 
 const vectorBody = z.strictObject({
@@ -58,27 +49,16 @@ const vectorBody = z.strictObject({
     )
     .default({}),
 });
-const vectorHit = z.object({
-  key: z.string(),
-  score: z.number(),
-  value: z.record(z.string(), z.unknown()),
-});
-
-const neighbors = z.object({
-  nodes: z.array(z.object({ id: z.string(), depth: z.int() })),
-  edges: z.array(z.object({ from: z.string(), to: z.string(), type: z.string() })),
-  truncated: z.boolean(),
-  ...noted,
-});
 
 const notHere = { 403: { description: 'This node is a witness, or has `index.enabled: false`' } };
 
-const replyWith = (reply: FastifyReply, answer: Answer<unknown>, body: object): object =>
+const replyWith = <T extends object>(reply: FastifyReply, answer: Answer<unknown>, body: T) =>
   withFreshness(reply, answer, { ...body, notice: answer.notice });
 
 export function createSearchRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'searchFiles',
       method: 'GET',
       url: '/v1/search',
       summary: 'Files by their words and their meaning, best first',
@@ -87,7 +67,7 @@ export function createSearchRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'One hit a file. `notice` says why `mode` is not the one asked for',
-          schema: z.object({ mode: z.enum(searchModes), hits: z.array(fileHit), ...noted }),
+          schema: 'FileHits',
         },
         ...notHere,
       },
@@ -98,6 +78,7 @@ export function createSearchRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'searchVectors',
       method: 'POST',
       url: '/v1/search/vector',
       summary: 'The rows of `embeddings` that are nearest to a vector, by cosine',
@@ -107,7 +88,7 @@ export function createSearchRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'Best first',
-          schema: z.object({ hits: z.array(vectorHit), ...noted }),
+          schema: 'VectorHits',
         },
         ...notHere,
       },
@@ -117,6 +98,7 @@ export function createSearchRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'getGraphNeighbors',
       method: 'GET',
       url: '/v1/graph/neighbors',
       summary: 'The nodes and edges within `depth` steps of a node',
@@ -129,7 +111,10 @@ export function createSearchRoutes(agent: Agent): Route[] {
         ...reading,
       }),
       answers: {
-        200: { description: '`truncated` if `limit` nodes were not enough', schema: neighbors },
+        200: {
+          description: '`truncated` if `limit` nodes were not enough',
+          schema: 'GraphNeighbors',
+        },
         ...notHere,
       },
       handle: async ({ query }, { reply }) => {
@@ -138,6 +123,7 @@ export function createSearchRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'getGraphPath',
       method: 'GET',
       url: '/v1/graph/path',
       summary: 'A shortest path between two nodes, of at most `depth` steps',
@@ -152,11 +138,7 @@ export function createSearchRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: '`truncated` if the search gave up at a limit',
-          schema: z.object({
-            path: z.array(z.string()).nullable(),
-            truncated: z.boolean(),
-            ...noted,
-          }),
+          schema: 'GraphPath',
         },
         ...notHere,
       },

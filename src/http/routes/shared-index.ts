@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
+import type { IndexRecord } from '../../catalog/query-index.ts';
 import { type Command, indexTypes, type SimpleCommand } from '../../wire/command.ts';
 import { isReserved, reservedPrefix } from '../../wire/reserved-keys.ts';
 import {
@@ -12,7 +13,6 @@ import {
   consistency,
   expectedVersion,
   expectedVersionOf,
-  freshness,
   limit,
   noNumber,
   orDuration,
@@ -35,17 +35,9 @@ const ownKey = key.refine(
   `Keys that begin with ${reservedPrefix} are reserved for the agents`,
 );
 const value = z.record(z.string(), z.unknown());
-const entry = z.object({
-  key: z.string(),
-  value,
-  version: z.int(),
-  updatedAtMs: z.number(),
-});
-const page = z.object({ entries: z.array(entry), next: z.string().nullable() });
 const typeParams = z.object({ type: z.enum(indexTypes) });
 const keyParams = z.object({ type: z.enum(indexTypes), key });
 const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
-const written = z.object({ key: z.string(), version: z.int().nullable(), index: z.int() });
 /** Without it every version matches. 0: the entry must not exist. null is refused. */
 const inBody = { key: ownKey, expectedVersion: z.int({ error: noNumber }).min(0).optional() };
 const operation = z.discriminatedUnion('op', [
@@ -58,13 +50,7 @@ const writeHeaders = {
   'If-None-Match': '* : the entry must not exist',
 };
 
-/** What the catalog answers to `index.get`; checked because it crosses a thread as plain data. */
-const found = z.looseObject({ key: z.string(), value: z.unknown(), version: z.int() }).nullable();
-const foundPage = z.looseObject({
-  entries: z.array(z.looseObject({ key: z.string(), value: z.unknown(), version: z.int() })),
-  next: z.string().nullable(),
-});
-
+type Page = { readonly entries: readonly IndexRecord[]; readonly next: string | null };
 type IndexKey = z.infer<typeof keyParams>;
 
 const readQuery = z.strictObject({
@@ -81,7 +67,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
     const args = { index: params.type, key: params.key };
     const options = { consistency: wanted, timeoutMs: timeout };
     const fresh = await agent.query('index.get', args, options);
-    return { fresh, entry: found.parse(fresh.value) };
+    return { fresh, entry: fresh.value as IndexRecord | null };
   }
 
   /** Reads the entry, or with `waitMs` waits until its version differs from the caller's. */
@@ -111,6 +97,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
 
   return [
     route({
+      operationId: 'listIndexEntries',
       method: 'GET',
       url: '/v1/index/{type}',
       summary: 'Entries of one index in the order of their keys; reserved ones only with `derived`',
@@ -127,7 +114,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'A page; `next` goes into `after`, null at the end',
-          schema: page.extend(freshness),
+          schema: 'IndexPage',
         },
       },
       handle: async ({ params, query }, { reply }) => {
@@ -140,10 +127,11 @@ export function createIndexRoutes(agent: Agent): Route[] {
           derived: query.derived,
         };
         const fresh = await agent.query('index.list', args, query);
-        return withFreshness(reply, fresh, foundPage.parse(fresh.value));
+        return withFreshness(reply, fresh, fresh.value as Page);
       },
     }),
     route({
+      operationId: 'batchIndexEntries',
       method: 'POST',
       url: '/v1/index/{type}',
       summary: `Up to ${operationsMax} operations, all or none`,
@@ -155,7 +143,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'Committed and applied',
-          schema: z.object({ operations: z.int(), index: z.int(), results: z.unknown() }),
+          schema: 'IndexBatchResult',
         },
         409: { description: 'One operation was refused, so none was done' },
       },
@@ -169,10 +157,12 @@ export function createIndexRoutes(agent: Agent): Route[] {
         });
         const command: Command = { type: 'batch', commands };
         const result = appliedOf(await proposeFor(agent, request, command, query.timeoutMs));
-        return { operations: commands.length, index: result.index, results: result.value };
+        const results = result.value as { versions: (number | null)[] };
+        return { operations: commands.length, index: result.index, results };
       },
     }),
     route({
+      operationId: 'getIndexEntry',
       method: 'GET',
       url: '/v1/index/{type}/{key}',
       summary:
@@ -184,7 +174,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'The entry; with the version that is known if no other came in time',
-          schema: entry.extend(freshness),
+          schema: 'FreshIndexEntry',
         },
         404: { description: 'No such entry on this node' },
         503: { description: '`overloaded`: too many wait already' },
@@ -201,6 +191,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'putIndexEntry',
       method: 'PUT',
       url: '/v1/index/{type}/{key}',
       summary: 'Writes one entry; the body is its value, a JSON object',
@@ -212,7 +203,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
       answers: {
         200: {
           description: 'Committed on a majority, durable there, applied here',
-          schema: written,
+          schema: 'IndexWritten',
         },
         409: { description: 'Another version is there: `currentVersion`' },
       },
@@ -229,6 +220,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'deleteIndexEntry',
       method: 'DELETE',
       url: '/v1/index/{type}/{key}',
       summary: 'Removes one entry',
@@ -237,7 +229,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
       query: writeQuery,
       headers: writeHeaders,
       answers: {
-        200: { description: 'Committed and applied', schema: written },
+        200: { description: 'Committed and applied', schema: 'IndexWritten' },
         404: { description: 'No such entry' },
         409: { description: 'Another version is there: `currentVersion`' },
       },

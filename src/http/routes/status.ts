@@ -5,36 +5,26 @@
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
-import { freshness, withFreshness } from '../fields.ts';
+import { withFreshness } from '../fields.ts';
 import type { HttpMetrics } from '../http-metrics.ts';
-import { type Route, route } from '../route.ts';
-
-const anyObject = z.record(z.string(), z.unknown());
-
-const task = z.object({
-  id: z.string(),
-  kind: z.enum(['add', 'get']),
-  state: z.enum(['running', 'done', 'failed']),
-  bytesDone: z.int(),
-  bytesTotal: z.int().nullable(),
-  startedAt: z.string(),
-  endedAt: z.string().nullable(),
-  error: z.string().nullable(),
-  result: z.unknown(),
-});
+import { type Route, route, type Sent } from '../route.ts';
 
 export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] {
+  // Every task is an add, so its result is that of an add.
+  const tasks = () => agent.tasks() as Sent<'Task'>[];
   return [
     route({
+      operationId: 'getStatus',
       method: 'GET',
       url: '/status',
       probe: true,
       summary: 'The status of this node: cluster, election, members, log, replication',
       access: 'read',
-      answers: { 200: { description: 'The status page', schema: anyObject } },
+      answers: { 200: { description: 'The status page', schema: 'Status' } },
       handle: () => agent.status(),
     }),
     route({
+      operationId: 'getMetrics',
       method: 'GET',
       url: '/metrics',
       summary: 'Prometheus metrics of the agent and of this port',
@@ -46,6 +36,7 @@ export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] 
       },
     }),
     route({
+      operationId: 'listMembers',
       method: 'GET',
       url: '/v1/members',
       summary: 'Every member with role, addresses, state and the time since it was last seen',
@@ -53,7 +44,7 @@ export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] 
       answers: {
         200: {
           description: 'Members',
-          schema: z.object({ members: z.array(anyObject), ...freshness }),
+          schema: 'MemberList',
         },
       },
       handle: async (_, { reply }) => {
@@ -62,13 +53,14 @@ export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] 
       },
     }),
     route({
+      operationId: 'getMember',
       method: 'GET',
       url: '/v1/members/{name}',
       summary: 'One member with its resources and the age of each',
       access: 'read',
       params: z.object({ name: z.string().min(1).max(128) }),
       answers: {
-        200: { description: 'The member', schema: anyObject },
+        200: { description: 'The member', schema: 'MemberDetail' },
         404: { description: 'No such member' },
       },
       handle: async ({ params }) => {
@@ -82,25 +74,27 @@ export function createStatusRoutes(agent: Agent, metrics: HttpMetrics): Route[] 
       },
     }),
     route({
+      operationId: 'listTasks',
       method: 'GET',
       url: '/v1/tasks',
       summary: 'Running and recent uploads and downloads',
       access: 'read',
-      answers: { 200: { description: 'Tasks', schema: z.object({ tasks: z.array(task) }) } },
-      handle: () => ({ tasks: agent.tasks() }),
+      answers: { 200: { description: 'Tasks', schema: 'TaskList' } },
+      handle: () => ({ tasks: tasks() }),
     }),
     route({
+      operationId: 'getTask',
       method: 'GET',
       url: '/v1/tasks/{id}',
       summary: 'One task with its progress',
       access: 'read',
       params: z.object({ id: z.string().min(1).max(128) }),
       answers: {
-        200: { description: 'The task', schema: task },
+        200: { description: 'The task', schema: 'Task' },
         404: { description: 'No such task' },
       },
       handle: ({ params }) => {
-        const found = agent.tasks().find(({ id }) => id === params.id);
+        const found = tasks().find(({ id }) => id === params.id);
         if (!found) throw new AgentError('not-found', `no task '${params.id}'; see /v1/tasks`);
         return found;
       },

@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { listOf } from '../../node/config/as-typed.ts';
-import { outcomeSchema } from '../../operations/what-if.ts';
 import { type Route, route } from '../route.ts';
 import { wrongField } from '../validation.ts';
 
@@ -11,13 +10,14 @@ const repeatable = z.union([z.string(), z.array(z.string())]).optional();
 export function createWhatIfRoutes(agent: Agent): Route[] {
   return [
     route({
+      operationId: 'whatIf',
       method: 'GET',
       url: '/v1/what-if',
       summary: 'What would happen if these members (a,b) or this zone were lost; changes nothing',
       access: 'read',
       query: z.strictObject({ lose: repeatable, zone: repeatable }),
       answers: {
-        200: { description: "From this node's view of the cluster", schema: outcomeSchema },
+        200: { description: "From this node's view of the cluster", schema: 'LossOutcome' },
         404: { description: 'No such member or zone' },
       },
       handle: ({ query: { lose, zone } }, { reply }) => {

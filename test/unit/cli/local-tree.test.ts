@@ -1,4 +1,5 @@
 /** Files that change between their listing and the end of their reading. */
+
 import {
   appendFileSync,
   renameSync,
@@ -8,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { expect, test } from 'vitest';
-import { createClient } from '../../../src/cli/client/client.ts';
+import { connect } from '../../../src/cli/client/connect.ts';
 import { treeOf } from '../../../src/cli/local-tree.ts';
 import { upload } from '../../../src/cli/upload.ts';
 import { token } from '../http/fake-agent.ts';
@@ -19,7 +20,7 @@ async function addWhile(what: string, change: (a: string, z: string) => void) {
   const { home, write, agent, url } = await commandLine();
   const a = write('site/a.bin', Buffer.alloc(600_000));
   const z = write('site/z.json', '{"version":1}');
-  const client = createClient(url, token);
+  const client = connect({ url, token });
   const path = `${home}/${what}`;
   let reads = 0;
   const onBytes = (): void => {

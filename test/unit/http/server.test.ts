@@ -469,8 +469,9 @@ describe('the description', () => {
     const { content } = document.paths['/v1/content/{cid}'].get.responses[200];
     expect(content).toMatchObject({
       'application/octet-stream': {},
-      'application/json': { schema: { properties: { items: { type: 'array' } } } },
+      'application/json': { schema: { $ref: '#/components/schemas/ContentListing' } },
     });
+    expect(document.components.schemas.ContentListing.properties.items.type).toBe('array');
     expect(content['application/octet-stream']).not.toHaveProperty('schema');
     expect(JSON.stringify(content)).not.toContain('additionalProperties');
     // A program that was made from it sends the token where it is wanted, if it has one.

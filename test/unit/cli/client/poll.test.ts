@@ -1,9 +1,10 @@
 /** Waiting through a link that breaks, over real sockets. */
+
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import { createClient } from '../../../../src/cli/client/client.ts';
+import { connect } from '../../../../src/cli/client/connect.ts';
 import { askUntil } from '../../../../src/cli/client/poll.ts';
 
 const done = (answer: { drained: boolean }): boolean => answer.drained;
@@ -16,9 +17,9 @@ test('a connection that breaks off before the answer is asked over again', async
     else response.end('{"drained":true}');
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const client = createClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, null);
+  const client = connect({ url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
   try {
-    const ask = () => client.call<{ drained: boolean }>('GET', '/');
+    const ask = () => client.getDrain({ name: 'w1' });
     const first = { drained: false };
     expect(await askUntil(first, { ask, done, limitMs: 60_000 })).toEqual({ drained: true });
     expect(asked).toBe(2);

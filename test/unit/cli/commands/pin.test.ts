@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { pinsText, pinText } from '../../../../src/cli/commands/pin.ts';
-import type { PinReport } from '../../../../src/replication/pin-reports.ts';
+import type { Pin } from '../../../../src/client/index.ts';
 
-const plain: PinReport = {
+const plain: Pin = {
   cid: 'bafyone',
+  given: 'bafyone',
   name: 'one',
   bytes: 1000,
   blocks: 1,
@@ -18,9 +19,10 @@ const plain: PinReport = {
   checking: 0,
   copies: [],
 };
-const special: PinReport = {
+const special: Pin = {
   ...plain,
   cid: 'bafytwo',
+  given: 'bafytwo',
   labels: { team: 'a', note: 'b\n' },
   expiresAt: '2027-01-01T00:00:00.000Z',
 };

@@ -1,7 +1,8 @@
 /** What `doctor` makes of an agent's pages: each trouble alone is one finding with its remedy. */
+
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import { createClient } from '../../../../src/cli/client/client.ts';
+import { connect } from '../../../../src/cli/client/connect.ts';
 import { checkCluster, findingsOf, type Page } from '../../../../src/cli/doctor/cluster.ts';
 
 const fine: Page = {
@@ -57,7 +58,7 @@ test.each([
   ],
   ['a link', {}, [lonely], 0, ['link m1 to w1']],
 ])('%s', (_, change, members, wallMs, problems) => {
-  const [up, ...rest] = findingsOf({ ...fine, ...change }, members, wallMs);
+  const [up, ...rest] = findingsOf({ ...fine, ...change } as Page, members, wallMs);
   expect(up).toMatchObject({ state: 'ok', detail: 'm1 answers' });
   expect(rest.map(({ what }) => what)).toEqual(problems);
   for (const { state, remedy } of rest)
@@ -74,10 +75,10 @@ test('what ends a degraded mode depends on its reason', () => {
 });
 
 test('no agent is missing; one that refuses or hangs is a problem', async () => {
-  const nobody = createClient('http://127.0.0.1:1', null);
+  const nobody = connect({ url: 'http://127.0.0.1:1' });
   expect(await checkCluster(nobody)).toMatchObject([{ state: 'missing', what: 'agent' }]);
-  const call = () => Promise.reject(new AgentError('unavailable', 'the agent has not joined'));
-  expect(await checkCluster({ ...nobody, call })).toMatchObject([
+  const getStatus = () => Promise.reject(new AgentError('unavailable', 'the agent has not joined'));
+  expect(await checkCluster({ ...nobody, getStatus })).toMatchObject([
     { state: 'problem', what: 'agent', detail: 'the agent has not joined' },
   ]);
   await nobody.close();

@@ -8,15 +8,14 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { z } from 'zod';
 import { daemonTypes } from '../../../../src/daemons/api.ts';
 import {
-  actionAnswer,
-  backend,
-  daemonStatusAnswer,
-  enveloped,
-  healthCheck,
-  logs,
-  overview,
-  realtime,
-} from '../../../../src/http/compat/schemas.ts';
+  CompatAction,
+  CompatBackendStatus,
+  CompatDaemonStatus,
+  CompatHealthCheck,
+  CompatLogs,
+  CompatOverview,
+  CompatRealtimeMetrics,
+} from '../../../../src/http/answers/compat.ts';
 import { createHttpServer } from '../../../../src/http/server.ts';
 import { createFakeAgent, type FakeAgent, token } from '../fake-agent.ts';
 import {
@@ -69,7 +68,7 @@ async function answer<T extends z.ZodType>(
 }
 const dashboard = '/api/dashboard';
 const act = (payload: unknown, headers: object = bearer) =>
-  answer(enveloped(actionAnswer), 'POST', `${dashboard}/daemon/action`, payload, headers);
+  answer(CompatAction, 'POST', `${dashboard}/daemon/action`, payload, headers);
 
 /** What a machine may look like. */
 const machines = {
@@ -95,27 +94,27 @@ describe.each(Object.entries(machines))('%s: every answer has its shape', (_, ar
   beforeEach(() => arrange());
 
   test.each([
-    ['/status', overview],
-    ['/metrics/realtime', realtime],
-    ['/backends/embedded/status', backend],
-    ['/backends/ipfs/status', backend],
-    ['/backends/ipfs_cluster/status', backend],
-    ['/backends/ipfs_cluster_service/status', backend],
-    ['/backends/ipfs_cluster_follow/status', backend],
-    ['/backends/lotus/status', backend],
-    ['/backends/libp2p/status', backend],
-    ['/logs/ipfs', logs],
-    ['/logs/libp2p?lines=5', logs],
+    ['/status', CompatOverview],
+    ['/metrics/realtime', CompatRealtimeMetrics],
+    ['/backends/embedded/status', CompatBackendStatus],
+    ['/backends/ipfs/status', CompatBackendStatus],
+    ['/backends/ipfs_cluster/status', CompatBackendStatus],
+    ['/backends/ipfs_cluster_service/status', CompatBackendStatus],
+    ['/backends/ipfs_cluster_follow/status', CompatBackendStatus],
+    ['/backends/lotus/status', CompatBackendStatus],
+    ['/backends/libp2p/status', CompatBackendStatus],
+    ['/logs/ipfs', CompatLogs],
+    ['/logs/libp2p?lines=5', CompatLogs],
   ] as const)('GET %s', async (path, schema) => {
-    await answer(enveloped(schema), 'GET', `${dashboard}${path}`);
+    await answer(schema, 'GET', `${dashboard}${path}`);
   });
 
   test('POST /health/check, of all and of one', async () => {
-    const all = await answer(enveloped(healthCheck), 'POST', `${dashboard}/health/check`, {});
+    const all = await answer(CompatHealthCheck, 'POST', `${dashboard}/health/check`, {});
     expect(Object.keys(all.data.results).sort()).toEqual(
       ['embedded', 'ipfs', 'ipfs_cluster', 'ipfs_cluster_follow', 'libp2p', 'lotus'].sort(),
     );
-    const one = await answer(enveloped(healthCheck), 'POST', `${dashboard}/health/check`, {
+    const one = await answer(CompatHealthCheck, 'POST', `${dashboard}/health/check`, {
       backend_name: 'ipfs_cluster_service',
       include_metrics: false,
     });
@@ -125,10 +124,10 @@ describe.each(Object.entries(machines))('%s: every answer has its shape', (_, ar
 
   test('POST daemon/status, of all and of each', async () => {
     const url = '/api/v0/ipfs/daemon/status';
-    const all = await answer(daemonStatusAnswer, 'POST', url, {});
+    const all = await answer(CompatDaemonStatus, 'POST', url, {});
     expect(all).toMatchObject({ operation: 'check_daemon_status', daemon_count: 4 });
     for (const daemon_type of daemonTypes) {
-      const one = await answer(daemonStatusAnswer, 'POST', url, { daemon_type });
+      const one = await answer(CompatDaemonStatus, 'POST', url, { daemon_type });
       expect(one.operation).toBe(`check_${daemon_type}_status`);
       expect(Object.keys(one.daemons)).toEqual([daemon_type]);
     }
@@ -139,7 +138,7 @@ describe.each(Object.entries(machines))('%s: every answer has its shape', (_, ar
       for (const action of ['status', 'start', 'restart', 'stop']) {
         const payload = { daemon_name, action };
         const { status, body } = await call('POST', `${dashboard}/daemon/action`, payload, bearer);
-        if (status === 200) enveloped(actionAnswer).parse(body);
+        if (status === 200) CompatAction.parse(body);
         else expect([status, typeof body.detail]).toEqual([409, 'string']);
       }
   });
@@ -243,7 +242,7 @@ describe('the daemon status call', () => {
 
 describe('what a person sees', () => {
   test('backends that are not set up count nowhere and raise no alert', async () => {
-    const { data } = await answer(enveloped(overview), 'GET', `${dashboard}/status`);
+    const { data } = await answer(CompatOverview, 'GET', `${dashboard}/status`);
     expect(data).toMatchObject({
       overall_health: 'healthy',
       metrics: { total_backends: 2, healthy_backends: 2 },
@@ -255,7 +254,7 @@ describe('what a person sees', () => {
   test('without a leader nobody knows of the pins, and no figure says that all is well', async () => {
     const { status } = agent;
     agent.status = async () => ({ ...(await status()), replication: null });
-    const { data } = await answer(enveloped(overview), 'GET', `${dashboard}/status`);
+    const { data } = await answer(CompatOverview, 'GET', `${dashboard}/status`);
     const unknown = { total_pins: null, replication_efficiency: null };
     expect(data).toMatchObject({
       pinsets: { total_pins: null, replication_status: 'unknown', status: 'unknown' },
@@ -273,7 +272,7 @@ describe('what a person sees', () => {
 
   test('a stopped lotus is unavailable in every field', async () => {
     daemons.one('lotus').set(stopped);
-    const { data } = await answer(enveloped(realtime), 'GET', `${dashboard}/metrics/realtime`);
+    const { data } = await answer(CompatRealtimeMetrics, 'GET', `${dashboard}/metrics/realtime`);
     expect(data.lotus).toEqual({
       status: 'stopped',
       health: 'unhealthy',
@@ -313,7 +312,7 @@ describe('what a person sees', () => {
       }),
     });
     agent.scores = { lotus: 100, ipfs_cluster_follow: 100 };
-    const { data } = await answer(enveloped(realtime), 'GET', `${dashboard}/metrics/realtime`);
+    const { data } = await answer(CompatRealtimeMetrics, 'GET', `${dashboard}/metrics/realtime`);
     expect(data.lotus).toMatchObject({
       status: 'running',
       health: 'healthy',
@@ -330,7 +329,7 @@ describe('what a person sees', () => {
       connection_status: 'connected',
       cluster_name: 'my-cluster',
     });
-    const status = await answer(enveloped(overview), 'GET', `${dashboard}/status`);
+    const status = await answer(CompatOverview, 'GET', `${dashboard}/status`);
     expect(status.data.backends.lotus?.detailed_info.wallets).toEqual(JSON.parse(wallets));
     expect(status.data.backends.ipfs_cluster_follow?.detailed_info).toMatchObject({
       addresses: ['/ip4/1', '/ip4/2'],
@@ -341,7 +340,7 @@ describe('what a person sees', () => {
   test('a daemon whose API is silent is at most degraded, whatever it scored before', async () => {
     daemons.one('ipfs').set({ ...runningView('ipfs'), checkError: 'no answer in time' });
     agent.scores = { ipfs: 100 };
-    const { data } = await answer(enveloped(backend), 'GET', `${dashboard}/backends/ipfs/status`);
+    const { data } = await answer(CompatBackendStatus, 'GET', `${dashboard}/backends/ipfs/status`);
     expect(data).toMatchObject({ status: 'running', health: 'degraded', score: 84 });
     expect(data.errors).toHaveLength(1);
   });
@@ -351,7 +350,7 @@ describe('what a person sees', () => {
     const type = 'ipfs_cluster_service';
     const silent = { ...runningView(type), checkError: 'no answer in time', lastCheckAt };
     daemons.one(type).set(silent);
-    const { data } = await answer(enveloped(overview), 'GET', `${dashboard}/status`);
+    const { data } = await answer(CompatOverview, 'GET', `${dashboard}/status`);
     expect(data.cluster.last_check).toBe(silent.findingAt);
     expect(data.backends.ipfs_cluster).toMatchObject({
       last_check: silent.findingAt,
@@ -360,13 +359,13 @@ describe('what a person sees', () => {
     // Without any figure it tells when it was asked.
     daemons.one(type).set({ finding: null, findingAt: null });
     const url = `${dashboard}/backends/ipfs_cluster/status`;
-    expect((await answer(enveloped(backend), 'GET', url)).data.last_check).toBe(lastCheckAt);
+    expect((await answer(CompatBackendStatus, 'GET', url)).data.last_check).toBe(lastCheckAt);
   });
 
   test('a cool-down and a healing are told in seconds and by time', async () => {
     const lastHealAt = '2026-01-02T00:00:00.000Z';
     daemons.one('ipfs').set({ ...missingBinary, lastHealAt });
-    const { data } = await answer(enveloped(backend), 'GET', `${dashboard}/backends/ipfs/status`);
+    const { data } = await answer(CompatBackendStatus, 'GET', `${dashboard}/backends/ipfs/status`);
     expect(data.detailed_info).toMatchObject({
       auto_healed: true,
       heal_action: 'restart',
@@ -382,7 +381,7 @@ describe('what a person sees', () => {
       'Daemon is ready',
     ];
     const at = `${dashboard}/logs/ipfs`;
-    const { data } = await answer(enveloped(logs), 'GET', `${at}?lines=2`);
+    const { data } = await answer(CompatLogs, 'GET', `${at}?lines=2`);
     expect(data.logs.map(({ message }) => message)).toEqual([
       'Daemon is ready',
       '2026-01-01T10:00:01.000Z ERROR broken',
@@ -391,20 +390,20 @@ describe('what a person sees', () => {
       formatted_time: '10:00:01',
       formatted_date: '2026-01-01',
     });
-    const only = await answer(enveloped(logs), 'GET', `${at}?level=ERROR`);
+    const only = await answer(CompatLogs, 'GET', `${at}?level=ERROR`);
     expect(only.data.logs).toHaveLength(1);
   });
 
   test('the newest event comes first, however many there were', async () => {
     for (let i = 0; i < 1500; i++) agent.emit('member-state');
     agent.emit('mesh-healed');
-    const { data } = await answer(enveloped(logs), 'GET', `${dashboard}/logs/libp2p?lines=1`);
+    const { data } = await answer(CompatLogs, 'GET', `${dashboard}/logs/libp2p?lines=1`);
     expect(data.logs).toMatchObject([{ message: 'mesh-healed' }]);
   });
 
   test('a forced check takes a new look at what is set up, and at nothing else', async () => {
     daemons.one('ipfs').set(runningView('ipfs'));
-    await answer(enveloped(healthCheck), 'POST', `${dashboard}/health/check`, {
+    await answer(CompatHealthCheck, 'POST', `${dashboard}/health/check`, {
       force_check: true,
     });
     expect([daemons.one('ipfs').checks, daemons.one('lotus').checks]).toEqual([1, 0]);
@@ -439,7 +438,7 @@ describe('actions', () => {
 
   test('libp2p restarts by redialling, and tells what it did', async () => {
     const url = `${dashboard}/backends/libp2p/restart`;
-    const { data } = await answer(enveloped(actionAnswer), 'POST', url, undefined, bearer);
+    const { data } = await answer(CompatAction, 'POST', url, undefined, bearer);
     expect(data).toMatchObject({
       action: 'restart',
       details: { redialled: 1, asked: 2, rejoined: 0 },

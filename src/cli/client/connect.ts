@@ -1,0 +1,23 @@
+/**
+ * The typed client as the commands use it. A person is waiting, so a call goes round the addresses
+ * once. Only a write whose outcome is unknown is repeated, under its idempotency key.
+ */
+import {
+  type AddressOptions,
+  type Client,
+  type ClientError,
+  createClient,
+} from '../../client/index.ts';
+
+const repeatsMax = 3;
+
+const isUnknown = ({ code, reason }: ClientError): boolean =>
+  code === 'outcome-unknown' && reason !== 'hung';
+
+export const connect = (...urls: AddressOptions[]): Client =>
+  createClient({
+    urls,
+    anyNode: true,
+    shouldRetry: (failure, rounds) =>
+      rounds <= repeatsMax && [failure, ...failure.failures].some(isUnknown),
+  });

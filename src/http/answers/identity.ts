@@ -1,0 +1,68 @@
+/** Join tokens, roles, the CA's keys and the network keys. */
+import { z } from 'zod';
+import { MemberState, Role } from './cluster.ts';
+import { flag, int, text, texts, time } from './parts.ts';
+
+const joinToken = { id: text, role: Role, name: text.nullable(), expiresAt: time };
+export const NewJoinToken = z.object({ token: text, ...joinToken });
+export const JoinToken = z.object({
+  ...joinToken,
+  zone: text.nullable(),
+  state: z.enum(['open', 'used', 'expired']),
+  usedBy: text.nullable(),
+});
+export const JoinTokenList = z.object({ tokens: z.array(JoinToken) });
+
+export const RoleChange = z.object({
+  name: text,
+  peerId: text,
+  role: Role,
+  was: Role,
+  zone: text,
+  changed: flag,
+  handedOver: flag,
+});
+export const Revocation = z.object({ revoked: text, peerId: text });
+
+export const Authorities = z.object({
+  authorities: z.array(
+    z.object({ fingerprint: text, state: z.enum(['signing', 'accepted', 'retired']) }),
+  ),
+  members: z.array(
+    z.object({ name: text, peerId: text, role: Role, authority: text.nullable(), followed: flag }),
+  ),
+  statementsIgnored: int,
+});
+export const AuthorityRotation = z.object({
+  fingerprint: text,
+  was: text,
+  heldBy: texts,
+  waiting: texts,
+  tokensEnded: int,
+});
+export const AuthorityRetirement = z.object({ fingerprint: text, retired: texts, behind: texts });
+
+export const NetworkKeys = z.object({
+  keys: z.array(
+    z.object({
+      fingerprint: text,
+      state: z.enum(['added', 'sending', 'accepted']),
+      since: time.nullable(),
+      by: text.nullable(),
+    }),
+  ),
+  sending: text,
+  next: text.nullable(),
+  members: z.array(
+    z.object({
+      name: text,
+      peerId: text,
+      state: MemberState,
+      follows: flag,
+      detail: text.nullable(),
+      accepts: texts.nullable(),
+      sends: text.nullable(),
+      file: text.nullable(),
+    }),
+  ),
+});

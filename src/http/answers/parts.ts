@@ -1,0 +1,21 @@
+/** Small parts of the answers' schemas, which get no name in /openapi.json. */
+import { z } from 'zod';
+
+export const text = z.string();
+export const texts = z.array(text);
+export const int = z.int();
+export const number = z.number();
+export const flag = z.boolean();
+export const time = z.string().meta({ format: 'date-time' });
+export const scalar = z.union([text, number, flag]);
+
+/** JSON that a user or a daemon wrote, and that the agent only passes on. */
+export const foreignJson = z.record(text, z.unknown());
+
+/** The freshness of every answer from this node's own replica. */
+export const freshness = {
+  appliedIndex: int.describe('The last log entry that this node has applied'),
+  staleMs: number.nullable().describe('Time since this node was known to have every entry'),
+};
+
+export const next = text.nullable().describe('Goes into `after`; null at the end');

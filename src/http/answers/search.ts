@@ -1,0 +1,70 @@
+/** The shared index, search, and the progress of indexing. */
+import { z } from 'zod';
+import { searchModes } from '../../search/api.ts';
+import { flag, foreignJson, freshness, int, next, number, text, texts } from './parts.ts';
+
+export const IndexEntry = z.object({
+  key: text,
+  value: foreignJson,
+  version: int,
+  updatedAtMs: number,
+});
+export const FreshIndexEntry = IndexEntry.extend(freshness);
+export const IndexPage = z.object({ entries: z.array(IndexEntry), next, ...freshness });
+export const IndexWritten = z.object({ key: text, version: int.nullable(), index: int });
+export const IndexBatchResult = z.object({
+  operations: int,
+  index: int,
+  results: z.object({
+    versions: z.array(int.nullable()).describe('One for each operation; null for a removal'),
+  }),
+});
+
+const noted = { ...freshness, notice: text.nullable() };
+
+export const FileHit = z.object({
+  cid: text,
+  path: text,
+  name: text,
+  mediaType: text.nullable(),
+  score: number,
+  snippet: text,
+});
+export const FileHits = z.object({ mode: z.enum(searchModes), hits: z.array(FileHit), ...noted });
+export const VectorHit = z.object({ key: text, score: number, value: foreignJson });
+export const VectorHits = z.object({ hits: z.array(VectorHit), ...noted });
+
+export const GraphEdge = z.object({ from: text, to: text, type: text });
+export const GraphNeighbors = z.object({
+  nodes: z.array(z.object({ id: text, depth: int })),
+  edges: z.array(GraphEdge),
+  truncated: flag,
+  ...noted,
+});
+export const GraphPath = z.object({ path: texts.nullable(), truncated: flag, ...noted });
+
+export const IndexingProgress = z.object({
+  pending: int.describe('Pins whose text or embeddings are not done'),
+  indexed: int.describe('Files that can be found'),
+  failed: int,
+  embedder: z.object({
+    name: text.nullable(),
+    state: z.enum(['off', 'idle', 'loading', 'ready', 'unavailable']),
+    detail: text.nullable(),
+  }),
+});
+export const IndexingProblem = z.object({ cid: text, path: text, error: text });
+export const IndexingReport = IndexingProgress.extend({
+  failures: z.array(IndexingProblem),
+  retrying: z.array(IndexingProblem),
+  totals: z
+    .object({
+      collections: z.array(z.object({ name: text, dimensions: int, vectors: int, backlog: int })),
+      unusable: z.object({ count: int, rows: z.array(z.object({ key: text, error: text })) }),
+      graph: z.object({ nodes: int, edges: int }),
+      bytes: int,
+    })
+    .nullable(),
+  ...freshness,
+});
+export const IndexingQueued = z.object({ queued: int, next });
