@@ -11,6 +11,10 @@ httpHost: 127.0.0.1
 httpPort: 9099
 httpHosts: [] # extra names allowed in the Host header
 openProbes: false # true: /livez, /readyz, /leader and /metrics need no token
+http:
+  # tls: # the HTTP and MCP ports then speak only TLS; the files are reloaded when they change
+  #   certFile: /etc/bellwether/tls/fullchain.pem
+  #   keyFile: /etc/bellwether/tls/privkey.pem
 
 meshHost: 0.0.0.0
 meshPort: 4101 # 0: any free port
@@ -96,6 +100,14 @@ history:
 tracing:
   endpoint: null # an OTLP/HTTP collector, such as http://127.0.0.1:4318; null: no traces
   sampleRatio: 1 # share of traces that are recorded
+
+# For `bellwether update`; see docs/updates.md. There is no default source.
+update:
+  # source: { git: https://git.example.org/bellwether.git, ref: stable } # a branch, tag or commit
+  # source: { file: https://example.org/bellwether-0.2.0.tgz, sha256: HEX } # a URL or a path
+  readyMs: 120000 # how long a new release may take to become ready
+  settleMs: 10000 # how long it must then stay ready
+  allowDowntime: false # true: update a cluster of two voters, which accepts no writes meanwhile
 
 # Daemons on this machine. All are off by default.
 daemons:

@@ -84,6 +84,15 @@ type TrustEvents = {
   'network-keys-retired': { dropped: Names; kept: string; by: string; missed: Names };
 };
 
+type TokenChange = { id: string; name: string | null; scope: string; by: string };
+
+type AccessEvents = {
+  'api-token-created': TokenChange;
+  'api-token-revoked': TokenChange;
+  'tls-certificate-reloaded': { fingerprint: string; expiresAt: string };
+  'tls-certificate-refused': Detail;
+};
+
 type HealthEvents = Record<
   `member-${'alive' | 'suspect' | 'failed' | 'left'}`,
   Member & { from: string; why: string; by: Names; doubt: number }
@@ -103,6 +112,12 @@ type OperationEvents = { [C in MaintenanceCommand as C['type']]: Fields<C> } & {
   standing: { draining: boolean; paused: boolean; trouble: string | null };
   'member-removed': { node: string; peerId: PeerId; how: 'left' | 'forgotten'; by: string };
 };
+
+/** `release` and `version` are null if the release could not be fetched. */
+type UpdateEvents = Record<
+  'updated' | 'update-rolled-back' | 'update-failed',
+  { release: string | null; version: string | null; from: string; detail: string }
+>;
 
 type Order = { from: PeerId; term: Term; epoch: string; fence: number };
 type Provider = { provider: { peerId: string; addresses: Names } };
@@ -191,8 +206,10 @@ export type EventData = AgentEvents &
   ConsensusEvents &
   RefusalEvents &
   TrustEvents &
+  AccessEvents &
   HealthEvents &
   OperationEvents &
+  UpdateEvents &
   ReplicationEvents &
   FederationEvents &
   SearchEvents &

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import type { DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
+import { shortId } from '../../system/release.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
@@ -27,7 +28,18 @@ export const stateText = ({
 
 const membersTable = (members: readonly MemberRow[], leader: string | null): string =>
   tableOf(
-    ['NAME', 'ROLE', 'STATE', 'HEALTH', 'SCORE', 'LEADS', 'ZONE', 'LAST SEEN', 'STATUS URL'],
+    [
+      'NAME',
+      'ROLE',
+      'STATE',
+      'HEALTH',
+      'SCORE',
+      'LEADS',
+      'ZONE',
+      'VERSION',
+      'LAST SEEN',
+      'STATUS URL',
+    ],
     members.map((each) => [
       each.name,
       each.role,
