@@ -41,7 +41,7 @@ class WrittenJson implements JsonText {
   }
 }
 
-/** A body that is JSON already. It keeps numbers that `JSON.parse` would round. */
+/** A body that is JSON already. It keeps numbers that parsing would round. */
 export const jsonText = (text: string): JsonText => new WrittenJson(text);
 
 export const isStream = (body: unknown): body is AsyncIterable<Uint8Array | string> =>

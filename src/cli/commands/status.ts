@@ -48,6 +48,7 @@ const membersTable = (members: readonly MemberRow[], leader: string | null): str
       each.score,
       each.name === leader ? 'yes' : '',
       each.zone,
+      each.release ? `${each.version}+${shortId(each.release)}` : (each.version ?? null),
       ageOf(each.lastSeenMs ?? null),
       each.statusUrl,
     ]),

@@ -439,6 +439,45 @@ export type AgentEvent =
   | {
       seq: number;
       at: string;
+      type: 'api-token-created';
+      data: {
+        id: string;
+        name: string | null;
+        scope: string;
+        by: string;
+      };
+    }
+  | {
+      seq: number;
+      at: string;
+      type: 'api-token-revoked';
+      data: {
+        id: string;
+        name: string | null;
+        scope: string;
+        by: string;
+      };
+    }
+  | {
+      seq: number;
+      at: string;
+      type: 'tls-certificate-reloaded';
+      data: {
+        fingerprint: string;
+        expiresAt: string;
+      };
+    }
+  | {
+      seq: number;
+      at: string;
+      type: 'tls-certificate-refused';
+      data: {
+        detail: string;
+      };
+    }
+  | {
+      seq: number;
+      at: string;
       type: 'member-alive';
       data: {
         name: string;
@@ -586,6 +625,39 @@ export type AgentEvent =
         peerId: string;
         how: 'left' | 'forgotten';
         by: string;
+      };
+    }
+  | {
+      seq: number;
+      at: string;
+      type: 'updated';
+      data: {
+        release: string | null;
+        version: string | null;
+        from: string;
+        detail: string;
+      };
+    }
+  | {
+      seq: number;
+      at: string;
+      type: 'update-rolled-back';
+      data: {
+        release: string | null;
+        version: string | null;
+        from: string;
+        detail: string;
+      };
+    }
+  | {
+      seq: number;
+      at: string;
+      type: 'update-failed';
+      data: {
+        release: string | null;
+        version: string | null;
+        from: string;
+        detail: string;
       };
     }
   | {
@@ -1608,6 +1680,88 @@ export interface Operations {
     };
     answer: Revocation;
   };
+  /** Creates an API token that every node accepts */
+  createApiToken: {
+    input: {
+      timeoutMs?: number;
+      body: {
+        scope: 'read' | 'write' | 'admin';
+        name?: string;
+        ttlSeconds?: number;
+      };
+    };
+    answer: {
+      id: string;
+      name: string | null;
+      scope: 'read' | 'write' | 'admin';
+      state: 'active' | 'expired' | 'revoked' | 'unsigned';
+      createdAt: string;
+      createdBy: string;
+      expiresAt: string | null;
+      revokedAt: string | null;
+      revokedBy: string | null;
+      token: string;
+    };
+  };
+  /** The API tokens, newest first, without their texts */
+  listApiTokens: {
+    input: Record<string, never>;
+    answer: {
+      tokens: {
+        id: string;
+        name: string | null;
+        scope: 'read' | 'write' | 'admin';
+        state: 'active' | 'expired' | 'revoked' | 'unsigned';
+        createdAt: string;
+        createdBy: string;
+        expiresAt: string | null;
+        revokedAt: string | null;
+        revokedBy: string | null;
+      }[];
+    };
+  };
+  /** Revokes an API token on every node */
+  revokeApiToken: {
+    input: {
+      id: string;
+      timeoutMs?: number;
+    };
+    answer: {
+      id: string;
+      name: string | null;
+      scope: 'read' | 'write' | 'admin';
+      state: 'active' | 'expired' | 'revoked' | 'unsigned';
+      createdAt: string;
+      createdBy: string;
+      expiresAt: string | null;
+      revokedAt: string | null;
+      revokedBy: string | null;
+    };
+  };
+  /** The changes that were requested from this node, each with its token */
+  listAuditEntries: {
+    input: {
+      after?: number;
+      limit?: number;
+    };
+    answer: {
+      entries: {
+        seq: number;
+        at: string;
+        token: {
+          id: string;
+          name: string | null;
+          scope: 'read' | 'write' | 'admin';
+        };
+        method: string;
+        path: string;
+        subjects: string[];
+        status: number | null;
+        address: string | null;
+      }[];
+      next: number;
+    };
+  };
   /** The network keys by fingerprint, and which member has followed */
   listNetworkKeys: {
     input: Record<string, never>;
@@ -1885,6 +2039,63 @@ export interface Operations {
   /** Releases the stop reservation */
   releaseStop: {
     input: Record<string, never>;
+    answer: Done;
+  };
+  /** This node's release, and the releases that members have accepted or rejected */
+  getUpdateStatus: {
+    input: Record<string, never>;
+    answer: {
+      version: string;
+      release: string | null;
+      updating: string | null;
+      releases: {
+        id: string;
+        version: string;
+        detail: string;
+        state: 'accepted' | 'rejected';
+        node: string;
+        at: string;
+      }[];
+      last: {
+        id: string;
+        version: string;
+        detail: string;
+        result: 'updated' | 'rolled-back' | 'failed';
+      } | null;
+    };
+  };
+  /** Restarts into the release that 'bellwether update' has staged, if it is its turn */
+  beginUpdate: {
+    input: {
+      body: {
+        release: string;
+        dryRun?: boolean;
+        force?: boolean;
+        allowDowntime?: boolean;
+      };
+    };
+    answer: {
+      started: boolean;
+      reasons: {
+        code: string;
+        detail: string;
+      }[];
+    };
+  };
+  /** Lets a rejected release be tried again; a leecher clears only its own rejection */
+  clearUpdateRejection: {
+    input: {
+      release: string;
+    };
+    answer: Done;
+  };
+  /** Records the event update-failed for a release that could not be installed */
+  reportUpdateFailure: {
+    input: {
+      body: {
+        detail: string;
+      };
+    };
     answer: Done;
   };
   /** A backup of catalog, configuration and epoch, consistent and with its checksums */
@@ -2299,6 +2510,8 @@ export interface Member {
   addresses: string[];
   statusUrl: string | null;
   version: string | null;
+  /** The commit or checksum of an automatic update */
+  release: string | null;
   capabilities: string[];
   state: MemberState;
   health: Health;
@@ -2431,6 +2644,8 @@ export interface MemberDetail {
   addresses: string[];
   statusUrl: string | null;
   version: string | null;
+  /** The commit or checksum of an automatic update */
+  release: string | null;
   capabilities: string[];
   state: MemberState;
   health: Health;

@@ -15,6 +15,7 @@ export const Member = z.object({
   addresses: texts,
   statusUrl: text.nullable(),
   version: text.nullable(),
+  release: text.nullable().describe('The commit or checksum of an automatic update'),
   capabilities: texts,
   state: MemberState,
   health: Health,

@@ -33,6 +33,8 @@ const plan = of({
   ok: flag,
 });
 const mirror = of({ code: maybe, detail: maybe, queued: int });
+const tokenChange = of({ id: text, name: maybe, scope: text, by: text });
+const update = of({ release: maybe, version: maybe, from: text, ...detail });
 const daemon = <Shape extends z.ZodRawShape>(shape: Shape) => of({ daemon: text, ...shape });
 
 const dataOf = {
@@ -97,6 +99,11 @@ const dataOf = {
   'network-keys-changed': of({ accepts: texts, sends: text }),
   'network-keys-retired': of({ dropped: texts, kept: text, by: text, missed: texts }),
 
+  'api-token-created': tokenChange,
+  'api-token-revoked': tokenChange,
+  'tls-certificate-reloaded': of({ fingerprint: text, expiresAt: time }),
+  'tls-certificate-refused': of(detail),
+
   'member-alive': memberChange,
   'member-suspect': memberChange,
   'member-failed': memberChange,
@@ -117,6 +124,10 @@ const dataOf = {
   'stop.release': of({ type: z.literal('stop.release'), peer: text }),
   standing: of({ draining: flag, paused: flag, trouble: maybe }),
   'member-removed': of({ node: text, peerId: text, how: z.enum(['left', 'forgotten']), by: text }),
+
+  updated: update,
+  'update-rolled-back': update,
+  'update-failed': update,
 
   'plan-allocate': plan,
   'plan-reallocate': plan,

@@ -473,8 +473,10 @@ describe('the description', () => {
       'application/json': { schema: { $ref: '#/components/schemas/ContentListing' } },
     });
     expect(document.components.schemas.ContentListing.properties.items.type).toBe('array');
-    expect(content['application/octet-stream']).not.toHaveProperty('schema');
-    expect(JSON.stringify(content)).not.toContain('additionalProperties');
+    expect(content['application/octet-stream'].schema.format).toBe('binary');
+    expect(JSON.stringify(document.components.schemas.ContentListing)).not.toContain(
+      'additionalProperties',
+    );
     // A program that was made from it sends the token where it is wanted, if it has one.
     const { '/v1/pins': pins, '/api/dashboard/daemon/action': action } = document.paths;
     expect([pins.post.security, pins.get.security, action.post.security]).toEqual([
