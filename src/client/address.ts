@@ -4,7 +4,7 @@ import { Agent as TlsAgent, type AgentOptions as TlsAgentOptions } from 'node:ht
 import { Readable } from 'node:stream';
 import type { AddressOptions, Bytes, ClientOptions } from './api.ts';
 import { invalid } from './error.ts';
-import { checkHeader, isStream, type Request } from './request.ts';
+import { checkHeader, isSentOnce, isStream, type Request } from './request.ts';
 
 const connectionsMax = 256;
 /** Below the time after which an agent or a proxy closes an idle connection. */
@@ -24,11 +24,9 @@ export type ProbeResult = 'ok' | 'not-ready' | 'silent' | 'failed';
 
 export interface Address {
   readonly url: string;
-  /**
-   * `fresh` opens a new connection. A kept one may have died unnoticed, and then nobody could tell
-   * whether the request had arrived.
-   */
-  send(request: Request, how: { fresh: boolean; signal: AbortSignal }): Exchange;
+  send(request: Request, signal: AbortSignal): Exchange;
+  /** Whether a connection to it was ever made. */
+  wasReached(): boolean;
   /** Calls that probe at the same time share one request. */
   probe(path: '/livez' | '/readyz', limitMs: number): Promise<ProbeResult>;
   close(): void;
@@ -38,6 +36,14 @@ export function originOf(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : null;
   if (url !== null && ['http:', 'https:'].includes(url.protocol)) return url.origin;
   throw invalid(`urls: got '${text}'. It takes a URL such as http://127.0.0.1:9099`);
+}
+
+function tlsOptionsOf({ tls }: AddressOptions, shared: ClientOptions): TlsAgentOptions {
+  const ca = tls?.ca ?? shared.ca;
+  // Node would take the name of a file for an empty list of authorities.
+  if ([ca ?? []].flat().some((pem) => !Buffer.from(pem).includes('-----BEGIN')))
+    throw invalid('ca: it takes certificates in PEM format, such as the text of a file');
+  return Object.fromEntries(Object.entries({ ...tls, ca }).filter(([, one]) => one !== undefined));
 }
 
 /** Streams the body with backpressure. A failure of the source goes to `onFailure`. */
@@ -55,20 +61,22 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
   const token = (own.token === undefined ? shared.token : own.token)?.trim();
   const authorization = token ? { authorization: `Bearer ${token}` } : {};
   if (token) checkHeader('token', token);
-  const tls = { ca: shared.ca, ...own.tls } as TlsAgentOptions;
+  const tls = tlsOptionsOf(own, shared);
   const poolOf = (options: TlsAgentOptions): Agent =>
     // A resumed TLS session would skip `checkServerIdentity`.
     isTls ? new TlsAgent({ ...tls, ...options, maxCachedSessions: 0 }) : new Agent(options);
   // Node does not let the idle connections of a pool keep the process alive.
   const kept = poolOf({ keepAlive: true, timeout: idleMs, maxSockets: connectionsMax });
   const single = poolOf({ keepAlive: false });
+  let wasReached = false;
   const probes = new Map<string, Promise<ProbeResult>>();
 
-  function send(asked: Request, how: { fresh: boolean; signal: AbortSignal }): Exchange {
+  function send(asked: Request, signal: AbortSignal): Exchange {
     let stage: Stage = 'connecting';
     let failure: { thrown: unknown } | null = null;
     const sent = request(url, {
-      agent: how.fresh ? single : kept,
+      // A kept connection may have died unnoticed. Nobody could tell whether the request arrived.
+      agent: isSentOnce(asked) ? single : kept,
       method: asked.operation.method,
       path: asked.path,
       // With `close`, an agent that refuses an upload would hang up before its answer is read.
@@ -80,6 +88,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
     };
     const begin = (): void => {
       stage = 'connected';
+      wasReached = true;
       try {
         writeBody(sent, typeof asked.body === 'function' ? asked.body() : asked.body, onFailure);
       } catch (thrown) {
@@ -97,15 +106,15 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
       const abort = (): void => {
         sent.destroy();
         // A request that still waits for a connection would report this only once it has one.
-        reject(how.signal.reason);
+        reject(signal.reason);
       };
-      how.signal.addEventListener('abort', abort);
+      signal.addEventListener('abort', abort);
       sent.on('error', reject).once('response', (message) => {
         // The agent has answered before the upload's end, so the rest is of no use.
         message.once('end', () => sent.writableEnded || sent.destroy());
         resolve(message);
       });
-      sent.once('close', () => how.signal.removeEventListener('abort', abort));
+      sent.once('close', () => signal.removeEventListener('abort', abort));
     });
     return { response, stage: () => stage, uploadFailure: () => failure };
   }
@@ -117,6 +126,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
         .on('error', () => resolve(signal.aborted ? 'silent' : 'failed'))
         .once('response', (message) => {
           message.destroy();
+          wasReached = true;
           resolve(message.statusCode === 503 ? 'not-ready' : 'ok');
         })
         .end(),
@@ -126,6 +136,7 @@ export function createAddress(own: AddressOptions, shared: ClientOptions): Addre
   return {
     url,
     send,
+    wasReached: () => wasReached,
     probe(path, limitMs) {
       const key = `${path} ${limitMs}`;
       const probe = probes.get(key) ?? probeNow(path, limitMs).finally(() => probes.delete(key));

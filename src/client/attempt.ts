@@ -16,12 +16,11 @@ export type Outcome =
   | { readonly ok: false; readonly failure: ClientError; readonly sent: boolean };
 
 interface Attempt {
-  readonly fresh: boolean;
   readonly watching: Watching;
   /** Aborted with a ClientError. */
   readonly signal: AbortSignal;
   /** Called when a download that was returned has been read or dropped. */
-  readonly onDownloadEnd: () => void;
+  readonly onDownloadEnd?: () => void;
 }
 
 function parsed(url: string, status: number, text: string): unknown {
@@ -92,7 +91,7 @@ export async function attempt(address: Address, request: Request, how: Attempt):
   const { signal } = ended;
   const abort = (): void => ended.abort(how.signal.reason);
   how.signal.addEventListener('abort', abort);
-  const exchange = address.send(request, { fresh: how.fresh, signal });
+  const exchange = address.send(request, signal);
   const unwatch = watch(address, how.watching, (failure) =>
     ended.abort(exchange.stage() === 'connecting' ? unreachable(url, 'ETIMEDOUT') : failure),
   );
@@ -104,7 +103,7 @@ export async function attempt(address: Address, request: Request, how: Attempt):
     const message = await exchange.response;
     message.once('close', end);
     const value = await readAnswer(url, request, downloadOf(url, message, signal));
-    if (request.operation.answer === 'download') message.once('close', how.onDownloadEnd);
+    if (request.operation.answer === 'download') message.once('close', () => how.onDownloadEnd?.());
     return { ok: true, value };
   } catch (thrown) {
     end();

@@ -17,8 +17,8 @@ import {
   settles,
   summaryOf,
 } from './failure-rules.ts';
-import { isStream, type Request } from './request.ts';
-import { hung } from './watchdog.ts';
+import { preflight } from './preflight.ts';
+import { isSentOnce, isStream, isStreamed, type Request } from './request.ts';
 
 const retryMsDefault = 30_000;
 const pauseMs = { first: 100, max: 1000 };
@@ -33,39 +33,43 @@ export interface Failover {
   call(request: Request, options: CallOptions): Promise<{ value: unknown; address: Address }>;
 }
 
+/** Whether a request that has arrived, and failed like this, must not be sent again. */
+const isSpent = (request: Request, failure: ClientError): boolean =>
+  isSentOnce(request) &&
+  (isStream(request.body) || request.operation.effect === 'node' || !didNothing(failure));
+
 export function createFailover(
   addresses: readonly [Address, ...Address[]],
   settings: ClientOptions,
   closed: AbortSignal,
 ): Failover {
   let [current] = addresses;
-  let hasAnswered = false;
   const isAlone = addresses.length === 1;
 
-  async function tryAt(address: Address, request: Request, limit: CallLimit) {
-    const { effect, upload, answer } = request.operation;
-    const isStreamed = upload !== undefined || answer === 'download';
+  async function tryAt(address: Address, request: Request, limit: CallLimit): Promise<Outcome> {
+    const { signal } = limit;
     const isOnce = isSentOnce(request);
-    const { probeMs } = settings.liveness ?? hasty;
-    if (isOnce && !isAlone && (await address.probe('/livez', probeMs)) === 'silent')
-      return { ok: false, failure: hung(address.url, probeMs), sent: false } satisfies Outcome;
-    if (limit.signal.aborted)
-      return { ok: false, failure: limit.signal.reason as ClientError, sent: false } as const;
+    const others = request.needsQuorum ? addresses.filter((one) => one !== address) : [];
+    const quick = { ...(settings.liveness ?? hasty), silentMax: 1, others };
+    const checks = isOnce && !isAlone && !signal.aborted;
+    const unfit = checks ? await preflight(address, request, quick, signal) : null;
+    const failure: ClientError | null = signal.aborted ? signal.reason : unfit;
+    if (failure !== null) return { ok: false, failure, sent: false };
     const watching = {
       ...(settings.liveness ?? (isAlone || isOnce ? patient : hasty)),
       // Much is lost with a long stream, so it tolerates one silent probe.
-      silentMax: isStreamed ? 2 : 1,
-      others: request.needsQuorum && !isOnce ? addresses.filter((one) => one !== address) : [],
+      silentMax: isStreamed(request) ? 2 : 1,
+      others: isOnce ? [] : others,
     };
-    const fresh = isOnce || (effect !== 'none' && upload !== undefined);
-    const { signal, end: onDownloadEnd } = limit;
-    return attempt(address, request, { fresh, watching, signal, onDownloadEnd });
+    return attempt(address, request, { watching, signal, onDownloadEnd: limit.end });
   }
 
   async function rounds(request: Request, options: CallOptions, limit: CallLimit) {
-    const { operation, idempotencyKey, body } = request;
+    const { effect } = request.operation;
     const endMs = performance.now() + (options.retryMs ?? settings.retryMs ?? retryMsDefault);
-    const shouldRetry = options.retryMs === undefined ? settings.shouldRetry : undefined;
+    // Addresses that have never worked are more likely mistyped than restarting.
+    const isInTime = () => addresses.some((one) => one.wasReached()) && performance.now() < endMs;
+    const shouldRetry = (options.retryMs === undefined && settings.shouldRetry) || isInTime;
     const failures = new Map<Address, ClientError>();
     /** Once a write's outcome is unknown, only an answer from the log changes that. */
     let unclear: ClientError | null = null;
@@ -74,46 +78,32 @@ export function createFailover(
       const start = addresses.indexOf(current);
       for (const address of [...addresses.slice(start), ...addresses.slice(0, start)]) {
         const outcome = await tryAt(address, request, limit);
-        if (outcome.ok || (outcome.failure.reason === 'refused' && isFinal(outcome.failure)))
-          current = address;
-        hasAnswered ||= outcome.ok || outcome.sent;
+        if (outcome.ok || settles(outcome.failure)) current = address;
         if (outcome.ok) return { value: outcome.value, address };
         const { failure, sent } = outcome;
         if (settles(failure)) throw failure;
-        const isOpen = sent && operation.effect !== 'none' && isUnclear(failure);
-        const told = isOpen ? asUnknown(failure, idempotencyKey) : failure;
+        const isOpen = sent && effect !== 'none' && isUnclear(failure);
+        const told = isOpen ? asUnknown(failure, request.idempotencyKey) : failure;
         if (isOpen) unclear ??= told;
-        const isSpent = isStream(body) || operation.effect === 'node' || !didNothing(failure);
-        if (isFinal(failure) || (sent && isSentOnce(request) && isSpent)) {
-          // The caller's own repeat should begin elsewhere.
-          if (!isFinal(failure) && operation.effect !== 'node') current = after(address);
-          throw unclear ?? failure;
-        }
+        if (isFinal(failure) || (sent && isSpent(request, failure))) throw unclear ?? failure;
         failures.set(address, told);
       }
       const all = [...failures.values()];
-      const summary = summaryOf(all.at(-1) as ClientError, all);
-      // An address that has never worked is more likely mistyped than restarting.
-      const isWorthIt = hasAnswered && performance.now() < endMs;
-      if (!all.some(mayPass) || !(shouldRetry?.(summary, round) ?? isWorthIt))
-        throw unclear ?? summary;
+      const summary = summaryOf(all);
+      if (!all.some(mayPass) || !shouldRetry(summary, round)) throw unclear ?? summary;
       const ms = Math.min(pauseMs.max, pauseMs.first * round) * (0.75 + Math.random() / 2);
       // After an abort, the next attempt reports it.
       await wait(ms, null, { signal: limit.signal }).catch(() => null);
     }
   }
 
-  const after = (address: Address): Address =>
-    addresses[addresses.indexOf(address) + 1] ?? addresses[0];
-
   return {
     current: () => current,
     async call(request, options) {
-      const { effect, method, path, upload, answer } = request.operation;
+      const { effect, method, path, answer } = request.operation;
       if (effect === 'node' && !isAlone && !settings.anyNode)
         throw invalid(`${method} ${path} acts on one node: choose it with client.at(url)`);
-      const isStreamed = upload !== undefined || answer === 'download';
-      const timeoutMs = options.timeoutMs ?? (isStreamed ? undefined : settings.timeoutMs);
+      const timeoutMs = options.timeoutMs ?? (isStreamed(request) ? undefined : settings.timeoutMs);
       const limit = limitCall(closed, options.signal, timeoutMs);
       try {
         const result = await rounds(request, options, limit);
@@ -126,6 +116,3 @@ export function createFailover(
     },
   };
 }
-
-const isSentOnce = ({ operation, idempotencyKey, body }: Request): boolean =>
-  isStream(body) || (operation.effect !== 'none' && idempotencyKey === null);

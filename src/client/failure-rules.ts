@@ -1,4 +1,5 @@
 /** The pure rules of failover: what a failure says about a write, and what to do after it. */
+import { present } from '../base/assert.ts';
 import type { ErrorCode } from '../base/error.ts';
 import { ClientError } from './error.ts';
 
@@ -54,7 +55,8 @@ export function asUnknown(failure: ClientError, idempotencyKey: string | null): 
 }
 
 /** One error for the last failures of all addresses. An agent's answer says most. */
-export function summaryOf(last: ClientError, failures: readonly ClientError[]): ClientError {
+export function summaryOf(failures: readonly ClientError[]): ClientError {
+  const last = present(failures.at(-1), 'a failure');
   if (failures.length < 2) return last;
   const refusals = failures.filter(({ reason }) => reason === 'refused');
   const main = refusals.find(mayPass) ?? refusals[0] ?? last;

@@ -1,6 +1,7 @@
 /** Turns an operation and the caller's input into an HTTP request. */
 import { randomUUID } from 'node:crypto';
 import { validateHeaderName, validateHeaderValue } from 'node:http';
+import { Readable } from 'node:stream';
 import { errorText } from '../base/error.ts';
 import type { CallOptions, JsonText, Upload } from './api.ts';
 import { invalid } from './error.ts';
@@ -47,6 +48,13 @@ export const jsonText = (text: string): JsonText => new WrittenJson(text);
 export const isStream = (body: unknown): body is AsyncIterable<Uint8Array | string> =>
   typeof body === 'object' && body !== null && Symbol.asyncIterator in body;
 
+export const isStreamed = ({ operation }: Request): boolean =>
+  operation.upload !== undefined || operation.answer === 'download';
+
+/** Whether the request must not be repeated once it may have arrived. */
+export const isSentOnce = ({ operation, idempotencyKey, body }: Request): boolean =>
+  isStream(body) || (operation.effect !== 'none' && idempotencyKey === null);
+
 function encoded(name: string, value: unknown): string {
   const text = typeof value === 'object' ? JSON.stringify(value) : String(value);
   if (!text.isWellFormed()) throw invalid(`${name}: it takes text without lone surrogates`);
@@ -79,6 +87,8 @@ function jsonOf(body: unknown): string | null {
 }
 
 function uploadOf(body: unknown): Upload {
+  // A missing file fails before the stream is read. Reading it then throws the same error.
+  if (body instanceof Readable) body.on('error', () => undefined);
   const isBytes = typeof body === 'string' || body instanceof Uint8Array || isStream(body);
   if (isBytes || typeof body === 'function') return body as Upload;
   throw invalid('body: it takes text, a Uint8Array, a stream, or a function that returns one');

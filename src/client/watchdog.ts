@@ -20,35 +20,45 @@ export function hung(url: string, forMs: number): ClientError {
   return new ClientError('unavailable', message, { reason: 'hung', url });
 }
 
+const isAnyReady = (addresses: readonly Address[], probeMs: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const asked = addresses.map(async (address) => {
+      if ((await address.probe('/readyz', probeMs)) === 'ok') resolve(true);
+    });
+    void Promise.all(asked).then(() => resolve(false));
+  });
+
+/** A refused connection is no finding: the request itself reports a dead agent. */
+export async function probe(
+  address: Address,
+  { probeMs, others }: Watching,
+): Promise<'silent' | ClientError | null> {
+  const { url } = address;
+  const result = await address.probe(others.length > 0 ? '/readyz' : '/livez', probeMs);
+  if (result === 'silent') return result;
+  if (result !== 'not-ready' || others.length === 0) return null;
+  if (!(await isAnyReady(others, probeMs))) return null;
+  const message = `the agent at ${url} has no leader or no quorum`;
+  return new ClientError('no-quorum', message, { reason: 'cut-off', url });
+}
+
 /** Calls `giveUp` at most once. Returns the function that ends the watch. */
 export function watch(
   address: Address,
-  { probeEveryMs, probeMs, silentMax, others }: Watching,
+  watching: Watching,
   giveUp: (failure: ClientError) => void,
 ): () => void {
-  const { url } = address;
+  const { probeEveryMs, probeMs, silentMax } = watching;
   let silent = 0;
   let isOver = false;
 
-  const isAnotherReady = (): Promise<boolean> =>
-    new Promise((resolve) => {
-      const asked = others.map(async (other) => {
-        if ((await other.probe('/readyz', probeMs)) === 'ok') resolve(true);
-      });
-      void Promise.all(asked).then(() => resolve(false));
-    });
-
   async function check(): Promise<void> {
-    const result = await address.probe(others.length > 0 ? '/readyz' : '/livez', probeMs);
-    // A refused connection is not a hang: the pending request itself reports a dead agent.
-    silent = result === 'silent' ? silent + 1 : 0;
-    const isCutOff = others.length > 0 && result === 'not-ready' && (await isAnotherReady());
+    const found = await probe(address, watching);
     if (isOver) return;
-    if (silent >= silentMax) giveUp(hung(url, silentMax * (probeEveryMs + probeMs)));
-    else if (isCutOff) {
-      const message = `the agent at ${url} has no leader or no quorum`;
-      giveUp(new ClientError('unavailable', message, { reason: 'cut-off', url }));
-    } else timer.refresh();
+    silent = found === 'silent' ? silent + 1 : 0;
+    if (silent >= silentMax) giveUp(hung(address.url, silentMax * (probeEveryMs + probeMs)));
+    else if (found instanceof ClientError) giveUp(found);
+    else timer.refresh();
   }
 
   // The pending connection keeps the process alive; this timer must not.

@@ -34,7 +34,9 @@ function jsonSchema(schema: z.ZodType, io: 'input' | 'output'): Json {
 /** The named schemas, which refer to each other by name. */
 function componentSchemas(): Json {
   const named = z.registry<{ id: string }>();
-  for (const [id, schema] of Object.entries(components)) named.add(schema, { id });
+  // Bundlers list a module's exports in different orders.
+  const sorted = Object.entries(components).sort(([a], [b]) => (a < b ? -1 : 1));
+  for (const [id, schema] of sorted) named.add(schema, { id });
   const { schemas } = z.toJSONSchema(named, { ...conversion('output'), uri: refTo });
   return Object.fromEntries(
     Object.entries(schemas).map(([name, { $schema: _, $id: __, ...rest }]) => [name, rest]),

@@ -74,7 +74,10 @@ async function call<T extends z.ZodType>(
   });
   const text = await response.text();
   expect([path, response.status, text.slice(0, 300)]).toMatchObject([path, 200, {}]);
-  return schema.parse(JSON.parse(text));
+  const parsed = schema.parse(JSON.parse(text));
+  // Parsing drops the fields that the schema lacks.
+  expect(parsed).toEqual(JSON.parse(text));
+  return parsed;
 }
 
 const ipfs = async () =>
