@@ -70,12 +70,6 @@ export const limit = wholeNumber(1, 1000).default(100);
 export const after = z.string().max(1024).optional();
 export const expectedVersion = wholeNumber(0).optional();
 
-/** The freshness fields of every response from this node's own replica. */
-export const freshness = {
-  appliedIndex: z.int().min(0),
-  staleMs: z.number().nullable(),
-};
-
 function setFreshnessHeaders(reply: FastifyReply, fresh: Omit<Fresh<unknown>, 'value'>) {
   reply.header('bellwether-applied-index', String(fresh.appliedIndex));
   if (fresh.staleMs !== null)

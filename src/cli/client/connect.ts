@@ -21,3 +21,9 @@ export const connect = (...urls: AddressOptions[]): Client =>
     shouldRetry: (failure, rounds) =>
       rounds <= repeatsMax && [failure, ...failure.failures].some(isUnknown),
   });
+
+/** For a command about "this node": it must not move to another agent between its calls. */
+export async function firstAnswering(client: Client): Promise<Client> {
+  await client.getLiveness();
+  return client.at(client.url);
+}

@@ -14,6 +14,7 @@ import {
   type Pause,
   type SafeToStop,
 } from '../../client/index.ts';
+import { firstAnswering } from '../client/connect.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -61,7 +62,7 @@ async function switchover({ client, options, print }: Context): Promise<void> {
   else print(answer, () => `${answer.to} leads in term ${term}, after ${from}\n`);
 }
 
-const selfOf = async (client: Client) => (await client.getStatus()).node;
+const selfOf = async (client: Client) => (await (await firstAnswering(client)).getStatus()).node;
 
 function drainText(state: Drain): string {
   const { name, drained, leads, pinsAtRisk, allocated } = state;
@@ -140,9 +141,10 @@ async function stay(client: Client, name: string, refusal: AgentError): Promise<
 const untilSafe = async (ask: () => Promise<SafeToStop>, limitMs: number): Promise<SafeToStop> =>
   askUntil(await ask(), { ask, done: ({ safe }) => safe, limitMs });
 
-async function leave({ client, options, print }: Context): Promise<void> {
+async function leave({ client: agents, options, print }: Context): Promise<void> {
+  const client = await firstAnswering(agents);
   const { drain: drains = false, force = false } = options as { drain?: boolean; force?: boolean };
-  const { name, role } = await selfOf(client);
+  const { name, role } = (await client.getStatus()).node;
   // A leecher cannot be drained; copies from an earlier role are moved automatically.
   if (drains && role === 'leecher') await untilSafe(() => client.getSafeToStop(), drainMsDefault);
   const undrains = drains && role !== 'leecher' && (await drainToLeave(client, name));
@@ -172,7 +174,8 @@ interface StopOptions {
   readonly release?: true;
 }
 
-async function safeToStop({ client, options, print }: Context): Promise<void> {
+async function safeToStop({ client: agents, options, print }: Context): Promise<void> {
+  const client = await firstAnswering(agents);
   const { reserve, wait: waits, release } = options as StopOptions;
   if (release) {
     const done = await client.releaseStop();

@@ -8,6 +8,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { errorText } from '../../base/error.ts';
 import type { Client, ForcedEpoch, RecoveryPlan } from '../../client/index.ts';
+import { firstAnswering } from '../client/connect.ts';
 import type { Run } from '../command.ts';
 import { clientOf, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
@@ -73,8 +74,9 @@ async function begun(client: Client, forced: ForcedEpoch): Promise<void> {
 async function recover(options: Options, io: Io) {
   if (options.forceNewEpoch !== true)
     throw new ExitError('usage', 'recover: --force-new-epoch is required');
-  const client = clientOf(options, io);
+  const agents = clientOf(options, io);
   try {
+    const client = await firstAnswering(agents);
     const plan = await client.getRecoveryPlan();
     if (!options.json) io.err(planText(plan));
     if (plan.quorum)
@@ -93,7 +95,7 @@ async function recover(options: Options, io: Io) {
       `  ${programText()} rejoin --accept-epoch ${forced.epochId} --data FOLDER\n`;
     return { value: { plan, ...forced }, text };
   } finally {
-    await client.close();
+    await agents.close();
   }
 }
 
