@@ -17,6 +17,7 @@ import { basename, dirname, join, parse, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build } from 'esbuild';
+import { buildClient } from './build-client.mjs';
 import { buildWeb } from './build-web.mjs';
 import { fillCache } from './code-cache.mjs';
 import { copyNative } from './copy-native.mjs';
@@ -187,7 +188,7 @@ const { metafile, outputFiles } = await build({
   ],
 });
 planted?.check();
-if (outdir === 'dist') await buildWeb(root, made);
+if (outdir === 'dist') await Promise.all([buildWeb(root, made), buildClient(root, made)]);
 // A full disk must not leave half a program under a good one's name; the entry comes last.
 mkdirSync(made, { recursive: true });
 const entry = join(made, 'bellwether.mjs');

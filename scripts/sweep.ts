@@ -29,7 +29,14 @@ export function sweep(
   const known = Array.isArray(listed) ? (listed as (readonly string[])[]) : [there];
   const others = known.filter((names) => names.join() !== built.join());
   const builds = [built, ...others].slice(0, runs ? runningMax : 2);
-  const kept = new Set([...builds.flat(), basename(list), 'cache', 'node_modules', 'web']);
+  const kept = new Set([
+    ...builds.flat(),
+    basename(list),
+    'cache',
+    'client',
+    'node_modules',
+    'web',
+  ]);
   for (const name of readdirSync(folder))
     if (!kept.has(name)) rmSync(join(folder, name), { recursive: true });
   writeFileSync(list, JSON.stringify(builds));

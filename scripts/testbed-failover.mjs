@@ -1,11 +1,12 @@
 // The demo's fail-over script (src/cli/demo/failover-script.ts) on the containers of scripts/testbed: the
 // same acts and the same claims, with `docker kill` and `docker start` for processes. One line of
 // JSON on standard output; ends with 1 if a claim does not hold.
+
 import { execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { createClient } from '../src/cli/client/client.ts';
+import { connect } from '../src/cli/client/connect.ts';
 import { partsOf } from '../src/cli/demo/content.ts';
 import { failoverHolds, performFailover } from '../src/cli/demo/failover-script.ts';
 import { actingLeader, settleVoters, until } from '../src/cli/demo/wait.ts';
@@ -29,7 +30,7 @@ async function nodeOf(name, i) {
   );
   const token = await docker('exec', id, 'cat', '/data/http.token');
   const statusUrl = `http://127.0.0.1:${firstPort + i}`;
-  const client = createClient(statusUrl, token);
+  const client = connect({ url: statusUrl, token });
   const pidOf = async () => Number(await docker('inspect', '-f', '{{.State.Pid}}', id));
   let pid = await pidOf();
   let alive = true;

@@ -1,10 +1,11 @@
 /** Keeps the MCP port open for as long as the agent is a master or a worker. */
+
 import type { Agent } from '../agent/api.ts';
 import { errorText } from '../base/error.ts';
 import type { McpPort } from '../http/mcp-port.ts';
 import type { Config } from '../node/config/config.ts';
 import { createMutex } from '../system/mutex.ts';
-import { createClient } from './client/client.ts';
+import { connect } from './client/connect.ts';
 import type { Io } from './io.ts';
 
 /** `url` is that of the agent's HTTP API. Returns the function that closes the port. */
@@ -34,7 +35,7 @@ export async function serveMcp(
       token: agent.token,
       access: agent.access,
       openProbes: false,
-      clientFor: (token) => createClient(url, token),
+      clientFor: (token) => connect({ url, token }),
     }).catch((thrown: unknown) => {
       io.err(`bellwether: the MCP port stays closed: ${errorText(thrown)}\n`);
       return null;

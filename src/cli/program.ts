@@ -1,9 +1,9 @@
 /** Assembles the commands, runs one, and turns its outcome into output and an exit code. */
 
 import { Command, CommanderError } from 'commander';
+import type { Client } from '../client/index.ts';
 import { expandHome } from '../system/home.ts';
 import { version } from '../system/version.ts';
-import type { Client } from './client/client.ts';
 import type { Act, Run } from './command.ts';
 import { addAgentCommand } from './commands/agent.ts';
 import { addAlertCommands } from './commands/alert.ts';

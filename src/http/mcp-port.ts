@@ -3,7 +3,7 @@
 import type { AddressInfo } from 'node:net';
 import Fastify, { type FastifyInstance } from 'fastify';
 import { AgentError, systemCode } from '../base/error.ts';
-import type { AgentClient } from '../mcp/api.ts';
+import type { Client } from '../client/index.ts';
 import { type AccessRules, createAccess, tokenOf } from './access.ts';
 import { problemOf, sendProblem } from './problem.ts';
 import { followCertificate, listenHostOf, tlsOptions } from './tls.ts';
@@ -12,7 +12,7 @@ export interface McpPortOptions extends AccessRules {
   /** If it is taken, the next free one is used. */
   readonly port: number;
   /** A client of this agent's HTTP API that sends this token. */
-  readonly clientFor: (token: string | null) => AgentClient;
+  readonly clientFor: (token: string | null) => Client;
 }
 
 export interface McpPort {

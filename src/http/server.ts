@@ -17,12 +17,11 @@ import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './conne
 import { createGatewayRoutes } from './gateway/routes.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
-import { openApiOf } from './openapi.ts';
 import { createPinningRoutes } from './pinning/routes.ts';
 import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
 import { createReadGate } from './read-gate.ts';
 import { inRequestSpan, traceRequest } from './request-tracing.ts';
-import { type Route, route } from './route.ts';
+import { type Route, route, type Sent } from './route.ts';
 import { createAlertRoutes } from './routes/alert.ts';
 import { createApiTokenRoutes } from './routes/api-token.ts';
 import { createAuthorityRoutes } from './routes/authority.ts';
@@ -136,16 +135,17 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createCompatRoutes(agent),
     ...createFederationRoutes(agent),
   ];
-  let document: unknown = null;
+  let document: Promise<Sent<'OpenApiDocument'>> | null = null;
   routes.push(
     route({
+      operationId: 'getOpenApi',
       method: 'GET',
       url: '/openapi.json',
       summary: 'This description',
       access: 'read',
-      answers: { 200: { description: 'OpenAPI 3.1', schema: z.record(z.string(), z.unknown()) } },
+      answers: { 200: { description: 'OpenAPI 3.1', schema: 'OpenApiDocument' } },
       handle: () => {
-        document ??= openApiOf(routes, version);
+        document ??= import('./openapi.ts').then(({ openApiOf }) => openApiOf(routes, version));
         return document;
       },
     }),

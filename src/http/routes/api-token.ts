@@ -34,6 +34,7 @@ export function createApiTokenRoutes(agent: Agent): Route[] {
   const { tokens, audit } = agent.access;
   return [
     route({
+      operationId: 'createApiToken',
       method: 'POST',
       url: '/v1/api-tokens',
       summary: 'Creates an API token that every node accepts',
@@ -63,6 +64,7 @@ export function createApiTokenRoutes(agent: Agent): Route[] {
       },
     }),
     route({
+      operationId: 'listApiTokens',
       method: 'GET',
       url: '/v1/api-tokens',
       summary: 'The API tokens, newest first, without their texts',
@@ -71,6 +73,7 @@ export function createApiTokenRoutes(agent: Agent): Route[] {
       handle: async () => ({ tokens: await tokens.list() }),
     }),
     route({
+      operationId: 'revokeApiToken',
       method: 'DELETE',
       url: '/v1/api-tokens/{id}',
       summary: 'Revokes an API token on every node',
@@ -87,6 +90,7 @@ export function createApiTokenRoutes(agent: Agent): Route[] {
         tokens.revoke(params.id, callerOf(request), query.timeoutMs),
     }),
     route({
+      operationId: 'listAuditEntries',
       method: 'GET',
       url: '/v1/audit',
       summary: 'The changes that were requested from this node, each with its token',

@@ -23,10 +23,10 @@ const begun = z.object({
   started: z.boolean(),
   reasons: z.array(z.object({ code: z.string(), detail: z.string() })),
 });
-const done = z.object({ done: z.literal(true) });
 
 export const createUpdateRoutes = (agent: Agent): Route[] => [
   route({
+    operationId: 'getUpdateStatus',
     method: 'GET',
     url: '/v1/update',
     summary: "This node's release, and the releases that members have accepted or rejected",
@@ -35,6 +35,7 @@ export const createUpdateRoutes = (agent: Agent): Route[] => [
     handle: () => agent.operations.updates.status(),
   }),
   route({
+    operationId: 'beginUpdate',
     method: 'POST',
     url: '/v1/update',
     summary: "Restarts into the release that 'bellwether update' has staged, if it is its turn",
@@ -55,27 +56,29 @@ export const createUpdateRoutes = (agent: Agent): Route[] => [
     },
   }),
   route({
+    operationId: 'clearUpdateRejection',
     method: 'DELETE',
     url: '/v1/update/rejections/{release}',
     summary: 'Lets a rejected release be tried again; a leecher clears only its own rejection',
     access: 'local-write',
     params: z.object({ release }),
-    answers: { 200: { description: 'It is not rejected any more', schema: done } },
+    answers: { 200: { description: 'It is not rejected any more', schema: 'Done' } },
     handle: async ({ params }) => {
       await agent.operations.updates.retry(params.release);
-      return { done: true };
+      return { done: true } as const;
     },
   }),
   route({
+    operationId: 'reportUpdateFailure',
     method: 'POST',
     url: '/v1/update/failures',
     summary: 'Records the event update-failed for a release that could not be installed',
     access: 'local-write',
     body: z.strictObject({ detail: z.string().min(1).max(detailCharactersMax) }),
-    answers: { 200: { description: 'Recorded', schema: done } },
+    answers: { 200: { description: 'Recorded', schema: 'Done' } },
     handle: ({ body }) => {
       agent.operations.updates.failed(body.detail);
-      return { done: true };
+      return { done: true } as const;
     },
   }),
 ];
