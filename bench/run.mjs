@@ -16,6 +16,7 @@ const benches = {
   'pins-million': () => import('./pins-million.mjs'),
   detection: () => import('./detection.mjs'),
   transfer: () => import('./transfer.mjs'),
+  update: () => import('./update.mjs'),
   'status-load': () => import('./status-load.mjs'),
   get: () => import('./get.mjs'),
   search: () => import('./search.mjs'),
