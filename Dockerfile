@@ -1,34 +1,67 @@
-# Image of one agent. The build stage bundles the program, installing packages only if the
-# checkout has none. The final image holds the bundle and Node 24 from the `node` package.
+# Two images. `docker build .` makes the agent: the bundle, search's native runtime and Node 24.
+# `docker build --target daemons .` adds kubo and ipfs-cluster. See docs/deploy.md.
 ARG BUILD_IMAGE=node:24-bookworm-slim
 ARG BASE_IMAGE=debian:bookworm-slim
 
+# Bundles the program. It installs packages only if the checkout has none.
 FROM ${BUILD_IMAGE} AS build
 LABEL bellwether.testbed.build=yes
 WORKDIR /src
 COPY . .
-# Discard packages that were installed for another platform. The chmod makes the files readable
-# for the agent's user even if the checkout has a strict umask.
-RUN node_modules/.bin/node -e 0 2>/dev/null || rm -rf node_modules
-RUN PATH="$PWD/node_modules/.bin:$PATH" node scripts/setup.mjs --build \
-  && chmod -R a+rX dist config node_modules/node/bin
+# Discard packages that were installed for another platform.
+RUN node_modules/.bin/node -e 0 2>/dev/null || rm -rf node_modules dist
+# Slim base images have no root certificates, and kubo needs them, so Node's own are written out.
+# The chmod makes the files readable for the agent's user even if the checkout has a strict umask.
+RUN export PATH="$PWD/node_modules/.bin:$PATH" && node scripts/setup.mjs --build \
+  && node -p 'tls.rootCertificates.join("\n")' >ca-certificates.crt \
+  && chmod -R a+rX dist config node_modules/node/bin scripts/healthcheck.mjs
 
-FROM ${BASE_IMAGE}
+FROM ${BASE_IMAGE} AS agent
 RUN groupadd --gid 10001 bellwether \
   && useradd --uid 10001 --gid 10001 --no-create-home --shell /usr/sbin/nologin bellwether \
-  && install -d -o bellwether -g bellwether -m 0700 /data /keys
+  && install -d -o bellwether -g bellwether -m 0700 /data /keys \
+  && ln -s /opt/bellwether/dist/bellwether.mjs /usr/local/bin/bellwether
 COPY --from=build /src/node_modules/node/bin/node /usr/local/bin/node
 COPY --from=build /src/dist /opt/bellwether/dist
 COPY --from=build /src/config /opt/bellwether/config
-RUN ln -s /opt/bellwether/dist/bellwether.mjs /usr/local/bin/bellwether
+COPY --from=build /src/scripts/healthcheck.mjs /opt/bellwether/scripts/
 # Numeric, because Kubernetes' runAsNonRoot refuses a user given by name.
 USER 10001:10001
 WORKDIR /data
 # The HTTP API listens on all addresses so that it can be published; every path then needs the
-# token. The health check and commands in the container take the port from BELLWETHER_HTTP_PORT.
-ENV BELLWETHER_DATA=/data BELLWETHER_HTTP_HOST=0.0.0.0
+# token. The cache, which holds the embedding model, is on the volume.
+ENV BELLWETHER_DATA=/data BELLWETHER_HTTP_HOST=0.0.0.0 XDG_CACHE_HOME=/data/cache
 VOLUME /data
 EXPOSE 4101 9099
-HEALTHCHECK --interval=10s --timeout=5s --start-period=20s --retries=3 CMD ["node", "-e", "const { BELLWETHER_DATA: data, BELLWETHER_HTTP_PORT: port } = process.env; const t = require('fs').readFileSync(data + '/http.token', 'utf8').trim(); fetch('http://127.0.0.1:' + (parseInt(port) || 9099) + '/livez', { headers: { authorization: 'Bearer ' + t } }).then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=20s --retries=3 CMD ["node", "/opt/bellwether/scripts/healthcheck.mjs"]
 ENTRYPOINT ["bellwether"]
 CMD ["agent"]
+
+# Takes the daemons from .cache/daemons (`scripts/install-daemons --copy-to`), or compiles them.
+FROM ${BUILD_IMAGE} AS build-daemons
+LABEL bellwether.testbed.build=yes
+WORKDIR /src
+COPY daemons daemons
+COPY scripts/install-daemons scripts/go-programs.sh .cache/daemon[s] scripts/
+# Only BuildKit sets TARGETPLATFORM. The legacy builder runs this stage for the agent image too, so
+# there it needs `--build-arg DAEMONS=yes`. Without that, `ipfs` only prints this advice.
+ARG TARGETPLATFORM
+ARG DAEMONS=${TARGETPLATFORM:+yes}
+RUN if [ -n "$DAEMONS" ] || [ -x scripts/ipfs ]; then \
+    PATH="$PWD/scripts:$PATH" scripts/install-daemons --copy-to /out; \
+  else \
+    mkdir /out && printf '#!/bin/sh\necho "%s" >&2; exit 1\n' \
+      'this image has no daemons: build it with --build-arg DAEMONS=yes' >/out/ipfs \
+    && chmod 755 /out/ipfs; \
+  fi
+
+FROM agent AS daemons
+COPY --from=build /src/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build-daemons /out /usr/local/bin
+# For `docker exec CONTAINER ipfs ...`.
+ENV IPFS_PATH=/data/daemons/ipfs/home
+# kubo's swarm, and the swarms of ipfs-cluster-service and ipfs-cluster-follow.
+EXPOSE 4001 9096 9196
+
+# The last stage is the default.
+FROM agent

@@ -3,3 +3,6 @@ timing:
   holdMs: 3000
   voterGraceMs: 3000
   repairGraceMs: 5000
+
+# Prometheus of the profile monitoring scrapes /metrics without a token.
+openProbes: true
