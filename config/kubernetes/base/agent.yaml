@@ -1,0 +1,3 @@
+# The configuration of every pod. A change restarts the pods.
+content:
+  port: 4102
