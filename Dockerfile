@@ -31,6 +31,8 @@ WORKDIR /data
 # The HTTP API listens on all addresses so that it can be published; every path then needs the
 # token. The cache, which holds the embedding model, is on the volume.
 ENV BELLWETHER_DATA=/data BELLWETHER_HTTP_HOST=0.0.0.0 XDG_CACHE_HOME=/data/cache
+# Makes `bellwether update` say that the image is to be replaced.
+ENV BELLWETHER_IMAGE=true
 VOLUME /data
 EXPOSE 4101 9099
 HEALTHCHECK --interval=10s --timeout=5s --start-period=20s --retries=3 CMD ["node", "/opt/bellwether/scripts/healthcheck.mjs"]

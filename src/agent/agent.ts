@@ -12,6 +12,8 @@ import type { HealthWatch } from '../health/api.ts';
 import { startHealth } from '../health/start-health.ts';
 import { createGossipedFigures } from '../monitoring/figures.ts';
 import { type RunningMonitoring, startMonitoring } from '../monitoring/monitoring.ts';
+import { createAccessServices } from '../node/access/access-services.ts';
+import type { TlsCredentials } from '../node/access/tls-files.ts';
 import { announce, announceAgainMs } from '../node/announce.ts';
 import { createLiveConfig } from '../node/config/cluster-settings.ts';
 import type { Config } from '../node/config/config.ts';
@@ -29,6 +31,7 @@ import { engineEvents } from '../node/trust/refusal-log.ts';
 import { createMaintenance, type Maintenance } from '../operations/maintenance.ts';
 import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import { createRecovery, type EpochOrder } from '../operations/recovery/recovery.ts';
+import type { UpdateHooks } from '../operations/update/api.ts';
 import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
@@ -54,6 +57,8 @@ const notJoined: Readiness = {
 };
 
 export interface AgentOptions {
+  /** The files of `http.tls`, already checked. */
+  readonly tls?: TlsCredentials | null;
   /** Restarts the agent once a failed disk accepts writes again. */
   readonly storeReturn?: DiskRecovery | null;
   /** Called once when the agent can't continue. The process should exit. */
@@ -62,6 +67,8 @@ export interface AgentOptions {
   readonly onNewEpoch?: (order: EpochOrder) => void;
   /** Called once this node has left its cluster. The process should exit. */
   readonly onLeft?: () => void;
+  /** Restarts the agent for an automatic update. */
+  readonly updateHooks?: UpdateHooks | null;
   /** Whether a start that fails with this error is retried. If so, the daemons keep running. */
   readonly startsAgain?: (error: unknown) => boolean;
 }
@@ -141,6 +148,17 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       );
     return node;
   };
+  const { tls = null } = options;
+  const access = createAccessServices({
+    config,
+    clock,
+    metrics,
+    // Tokens stay valid while the agent stops, so that it can say so.
+    node: () => node ?? running(),
+    tls,
+    event,
+    onFailure,
+  });
   const seen = (): NodeView => {
     running();
     if (view === null) throw new AgentError('unavailable', 'the agent has not joined');
@@ -194,7 +212,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     stopTracing = await startTracing(config, onFailure);
     // The daemons are supervised whether or not this node ever joins.
     const begun = [starter.start(aborter.signal), openEvents(), daemons.start()] as const;
-    const [started] = await Promise.all(begun);
+    const [started] = await Promise.all([...begun, access.start()]);
     node = started;
     health = startHealth({
       node: started,
@@ -229,6 +247,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       indexing: () => searching().status(),
       mcp: () => mcp,
       kuboDown: () => kuboDown,
+      warnings: access.warnings,
       events: events.newest,
       holdsContent: () => (replication?.provider() ?? null) !== null,
       maintenanceState: () => maintenance?.maintenanceState ?? null,
@@ -247,6 +266,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       suspend: daemons.suspend,
       events: events.newest,
       onLeft: () => options.onLeft?.(),
+      updateHooks: options.updateHooks ?? null,
+      readiness: view.readiness,
     });
     const { maintenanceState } = maintenance;
     replication = startContent(started, maintenanceState, health);
@@ -308,9 +329,11 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     await replication
       ?.stop()
       .catch((error: unknown) => onFailure('content did not stop cleanly', error));
-    const leave = fatal || startFailed || (storeReturn?.follows() ?? false);
+    const startsAtOnce = storeReturn?.follows() || maintenance?.passedTrial();
+    const leave = fatal || startFailed || startsAtOnce === true;
     await Promise.all([starter.stop(), daemons.stop({ leave }), searchStopped, monitoringStopped]);
     await stopTracing?.();
+    await access.stop();
     await eventStore?.close();
     metrics.stop();
     folder.release();
@@ -383,6 +406,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     pins: async (after, limit) => content().pins(after, limit),
     tasks: () => replication?.tasks() ?? [],
     token: folder.token,
+    access,
     get role() {
       return node?.certificate().role ?? config.role;
     },
@@ -397,8 +421,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       stopping ??= stopAll(reason);
       return stopping;
     },
-    setStatusUrl: (url) => {
-      statusUrl = url;
+    setStatusUrl: (url, named = url) => {
+      statusUrl = named;
       recordAgentUrl(folder.path, url);
       announceNow();
     },
@@ -422,7 +446,13 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       return { value, appliedIndex, staleMs };
     },
     member: (name) => seen().member(name),
-    identity: () => running().identity,
+    identity: () => ({
+      ...running().identity,
+      retireAuthority: async (force) => {
+        await access.tokens.signAnew(ownProposalTimeoutMs);
+        return running().identity.retireAuthority(force);
+      },
+    }),
     get operations() {
       running();
       if (maintenance === null) throw new AgentError('unavailable', 'the agent has not joined');

@@ -30,6 +30,7 @@ import {
   tracingSchema,
 } from './monitoring-schema.ts';
 import { indexIssues, indexSchema, mcpSchema } from './search-schema.ts';
+import { updateSchema } from './update-schema.ts';
 
 function range(what: string, min: number, max: number) {
   const error = `must be ${what}, ${min} to ${max}`;
@@ -94,6 +95,13 @@ const contentSchema = z.strictObject({
   port: port.optional(),
 });
 
+const pemFile = z.string('must be the path of a PEM file').min(1);
+
+const httpSchema = z.strictObject({
+  /** With it the HTTP and MCP ports speak only TLS. The files are reloaded when they change. */
+  tls: z.strictObject({ certFile: pemFile, keyFile: pemFile }).nullable().default(null),
+});
+
 const copies = range('a number of copies', 1, 100);
 
 const replicationSchema = z.strictObject({
@@ -127,6 +135,7 @@ export const configSchema = z.strictObject({
   httpHosts: z.array(headerHost).max(32),
   /** `/livez`, `/readyz`, `/leader` and `/metrics` need no token. @default false */
   openProbes: z.boolean(),
+  http: httpSchema,
   /** Address the mesh listens on. @default 0.0.0.0 */
   meshHost: listenHost,
   /** @default 4101; 0 takes a free one */
@@ -166,6 +175,7 @@ export const configSchema = z.strictObject({
   alerts: alertsSchema,
   history: historySchema,
   tracing: tracingSchema,
+  update: updateSchema,
   /** The daemons on this machine. @default all off */
   daemons: daemonsSchema,
 });
