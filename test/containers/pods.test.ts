@@ -203,31 +203,32 @@ describe('the base', () => {
   });
 });
 
+const voters = ['master-0', 'master-1', 'master-2', 'worker-0', 'worker-1'];
+
+async function replicate(file: string): Promise<void> {
+  const policy = ['--min=5', '--max=5', '--wait=2m'];
+  const { cid } = await bellwether<{ cid: string }>('master-0', 'add', file, ...policy);
+  const sum = (await exec('master-0', 'sh', '-c', `sha256sum <${file}`)).trim();
+  for (const name of voters) {
+    await soon(() => exec(name, 'ipfs', 'pin', 'ls', '--type=recursive')).toContain(cid);
+    expect(await exec(name, 'sh', '-c', `ipfs cat --offline ${cid} | sha256sum`)).toBe(sum);
+  }
+  expect(await exec('leecher-0', 'sh', '-c', `bellwether get ${cid} -o - | sha256sum`)).toBe(sum);
+}
+
+async function daemonsRun(): Promise<void> {
+  await untilReady(6);
+  for (const name of voters) {
+    const peer = name.startsWith('master') ? 'service' : 'follow';
+    const running = { state: 'running' };
+    await soon(() => status(name)).toMatchObject({
+      daemons: { ipfs: running, [`ipfs_cluster_${peer}`]: running },
+    });
+  }
+}
+
 describe('the overlay with daemons', () => {
   withKubernetes();
-  const voters = ['master-0', 'master-1', 'master-2', 'worker-0', 'worker-1'];
-
-  async function replicate(file: string): Promise<void> {
-    const policy = ['--min=5', '--max=5', '--wait=2m'];
-    const { cid } = await bellwether<{ cid: string }>('master-0', 'add', file, ...policy);
-    const sum = (await exec('master-0', 'sh', '-c', `sha256sum <${file}`)).trim();
-    for (const name of voters) {
-      await soon(() => exec(name, 'ipfs', 'pin', 'ls', '--type=recursive')).toContain(cid);
-      expect(await exec(name, 'sh', '-c', `ipfs cat --offline ${cid} | sha256sum`)).toBe(sum);
-    }
-    expect(await exec('leecher-0', 'sh', '-c', `bellwether get ${cid} -o - | sha256sum`)).toBe(sum);
-  }
-
-  async function daemonsRun(): Promise<void> {
-    await untilReady(6);
-    for (const name of voters) {
-      const peer = name.startsWith('master') ? 'service' : 'follow';
-      const running = { state: 'running' };
-      await soon(() => status(name)).toMatchObject({
-        daemons: { ipfs: running, [`ipfs_cluster_${peer}`]: running },
-      });
-    }
-  }
 
   test('masters run the service, workers follow, and a file reaches every kubo', async () => {
     await plane.kubectl('apply', '-k', manifests('overlays/daemons'));
@@ -244,5 +245,29 @@ describe('the overlay with daemons', () => {
       const report = await exec('master-0', 'ipfs-cluster-ctl', 'status');
       return report.match(/: PINNED/g)?.length;
     }).toBe(10);
+  });
+});
+
+describe('a rolling update', () => {
+  withKubernetes();
+
+  test('a running cluster moves to the overlay, one voter at a time', async () => {
+    await plane.kubectl('apply', '-k', manifests());
+    await untilReady(6);
+    await soon(async () => (await status('master-0')).election.voters.length).toBe(5);
+    const { cid } = await bellwether<{ cid: string }>('master-0', 'add', '/usr/bin/ls', '--wait');
+    const old = kubelet.pods();
+    await plane.kubectl('apply', '-k', manifests('overlays/daemons'));
+    // The stand-in reports a preStop hook that did not get its turn as a failure.
+    for (const left of [3, 0])
+      await soon(() => old.filter(({ phase }) => phase !== 'gone').length).toBeLessThanOrEqual(
+        left,
+      );
+    await untilReady(6);
+    for (const name of ['bellwether-worker-0', 'bellwether-worker-1'])
+      await bellwether('master-0', 'role', 'set', name, 'worker');
+    await daemonsRun();
+    await replicate('/usr/bin/bash');
+    await exec('leecher-0', 'sh', '-c', `bellwether get ${cid} -o - | cmp - /usr/bin/ls`);
   });
 });
