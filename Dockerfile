@@ -44,7 +44,8 @@ FROM ${BUILD_IMAGE} AS build-daemons
 LABEL bellwether.testbed.build=yes
 WORKDIR /src
 COPY daemons daemons
-COPY scripts/install-daemons scripts/go-programs.sh .cache/daemon[s] scripts/
+# The brackets make that folder optional.
+COPY scripts/install-daemons scripts/go-programs.sh .cach[e]/daemon[s] scripts/
 # Only BuildKit sets TARGETPLATFORM. The legacy builder runs this stage for the agent image too, so
 # there it needs `--build-arg DAEMONS=yes`. Without that, `ipfs` only prints this advice.
 ARG TARGETPLATFORM

@@ -16,8 +16,9 @@ x-agent: &agent
   command:
     - |
       test -f /data/certificate.jwt || bellwether join "$$(cat /keys/$$NODE.token)" --no-start
-      test -z "$$NOTICE" || (until bellwether leader >/dev/null 2>&1; do sleep 1; done
-        sleep 5; printf '\n%s\n' "$$NOTICE") &
+      if [ -n "$$NOTICE" ]; then
+        (until bellwether leader >/dev/null 2>&1; do sleep 1; done; sleep 5; printf '\n%s\n' "$$NOTICE") &
+      fi
       exec bellwether agent --http-host 0.0.0.0 --config /opt/bellwether/config/$${CONFIG:-testbed.yaml}
 
 # Runs once: creates a join token on the master at $MASTER for each NAME:ROLE in $NODES.
@@ -42,6 +43,8 @@ x-kubo: &kubo
   <<: *agent
   profiles: [daemons]
   image: bellwether:testbed-daemons
+  # Collects the orphaned processes of daemons.
+  init: true
   depends_on:
     kubo-tokens:
       condition: service_completed_successfully

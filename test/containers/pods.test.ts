@@ -107,10 +107,13 @@ describe('the base', () => {
     for (const role of ['master', 'worker', 'leecher'])
       expect(await plane.call('GET', `secrets/bellwether-join-${role}`)).not.toHaveProperty('data');
     expect(await passes(pod('leecher-0'), 'livenessProbe')).toBe(true);
-    const url = `http://${(await leader()).ip}:9099/status`;
+    const leading = await leader();
+    const { metadata, spec } = leading.pod;
+    const url = `http://${leading.ip}:9099/status`;
     expect((await fetch(url)).status).toBe(401);
     const under = async (host: string) => (await request(url, { headers: { host } })).statusCode;
     expect(await under('bellwether-leader.bellwether.svc:9099')).toBe(401);
+    expect(await under(`${metadata.name}.${spec.subdomain}.bellwether.svc`)).toBe(401);
     expect(await under('other.example')).toBe(403);
   });
 

@@ -72,6 +72,8 @@ spec:
             - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - name: POD_ROLE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['app.kubernetes.io/component']" } }
             - { name: BELLWETHER_DATA, value: /data/node }
             # The kubelet and Prometheus send no token.
             - { name: BELLWETHER_OPEN_PROBES, value: "true" }
@@ -92,10 +94,14 @@ spec:
                 bellwether-leader.$(POD_NAMESPACE),\
                 bellwether-leader.$(POD_NAMESPACE).svc,\
                 bellwether-leader.$(POD_NAMESPACE).svc.cluster.local,\
-                bellwether-leecher,\
-                bellwether-leecher.$(POD_NAMESPACE),\
-                bellwether-leecher.$(POD_NAMESPACE).svc,\
-                bellwether-leecher.$(POD_NAMESPACE).svc.cluster.local"
+                bellwether-$(POD_ROLE),\
+                bellwether-$(POD_ROLE).$(POD_NAMESPACE),\
+                bellwether-$(POD_ROLE).$(POD_NAMESPACE).svc,\
+                bellwether-$(POD_ROLE).$(POD_NAMESPACE).svc.cluster.local,\
+                $(POD_NAME).bellwether-$(POD_ROLE),\
+                $(POD_NAME).bellwether-$(POD_ROLE).$(POD_NAMESPACE),\
+                $(POD_NAME).bellwether-$(POD_ROLE).$(POD_NAMESPACE).svc,\
+                $(POD_NAME).bellwether-$(POD_ROLE).$(POD_NAMESPACE).svc.cluster.local"
           ports:
             - { name: mesh, containerPort: 4101 }
             - { name: content, containerPort: 4102 }
