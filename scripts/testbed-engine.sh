@@ -30,6 +30,8 @@ end() {
     iptables-restore <"$place/iptables"
     if [ "$bridge_before" = no ]; then ip link del docker0 2>/dev/null || true; fi
   fi
+  # A container on the host's network leaves this mount behind.
+  umount "$place/exec/netns/default" 2>/dev/null || true
   rm -rf "$place"
   exit "$code"
 }
