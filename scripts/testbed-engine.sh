@@ -16,7 +16,8 @@ fi
 place=$(mktemp -d /var/tmp/bellwether-testbed.XXXXXX)
 engine=
 bridge_before=$(ip link show docker0 >/dev/null 2>&1 && echo yes || echo no)
-iptables-save >"$place/iptables"
+# By name, because a table that is not in use yet would be left out, and then not be restored.
+for table in filter nat; do iptables-save -t $table; done >"$place/iptables"
 
 # Ends the engine by its pid and takes away what it left: its folder, its bridge, its rules.
 end() {
