@@ -38,6 +38,7 @@ import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
 import { arrangeHelp } from './help.ts';
 import type { Io } from './io.ts';
+import { addKubernetesCommands } from './kubernetes/command.ts';
 import { durationMs, repeated } from './option-values.ts';
 import { watch, watchMsDefault } from './watch.ts';
 
@@ -130,6 +131,7 @@ export function createProgram(io: Io, exit: Run): Command {
   addAgentCommand(program, io, exit);
   addUpdateCommand(program, io, exit);
   addJoinCommands(program, io, exit);
+  addKubernetesCommands(program, io, exit, act);
   addConfigCommands(program, io, exit, act);
   addDemoCommand(program, io, exit);
   addSimCommand(program, io, exit);

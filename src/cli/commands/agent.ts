@@ -143,7 +143,8 @@ async function beginEpoch(
   return startAnew(words, io, 0);
 }
 
-function configOf({ config: file, parentPipe: _, ...flags }: Options, { env }: Io): Config {
+function configOf(options: Options, { env }: Io): Config {
+  const { config: file, parentPipe: _, kubernetes: _inPod, ...flags } = options;
   return loadConfig({
     file: typeof file === 'string' ? file : null,
     env,
@@ -199,6 +200,8 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   agent.setStatusUrl(url, named);
   io.err(`${config.nodeId} (${config.role}) answers on ${named}\n`);
   const closeMcp = await serveMcp(agent, config, url, io);
+  const inPod = options.kubernetes === true ? await import('../kubernetes/duties.ts') : null;
+  const endDuties = inPod?.startDuties(agent, config, io);
   const started = agent.start().then(
     () => {
       limitYoungGeneration();
@@ -216,6 +219,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
     io.err(`bellwether: the stop took more than ${stopMsMax / 1000} s; ending\n`);
     process.exit(exitCodes.failure);
   }, stopMsMax).unref();
+  endDuties?.();
   await agent.stop(end.reason);
   await Promise.all([port.close(), closeMcp()]);
   // What follows, such as a new epoch, has no time limit.
@@ -269,6 +273,7 @@ export function addAgentCommand(program: Command, io: Io, exit: Run): void {
     .option('--role <role>', 'must match the role in the certificate (default: that role)')
     .option('--node-id <name>', 'name of this node (default: the one in its certificate)')
     .option('--network-key-file <file>', 'the key of the private network')
+    .option('--kubernetes', 'in a pod of config/kubernetes: admit pods, and publish the leader')
     .option('--start-cluster', 'as a master with an empty data folder, create a new cluster first');
   withAgentOptions(command).action(async (options: ServiceFlags & Options) => {
     const isService = options.service === true || options.user !== undefined;

@@ -61,12 +61,15 @@ async function leaderless({ leadership, signal }: SeedsDeps): Promise<void> {
   }
 }
 
-/** Dials the configured peers until one answers. */
+/**
+ * Dials the configured peers again and again. The first one that answers may be as lost as this
+ * node, while the names of the others still resolve to their old addresses.
+ */
 async function dialPeers(deps: SeedsDeps, signal: AbortSignal): Promise<void> {
   while (deps.peers.length > 0 && !signal.aborted)
     try {
       await deps.membership.findCluster(deps.peers, signal);
-      return;
+      await pause(dialEveryMs, signal);
     } catch (error) {
       if (signal.aborted) return;
       // They all refused this node. That may change once they have finished starting.

@@ -32,15 +32,17 @@ test('packages that do not run here are left out of the image, others stay', () 
   rmSync(folder, { recursive: true });
 });
 
-test('the health check asks the port that the environment names, with the token', async () => {
+test('the health check asks the port that the agent has recorded, with the token', async () => {
   const data = mkdtempSync(join(tmpdir(), 'bellwether-image-'));
   writeFileSync(join(data, 'http.token'), `${token}\n`);
   const options = { host: '0.0.0.0', port: 0, names: [], version: '0', onBug: () => undefined };
   const port = createHttpServer(createFakeAgent(), options);
   const words = /^HEALTHCHECK .* CMD (\[.*\])$/m.exec(dockerfile)?.[1] ?? '[]';
-  const [, ...args] = JSON.parse(words) as string[];
+  const root = join(import.meta.dirname, '../../..');
+  const [, ...args] = JSON.parse(words.replace('/opt/bellwether', root)) as string[];
   const check = async (at: number) => {
-    const named = { BELLWETHER_DATA: data, BELLWETHER_HTTP_PORT: String(at) };
+    writeFileSync(join(data, 'http.url'), `http://agent.example:${at}\n`);
+    const named = { BELLWETHER_DATA: data };
     const child = spawn(process.execPath, args, { env: { ...env, ...named }, stdio: 'ignore' });
     return (await once(child, 'exit'))[0];
   };

@@ -12,7 +12,7 @@ const at = (host: number): string => `/ip4/10.0.0.${host}/tcp/4101`;
  * A restarted node whose configured peers are gone: looking for them ends only by its signal. It is
  * linked to one member.
  */
-function setUp(places: readonly string[] = []) {
+function setUp(places: readonly string[] = [], peerAnswers = false) {
   const leadership = createLeadership('me', clock);
   const failures: string[] = [];
   const searches: AbortSignal[] = [];
@@ -38,6 +38,8 @@ function setUp(places: readonly string[] = []) {
     membership: {
       findCluster: (_peers, signal) => {
         searches.push(signal);
+        const found = { clusterId: 'c', epoch: 'e', epochNumber: 1, parentEpoch: null };
+        if (peerAnswers) return Promise.resolve(found);
         const { promise, reject } = Promise.withResolvers<never>();
         signal.addEventListener('abort', () => reject(new AgentError('stopped', 'stopped')));
         return promise;
@@ -56,6 +58,7 @@ function setUp(places: readonly string[] = []) {
     hear,
     failures,
     visited,
+    searches,
     searching: () => searches.some((one) => !one.aborted),
   };
 }
@@ -88,6 +91,22 @@ test('and again when it has lost everybody: all may have moved, and only names l
     hear('other');
     await vi.advanceTimersByTimeAsync(1);
     expect(searching()).toBe(false);
+    stop.abort();
+    await work;
+  } finally {
+    vi.useRealTimers();
+  }
+});
+
+test('a peer that answers but knows no leader either does not end the search', async () => {
+  vi.useFakeTimers();
+  try {
+    const { work, stop, hear, searches } = setUp([], true);
+    await vi.advanceTimersByTimeAsync(11_000);
+    expect(searches).toHaveLength(3);
+    hear('other');
+    await vi.advanceTimersByTimeAsync(60_000);
+    expect(searches).toHaveLength(3);
     stop.abort();
     await work;
   } finally {
