@@ -470,10 +470,13 @@ describe('the description', () => {
     const { content } = document.paths['/v1/content/{cid}'].get.responses[200];
     expect(content).toMatchObject({
       'application/octet-stream': {},
-      'application/json': { schema: { properties: { items: { type: 'array' } } } },
+      'application/json': { schema: { $ref: '#/components/schemas/ContentListing' } },
     });
-    expect(content['application/octet-stream']).not.toHaveProperty('schema');
-    expect(JSON.stringify(content)).not.toContain('additionalProperties');
+    expect(document.components.schemas.ContentListing.properties.items.type).toBe('array');
+    expect(content['application/octet-stream'].schema.format).toBe('binary');
+    expect(JSON.stringify(document.components.schemas.ContentListing)).not.toContain(
+      'additionalProperties',
+    );
     // A program that was made from it sends the token where it is wanted, if it has one.
     const { '/v1/pins': pins, '/api/dashboard/daemon/action': action } = document.paths;
     expect([pins.post.security, pins.get.security, action.post.security]).toEqual([
