@@ -10,10 +10,10 @@ import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
 import { asAgentError } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
-import type { Client } from '../client/index.ts';
+import type { AddressOptions, Client } from '../client/index.ts';
 import { usersAt } from '../daemons/port-table.ts';
 import { isServiceLink } from '../node/config/config.ts';
-import { recordedAgentUrl } from '../node/datadir/agent-url.ts';
+import { recordedAgentCertificates, recordedAgentUrl } from '../node/datadir/agent-url.ts';
 import { expandHome, homeFolder } from '../system/home.ts';
 import { savedText } from '../system/saved-text.ts';
 import { connect } from './client/connect.ts';
@@ -22,6 +22,7 @@ import { isOwnUrl } from './client/is-loopback.ts';
 import { ExitError, exitCodeOf, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { clean } from './table.ts';
+import { readCaFile, trustOf } from './trust.ts';
 
 export const urlDefault = 'http://127.0.0.1:9099';
 export const tokenFileName = 'http.token';
@@ -32,6 +33,7 @@ export interface ConnectionOptions {
   readonly token?: string;
   readonly tokenFile?: string;
   readonly data?: string;
+  readonly caFile?: string;
 }
 
 export function withConnection(command: Command): Command {
@@ -45,7 +47,8 @@ export function withConnection(command: Command): Command {
     )
     .option('--token <token>', 'API token, required for changes ($BELLWETHER_TOKEN)')
     .option('--token-file <file>', 'file that holds the token')
-    .option('--data <folder>', 'data folder of the agent, which holds its token and its URL');
+    .option('--data <folder>', 'data folder of the agent, which holds its token and its URL')
+    .option('--ca-file <file>', 'PEM file with the CAs to trust for https ($BELLWETHER_CA_FILE)');
 }
 
 /** Files and secrets end with a newline, which a header cannot hold. Empty means no token. */
@@ -101,13 +104,18 @@ function tokenOf(url: string, options: ConnectionOptions, io: Io): string | null
   const set = tokenFrom(io.env.BELLWETHER_TOKEN, 'BELLWETHER_TOKEN');
   if (set !== null) return set;
   if (!isOwnUrl(url)) return null;
-  const home = homeFolder(io.env);
-  const folder = folderInEnv(io.env) ?? (home === null ? null : join(home, '.bellwether'));
+  const folder = localFolder(options, io.env);
   return folder === null ? null : folderToken(url, folder, false, io);
 }
 
 const folderInEnv = (env: Io['env']): string | null =>
   env.BELLWETHER_DATA ? expandHome(env.BELLWETHER_DATA, env) : null;
+
+/** The data folder of the agent that a command means on this machine. */
+function localFolder({ data }: ConnectionOptions, env: Io['env']): string | null {
+  const home = homeFolder(env);
+  return data ?? folderInEnv(env) ?? (home === null ? null : join(home, '.bellwether'));
+}
 
 /**
  * The URL that the agent of a data folder recorded. The folder's token goes there, so an address
@@ -129,13 +137,17 @@ function urlOfPort(env: Io['env']): string | null {
 
 function urlsOf(options: ConnectionOptions, env: Io['env']): string[] {
   const text = options.url ?? (env.BELLWETHER_URL || null);
-  if (text === null)
-    return [
+  if (text === null) {
+    const url =
       urlInFolder(options.data) ??
-        urlOfPort(env) ??
-        (options.data ? null : urlInFolder(folderInEnv(env))) ??
-        urlDefault,
-    ];
+      urlOfPort(env) ??
+      (options.data ? null : urlInFolder(folderInEnv(env))) ??
+      urlDefault;
+    // The folder's record tells whether the agent on that port speaks TLS.
+    const recorded = URL.parse(urlInFolder(localFolder(options, env)) ?? '');
+    const isTls = recorded?.protocol === 'https:' && recorded.port === new URL(url).port;
+    return [isTls ? url.replace(/^http:/, 'https:') : url];
+  }
   const field = options.url === undefined ? 'BELLWETHER_URL' : '--url';
   return text.split(',').map((one) => {
     const url = URL.parse(one);
@@ -146,8 +158,16 @@ function urlsOf(options: ConnectionOptions, env: Io['env']): string[] {
 }
 
 export function clientOf(options: ConnectionOptions, io: Io): Client {
-  const urls = urlsOf(options, io.env);
-  return connect(...urls.map((url) => ({ url, token: tokenOf(url, options, io) })));
+  const caFile = options.caFile ?? expandHome(io.env.BELLWETHER_CA_FILE ?? '', io.env);
+  const source = options.caFile === undefined ? 'BELLWETHER_CA_FILE' : '--ca-file';
+  const ca = caFile === '' ? null : readCaFile(caFile, source);
+  function addressOf(url: string): AddressOptions {
+    const token = tokenOf(url, options, io);
+    if (!url.startsWith('https:')) return { url, token };
+    const folder = isOwnUrl(url) ? localFolder(options, io.env) : null;
+    return { url, token, tls: trustOf(ca, folder && recordedAgentCertificates(folder)) };
+  }
+  return connect(...urlsOf(options, io.env).map(addressOf));
 }
 
 /** Names the owner of a file that this user may not access, as a start with sudo leaves them. */

@@ -8,7 +8,7 @@ const groups: Readonly<Record<string, string>> = {
   'Store and find content:': 'add get pin search graph index mcp',
   'Operate:':
     'daemon config switchover drain undrain pause resume safe-to-stop update leave forget',
-  'Control access:': 'api-token role revoke authority network-key',
+  'Control access:': 'api-token audit role revoke authority network-key',
   'Back up and recover:': 'backup restore repair recover rejoin support-bundle',
 };
 

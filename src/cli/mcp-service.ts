@@ -7,6 +7,7 @@ import type { Config } from '../node/config/config.ts';
 import { createMutex } from '../system/mutex.ts';
 import { connect } from './client/connect.ts';
 import type { Io } from './io.ts';
+import { trustOf } from './trust.ts';
 
 /** `url` is that of the agent's HTTP API. Returns the function that closes the port. */
 export async function serveMcp(
@@ -35,7 +36,10 @@ export async function serveMcp(
       token: agent.token,
       access: agent.access,
       openProbes: false,
-      clientFor: (token) => connect({ url, token }),
+      clientFor: (token) => {
+        const own = agent.access.certificate?.current().leaf.toString();
+        return connect({ url, token, tls: own === undefined ? undefined : trustOf([own], own) });
+      },
     }).catch((thrown: unknown) => {
       io.err(`bellwether: the MCP port stays closed: ${errorText(thrown)}\n`);
       return null;

@@ -7,6 +7,7 @@ import { version } from '../system/version.ts';
 import type { Act, Run } from './command.ts';
 import { addAgentCommand } from './commands/agent.ts';
 import { addAlertCommands } from './commands/alert.ts';
+import { addApiTokenCommands } from './commands/api-token.ts';
 import { addAuthorityCommands } from './commands/authority.ts';
 import { addBackupCommands } from './commands/backup.ts';
 import { addConfigCommands } from './commands/config.ts';
@@ -119,6 +120,7 @@ export function createProgram(io: Io, exit: Run): Command {
   addOperationCommands(program, act);
   addWhyCommands(program, act);
   addIdentityCommands(program, act);
+  addApiTokenCommands(program, act);
   addNetworkKeyCommands(program, act);
   addAuthorityCommands(program, act);
   for (const leaf of leavesOf(program)) {

@@ -35,10 +35,16 @@ export const isStartedAgain = (exit: number): boolean => !finalExits.includes(ex
 
 /** Variables that the agent does not read, or that are already among the options. */
 const notPassedOn = new Set(
-  ['URL', 'TOKEN', 'DATA', 'NODE_ID'].map((name) => `BELLWETHER_${name}`),
+  ['URL', 'TOKEN', 'CA_FILE', 'DATA', 'NODE_ID'].map((name) => `BELLWETHER_${name}`),
 );
 /** A service runs in another folder than the command did. */
-const paths = new Set(['config', 'networkKeyFile', 'BELLWETHER_NETWORK_KEY_FILE']);
+const paths = new Set([
+  'config',
+  'networkKeyFile',
+  'BELLWETHER_NETWORK_KEY_FILE',
+  'BELLWETHER_HTTP_TLS_CERT_FILE',
+  'BELLWETHER_HTTP_TLS_KEY_FILE',
+]);
 
 const flagOf = (name: string): string =>
   `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import * as components from './answers/components.ts';
 import type { Answer, Route } from './route.ts';
+import { scopeOf } from './scopes.ts';
 
 type Json = Record<string, unknown>;
 
@@ -144,7 +145,7 @@ export function openApiOf(routes: readonly Route[], version: string) {
       parameters: parametersOf(route),
       responses: answersOf(route),
       // A read needs the token beyond loopback, and when its body requests a change.
-      security: route.access === 'read' ? [{}, { token: [] }] : [{ token: [] }],
+      security: [...(route.access === 'read' ? [{}] : []), { token: [scopeOf(route)] }],
     };
     const requestBody = bodyOf(route);
     if (requestBody) operation.requestBody = requestBody;
@@ -156,7 +157,13 @@ export function openApiOf(routes: readonly Route[], version: string) {
     paths,
     components: {
       schemas: componentSchemas(),
-      securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
+      securitySchemes: {
+        token: {
+          type: 'http',
+          scheme: 'bearer',
+          description: "An API token with the scope that the operation names, or the node's own",
+        },
+      },
     },
   };
 }

@@ -25,6 +25,8 @@ export interface DaemonClusterOptions {
   readonly engine?: string;
   /** Added to what every kubo is set to. */
   readonly kubo?: Readonly<Record<string, unknown>>;
+  /** Added to every node's configuration. */
+  readonly more?: Readonly<Record<string, unknown>>;
   /** Goes over what the node's daemons are set to. */
   readonly daemonsOf?: (name: string) => Readonly<Record<string, unknown>>;
 }
@@ -56,7 +58,7 @@ export async function createDaemonCluster(options: DaemonClusterOptions): Promis
       const ipfs = { ...daemons.ipfs, ...options.kubo };
       const peers = engine === 'kubo' ? { ipfs_cluster_service: {}, ipfs_cluster_follow: {} } : {};
       const all = { ...daemons, ipfs, ...peers, ...options.daemonsOf?.(name) };
-      return { workersMayLead, content: { engine }, daemons: all };
+      return { workersMayLead, content: { engine }, daemons: all, ...options.more };
     },
   });
   const pids = new Set<number>();

@@ -15,7 +15,9 @@ const exitByReason: Readonly<Partial<Record<FailureReason, ExitName>>> = {
 
 function adviceOn({ reason, code, message, url }: ClientError): string {
   if (reason === 'unreachable') return '; start one or give another --url';
-  if (code !== 'unauthorized' || url === null) return '';
+  if (reason === 'certificate') return '; --ca-file names the CAs to trust';
+  // Only the node's own token is in a file.
+  if (code !== 'unauthorized' || url === null || !message.includes('http.token')) return '';
   if (isOwnUrl(url) || !message.includes('no token')) return '. --data FOLDER takes it from there';
   return (
     ". This machine's own token is sent only to its own addresses, and " +

@@ -7,6 +7,7 @@ import type { Command } from 'commander';
 import { stringify } from 'yaml';
 import { AgentError } from '../../base/error.ts';
 import type { Setting } from '../../client/index.ts';
+import { loadTls } from '../../node/access/tls-files.ts';
 import { checkConfig } from '../../node/config/config.ts';
 import type { Act, Context, Run } from '../command.ts';
 import { runAndReport, withConnection } from '../connection.ts';
@@ -100,6 +101,7 @@ export function addConfigCommands(program: Command, io: Io, exit: Run, act: Act)
     const { config: named = null, json = false, parentPipe: _, ...flags } = options;
     return runAndReport(io, exit, json, async () => {
       const checked = checkConfig({ file: file ?? named, env: io.env, flags });
+      await loadTls(checked.http.tls);
       return { value: { config: checked }, text: stringify(checked) };
     });
   });

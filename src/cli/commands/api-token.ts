@@ -1,0 +1,100 @@
+/** The `api-token` and `audit` commands. */
+import { type Command, Option } from 'commander';
+import type { AuditEntry } from '../../node/access/api.ts';
+import { idInToken, type Scope, scopes } from '../../wire/api-token.ts';
+import { firstAnswering } from '../client/connect.ts';
+import type { Act, Context } from '../command.ts';
+import { durationMsOrNever, wholeNumber } from '../option-values.ts';
+import { tableOf } from '../table.ts';
+
+const pageLimit = 1000;
+const lastDefault = 30;
+
+async function create({ client, io, options, print, json }: Context): Promise<void> {
+  const { scope, name, ttl } = options as { scope: Scope; name?: string; ttl?: number };
+  const ttlSeconds = ttl !== undefined && Number.isFinite(ttl) ? ttl / 1000 : undefined;
+  const made = await client.createApiToken({ body: { scope, name, ttlSeconds } });
+  // Only the token goes to standard output, so that a script can capture it.
+  print(made, () => `${made.token}\n`);
+  const end = made.expiresAt === null ? 'never expires' : `expires at ${made.expiresAt}`;
+  if (!json) io.err(`API token ${made.id} has the scope ${scope} and ${end}. It is shown once.\n`);
+}
+
+async function list({ client, print }: Context): Promise<void> {
+  const { tokens } = await client.listApiTokens();
+  const rows = tokens.map(({ id, name, scope, state, createdAt, createdBy, expiresAt }) => {
+    return [id, name, scope, state, createdAt, createdBy, expiresAt ?? 'never'];
+  });
+  const head = ['ID', 'NAME', 'SCOPE', 'STATE', 'CREATED', 'BY', 'EXPIRES'];
+  print({ tokens }, () => (rows.length === 0 ? 'no API tokens\n' : tableOf(head, rows)));
+}
+
+async function revoke({ client, args: [id = ''], print }: Context): Promise<void> {
+  // Whoever finds a leaked token has its text, and not its id.
+  const revoked = await client.revokeApiToken({ id: idInToken(id) ?? id });
+  print(revoked, () => `API token ${revoked.id} is revoked\n`);
+}
+
+function auditTable(entries: readonly AuditEntry[]): string {
+  const rows = entries.map(({ at, token, address, status, method, path, subjects }) => {
+    const more = subjects.length > 3 ? [`and ${subjects.length - 3} more`] : [];
+    const request = [method, path, ...subjects.slice(0, 3), ...more].join(' ');
+    const by = token.name === null ? token.id : `${token.id} (${token.name})`;
+    return [at, by, address, status, request];
+  });
+  return tableOf(['TIME', 'TOKEN', 'FROM', 'STATUS', 'REQUEST'], rows);
+}
+
+async function audit({ client: any, options, print }: Context): Promise<void> {
+  const { by, after, last } = options as { by?: string; after?: number; last?: number };
+  // Each node numbers its own entries.
+  const client = await firstAnswering(any);
+  const kept = last ?? (after === undefined ? lastDefault : Number.POSITIVE_INFINITY);
+  const isWanted = ({ token }: AuditEntry): boolean =>
+    by === undefined || by === token.id || by === token.name;
+  let entries: AuditEntry[] = [];
+  let next = after ?? 0;
+  for (let hasMore = true; hasMore; ) {
+    const page = await client.listAuditEntries({ after: next, limit: pageLimit });
+    entries.push(...page.entries.filter(isWanted));
+    entries = entries.slice(Math.max(0, entries.length - kept));
+    [next, hasMore] = [page.next, page.entries.length === pageLimit];
+  }
+  print({ entries, next }, () => (entries.length === 0 ? 'no changes\n' : auditTable(entries)));
+}
+
+export function addApiTokenCommands(program: Command, act: Act): void {
+  const tokens = program
+    .command('api-token')
+    .description('manage the scoped tokens that every node accepts');
+  tokens
+    .command('create')
+    .description('create a token and print it; an admin token needs a master')
+    .addOption(
+      new Option('--scope <scope>', 'what it may do').choices(scopes).makeOptionMandatory(),
+    )
+    .option('--name <name>', 'who or what uses it; shown in listings and the audit log')
+    .option(
+      '--ttl <duration>',
+      'how long it lasts, such as 30d (default: never)',
+      durationMsOrNever,
+    )
+    .action(act(create));
+  tokens.command('ls').description('list the tokens, newest first').action(act(list));
+  tokens
+    .command('revoke')
+    .description('revoke a token on every node')
+    .argument('<id>', "its id from 'api-token ls', or the token itself")
+    .action(act(revoke));
+  program
+    .command('audit')
+    .description('show which token requested which change from this node')
+    .option('--by <token>', "only one token's changes: its id or name, or node:NAME")
+    .option(
+      '-n, --last <count>',
+      `how many (default: ${lastDefault}, or all with --after)`,
+      wholeNumber,
+    )
+    .option('--after <seq>', 'only entries after this number', wholeNumber)
+    .action(act(audit));
+}

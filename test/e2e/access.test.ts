@@ -1,0 +1,157 @@
+/** API tokens and TLS on real agents, through the command line, the gateway and MCP. */
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
+import { Agent, fetch, type RequestInit } from 'undici';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { createCa } from '../certificates.ts';
+import { type Cluster, createCluster, until as untilWith } from './cluster.ts';
+import { jsonOf, runCommand } from './command.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'bellwether-access-'));
+const ca = createCa(dir);
+const served = ca.issue('served', 'IP:127.0.0.1');
+const dispatcher = new Agent({ connect: { ca: readFileSync(ca.certFile) } });
+const names = ['master-1', 'worker-1', 'worker-2'];
+let cluster: Cluster;
+
+// biome-ignore lint/suspicious/noExplicitAny: answers are checked by the assertions
+type Json = any;
+
+const until = (what: string, holds: () => Promise<true | null>) =>
+  untilWith(what, holds, { deadlineMs: 60_000 });
+const urlOf = (name: string): string => cluster.node(name).url.replace('http:', 'https:');
+const local = (name: string, ...words: string[]) =>
+  runCommand(cluster.program, [...words, '--data', cluster.node(name).data]);
+const remote = (name: string, token: string, ...words: string[]) =>
+  runCommand(cluster.program, [
+    ...words,
+    '--url',
+    urlOf(name),
+    '--token',
+    token,
+    '--ca-file',
+    ca.certFile,
+  ]);
+
+function ask(name: string, token: string, path: string, init: RequestInit = {}) {
+  const headers = {
+    authorization: `Bearer ${token}`,
+    'content-type': 'application/json',
+    ...init.headers,
+  };
+  return fetch(`${urlOf(name)}${path}`, { ...init, headers, dispatcher });
+}
+const statusOf = async (name: string): Promise<Json> =>
+  (await ask(name, cluster.token(name), '/status')).json();
+
+async function create(scope: string, more = {}, name = 'master-1'): Promise<Json> {
+  const body = JSON.stringify({ scope, ...more });
+  return (await ask(name, cluster.token(name), '/v1/api-tokens', { method: 'POST', body })).json();
+}
+
+beforeAll(async () => {
+  cluster = await createCluster({ names, configOf: () => ({ http: { tls: served } }) });
+  cluster.startAll();
+  const isReady = async (name: string) => (await ask(name, '', '/readyz').catch(() => null))?.ok;
+  await until(
+    'all are ready',
+    async () => (await Promise.all(names.map(isReady))).every(Boolean) || null,
+  );
+});
+
+afterAll(async () => {
+  await dispatcher.destroy();
+  await cluster.stop();
+  rmSync(dir, { recursive: true });
+});
+
+test('a token from one node works on the others until it is revoked, and leaves a trail', async () => {
+  const made = await local('worker-1', 'api-token', 'create', '--scope', 'write', '--name', 'ci');
+  const token = made.out.trim();
+  writeFileSync(join(dir, 'a.txt'), 'over TLS');
+  const { cid } = jsonOf<Json>(
+    await remote('worker-2', token, 'add', join(dir, 'a.txt'), '--json'),
+  );
+  const reader = (await create('read')).token;
+  const authorization = `Basic ${btoa(`me:${reader}`)}`;
+  const file = await ask('worker-2', '', `/ipfs/${cid}`, { headers: { authorization } });
+  expect(await file.text()).toBe('over TLS');
+  const pin = { method: 'POST', body: JSON.stringify({ cid }) };
+  expect((await ask('master-1', reader, '/pinning/pins', pin)).status).toBe(403);
+  expect((await ask('master-1', token, '/pinning/pins', pin)).status).toBe(202);
+  expect(await remote('master-1', token, 'pause')).toMatchObject({
+    exit: 6,
+    err: expect.stringContaining('has the scope write, and this needs admin'),
+  });
+
+  const stream = await ask('worker-2', token, '/v1/events', {
+    headers: { accept: 'text/event-stream' },
+  });
+  const streamEnds = expect(stream.text()).rejects.toThrow();
+  expect((await local('master-1', 'api-token', 'revoke', token)).exit).toBe(0);
+  const late = await ask('worker-2', token, `/v1/pins/${cid}`, { method: 'PUT', body: '{}' });
+  expect([late.status, await late.text()]).toEqual([
+    401,
+    expect.stringContaining('was revoked at'),
+  ]);
+  await streamEnds;
+  expect((await local('worker-2', 'api-token', 'ls')).out).toMatch(
+    /ci +write +revoked .* node:worker-1 +never/,
+  );
+  expect((await local('worker-2', 'audit', '--by', 'ci')).out).toMatch(
+    new RegExp(`\\(ci\\) +127.0.0.1 +201 +POST /v1/content\\S* ${cid}\n$`),
+  );
+});
+
+test('only a master creates admin tokens, which outlast a rotation of the CA key', async () => {
+  expect(await create('admin', {}, 'worker-1')).toMatchObject({ code: 'role-not-certified' });
+  const { token } = await create('admin', { ttlSeconds: '1h' });
+  const post = (path: string) => ask('master-1', token, path, { method: 'POST', body: '{}' });
+  expect((await post('/v1/authority/rotate')).ok).toBe(true);
+  await until(
+    'the old key is retired',
+    async () => (await post('/v1/authority/retire')).ok || null,
+  );
+  for (const name of names) expect((await ask(name, token, '/v1/audit')).status).toBe(200);
+});
+
+test('MCP speaks TLS, and its tools have the scope of the token', async () => {
+  const { mcp } = await statusOf('worker-1');
+  async function add(scope: string): Promise<string> {
+    const client = new Client({ name: 'test', version: '0' });
+    onTestFinished(() => client.close());
+    await client.connect(
+      new StreamableHTTPClientTransport(new URL(`https://127.0.0.1:${mcp.port}/mcp`), {
+        requestInit: { headers: { authorization: `Bearer ${(await create(scope)).token}` } },
+        fetch: (url, init) => fetch(url, { ...(init as RequestInit), dispatcher }) as never,
+      }),
+    );
+    const input = { name: 'm.txt', text: 'from MCP' };
+    return JSON.stringify(await client.callTool({ name: 'add_content', arguments: input }));
+  }
+  expect(await add('read')).toContain('has the scope read');
+  expect(await add('write')).toContain('bafk');
+});
+
+test('a renewed certificate is served, local commands trust it under any name, and a bad one is not', async () => {
+  const untrusted = await runCommand(cluster.program, ['leader', '--url', urlOf('worker-1')]);
+  expect(untrusted).toMatchObject({ exit: 6, err: expect.stringContaining('--ca-file') });
+
+  const renewed = createCa(dir, 'other-ca').issue('renewed', 'DNS:elsewhere.test');
+  copyFileSync(renewed.keyFile, served.keyFile);
+  copyFileSync(renewed.certFile, served.certFile);
+  const says = (text: string, ...words: string[]) =>
+    until(text, async () => (await local('worker-1', ...words)).out.includes(text) || null);
+  await says('New TLS certificate', 'events');
+  expect((await remote('worker-1', 'x', 'leader')).err).toContain('is not accepted');
+
+  writeFileSync(served.keyFile, '');
+  await says('the old certificate stays', 'status');
+  await cluster.signal('worker-2', 'SIGTERM');
+  cluster.start('worker-2');
+  const log = () => readFileSync(cluster.node('worker-2').logFile, 'utf8');
+  await until('the start is refused', async () => log().includes('ended: 2') || null);
+  expect(log()).toMatch(/http.tls.keyFile: .*served.key holds no whole private key/);
+});
