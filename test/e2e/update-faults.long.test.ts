@@ -150,7 +150,11 @@ test('a release that hangs or is never ready is rejected, until it is retried', 
   const unready = `
     if (!process.getBuiltinModule('fs').existsSync(${JSON.stringify(cured)})) {
       process.getBuiltinModule('http')
-        .createServer((_, out) => out.writeHead(503).end('{"ready":false,"unmet":["joined"]}'))
+        .createServer((_, out) =>
+          out
+            .writeHead(503, { 'content-type': 'application/json' })
+            .end('{"ready":false,"unmet":["joined"]}'),
+        )
         .listen(${new URL(cluster.node(name).url).port}, '127.0.0.1');
       await new Promise(() => {});
     }`;

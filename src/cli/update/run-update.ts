@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorText } from '../../base/error.ts';
+import { ClientError } from '../../client/index.ts';
 import type { UpdateConfig } from '../../node/config/update-schema.ts';
 import { takeLock } from '../../node/datadir/data-folder.ts';
 import type { UpdateStatus } from '../../operations/update/api.ts';
@@ -73,7 +74,7 @@ async function runningIn(data: string): Promise<UpdateStatus> {
   if (!existsSync(join(data, 'http.url')))
     throw new ExitError('no agent', `no agent has run in ${data}; start it, or pass --data`);
   const running = await updateStatus(data).catch((cause: unknown) => {
-    if (!(cause instanceof ExitError) || cause.exit !== 'no agent') throw cause;
+    if (!(cause instanceof ClientError) || cause.reason !== 'unreachable') throw cause;
     const text = `the agent of ${data} does not answer; only a running agent can try a release`;
     throw new ExitError('no agent', text, { cause });
   });
