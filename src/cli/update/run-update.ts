@@ -72,7 +72,10 @@ async function ownFolder({ data, config }: UpdateOptions, env: Io['env']): Promi
 
 async function runningIn(data: string): Promise<UpdateStatus> {
   if (!existsSync(join(data, 'http.url')))
-    throw new ExitError('no agent', `no agent has run in ${data}; start it, or pass --data`);
+    throw new ExitError(
+      'no agent',
+      `no agent with automatic updates has run in ${data}; start or restart it, or pass --data`,
+    );
   const running = await updateStatus(data).catch((cause: unknown) => {
     if (!(cause instanceof ClientError) || cause.reason !== 'unreachable') throw cause;
     const text = `the agent of ${data} does not answer; only a running agent can try a release`;
