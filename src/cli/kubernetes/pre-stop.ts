@@ -3,8 +3,6 @@
  * the pod whatever the result, so the transfer is tried even if the turn never came.
  */
 import { setTimeout as wait } from 'node:timers/promises';
-import type { LeaderAnswer } from '../../node/replica/leadership.ts';
-import type { SafeToStop } from '../../operations/api.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -15,13 +13,11 @@ const reservationMs = 180_000;
 const lingerMs = 3000;
 
 export async function preStop({ client, options, print }: Context): Promise<void> {
-  const json = { forMs: reservationMs };
-  const ask = (): Promise<SafeToStop> =>
-    client.call('POST', '/v1/safe-to-stop', { json, accept: [503] });
+  const ask = () => client.reserveStop({ body: { forMs: reservationMs } });
   const limitMs = options.wait as number;
   const turn = await askUntil(await ask(), { ask, done: ({ safe }) => safe, limitMs });
-  const { acting } = await client.call<LeaderAnswer>('GET', '/leader', { accept: [503] });
-  if (acting) await client.call('POST', '/v1/leader/transfer', { json: {} });
+  const { acting } = await client.getLeader();
+  if (acting) await client.transferLeadership({ body: {} });
   await wait(lingerMs);
   if (!turn.safe)
     throw new ExitError('not now', turn.reasons.map(({ detail }) => detail).join('\n'));
