@@ -1,11 +1,13 @@
 /** Keeps the MCP port open for as long as the agent is a master or a worker. */
+
 import type { Agent } from '../agent/api.ts';
 import { errorText } from '../base/error.ts';
 import type { McpPort } from '../http/mcp-port.ts';
 import type { Config } from '../node/config/config.ts';
 import { createMutex } from '../system/mutex.ts';
-import { createClient } from './client/client.ts';
+import { connect } from './client/connect.ts';
 import type { Io } from './io.ts';
+import { trustOf } from './trust.ts';
 
 /** `url` is that of the agent's HTTP API. Returns the function that closes the port. */
 export async function serveMcp(
@@ -34,7 +36,10 @@ export async function serveMcp(
       token: agent.token,
       access: agent.access,
       openProbes: false,
-      clientFor: (token) => createClient(url, token),
+      clientFor: (token) => {
+        const own = agent.access.certificate?.current().leaf.toString();
+        return connect({ url, token, tls: own === undefined ? undefined : trustOf([own], own) });
+      },
     }).catch((thrown: unknown) => {
       io.err(`bellwether: the MCP port stays closed: ${errorText(thrown)}\n`);
       return null;
