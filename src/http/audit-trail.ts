@@ -56,7 +56,8 @@ export function auditRequest(
     log.record({
       token,
       method: request.method,
-      path: request.url.slice(0, pathCharactersMax),
+      // A whole token may be sent by mistake in place of its id.
+      path: request.url.replace(/(?<=bwat_\w{12}_)\w+/g, '***').slice(0, pathCharactersMax),
       // JSON escapes of control characters would exceed the size of an entry.
       subjects: subjects
         .slice(0, subjectsMax)

@@ -91,7 +91,13 @@ test('Content shows names as text, asks for the token, and uploads, changes, dow
   await sees('The token was refused');
   await checkLooks(page, 'token');
   expectFailed(/status of 401/);
-  await page.getByLabel('Token', { exact: true }).fill(cluster.token(here));
+  const tokenFor = async (scope: string) =>
+    (await cli('api-token', 'create', '--scope', scope)).out.trim();
+  await page.getByLabel('Token', { exact: true }).fill(await tokenFor('read'));
+  await confirm('Continue');
+  await sees('has the scope read, and this needs write');
+  expectFailed(/status of 403/);
+  await page.getByLabel('Token', { exact: true }).fill(await tokenFor('admin'));
   await page.keyboard.press('Enter');
   await sees('Added a b.txt');
 

@@ -45,10 +45,10 @@ function auditTable(entries: readonly AuditEntry[]): string {
   return tableOf(['TIME', 'TOKEN', 'FROM', 'STATUS', 'REQUEST'], rows);
 }
 
-async function audit({ client: any, options, print }: Context): Promise<void> {
+async function audit({ client: several, options, print }: Context): Promise<void> {
   const { by, after, last } = options as { by?: string; after?: number; last?: number };
   // Each node numbers its own entries.
-  const client = await firstAnswering(any);
+  const client = await firstAnswering(several);
   const kept = last ?? (after === undefined ? lastDefault : Number.POSITIVE_INFINITY);
   const isWanted = ({ token }: AuditEntry): boolean =>
     by === undefined || by === token.id || by === token.name;

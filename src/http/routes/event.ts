@@ -43,6 +43,12 @@ export function createEventRoutes(agent: Agent): Route[] {
     return next !== null && seq >= next;
   }
 
+  /** The number after which the newest `count` events come. Numbers jump at a crash. */
+  function beforeLast(count: number): number {
+    const recent = agent.events(0, Number.POSITIVE_INFINITY);
+    return recent.at(-count - 1)?.seq ?? (recent[0]?.seq ?? 1) - 1;
+  }
+
   function follow(from: number | null, { request, reply }: Exchange) {
     reply.header('content-type', 'text/event-stream').header('cache-control', 'no-store');
     // nginx would keep the events until it has a buffer full of them.
@@ -136,7 +142,7 @@ export function createEventRoutes(agent: Agent): Route[] {
         if (exchange.request.headers.accept?.includes('text/event-stream') === true)
           return follow(startOf(exchange, query.after), exchange);
         const restarted = isForeign(query.after ?? 0);
-        const earliest = (agent.nextEvent() ?? 0) - 1 - (query.last ?? Number.POSITIVE_INFINITY);
+        const earliest = query.last === undefined ? 0 : beforeLast(query.last);
         const after = Math.max(restarted ? 0 : (query.after ?? 0), earliest);
         const events = await agent.eventsSince(after, query.limit);
         return { events, next: events.at(-1)?.seq ?? after, restarted } satisfies Sent<'EventPage'>;

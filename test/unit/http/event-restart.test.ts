@@ -61,3 +61,21 @@ test('events around a restart reach who comes back before the history is open', 
   ]);
   await store.close();
 });
+
+test('the newest events include those from before a crash', async () => {
+  const crashed = await openEventStore({ dir });
+  for (const type of ['a', 'b']) crashed.append({ at: '', type, data: {} });
+  await crashed.flush();
+  const [log, store] = [createUntypedLog(() => 0), await openEventStore({ dir })];
+  await log.attach(store);
+  log.append('c', {});
+  const { agent, port } = portOf();
+  Object.assign(agent, { events: log.after, eventsSince: log.since, nextEvent: log.nextSeq });
+  const last = async (count: number) => {
+    const { events } = (await port.server.inject(`/v1/events?last=${count}`)).json();
+    return events.map(({ type }: { type: string }) => type).join('');
+  };
+  expect([await last(0), await last(2), await last(9)]).toEqual(['', 'bc', 'abc']);
+  await crashed.close();
+  await store.close();
+});

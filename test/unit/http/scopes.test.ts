@@ -141,12 +141,14 @@ describe.each(['127.0.0.1', '0.0.0.0'])('listening on %s', (host) => {
     await call(made.token, 'GET /v1/pins');
     await call(made.token, 'DELETE /v1/index/{type}/none');
     await call(ownToken, 'POST /api/dashboard/daemon/action');
+    await call(ownToken, `DELETE /v1/api-tokens/${made.token}`);
     const { entries } = (await call(ownToken, `GET /v1/audit?after=${after}`)).json();
     expect(entries).toMatchObject([
       { token: { id: admin.id }, path: '/v1/api-tokens', subjects: [made.id], status: 201 },
       { token: { id: made.id, scope: 'write' }, method: 'POST', subjects: [cid], status: 200 },
       { token: { id: made.id }, path: '/v1/index/knowledge_graph/none', status: 404 },
       { token: { id: 'node:master-1' }, subjects: ['ipfs', 'stop'] },
+      { path: `/v1/api-tokens/bwat_${made.id}_***`, status: 400 },
     ]);
     expect(JSON.stringify(entries)).not.toContain(made.token);
   });
