@@ -51,8 +51,12 @@ test('the survey counts the pins of a lost node, and a sweep finds the emptiest 
   };
   const holders = [holder('p1', 'lost'), holder('p2', 'verified'), holder('p3', 'checking')];
   expect(ask(db, 'placements.survey', { holders })).toEqual({
-    ...{ pins: 5, short: 4, checking: 1, aboveMax: 0 },
-    ...{ unsettled: 4, leastStanding: 0 },
+    pins: 5,
+    short: 4,
+    checking: 1,
+    aboveMax: 0,
+    unsettled: 4,
+    leastStanding: 0,
   });
   const found = (standingMax: number | null) =>
     ask(db, 'placements.unsettled', { holders, standingMax });

@@ -26,12 +26,25 @@ function append(term: number, log: Entry[], prevIndex: number, commit = 0) {
 }
 
 const heartbeat = (term: number, commit = 0) => ({
-  ...{ type: 'heartbeat', term, commit, round: 1, leaseMs: 500 },
-  ...{ direct: true, serving: true, rttMs: null, rank: 3000 },
+  type: 'heartbeat',
+  term,
+  commit,
+  round: 1,
+  leaseMs: 500,
+  direct: true,
+  serving: true,
+  rttMs: null,
+  rank: 3000,
 });
 const heartbeatReply = (term: number, round: number) => ({
-  ...{ type: 'heartbeat-reply', term, round, match: 0, received: 9, applied: 0 },
-  ...{ cannotLead: null, stalled: false },
+  type: 'heartbeat-reply',
+  term,
+  round,
+  match: 0,
+  received: 9,
+  applied: 0,
+  cannotLead: null,
+  stalled: false,
 });
 const appendReply = (term: number, match: number) => ({
   type: 'append-reply',

@@ -55,7 +55,10 @@ function setUp(pins: readonly PinRecord[], secrets: Readonly<Record<string, stri
       mayAct: () => right,
       request: () => Promise.reject(new Error('nobody is asked')),
       onDamaged: () => seen.damaged.push(to),
-      ...{ onHurry: nothing, onMissing: nothing, onRefused: nothing, onExecuted: nothing },
+      onHurry: nothing,
+      onMissing: nothing,
+      onRefused: nothing,
+      onExecuted: nothing,
     }).give(to, order, timeoutMs);
   };
   const touch = (cid: string) => reconciler.touch([cid]);
@@ -65,7 +68,9 @@ function setUp(pins: readonly PinRecord[], secrets: Readonly<Record<string, stri
     self: 'leader',
     orders: { give, take: () => Promise.reject(new Error('not asked')) },
     alive: () => new Set(peers),
-    ...{ onVerified: touch, onUnproved: touch, onFailed: () => undefined },
+    onVerified: touch,
+    onUnproved: touch,
+    onFailed: () => undefined,
   });
   const proofs = createProofs({ ...common, challenges, onCopies: (cids) => cids.forEach(touch) });
   const cluster = {
@@ -109,7 +114,12 @@ function setUp(pins: readonly PinRecord[], secrets: Readonly<Record<string, stri
       const { changed } = observed.accept(
         peer,
         {
-          ...{ epoch: right.epoch, incarnation: 1, seq: ++seq, full: true, more: false, gone: [] },
+          epoch: right.epoch,
+          incarnation: 1,
+          seq: ++seq,
+          full: true,
+          more: false,
+          gone: [],
           pins: listed.map((status) => ({ ...status })),
           usage: { bytesStored: 0, bytesFree: 1e12, blocks: 0 },
           holdsContent: true,
@@ -145,7 +155,15 @@ function setUp(pins: readonly PinRecord[], secrets: Readonly<Record<string, stri
 
   report(peers);
   return {
-    ...{ catalog, observed, reconciler, engineOf, seen, hung, report, settle, risked },
+    catalog,
+    observed,
+    reconciler,
+    engineOf,
+    seen,
+    hung,
+    report,
+    settle,
+    risked,
     sample: () => takeSamples().then(proofs.idle),
     pass: (ms: number) => (clockMs += ms),
   };

@@ -48,7 +48,11 @@ describe('peer_lists', () => {
         score: 100,
         reasons: [],
         resources: {
-          ...{ cpuPercent: 1, diskPercent: 1, diskFreeBytes: 1, load: [0, 0, 0], gpu: null },
+          cpuPercent: 1,
+          diskPercent: 1,
+          diskFreeBytes: 1,
+          load: [0, 0, 0],
+          gpu: null,
           memoryPercent,
           capacity: { cores: 4, memoryBytes: 8e9 },
         },
