@@ -17,7 +17,7 @@ function adviceOn({ reason, code, message, url }: ClientError): string {
   if (reason === 'unreachable') return '; start one or give another --url';
   if (reason === 'certificate') return '; --ca-file names the CAs to trust';
   // Only the node's own token is in a file.
-  if (code !== 'unauthorized' || url === null || !message.includes('http.token')) return '';
+  if (code !== 'unauthorized' || url === null || /the (API|admin) token /.test(message)) return '';
   if (isOwnUrl(url) || !message.includes('no token')) return '. --data FOLDER takes it from there';
   return (
     ". This machine's own token is sent only to its own addresses, and " +

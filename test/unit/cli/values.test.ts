@@ -99,7 +99,7 @@ test('a token file that nobody named and that cannot be read counts as none', as
 test('a wrong address is named with its source, and https with the remedy', async () => {
   const { run, url } = await commandLine();
   const https = await run(['leader', '--url', url.replace('http', 'https')]);
-  expect(https).toMatchObject(failed(2, `an agent speaks http: use ${url}`));
+  expect(https).toMatchObject(failed(2, `does not speak TLS: use ${url}`));
   const bare = await run(['leader'], { BELLWETHER_URL: 'm1:9099' });
   expect(bare).toMatchObject(failed(2, "BELLWETHER_URL: got 'm1:9099'"));
   const port = await run(['leader'], { BELLWETHER_URL: '', BELLWETHER_HTTP_PORT: '99999' });

@@ -480,9 +480,9 @@ describe('the description', () => {
     // A program that was made from it sends the token where it is wanted, if it has one.
     const { '/v1/pins': pins, '/api/dashboard/daemon/action': action } = document.paths;
     expect([pins.post.security, pins.get.security, action.post.security]).toEqual([
-      [{ token: [] }],
-      [{}, { token: [] }],
-      [{}, { token: [] }],
+      [{ token: ['write'] }],
+      [{}, { token: ['read'] }],
+      [{}, { token: ['read'] }],
     ]);
     expect(document.paths['/v1/content'].post.requestBody.content).toHaveProperty([
       'application/x-tar',
