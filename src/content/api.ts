@@ -102,6 +102,11 @@ export interface ContentEngine {
     onProgress: (bytes: number) => void,
   ): Promise<StoredItem[]>;
   /**
+   * Gives back the claims that a successful `add` or `addCar` holds on its roots. Call it once with
+   * the CIDs of the returned items, as soon as nothing would decide to unpin them any more.
+   */
+  releaseAdded(cids: readonly CidText[]): void;
+  /**
    * One verified block. With a root, it is fetched if missing, as `cat` does. Without one nothing
    * is fetched, and it is `not-found` unless the engine knows that one of our pins here needs it.
    */
@@ -130,7 +135,10 @@ export interface ContentEngine {
    * harmless.
    */
   pin(cid: CidText): void;
-  /** Removes the pin. The next garbage collection deletes its blocks. */
+  /**
+   * Removes the pin. The next garbage collection deletes its blocks. While an add claims the root
+   * (see `releaseAdded`), it rejects with `conflict` and changes nothing.
+   */
   unpin(cid: CidText): Promise<void>;
   /** Returns the page of pins that follows `after`, in CID order. A short page is the last. */
   pins(after?: CidText | null, limit?: number): Promise<PinStatus[]>;

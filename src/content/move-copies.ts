@@ -38,10 +38,12 @@ export function withMove(service: ContentService, deps: MoveDeps): ContentServic
   let hasGarbage = true;
   let isStopping = false;
   let closing: Promise<void> | null = null;
+  /** Pins that are being removed from both stores, and must not be moved meanwhile. */
+  const leaving = new Set<CidText>();
   const stateOf = (cid: CidText) => service.pinsOf([cid])[0]?.state;
 
   async function movePage(cids: readonly CidText[]): Promise<void> {
-    service.pin(cids.filter((cid) => stateOf(cid) === undefined));
+    service.pin(cids.filter((cid) => stateOf(cid) === undefined && !leaving.has(cid)));
     // A pin that never got a block has nothing to move, and must not keep the old store open.
     for (const cid of cids) if (!old.hasBlocksOf(cid)) await old.remove(cid);
     const verified: CidText[] = [];
@@ -89,11 +91,16 @@ export function withMove(service: ContentService, deps: MoveDeps): ContentServic
   return {
     ...service,
     unpin: async (cid) => {
-      if (closing === null && old.table.find(cid) !== null) {
+      leaving.add(cid);
+      try {
+        // First, because it may refuse.
+        await service.unpin(cid);
+        if (closing !== null || old.table.find(cid) === null) return;
         await old.remove(cid);
         hasGarbage = true;
+      } finally {
+        leaving.delete(cid);
       }
-      await service.unpin(cid);
     },
     stop: async () => {
       isStopping = true;

@@ -127,6 +127,7 @@ export function createAdding(deps: AddingDeps): Adding {
     const above = deps.appliedIndex();
     const copies = items.map(({ cid, isNew }) => ({ cid, isNew, copy: added.begin(cid, above) }));
     const roots = items.map(({ cid }) => cid);
+    engine.releaseAdded(roots);
     const refused = (index?: LogIndex): void => {
       for (const { cid, isNew, copy } of copies)
         if (isNew || copy.wasRefused) added.refused(cid, copy, index ?? copy.above);

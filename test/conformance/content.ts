@@ -65,7 +65,9 @@ export const nobodysCid = (seed: number): string => {
   const digest = createHash('sha256').update(`nobody ${seed}`).digest();
   const bytes = Buffer.concat([Buffer.from([0x01, 0x55, 0x12, 0x20]), digest]);
   const alphabet = 'abcdefghijklmnopqrstuvwxyz234567';
-  let [text, bits, value] = ['b', 0, 0];
+  let text = 'b';
+  let bits = 0;
+  let value = 0;
   for (const byte of bytes) {
     value = (value << 8) | byte;
     bits += 8;
@@ -292,6 +294,7 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       await expect(reading).rejects.toMatchObject({ code: 'unavailable' });
       const bytes = bytesOf(41, 2_100_000);
       const rehearsal = await first.add(entriesOf({ late: bytes }), noProgress);
+      first.releaseAdded([rehearsal.cid]);
       await first.unpin(rehearsal.cid);
       await first.collectGarbage();
       const waiting = pinStatus(second, rehearsal.cid, (s) => s.state === 'unavailable');
@@ -326,6 +329,7 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       );
       await third.collectGarbage();
       const before = await third.usage();
+      third.releaseAdded([one.cid]);
       await third.unpin(one.cid);
       const collected = await third.collectGarbage();
       expect(collected.blocks).toBe(2); // the folder and its own file
@@ -351,6 +355,19 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       expect(await third.verify(item.cid)).toMatchObject({ blocks: item.blocks });
       const root = await third.block({ cid: item.cid, root: item.cid }, soon);
       expect(car.subarray(-root.length).equals(root)).toBe(true);
+    });
+
+    test('a root cannot be unpinned until every add of it has released its claim', async () => {
+      const { cid } = await first.add(entriesOf({ claimed: bytesOf(91, 10) }), noProgress);
+      await first.addCar(pieces(await readAll(first.car(cid, soon)), 50_000), noProgress);
+      for (let claims = 2; claims > 0; claims--) {
+        const unpinning = first.unpin(cid);
+        first.releaseAdded([cid]);
+        await expect(unpinning).rejects.toMatchObject({ code: 'conflict' });
+        expect(await first.verify(cid)).toMatchObject({ blocks: 1 });
+      }
+      await first.unpin(cid);
+      expect(await first.pinsOf([cid])).toEqual([]);
     });
 
     test('pinning and unpinning again and again is harmless', async () => {

@@ -28,8 +28,12 @@ const poll = <T>(ask: () => Promise<T> | T) => expect.poll(ask, { timeout: 30_00
 const v1 = (cid: string): string => cidText(parseCid(cid, 'cid'));
 const pins = () => kubo.ipfs('pin', 'ls', '--type', 'recursive', '--names');
 const stateOf = async (on: ContentEngine, cid: string) => (await on.pinsOf([cid]))[0]?.state;
-const add = async (to: ContentEngine, seed: number, bytes = 1000): Promise<string> =>
-  (await to.add(entriesOf({ f: bytesOf(seed, bytes) }), () => undefined)).cid;
+
+async function add(to: ContentEngine, seed: number, bytes = 1000): Promise<string> {
+  const { cid } = await to.add(entriesOf({ f: bytesOf(seed, bytes) }), () => undefined);
+  to.releaseAdded([cid]);
+  return cid;
+}
 
 function fileOf(cid: string): string {
   const name = blockKey(parseCid(cid, 'cid')).slice(1);

@@ -21,6 +21,7 @@ import { type BackendDeps, openBackend } from '../backend.ts';
 import { blockKey, cidText, parseCid, wantedCid } from '../cid-text.ts';
 import type { ImportProfile } from '../import-profile.ts';
 import type { KuboLink } from '../kubo/kubo-link.ts';
+import { createAddedRoots } from './added-roots.ts';
 import { createBlockExchange } from './block-exchange.ts';
 import { readWholeCar } from './car-file.ts';
 import { createContentHost, type RefusedPeer } from './content-host.ts';
@@ -71,6 +72,7 @@ export interface ContentService {
     car: AsyncIterable<Uint8Array>,
     onProgress: (bytes: number) => void,
   ): Promise<StoredItem[]>;
+  releaseAdded(cids: readonly CidText[]): void;
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
   car(cid: CidText, options: ReadOptions): AsyncGenerator<Uint8Array>;
@@ -168,6 +170,7 @@ export async function openContentService(
     exchange: forReads,
     waiting: new Set<() => void>(),
   };
+  const addedRoots = createAddedRoots();
   let adds = 0;
   let lastHolder = 0;
   /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
@@ -175,8 +178,21 @@ export async function openContentService(
   const collector = createCollector({ table, store, files });
   let collecting: Promise<{ blocks: number; bytes: number }> | null = null;
 
-  /** Pins a DAG whose blocks are stored and held. */
-  async function pinStored(root: CID): Promise<StoredItem> {
+  /** Claims and pins roots whose blocks are stored and held. If that fails, none stays claimed. */
+  async function pinStored(roots: readonly CID[]): Promise<StoredItem[]> {
+    const cids = roots.map(cidText);
+    for (const cid of cids) addedRoots.claim(cid);
+    try {
+      const items: StoredItem[] = [];
+      for (const root of roots) items.push(await pinRoot(root));
+      return items;
+    } catch (thrown) {
+      addedRoots.release(cids);
+      throw thrown;
+    }
+  }
+
+  async function pinRoot(root: CID): Promise<StoredItem> {
     const cid = cidText(root);
     const list = await listDag(root, store);
     let isNew = false;
@@ -207,14 +223,16 @@ export async function openContentService(
         profile,
       );
       await store.flush(holder);
-      return { ...(await pinStored(root)), ...sizes };
+      const [item] = await pinStored([root]);
+      return { ...present(item, 'the added root'), ...sizes };
     });
 
   const addSmall: ContentService['addSmall'] = (file, profile) =>
     holding(async (holder) => {
       const { root, ...sizes } = await importSmallFile({ sound }, holder, file, profile);
       await store.flush(holder);
-      return { ...(await pinStored(root)), ...sizes };
+      const [item] = await pinStored([root]);
+      return { ...present(item, 'the added root'), ...sizes };
     });
 
   const addCar: ContentService['addCar'] = (car, onProgress) =>
@@ -226,9 +244,7 @@ export async function openContentService(
         onProgress(done);
       });
       await store.flush(holder);
-      const items: StoredItem[] = [];
-      for (const root of roots) items.push(await pinStored(root));
-      return items;
+      return pinStored(roots);
     });
 
   /** Runs an import under a holder of its own. If it fails, its blocks are discarded. */
@@ -252,6 +268,7 @@ export async function openContentService(
 
   async function unpin(cid: CidText): Promise<void> {
     const text = cidText(parseCid(cid, 'cid'));
+    addedRoots.assertUnclaimed(text);
     await runner.exclusively(text, async () => {
       const row = table.find(text);
       if (row === null) return;
@@ -302,6 +319,7 @@ export async function openContentService(
     add,
     addSmall,
     addCar,
+    releaseAdded: addedRoots.release,
     block: (where, read) => readBlock({ ...reading, table }, where, read),
     cat: (where, read) => readFile(reading, where, read),
     car: (cid, read) => readCar(reading, cid, read),

@@ -137,7 +137,8 @@ async function importFrom<T>(
   run: (entries: AsyncIterable<ImportEntry>, onProgress: (bytes: number) => void) => Promise<T>,
 ): Promise<T> {
   const reader = createPartReader(stream);
-  let [reportedMs, done] = [0, 0];
+  let reportedMs = 0;
+  let done = 0;
   try {
     const result = await run(entriesOf(reader), (bytes) => {
       done = bytes;
@@ -163,6 +164,7 @@ function handlersOf(service: ContentService): OperationHandlers {
     addSmall: (file, profile) => service.addSmall(file, profile),
     addCar: (stream) =>
       importFrom(stream, (entries, onProgress) => service.addCar(bytesOf(entries), onProgress)),
+    releaseAdded: (cids) => done(() => service.releaseAdded(cids)),
     block: (where, timeoutMs) =>
       service.block(where, { timeoutMs, signal: new AbortController().signal }),
     cat: (where, timeoutMs, stream) =>

@@ -13,7 +13,7 @@ import {
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
-import type { AddEntry, ContentEngine, PinStatus, Provider } from '../api.ts';
+import type { AddEntry, ContentEngine, PinStatus, Provider, StoredItem } from '../api.ts';
 import type { BackendEvent } from '../backend.ts';
 import { cidText, parseCid } from '../cid-text.ts';
 import type { KuboLink } from '../kubo/kubo-link.ts';
@@ -100,7 +100,8 @@ export function createEmbeddedEngine(
         return reject(
           new AgentError(stopping ? 'stopped' : 'unavailable', 'content is not running'),
         );
-      if (pending.size >= pendingMax)
+      // A claim that is not given back would keep its copy for ever.
+      if (pending.size >= pendingMax && op !== 'releaseAdded')
         return reject(new AgentError('overloaded', `${pendingMax} content calls are pending`));
       lastId += 1;
       pending.set(lastId, { resolve: resolve as (value: unknown) => void, reject });
@@ -203,8 +204,13 @@ export function createEmbeddedEngine(
     clearTimeout(late);
   }
 
+  function releaseAdded(cids: readonly CidText[]): void {
+    // The claims of a thread end with it.
+    call('releaseAdded', [cids]).catch(() => undefined);
+  }
+
   /** Streams the entries to the call that `ask` makes. */
-  async function send<T>(
+  async function send<T extends StoredItem | StoredItem[]>(
     entries: AsyncIterable<AddEntry>,
     onProgress: (bytes: number) => void,
     ask: (port: MessagePort) => Promise<T>,
@@ -223,8 +229,9 @@ export function createEmbeddedEngine(
     // Prefer the worker's error. A refusal only shows up here as a closed stream.
     const [answered, sending] = await Promise.allSettled([result, sent]);
     if (answered.status === 'rejected') throw answered.reason;
-    if (sending.status === 'rejected') throw sending.reason;
-    return answered.value;
+    if (sending.status === 'fulfilled') return answered.value;
+    releaseAdded([answered.value].flat().map(({ cid }) => cid));
+    throw sending.reason;
   }
 
   /** The bytes that the content thread sends through the port it is handed. */
@@ -305,6 +312,7 @@ export function createEmbeddedEngine(
     },
     addCar: (car, onProgress) =>
       send(asEntry(car), onProgress, (port) => call('addCar', [port], [port])),
+    releaseAdded,
     block: (where, { timeoutMs }) => call('block', [where, timeoutMs]),
     cat: (cid, path, { timeoutMs, span }) =>
       received((port) => call('cat', [{ cid, path, span }, timeoutMs, port], [port])),

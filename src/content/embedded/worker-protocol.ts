@@ -56,6 +56,7 @@ export interface Operations {
   addSmall(file: SmallFile, profile?: ImportProfile): StoredItem;
   /** The CAR is the content of the only entry. */
   addCar(port: MessagePort): StoredItem[];
+  releaseAdded(cids: readonly CidText[]): null;
   block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
   cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
   car(cid: CidText, timeoutMs: Ms, port: MessagePort): null;

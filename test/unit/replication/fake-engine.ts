@@ -10,6 +10,8 @@ export interface FakeEngine extends ContentEngine {
   readonly leftovers: Set<string>;
   /** CIDs of the statuses that were asked for, as often as they were. */
   readonly crossed: string[];
+  /** One entry for each claim of an add on its root. */
+  readonly claimed: string[];
   set(cid: string, state: PinStatus['state']): void;
 }
 
@@ -32,6 +34,7 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
   const asked: string[] = [];
   const leftovers = new Set<string>();
   const crossed: string[] = [];
+  const claimed: string[] = [];
   let listener = (_status: PinStatus): void => undefined;
   const set = (cid: string, state: PinStatus['state']): void => {
     const status = pinStatus(cid, state);
@@ -44,6 +47,7 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     asked,
     leftovers,
     crossed,
+    claimed,
     set,
     start: () => Promise.resolve(),
     stop: () => Promise.resolve(),
@@ -59,8 +63,12 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
       }
       onProgress(bytes);
       const isNew = !statuses.has('bafyadded');
+      claimed.push('bafyadded');
       set('bafyadded', 'pinned');
       return { cid: 'bafyadded', bytes, blocks: 1, files, isNew };
+    },
+    releaseAdded: (cids) => {
+      for (const cid of cids) if (claimed.includes(cid)) claimed.splice(claimed.indexOf(cid), 1);
     },
     cat: () => {
       throw new AgentError('not-built', 'the fake reads nothing');
@@ -76,6 +84,8 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
       set(cid, 'queued');
     },
     unpin: (cid) => {
+      if (claimed.includes(cid))
+        return Promise.reject(new AgentError('conflict', `${cid} is being added`));
       asked.push(`unpin ${cid}`);
       statuses.delete(cid);
       return Promise.resolve();

@@ -89,6 +89,7 @@ function engineOf(
     setNetworkKeys: async (keys) => service.setNetworkKeys(keys),
     add: service.add,
     addCar: service.addCar,
+    releaseAdded: service.releaseAdded,
     block: (where, { timeoutMs }) => service.block(where, { timeoutMs, signal }),
     cat: (cid, path, { timeoutMs, span }) =>
       service.cat({ cid, path, span }, { timeoutMs, signal }),
