@@ -27,8 +27,9 @@ export function drivenCore(entries: readonly Entry[], hard: Partial<HardState> =
     now: { ...now },
   });
   const outputs: Ready[] = [];
-  const all = <K extends 'messages' | 'persist' | 'apply' | 'reads' | 'orders'>(key: K) =>
-    outputs.flatMap((ready): readonly Ready[K][number][] => ready[key]);
+  const all = <K extends 'messages' | 'persist' | 'apply' | 'reads' | 'orders' | 'outcomes'>(
+    key: K,
+  ) => outputs.flatMap((ready): readonly Ready[K][number][] => ready[key]);
 
   function step(event: Event): void {
     core.step({ ...now }, event);
@@ -39,6 +40,7 @@ export function drivenCore(entries: readonly Entry[], hard: Partial<HardState> =
   return {
     all,
     step,
+    nowMs: () => now.monoMs,
     status: () => core.status({ ...now }),
     hear: (from: string, message: object) =>
       step({

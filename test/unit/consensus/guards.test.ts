@@ -171,6 +171,24 @@ describe('a change of members', () => {
 });
 
 describe('a candidate', () => {
+  test('acts only once the longest promise of its voters has ended, not the last', () => {
+    const a = candidate();
+    a.hear('b', { ...grantOf(logWith()), promiseMs: 400 });
+    a.hear('c', { ...grantOf(logWith()), promiseMs: 0 });
+    a.fsync();
+    a.fsync();
+    a.hear('c', appendReply(2, 2));
+    a.step({ type: 'applied', index: 2, results: [] });
+    const electedMs = a.nowMs();
+    for (;;) {
+      a.hear('c', heartbeatReply(2, lastRound(a)));
+      if (a.status().acting || a.nowMs() > electedMs + 1000) break;
+      a.runNextTimer();
+    }
+    expect(a.status().acting).toBe(true);
+    expect(a.nowMs() - electedMs).toBeGreaterThanOrEqual(400);
+  });
+
   test('counts its own vote only once it is durable', () => {
     const a = candidate();
     a.hear('b', grantOf(logWith()));
@@ -246,6 +264,32 @@ describe('a follower', () => {
     const a = drivenCore(logWith(1), { term: 2 });
     a.hear('b', append(2, logWith(2), 1));
     expect(a.sent('append-reply')).toEqual([]);
+  });
+
+  test('does not take an entry for durable by the write of the one that it replaced', () => {
+    const a = drivenCore(logWith());
+    a.hear('b', append(2, logWith(2, 2), 1));
+    const replaced = a.all('persist').at(-1)?.id;
+    a.hear('c', append(3, logWith(3), 1, 2));
+    a.fsync(replaced);
+    expect(a.all('apply').map(({ index }) => index)).not.toContain(2);
+    a.fsync();
+    expect(a.all('apply').at(-1)).toMatchObject({ index: 2, term: 3 });
+  });
+
+  test.each([
+    [['c'], 'refused'],
+    [['b', 'c'], 'unknown'],
+  ])('that sent a proposal to %j takes the refusal of the last as %s', (leaders, type) => {
+    const a = drivenCore(logWith());
+    a.step({ type: 'propose', ref: 1, data: new Uint8Array(1), deadlineMs: 60_000 });
+    for (const [at, leader] of leaders.entries()) a.hear(leader, heartbeat(2 + at));
+    const sent = a.sent('propose');
+    expect(sent).toHaveLength(leaders.length);
+    const refusal = { status: 'refused', code: 'overloaded', detail: '', index: 0, term: 0 };
+    const answers = [{ ...refusal, id: sent[0]?.items[0]?.id, result: new Uint8Array() }];
+    a.hear('c', { type: 'propose-reply', term: 1 + leaders.length, answers });
+    expect(a.all('outcomes')).toMatchObject([{ ref: 1, outcome: { type } }]);
   });
 
   test('commits only entries that the current leader has confirmed', () => {
