@@ -9,6 +9,7 @@ import { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import { z } from 'zod';
 import { AgentError, errorText } from '../base/error.ts';
+import { hideQuoted, secretsIn } from '../base/secrets.ts';
 import { briefly } from '../wire/decode-checked.ts';
 import type { Endpoint } from './api.ts';
 
@@ -208,6 +209,8 @@ export function createDaemonClient(endpoint: Endpoint, connections = connections
     try {
       return await read(await send(ask), where);
     } catch (thrown) {
+      if (thrown instanceof AgentError && thrown.code === 'unauthorized')
+        thrown.message = hideQuoted(thrown.message, secretsIn(endpoint.authorization));
       throw brokenOf(where, thrown, ask.signal);
     }
   }

@@ -5,6 +5,7 @@
 import type { Ms } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError, errorText } from '../base/error.ts';
+import { hideCredentials } from '../base/secrets.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Daemon, DaemonAdapter, DaemonView, Endpoint } from './api.ts';
 import { authorizationOf, readSecret } from './authorization.ts';
@@ -29,7 +30,8 @@ export interface ExternalDeps {
 export function externalEndpoint(options: DaemonOptions): Endpoint {
   const { url = '', tls } = options;
   return {
-    url: url.replace(/\/+$/, ''),
+    // A login in the URL is never sent, and errors would show it.
+    url: url.replace(/\/\/[^/]*@/, '//').replace(/\/+$/, ''),
     authorization: authorizationOf(options),
     tls:
       tls === undefined
@@ -114,7 +116,7 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
       },
       probeState: { ...seen, error: broken ?? seen.error },
       ports: {},
-      url: options.url ?? null,
+      url: options.url === undefined ? null : hideCredentials(options.url),
       folder: null,
       binary: null,
       unenforced: [],
@@ -126,7 +128,7 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
   const refuse = (): never => {
     throw new AgentError(
       'daemon-external',
-      `${title} at ${options.url} is external; the agent only monitors it`,
+      hideCredentials(`${title} at ${options.url} is external; the agent only monitors it`),
     );
   };
 

@@ -4,6 +4,7 @@
  * the node's role.
  */
 import { z } from 'zod';
+import { hideCredentials } from '../base/secrets.ts';
 import { followIssues, followSchema } from './cluster/foreign.ts';
 
 const port = z.int().min(1).max(65_535);
@@ -103,7 +104,7 @@ export function daemonIssues(type: string, options: DaemonOptions): string[] {
     issues.push(`${at}: ${names} are for mode external; the mode is ${mode}`);
   }
   if (tls !== undefined && url !== undefined && !url.startsWith('https:'))
-    issues.push(`${at}.tls: the url ${url} is not https`);
+    issues.push(`${at}.tls: the url ${hideCredentials(url)} is not https`);
   if (mode === 'by-role' && type !== 'ipfs_cluster_service' && type !== 'ipfs_cluster_follow')
     issues.push(
       `${at}.mode: by-role is only for ipfs-cluster daemons. It takes managed, external, off`,

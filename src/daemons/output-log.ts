@@ -7,7 +7,7 @@
 import { open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemCode } from '../base/error.ts';
-import { hideCredentials } from './credentials.ts';
+import { hideCredentials } from '../base/secrets.ts';
 
 /** A file is rotated once it reaches this size. */
 export const fileBytesSoft = 1024 * 1024;

@@ -9,6 +9,7 @@ import { AgentError } from '../../base/error.ts';
 import type { Setting } from '../../client/index.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import { checkConfig } from '../../node/config/config.ts';
+import { masked } from '../../node/config/masked.ts';
 import type { Act, Context, Run } from '../command.ts';
 import { runAndReport, withConnection } from '../connection.ts';
 import type { Io } from '../io.ts';
@@ -102,7 +103,8 @@ export function addConfigCommands(program: Command, io: Io, exit: Run, act: Act)
     return runAndReport(io, exit, json, async () => {
       const checked = checkConfig({ file: file ?? named, env: io.env, flags });
       await loadTls(checked.http.tls);
-      return { value: { config: checked }, text: stringify(checked) };
+      const shown = masked('', checked);
+      return { value: { config: shown }, text: stringify(shown) };
     });
   });
 }

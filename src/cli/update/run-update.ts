@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorText } from '../../base/error.ts';
+import { hideUrlSecrets } from '../../base/secrets.ts';
 import { ClientError } from '../../client/index.ts';
 import type { UpdateConfig } from '../../node/config/update-schema.ts';
 import { takeLock } from '../../node/datadir/data-folder.ts';
@@ -90,9 +91,7 @@ async function reporting<T>(data: string, onlyLooks: boolean, work: Promise<T>):
   try {
     return await work;
   } catch (thrown) {
-    const detail = errorText(thrown)
-      .replace(/:\/\/[^/\s]*@/g, '://***@')
-      .replace(/(:\/\/[^?\s]*)\?\S*/g, '$1?***');
+    const detail = hideUrlSecrets(errorText(thrown));
     // The command's own message matters more than a lost event.
     if (!onlyLooks)
       await reportFailure(data, detail.slice(0, detailCharactersMax)).catch(() => null);

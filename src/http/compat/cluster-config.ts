@@ -6,11 +6,11 @@
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AgentError } from '../../base/error.ts';
+import { hideCredentials } from '../../base/secrets.ts';
 import type { DaemonView } from '../../daemons/api.ts';
 import { federationName } from '../../daemons/cluster/federation.ts';
 import { writeSource } from '../../daemons/cluster/follow-source.ts';
 import { makeFollowHome, makeServiceHome } from '../../daemons/cluster/home.ts';
-import { hideCredentials } from '../../daemons/credentials.ts';
 import { copyDurably, writeDurably } from '../../system/durable-file.ts';
 import { readIfThere } from '../../system/read-file.ts';
 import { run } from '../../system/run.ts';

@@ -5,6 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import { unescape as decodePercents } from 'node:querystring';
 import type { Ms } from '../../base/brand.ts';
+import { hideQuoted } from '../../base/secrets.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import type { ReceiverConfig } from '../../node/config/monitoring-schema.ts';
 import { version } from '../../system/version.ts';
@@ -70,7 +71,12 @@ async function mail(target: Target, { from, to }: ReceiverConfig, notification: 
     greetingTimeout: mailSilenceMsMax,
     socketTimeout: mailSilenceMsMax,
   });
-  await transport.sendMail({ from, to, ...mailOf(notification) });
+  await transport.sendMail({ from, to, ...mailOf(notification) }).catch((thrown: unknown) => {
+    // The error quotes the server, which may quote the login as either mechanism sends it.
+    const sent = [secret, `\0${user}\0${secret}`].map((one) => Buffer.from(one).toString('base64'));
+    if (thrown instanceof Error) thrown.message = hideQuoted(thrown.message, [secret, ...sent]);
+    throw thrown;
+  });
 }
 
 export async function send(

@@ -17,6 +17,7 @@ import { readStored } from '../../system/stored-file.ts';
 import { certificateFile } from '../datadir/file-names.ts';
 import { asTyped, type Given, isSection, leavesOf, listOf, unitHint } from './as-typed.ts';
 import { withEngine } from './engine.ts';
+import { masked } from './masked.ts';
 import {
   type Config,
   completeConfig,
@@ -156,7 +157,7 @@ function issueText(issue: z.core.$ZodIssue, origin: ReadonlyMap<string, string>)
     const what = `no such setting; there are ${namesAt(issue.path)}`;
     return issue.keys.map((key) => describe([...issue.path, key], what)).join('\n  ');
   }
-  const got = JSON.stringify(issue.input)?.slice(0, gotCharactersMax);
+  const got = JSON.stringify(masked(issue.path.join('.'), issue.input))?.slice(0, gotCharactersMax);
   const wanted = `${issue.message}${unitHint(String(issue.path.at(-1)))}`;
   return describe(issue.path, `${wanted}${got === undefined ? '' : `; got ${got}`}`);
 }

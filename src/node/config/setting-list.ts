@@ -1,8 +1,10 @@
 /** Lists every setting of a node with its value, unit, source and meaning. Secrets are masked. */
+import { mask } from '../../base/secrets.ts';
 import { ruleDefinitions, ruleNames } from '../../wire/alert-rules.ts';
 import type { SettingValue } from '../../wire/monitoring-rows.ts';
 import { leavesOf, unitOf } from './as-typed.ts';
 import { type ClusterValues, clusterWideKeys } from './cluster-settings.ts';
+import { masked } from './masked.ts';
 import type { Config, Origin } from './schema.ts';
 
 export interface Setting {
@@ -99,26 +101,11 @@ function explain(key: string): Pick<Setting, 'unit' | 'description'> {
   return { unit: field === 'threshold' ? ofThreshold : null, description };
 }
 
-const mask = '***';
-
-/** A URL's user, password and query may be secrets. */
-function withoutCredentials(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withoutCredentials);
-  if (typeof value !== 'string' || !value.includes('://')) return value;
-  return value.replace(/\/\/[^/]*@/, `//${mask}@`).replace(/\?.*/s, `?${mask}`);
-}
-
-function shownValue(key: string, value: unknown, config: Config): unknown {
-  // A receiver's path is often its secret.
-  if (key === 'alerts.receivers')
-    return config.alerts.receivers.map((receiver) => {
-      const { protocol, host } = new URL(receiver.url);
-      return { ...receiver, url: `${protocol}//${host}/${mask}` };
-    });
+function shownValue(key: string, value: unknown): unknown {
   // The agent can't know which of a daemon's own settings are secrets.
   const isForeign = /^daemons\.\w+\.settings\./.test(key);
   if (isForeign && typeof value !== 'boolean' && typeof value !== 'number') return mask;
-  return withoutCredentials(value);
+  return masked(key, value);
 }
 
 export function settingsOf(config: Config, shared: ClusterValues): Setting[] {
@@ -127,7 +114,7 @@ export function settingsOf(config: Config, shared: ClusterValues): Setting[] {
     const clusterWide = clusterWideKeys.includes(key);
     const clusterValue = clusterWide ? (shared[key] ?? null) : null;
     const source = origins[key] ?? (clusterValue === null ? 'default' : 'cluster');
-    const shown = shownValue(key, value, config);
+    const shown = shownValue(key, value);
     return { key, value: shown, source, clusterWide, clusterValue, ...explain(key) };
   });
 }

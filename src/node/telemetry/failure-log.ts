@@ -6,6 +6,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { asAgentError } from '../../base/error.ts';
 import { createRepeatThrottle } from '../../base/repeat-throttle.ts';
+import { hideUrlSecrets } from '../../base/secrets.ts';
 
 export interface FailureLogDeps {
   readonly clock: Clock;
@@ -19,6 +20,6 @@ export function createFailureLog(deps: FailureLogDeps): (text: string, thrown: u
     const { code, message } = asAgentError(thrown);
     deps.count();
     if (isDue(`${text} ${code}`, deps.clock.now().monoMs))
-      deps.report(text, { code, detail: message });
+      deps.report(text, { code, detail: hideUrlSecrets(message) });
   };
 }

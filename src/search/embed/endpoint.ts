@@ -1,8 +1,11 @@
 /** Embeds through an OpenAI-compatible endpoint, with retries. */
 import { readFile } from 'node:fs/promises';
+import { STATUS_CODES } from 'node:http';
+import { unescape as decodePercents } from 'node:querystring';
 import { z } from 'zod';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
+import { hideQuoted, secretsIn } from '../../base/secrets.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import { pause } from '../../system/deadline.ts';
 
@@ -25,16 +28,20 @@ function urlOf(given: string): URL {
   const url = new URL(given);
   const base = url.pathname.replace(/\/+$/, '').replace(/\/embeddings$/, '');
   url.pathname = `${url.pathname === '/' ? '/v1' : base}/embeddings`;
+  url.username = '';
   return url;
 }
 
-async function headersOf({ apiKeyFile }: Endpoint): Promise<Record<string, string>> {
-  const json = { 'content-type': 'application/json' };
-  if (apiKeyFile === null) return json;
+/** The key file is sent as a bearer token. Without one, the URL's user is sent as a login. */
+async function authorizationOf({ url, apiKeyFile }: Endpoint): Promise<string | null> {
+  if (apiKeyFile === null) {
+    const user = decodePercents(new URL(url).username);
+    return user === '' ? null : `Basic ${Buffer.from(`${user}:`).toString('base64')}`;
+  }
   const key = await readFile(apiKeyFile, 'utf8').catch((thrown: unknown) => {
     throw new AgentError('unavailable', `index.apiKeyFile: ${apiKeyFile}: ${systemReason(thrown)}`);
   });
-  if (/^\S+$/.test(key.trim())) return { ...json, authorization: `Bearer ${key.trim()}` };
+  if (/^\S+$/.test(key.trim())) return `Bearer ${key.trim()}`;
   throw new AgentError('unavailable', `index.apiKeyFile: ${apiKeyFile} must hold just the key`);
 }
 
@@ -45,9 +52,13 @@ export async function embedAt(
   stop: AbortSignal,
 ): Promise<number[][]> {
   const url = urlOf(endpoint.url);
+  const authorization = await authorizationOf(endpoint);
+  const headers = { 'content-type': 'application/json', ...(authorization && { authorization }) };
+  // A short value of the query is a version or a switch, and masking it would garble the text.
+  const inQuery = [...url.searchParams.values()].filter((value) => value.length >= 8);
+  const secrets = [...secretsIn(authorization), ...inQuery];
   const failure = (why: string, code: 'unavailable' | 'bad-request' = 'unavailable'): AgentError =>
-    new AgentError(code, `${url.origin}${url.pathname}: ${why}`);
-  const headers = await headersOf(endpoint);
+    new AgentError(code, `${url.origin}${url.pathname}: ${hideQuoted(why, secrets)}`);
   const body = JSON.stringify({ model: endpoint.model, input: texts });
   for (let attempt = 1; ; attempt++) {
     let why: string;
@@ -56,15 +67,20 @@ export async function embedAt(
       const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMsMax)]);
       const response = await fetch(url, { method: 'POST', headers, body, signal });
       if (response.ok) {
-        const { data = [] } = answerSchema.safeParse(await response.json()).data ?? {};
+        // The parser's error would quote the start of the answer.
+        const answer: unknown = await response.json().catch((thrown: unknown) => {
+          throw thrown instanceof SyntaxError ? new Error('the answer is not JSON') : thrown;
+        });
+        const { data = [] } = answerSchema.safeParse(answer).data ?? {};
         if (data.length !== texts.length)
           throw failure(`the answer has ${data.length} embeddings for ${texts.length} texts`);
         return data.sort((a, b) => a.index - b.index).map(({ embedding }) => embedding);
       }
       const { status } = response;
-      const text = await response.text();
-      // An answer to a wrong key may quote it.
-      why = `HTTP ${status} ${status === 401 ? 'Unauthorized' : text.slice(0, 200)}`.trim();
+      const text = hideQuoted(await response.text(), secrets).slice(0, 200);
+      // The answer to a wrong key may quote a part of it, which no mask would find.
+      why =
+        `HTTP ${status} ${status === 401 || status === 403 ? STATUS_CODES[status] : text}`.trim();
       if ([400, 413, 422].includes(status)) throw failure(why, 'bad-request');
       if (status < 500 && status !== 408 && status !== 429) throw failure(why);
       pauseMs = Number(response.headers.get('retry-after')) * 1000 || pauseMs;

@@ -1,8 +1,8 @@
 /** Decoders of what the programs beside the agent answer and print. */
 
+import { hideCredentials } from '../../../src/base/secrets.ts';
 import { classifyCluster } from '../../../src/daemons/cluster/home.ts';
 import * as cluster from '../../../src/daemons/cluster/rest.ts';
-import { hideCredentials } from '../../../src/daemons/credentials.ts';
 import { type DaemonClient, readAnswer } from '../../../src/daemons/daemon-client.ts';
 import { exitReason } from '../../../src/daemons/exit-reason.ts';
 import { createKubo } from '../../../src/daemons/kubo/kubo.ts';

@@ -137,3 +137,37 @@ test('the output is itself a configuration, and nothing is created', async () =>
   expect(await run(['config', 'check', write('a.yaml', first.out)])).toEqual(first);
   expect(readdirSync(home)).toEqual(['a.yaml']);
 });
+
+const withSecrets = `alerts:
+  receivers:
+    - {type: slack, url: "https://hooks.example/services/s3cret"}
+    - {type: email, url: "smtps://me:s3cret@mail.example", from: a@b.example, to: [c@d.example]}
+index: {embedder: "https://s3cret@embed.example/v1?key=s3cret", model: m}
+content: {gateways: ["https://me:s3cret@gateway.example"]}
+tracing: {endpoint: "https://me:s3cret@traces.example"}
+update: {source: {git: "https://s3cret@git.example/b.git", ref: main}}
+daemons:
+  ipfs: {mode: managed, settings: {API.Authorizations: {me: {AuthSecret: "bearer:s3cret"}}}}
+  lotus: {mode: external, url: "http://me:s3cret@lotus.example"}
+`;
+
+test.each([
+  [0, 'mail.example', withSecrets],
+  [2, 'index.embedder', 'index: {embedder: "https://me:s3cret@embed.example", model: m}'],
+  [2, 'content.gateways', 'content: {gateways: ["ftp://me:s3cret/1@gateway.example"]}'],
+  [2, 'alerts.receivers', 'alerts: {receivers: ["https://hooks.example/s3cret"]}'],
+  [2, 'alerts.receivers', 'alerts: {receivers: {type: slack, url: "https://h.example/s3cret"}}'],
+  [
+    2,
+    'is not https',
+    'daemons: {ipfs: {mode: external, url: "http://a:s3cret@b", tls: {caFile: c}}}',
+  ],
+])('no secret is printed with exit code %i, beside %s', async (exit, shown, yaml) => {
+  const { write, run } = scratchHome();
+  write('agent.yaml', yaml);
+  for (const flags of [[], ['--json']]) {
+    const { code, out, err } = await run(['config', 'check', '~/agent.yaml', ...flags]);
+    expect([code, out + err]).toEqual([exit, expect.stringContaining(shown)]);
+    expect(out + err).not.toContain('s3cret');
+  }
+});

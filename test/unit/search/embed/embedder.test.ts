@@ -94,3 +94,24 @@ test('a model file with another hash is refused, and a download of it is not kep
   writeFileSync(join(dir, 'tokenizer.json'), '{}');
   await expect(readModel(own)).rejects.toThrow(/set index.model too/);
 });
+
+test.each([200, 400, 401, 403, 500])(
+  'an answer %i that quotes a key is shown without it',
+  async (status) => {
+    const key = 'sk-0123456789abcdef';
+    const { url, dir } = await serve((_, { url: path, headers: { authorization = '' } }) => {
+      const login = authorization.startsWith('Basic') ? atob(authorization.slice(6)) : '';
+      return [status, `${'x'.repeat(170)} ${login} ${authorization} ${path}`];
+    });
+    writeFileSync(join(dir, 'key'), key);
+    for (const embedder of [
+      embedderAt(url, { apiKeyFile: join(dir, 'key') }),
+      embedderAt(url.replace('//', `//${key}@`)),
+      embedderAt(`${url}?key=${key}`),
+    ]) {
+      const error = await embedder.embed(['a']).catch(String);
+      expect(error).toMatch(status === 200 ? '0 embeddings' : `HTTP ${status}`);
+      expect(`${error} ${embedder.status().detail}`).not.toContain('sk-0');
+    }
+  },
+);
