@@ -138,7 +138,9 @@ export function createAdding(deps: AddingDeps): Adding {
         proposeLong(() => deps.propose({ type: 'batch', commands: made.flat() }, how), tookMs),
     );
     const result = await proposal.catch((thrown: unknown) => {
-      if (neverTaken.has(asAgentError(thrown).code)) refused();
+      const { code } = asAgentError(thrown);
+      // The caller's token is checked before the proposal is sent.
+      if (neverTaken.has(code) || code === 'unauthorized') refused();
       throw thrown;
     });
     // A reused key gets its old result, although the pin may have been removed since.

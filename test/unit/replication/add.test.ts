@@ -63,6 +63,7 @@ test('a refused pin leaves nothing behind that only it wanted', async () => {
 test.each([
   ['no-quorum', true],
   ['overloaded', true],
+  ['unauthorized', true],
   ['outcome-unknown', false],
   ['session-expired', false],
   ['stopped', false],
