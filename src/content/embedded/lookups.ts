@@ -57,7 +57,8 @@ export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps)
       lookup.asked.add(peer);
       lookup.open.add(peer);
       if (!owesSinceMs.has(peer)) owesSinceMs.set(peer, monoMs());
-      outbox.want(peer, lookup.cid, 'have');
+      // It would replace the want for the block, whose answer settles the lookup too.
+      if (!isFetching(peer, blockKey(lookup.cid))) outbox.want(peer, lookup.cid, 'have');
     }
   }
 

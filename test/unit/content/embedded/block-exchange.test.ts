@@ -153,3 +153,17 @@ test('every lookup of a root ends, however often it is read from several that ha
   pass(1000);
   expect(remembered.size).toBe(0);
 });
+
+test('a lookup does not replace the want for a block that is being fetched', async () => {
+  const cid = await cidOf(1);
+  const { signal } = new AbortController();
+  const how = { bytesHint: null, isRead: false, signal };
+  const both = Promise.all([
+    exchange.fetch({ peers: new Set() }, cid, how),
+    exchange.lookup(cid, signal),
+  ]);
+  await nextTurn();
+  expect(asked).toEqual([cid]);
+  await answerAll(1);
+  expect(await both).toEqual([block, { peers: new Set(['provider']) }]);
+});
