@@ -161,8 +161,9 @@ export interface ContentEngine {
    */
   prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
   /**
-   * Re-reads and hashes every block of the DAG on this node; the number of blocks, or throws
-   * `damaged`.
+   * Re-reads and hashes every block of the DAG on this node, and resolves only for a whole copy.
+   * Throws `damaged` if the copy is damaged, became so during the read or is not repaired yet, and
+   * `not-found` if there is no copy. It never relies on a read that began before known damage.
    */
   verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
   /** Deletes blocks that no pin needs, except those of the `spared` DAGs. */

@@ -34,6 +34,8 @@ export interface BlockStore {
   release(holder: number): void;
   /** Forgets a damaged or missing block, so that it is fetched again. */
   forget(key: BlockKey): Promise<void>;
+  /** True until the block is flushed. */
+  isWriting(key: BlockKey): boolean;
   /** True while the block is being written, is held in memory only, or is being deleted. */
   busy(key: BlockKey): boolean;
   /** Deletes rows first, then files. The caller must ensure that nothing refers to them. */
@@ -283,6 +285,7 @@ export function createBlockStore(
     settle,
     release,
     forget,
+    isWriting: (key) => fresh.has(key),
     busy: (key) => fresh.has(key) || heldCount.has(key) || deleting.has(key),
     remove,
     bytesFree: quota.bytesFree,

@@ -4,7 +4,8 @@
  * block and pins a root only if all of its blocks arrived.
  */
 import { asyncIterableReader, createDecoder } from '@ipld/car/decoder';
-import { CarWriter } from '@ipld/car/writer';
+import { encode } from '@ipld/dag-cbor';
+import { varint } from 'multiformats';
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
@@ -17,43 +18,54 @@ import {
   matchesKey,
   parseCid,
   pinnableCid,
+  rawCode,
   whyUnsupported,
 } from '../cid-text.ts';
 import type { BlockStore } from './block-store.ts';
 import { linksOf, listDag } from './dag.ts';
+import { cidOfWalkKey, createDagWalk, type DagLink, type WalkKey, walkKey } from './dag-walk.ts';
+import { createPace } from './pace.ts';
 import type { PinTable } from './pin-table.ts';
+import { createVerifiedBlocks } from './verified-blocks.ts';
 
-/** Keys remembered so that a block goes out once; above it a block may be sent again. */
-const seenMax = 1_000_000;
+/** Blocks remembered across roots; beyond them, a shared block may be sent again. */
+const sentMax = 1_000_000;
 
 /** Loads the blocks of one root, locally or remotely. Throws if a block is unavailable. */
 export type BlockLoader = (cid: CID) => Promise<Uint8Array>;
 
+/** The length of a section, and its first bytes. */
+export function sectionHead(head: Uint8Array, bytesAfter: number): Uint8Array {
+  const length = head.length + bytesAfter;
+  return Buffer.concat([
+    varint.encodeTo(length, new Uint8Array(varint.encodingLength(length))),
+    head,
+  ]);
+}
+
+export const carHeader = (roots: readonly CID[]): Uint8Array =>
+  sectionHead(encode({ version: 1, roots }), 0);
+
 /**
- * Writes the blocks below `root` that are not in `sent`, then adds them to `sent`. The root is
- * written last, so an engine that has the root has the whole DAG even if the stream broke.
+ * Yields the blocks below `root` that are not in `sent`, then adds them to `sent`. The root comes
+ * last, so an engine that has the root has the whole DAG even if the stream broke.
  */
-async function putDag(
-  writer: Pick<CarWriter, 'put'>,
+async function* sectionsOf(
   root: CID,
   load: BlockLoader,
-  sent: Set<BlockKey>,
-): Promise<void> {
-  const own = new Set<BlockKey>();
-  const stack = [root];
+  sent: Set<WalkKey>,
+): AsyncGenerator<Uint8Array> {
+  const walk = createDagWalk(root);
   let rootBytes: Uint8Array | null = null;
-  for (let cid = stack.pop(); cid !== undefined; cid = stack.pop()) {
-    const key = blockKey(cid);
-    if (sent.has(key) || own.has(key)) continue;
-    if (own.size < seenMax) own.add(key);
+  for await (const { cid } of walk.steps()) {
+    if (sent.has(walkKey(cid))) continue;
     const bytes = await load(cid);
-    const links = linksOf(cid, bytes); // throws for a block that no reader would accept
+    walk.descend(linksOf(cid, bytes)); // throws for a block that no reader would accept
     if (rootBytes === null) rootBytes = bytes;
-    else await writer.put({ cid, bytes });
-    for (const link of links.reverse()) stack.push(link.cid);
+    else yield* [sectionHead(cid.bytes, bytes.length), bytes];
   }
-  if (rootBytes !== null) await writer.put({ cid: root, bytes: rootBytes });
-  for (const key of own) if (sent.size < seenMax) sent.add(key);
+  if (rootBytes !== null) yield* [sectionHead(root.bytes, rootBytes.length), rootBytes];
+  for (const key of walk.visited) if (sent.size < sentMax) sent.add(key);
 }
 
 /**
@@ -65,25 +77,14 @@ export async function* carOf(
   loaderOf: (root: CID) => BlockLoader,
   goesOn: () => boolean = () => false,
 ): AsyncGenerator<Uint8Array> {
-  const { writer, out } = CarWriter.create([...roots]);
-  const fill = async (): Promise<void> => {
+  yield carHeader(roots);
+  const sent = new Set<WalkKey>();
+  for (const root of roots)
     try {
-      const sent = new Set<BlockKey>();
-      for (const root of roots)
-        try {
-          await putDag(writer, root, loaderOf(root), sent);
-        } catch (thrown) {
-          if (!goesOn()) throw thrown;
-        }
-    } finally {
-      await writer.close();
+      yield* sectionsOf(root, loaderOf(root), sent);
+    } catch (thrown) {
+      if (!goesOn()) throw thrown;
     }
-  };
-  const filled = fill();
-  // The error is thrown after the preceding output. Until then nothing awaits the promise.
-  filled.catch(() => undefined);
-  yield* out;
-  await filled;
 }
 
 export interface CarStats {
@@ -93,24 +94,6 @@ export interface CarStats {
   readonly bytes: number;
 }
 
-/** Maps each received block to the blocks that it links to. */
-type Links = Map<BlockKey, readonly BlockKey[]>;
-
-/** Returns a block below `root` that was not received, or null. It skips and extends `whole`. */
-function missingBelow(root: CID, links: Links, whole: Set<BlockKey>): BlockKey | null {
-  const own = new Set<BlockKey>();
-  const stack = [blockKey(root)];
-  for (let key = stack.pop(); key !== undefined; key = stack.pop()) {
-    if (whole.has(key) || own.has(key)) continue;
-    const below = links.get(key);
-    if (below === undefined) return key;
-    own.add(key);
-    for (const link of below) stack.push(link);
-  }
-  for (const key of own) whole.add(key);
-  return null;
-}
-
 export type KeepBlock = (key: BlockKey, bytes: Uint8Array, cid: CID) => Promise<void>;
 
 interface CarRules {
@@ -118,27 +101,34 @@ interface CarRules {
   readonly sectionBytesMax: number;
   readonly blocksMax: number;
   readonly checkRoots: (roots: readonly CID[]) => void;
+  /** Called for each block that has links. */
+  readonly onLinks?: (cid: CID, links: readonly DagLink[]) => void;
   readonly refuse: (why: string, cause?: unknown) => AgentError;
 }
 
 /** Reads a CAR to its end and passes each verified block to `keep` once. */
 async function scanCar(source: AsyncIterable<Uint8Array>, keep: KeepBlock, rules: CarRules) {
   const { sectionBytesMax, blocksMax, refuse } = rules;
-  const links: Links = new Map();
+  /** The received blocks, each with a codec under which it has no links. */
+  const received = new Map<BlockKey, number>();
+  const pace = createPace();
   let bytes = 0;
 
   async function take(cid: CID, data: Uint8Array): Promise<void> {
+    await pace();
     const key = blockKey(cid);
     const why = whyUnsupported(cid);
     if (why !== null) throw refuse(`block ${cidText(cid)} ${why}`);
     if (!(await matchesKey(key, data)))
       throw refuse(`block ${cidText(cid)} does not match its hash`);
-    const below = linksOf(cid, data).map((link) => blockKey(link.cid));
-    const known = links.get(key);
+    const links = linksOf(cid, data);
+    if (links.length > 0) rules.onLinks?.(cid, links);
     // The same bytes may come twice: as a raw block, and under a codec that has links.
-    if (below.length >= (known?.length ?? 0)) links.set(key, below);
-    if (known !== undefined) return;
-    if (links.size > blocksMax) throw refuse(`it has more than ${blocksMax} blocks`);
+    const isKnown = received.has(key);
+    if (!isKnown) received.set(key, rawCode);
+    if (links.length === 0 && cid.code !== rawCode) received.set(key, cid.code);
+    if (isKnown) return;
+    if (received.size > blocksMax) throw refuse(`it has more than ${blocksMax} blocks`);
     bytes += data.length;
     await keep(key, data, cid);
   }
@@ -162,7 +152,7 @@ async function scanCar(source: AsyncIterable<Uint8Array>, keep: KeepBlock, rules
       if (inline !== null) await take(root, inline);
     }
     while ((await chunks.next()).done !== true); // the index of a CARv2
-    return { roots, links, bytes };
+    return { roots, received, bytes };
   } catch (thrown) {
     if (thrown instanceof AgentError) throw thrown;
     throw refuse(errorText(thrown), thrown);
@@ -171,20 +161,54 @@ async function scanCar(source: AsyncIterable<Uint8Array>, keep: KeepBlock, rules
   }
 }
 
+/**
+ * Returns a block below `root` that was not received, or null. It skips and extends `whole`.
+ * `linksIn` gives the links of a received block, or null if they are unknown.
+ */
+async function missingBelow(
+  root: CID,
+  received: ReadonlyMap<BlockKey, number>,
+  linksIn: (cid: CID) => Promise<readonly DagLink[] | null>,
+  whole: Set<WalkKey>,
+): Promise<BlockKey | null> {
+  const walk = createDagWalk(root);
+  for await (const { cid } of walk.steps()) {
+    const key = blockKey(cid);
+    const leafCode = received.get(key);
+    if (leafCode === undefined) return key;
+    if (cid.code === rawCode || cid.code === leafCode || whole.has(walkKey(cid))) continue;
+    const links = await linksIn(cid);
+    if (links === null) return key;
+    walk.descend(links);
+  }
+  for (const key of walk.visited) if (whole.size < sentMax) whole.add(key);
+  return null;
+}
+
 /** Reads the CAR of a backup, whose DAGs may be incomplete. Throws `damaged` for a wrong block. */
 export async function readCar(
   source: AsyncIterable<Uint8Array>,
   keep: KeepBlock,
 ): Promise<CarStats> {
-  const { roots, links, bytes } = await scanCar(source, keep, {
+  const links = new Map<WalkKey, WalkKey[]>();
+  const { roots, received, bytes } = await scanCar(source, keep, {
     sectionBytesMax: Infinity,
     blocksMax: Infinity,
     checkRoots: () => undefined,
+    onLinks: (cid, below) =>
+      links.set(
+        walkKey(cid),
+        below.map((link) => walkKey(link.cid)),
+      ),
     refuse: (why, cause) => new AgentError('damaged', `the blocks (CAR): ${why}`, { cause }),
   });
-  const whole = new Set<BlockKey>();
-  const complete = roots.filter((root) => missingBelow(root, links, whole) === null);
-  return { roots: complete.map(cidText), blocks: links.size, bytes };
+  const linksIn = async (cid: CID): Promise<DagLink[] | null> =>
+    links.get(walkKey(cid))?.map((key) => ({ cid: cidOfWalkKey(key), bytes: null })) ?? null;
+  const whole = new Set<WalkKey>();
+  const complete: CidText[] = [];
+  for (const root of roots)
+    if ((await missingBelow(root, received, linksIn, whole)) === null) complete.push(cidText(root));
+  return { roots: complete, blocks: received.size, bytes };
 }
 
 const rootsMax = 100;
@@ -196,13 +220,14 @@ function refuseCar(why: string, cause?: unknown): AgentError {
 
 /**
  * Reads a user's CAR and returns its distinct roots. Throws `bad-request` unless every block
- * matches its CID and the DAG of every root is complete.
+ * matches its CID and the DAG of every root is complete. `kept` reads a block back.
  */
 export async function readWholeCar(
   source: AsyncIterable<Uint8Array>,
   keep: KeepBlock,
+  kept: (key: BlockKey) => Promise<Uint8Array>,
 ): Promise<CID[]> {
-  const { roots, links } = await scanCar(swept(source), keep, {
+  const { roots, received } = await scanCar(swept(source), keep, {
     sectionBytesMax: 2 * 1024 * 1024, // larger blocks can't be exchanged with IPFS nodes
     blocksMax: 2_000_000,
     checkRoots: (listed) => {
@@ -212,9 +237,10 @@ export async function readWholeCar(
     },
     refuse: refuseCar,
   });
-  const whole = new Set<BlockKey>();
+  const linksIn = async (cid: CID): Promise<DagLink[]> => linksOf(cid, await kept(blockKey(cid)));
+  const whole = new Set<WalkKey>();
   for (const root of roots) {
-    const missing = missingBelow(root, links, whole);
+    const missing = await missingBelow(root, received, linksIn, whole);
     if (missing === blockKey(root)) throw refuseCar(`it lacks its root block ${root}`);
     if (missing !== null)
       throw refuseCar(
@@ -231,10 +257,12 @@ export async function importCar(
   nowMs: number,
 ): Promise<CarStats> {
   const holder = -1;
-  const stats = await readCar(source, (key, bytes) => store.put(holder, key, bytes));
+  // The folder may have blocks already. They count only if they are sound.
+  const sound = createVerifiedBlocks({ table, store, onLost: () => undefined });
+  const stats = await readCar(source, (key, bytes) => sound.put(holder, key, bytes));
   await store.flush(holder);
   for (const text of stats.roots) {
-    const list = await listDag(parseCid(text, 'cid'), store);
+    const list = await listDag(parseCid(text, 'cid'), { store, sound });
     const [row] = table.ensure([text], nowMs);
     if (row !== undefined) await table.complete(row.id, list.keys, list.bytes, nowMs);
   }

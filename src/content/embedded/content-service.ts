@@ -18,7 +18,7 @@ import {
   type StoredItem,
 } from '../api.ts';
 import { type BackendDeps, openBackend } from '../backend.ts';
-import { blockKey, cidText, parseCid, wantedCid } from '../cid-text.ts';
+import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from '../cid-text.ts';
 import type { ImportProfile } from '../import-profile.ts';
 import type { KuboLink } from '../kubo/kubo-link.ts';
 import { createAddedRoots } from './added-roots.ts';
@@ -29,6 +29,7 @@ import { createSameFolder } from './content-storage.ts';
 import { listDag } from './dag.ts';
 import { createCollector, discardHolder } from './gc.ts';
 import { openHostKey } from './host-key.ts';
+import { createListAudit } from './list-audit.ts';
 import { adoptOrphans, releaseOrphans } from './orphan-blocks.ts';
 import { createPinRunner } from './pin-runner.ts';
 import { statusOf } from './pin-table.ts';
@@ -113,8 +114,36 @@ export async function openContentService(
   if (found > 0) deps.onFound(found);
   const { networkKey: given } = options;
   let keys = typeof given === 'string' ? onlyNetworkKey(given) : given;
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  const collector = createCollector({ table, store, files, signal });
+  const onLost = (status: PinStatus): void => {
+    deps.onPinChange(status);
+    collector.arrived([status.cid]); // its list may be what is damaged
+    runner.kick(); // it is due again
+  };
+  const onDamage = (detail: string): void => deps.onDamage({ what: 'block', detail });
+  const sound = createVerifiedBlocks({ table, store, onLost, onDamage });
+  const checking = { table, store, sound, onLost, onDamage, signal };
+  const listAudit = createListAudit(checking);
+
+  /** A block for a member. One of the previous engine's store is verified by that member alone. */
+  async function serve(key: BlockKey): Promise<Uint8Array> {
+    if (!store.has(key)) return backend.served.get(key);
+    const found = await sound.inspect(key);
+    if (typeof found === 'string') throw new AgentError('not-found', `block ${key} ${found}`);
+    return found;
+  }
+
+  /** Drops the holds of failed work, and deletes the blocks that nothing else needs. */
+  async function discard(holder: number): Promise<void> {
+    if (listAudit.isDone()) return discardHolder({ table, store }, holder);
+    await store.settle(holder);
+    store.release(holder);
+  }
+
   const host = await createContentHost(
-    { store: backend.served, onRefused: deps.onRefused },
+    { store: { bytesOf: backend.served.bytesOf, get: serve }, onRefused: deps.onRefused },
     {
       privateKey: await openHostKey(options.dir, (detail) =>
         deps.onDamage({ what: 'host-key', detail }),
@@ -124,12 +153,6 @@ export async function openContentService(
       networkKeys: () => keys,
     },
   );
-  const onLost = (status: PinStatus): void => {
-    deps.onPinChange(status);
-    runner.kick(); // it is due again
-  };
-  const onDamage = (detail: string): void => deps.onDamage({ what: 'block', detail });
-  const sound = createVerifiedBlocks({ table, store, onLost, onDamage });
   const exchange = createBlockExchange({ host, monoMs, random: Math.random });
   const { forPins, forReads } = await backend.exchanges(exchange, host.requests);
   const runner = createPinRunner(
@@ -141,7 +164,7 @@ export async function openContentService(
       wallMs: Date.now,
       random: Math.random,
       onChange: deps.onPinChange,
-      discard: (holder) => discardHolder({ table, store }, holder),
+      discard,
     },
     {
       stallMs: options.stallMs ?? stallMsDefault,
@@ -150,6 +173,9 @@ export async function openContentService(
   );
   await host.start(exchange.handlers);
   runner.kick();
+  // It fails while the store is down. A collection reports that, and the timer tries again.
+  const auditLists = (): void => void listAudit.run().catch(() => undefined);
+  auditLists();
 
   const provider = (): Provider => ({
     peerId: host.peerId,
@@ -158,12 +184,13 @@ export async function openContentService(
   let current = provider();
   const addressTimer = setInterval(() => {
     checkFolder(); // an error ends the thread, and the next thread opens the right table
+    auditLists();
     const last = current;
     current = provider();
     if (current.addresses.join() !== last.addresses.join()) deps.onMoved(current);
   }, addressCheckMs);
 
-  const possession = createPossession({ table, store, sound, onLost });
+  const possession = createPossession(checking);
   const reading = {
     store,
     sound: backend.forReads(sound),
@@ -175,7 +202,6 @@ export async function openContentService(
   let lastHolder = 0;
   /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
   const exporting = new Set<number>();
-  const collector = createCollector({ table, store, files });
   let collecting: Promise<{ blocks: number; bytes: number }> | null = null;
 
   /** Claims and pins roots whose blocks are stored and held. If that fails, none stays claimed. */
@@ -194,14 +220,14 @@ export async function openContentService(
 
   async function pinRoot(root: CID): Promise<StoredItem> {
     const cid = cidText(root);
-    const list = await listDag(root, store);
+    const list = await listDag(root, { store, sound }, { signal });
     let isNew = false;
     await runner.exclusively(cid, async () => {
       isNew = table.find(cid) === null;
       const [row] = table.ensure([cid], Date.now());
       if (row === undefined || row.state === 'pinned') return;
-      await table
-        .complete(row.id, list.keys, list.bytes, Date.now())
+      await sound
+        .whileSound(list.keys, () => table.complete(row.id, list.keys, list.bytes, Date.now()))
         .catch(async (thrown: unknown) => {
           if (isNew) await table.remove(row.id);
           throw thrown;
@@ -238,11 +264,12 @@ export async function openContentService(
   const addCar: ContentService['addCar'] = (car, onProgress) =>
     holding(async (holder) => {
       let done = 0;
-      const roots = await readWholeCar(car, async (key, bytes) => {
+      const keep = async (key: BlockKey, bytes: Uint8Array): Promise<void> => {
         await sound.put(holder, key, bytes);
         done += bytes.length;
         onProgress(done);
-      });
+      };
+      const roots = await readWholeCar(car, keep, store.get);
       await store.flush(holder);
       return pinStored(roots);
     });
@@ -259,7 +286,7 @@ export async function openContentService(
       store.release(holder);
       return result;
     } catch (thrown) {
-      await discardHolder({ table, store }, holder);
+      await discard(holder);
       throw thrown;
     } finally {
       adds -= 1;
@@ -298,6 +325,7 @@ export async function openContentService(
     spared: readonly CidText[] = [],
   ): Promise<{ blocks: number; bytes: number }> {
     checkFolder();
+    if (!listAudit.isDone()) await listAudit.run();
     releaseOrphans(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
     if (collecting === null) lastHolder -= 1;
     collecting ??= collector.collect(lastHolder, spared).finally(() => {
@@ -354,6 +382,7 @@ export async function openContentService(
     },
     stop: async () => {
       clearInterval(addressTimer);
+      stopping.abort(new AgentError('stopped', 'content is stopping'));
       exchange.stop();
       await backend.stop();
       await runner.stop();

@@ -5,19 +5,19 @@
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
 import { type BlockKey, blockKey, cidText } from '../cid-text.ts';
 import { isInStore } from '../sources/block-source.ts';
 import { type BlockExchange, blockBytesGuess, type FetchSession } from './block-exchange.ts';
 import type { BlockStore } from './block-store.ts';
 import { type DagLink, linksOf } from './dag.ts';
+import { createDagWalk } from './dag-walk.ts';
+import { createPace } from './pace.ts';
 import { createStallGuard, type StallGuard } from './stall-guard.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const underWayMax = 128;
 /** Limit on bytes in flight. Received blocks wait in memory if the disk is slower than the link. */
 const inHandMax = 16 * blockBytesGuess;
-const visitedMax = 50_000_000;
 
 export interface FetchProgress {
   readonly bytesDone: number;
@@ -74,14 +74,15 @@ function claimedTotal(root: Uint8Array, links: readonly DagLink[]): number | nul
 }
 
 /** Creates the walk, which tracks unvisited links and blocks in flight. */
-function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGuard) {
+function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, guard: StallGuard) {
   const { store, sound, exchange } = deps;
   const { signal } = guard.controller;
   const { bytesMax = Infinity } = options;
-  const visited = new Set<BlockKey>();
-  const stack: DagLink[] = [];
+  const walk = createDagWalk(root);
   const active = new Set<Promise<void>>();
-  let [bytesDone, blocks, inHand] = [0, 0, 0];
+  let bytesDone = 0;
+  let blocks = 0;
+  let inHand = 0;
   let bytesTotal: number | null = null;
   /** The estimate of the bytes to store, until it has been checked against the free space. */
   let unchecked: number | null = null;
@@ -93,7 +94,7 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
     if (blocks === 0) {
       bytesTotal = claimedTotal(bytes, links);
       const hereBytes = store.has(blockKey(cid)) ? bytes.length : 0;
-      if (bytesTotal !== null) unchecked = missingBytes(store, bytesTotal, links) - hereBytes;
+      if (bytesTotal !== null) unchecked = bytes.length - hereBytes + missingBytes(store, links);
       rootIsLocal = isInStore(bytes);
     }
     // Blocks that a user put into the store's kubo need no space.
@@ -101,10 +102,7 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
       store.ensureSpace(unchecked - bytesDone);
       unchecked = null;
     }
-    for (let i = links.length - 1; i >= 0; i--) {
-      const link = links[i];
-      if (link !== undefined) stack.push(link);
-    }
+    walk.descend(links);
   }
 
   function count(bytes: number): void {
@@ -133,13 +131,9 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
 
   function launch(): void {
     while (active.size < underWayMax && inHand < inHandMax) {
-      const link = stack.pop();
+      const link = walk.next();
       if (link === undefined) return;
       const key = blockKey(link.cid);
-      if (visited.has(key)) continue;
-      if (visited.size >= visitedMax)
-        throw new AgentError('too-large', `a DAG of more than ${visitedMax} blocks`);
-      visited.add(key);
       const bytes = Math.min(link.bytes ?? blockBytesGuess, blockBytesGuess);
       inHand += bytes;
       const work: Promise<void> = visit(link, key)
@@ -154,7 +148,7 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
     }
   }
 
-  async function pull(root: CID, total: number): Promise<boolean> {
+  async function pull(total: number): Promise<boolean> {
     if (store.pull === undefined) return false;
     await store.flush(options.holder);
     return store.pull(root, {
@@ -169,16 +163,16 @@ function createWalk(deps: DagFetchDeps, options: DagFetchOptions, guard: StallGu
     });
   }
 
-  async function run(root: CID): Promise<boolean> {
-    stack.push({ cid: root, bytes: null });
+  async function run(): Promise<boolean> {
+    const pace = createPace(signal);
     for (launch(); active.size > 0; launch()) {
       await Promise.race(active);
+      await pace();
       // Several may have ended at once; none of their failures may be lost.
       if (failure !== null) throw failure.error;
-      signal.throwIfAborted();
-      if (blocks > 1 || stack.length === 0 || bytesTotal === null) continue;
+      if (blocks > 1 || !walk.hasPending() || bytesTotal === null) continue;
       if (bytesTotal > bytesMax) return false;
-      if (await pull(root, bytesTotal)) return true;
+      if (await pull(bytesTotal)) return true;
     }
     return true;
   }
@@ -193,9 +187,9 @@ export async function fetchDag(
   options: DagFetchOptions,
 ): Promise<boolean> {
   const guard = createStallGuard(cidText(root), options.stallMs, options.signal);
-  const walk = createWalk(deps, options, guard);
+  const walk = createWalk(deps, root, options, guard);
   try {
-    const isWhole = await walk.run(root);
+    const isWhole = await walk.run();
     await deps.store.flush(options.holder);
     return isWhole;
   } catch (thrown) {
@@ -207,8 +201,11 @@ export async function fetchDag(
   }
 }
 
-/** Estimates the missing bytes. A link whose block is stored counts as a complete subtree. */
-function missingBytes(store: BlockStore, total: number, links: readonly DagLink[]): number {
-  const here = links.filter((link) => store.has(blockKey(link.cid)));
-  return total - here.reduce((sum, link) => sum + (link.bytes ?? 0), 0);
+/**
+ * Estimates the missing bytes below the links. A link whose block is stored counts as a complete
+ * subtree, and a repeated link counts once.
+ */
+function missingBytes(store: BlockStore, links: readonly DagLink[]): number {
+  const claims = new Map(links.map(({ cid, bytes }) => [blockKey(cid), bytes ?? 0]));
+  return [...claims].reduce((sum, [key, bytes]) => sum + (store.has(key) ? 0 : bytes), 0);
 }

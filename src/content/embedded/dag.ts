@@ -1,13 +1,13 @@
 /**
- * Decodes the links of a block and lists the blocks of a DAG, depth first, each at its first
- * occurrence. The order depends only on the root, so a block index means the same block on every
- * node. Raw leaves are not read; they are known from their links.
+ * Decodes the links of a block and lists the blocks of a DAG. The order depends only on the root,
+ * so a block index means the same block on every node. Raw leaves are not read; they are known from
+ * their links.
  */
 import { decode as decodeCbor } from '@ipld/dag-cbor';
 import { decode as decodeJson } from '@ipld/dag-json';
 import { decode as decodePb } from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
-import { AgentError, errorText } from '../../base/error.ts';
+import { AgentError, errorText, systemCode } from '../../base/error.ts';
 import {
   type BlockKey,
   blockKey,
@@ -19,12 +19,10 @@ import {
   whyUnsupported,
 } from '../cid-text.ts';
 import type { BlockStore } from './block-store.ts';
+import { createDagWalk, type DagLink } from './dag-walk.ts';
+import type { VerifiedBlocks } from './verified-blocks.ts';
 
-export interface DagLink {
-  readonly cid: CID;
-  /** Bytes of everything below, as the parent claims, or null. */
-  readonly bytes: number | null;
-}
+export type { DagLink };
 
 /** The CIDs in a decoded dag-cbor or dag-json value, in order. */
 function linksIn(value: unknown): DagLink[] {
@@ -88,53 +86,83 @@ export interface DagList {
   readonly bytes: number;
 }
 
-/** The DAG's blocks in order; throws `not-found` when one is missing here. */
-export async function listDag(
-  root: CID,
-  store: BlockStore & { isLeaf?(key: BlockKey): boolean },
-): Promise<DagList> {
-  const seen = new Set<BlockKey>();
-  const stack: CID[] = [root];
-  let bytes = 0;
-  for (let cid = stack.pop(); cid !== undefined; cid = stack.pop()) {
-    const key = blockKey(cid);
-    if (seen.has(key)) continue;
-    const size = store.bytesOf(key);
-    if (size === null) throw new AgentError('not-found', `block ${cidText(cid)} is not here`);
-    seen.add(key);
-    bytes += size;
-    if (cid.code === rawCode || store.isLeaf?.(key)) continue;
-    const links = linksOf(cid, await store.get(key));
-    for (let i = links.length - 1; i >= 0; i--) {
-      const link = links[i];
-      if (link !== undefined) stack.push(link.cid);
-    }
-  }
-  return { keys: [...seen], bytes };
+export interface ListDeps {
+  readonly store: Pick<BlockStore, 'bytesOf'> & { isLeaf?(key: BlockKey): boolean };
+  readonly sound: Pick<VerifiedBlocks, 'read'>;
 }
 
-/** A damaged block yields no links. It will be fetched again. */
-async function linksHere(cid: CID, store: Pick<BlockStore, 'get'>): Promise<DagLink[]> {
-  try {
-    return linksOf(cid, await store.get(blockKey(cid)));
-  } catch {
-    return [];
+export interface ListOptions {
+  readonly signal?: AbortSignal;
+  /** Does not read a block that is as large as its parent says its whole subtree is. */
+  readonly trustsSizes?: boolean;
+}
+
+/**
+ * The DAG's blocks, depth first, each once. Throws `not-found` when one is missing or corrupt here.
+ *
+ * What lies below the second codec of a block comes last. Releases up to 0.2.0 omit it, and in this
+ * order their indexes still name the same blocks.
+ */
+export async function listDag(
+  root: CID,
+  { store, sound }: ListDeps,
+  { signal, trustsSizes = false }: ListOptions = {},
+): Promise<DagList> {
+  const keys = new Set<BlockKey>();
+  const walk = createDagWalk(root);
+  const postponed: DagLink[] = [];
+  let bytes = 0;
+  const notHere = (cid: CID): AgentError =>
+    new AgentError('not-found', `block ${cidText(cid)} is not here`);
+
+  async function descend(cid: CID, key: BlockKey): Promise<void> {
+    const block = await sound.read(key);
+    if (block === null) throw notHere(cid);
+    walk.descend(linksOf(cid, block));
+  }
+
+  for (;;) {
+    for await (const link of walk.steps(signal)) {
+      const key = blockKey(link.cid);
+      const isRaw = link.cid.code === rawCode;
+      if (keys.has(key)) {
+        if (!isRaw) postponed.push(link);
+        continue;
+      }
+      const size = store.bytesOf(key);
+      if (size === null) throw notHere(link.cid);
+      keys.add(key);
+      bytes += size;
+      const isLeaf = isRaw || store.isLeaf?.(key) || (trustsSizes && link.bytes === size);
+      if (!isLeaf) await descend(link.cid, key);
+    }
+    const late = postponed.pop();
+    if (late === undefined) return { keys: [...keys], bytes };
+    await descend(late.cid, blockKey(late.cid));
   }
 }
+
+/** The errors of a block that is gone, unreadable or invalid, and of a DAG that no pin can have. */
+const deadEnds = new Set(['not-found', 'EIO', 'bad-request', 'too-large']);
 
 /** Holds the locally stored blocks of a DAG that may be incomplete. */
 export async function holdPart(
   root: CID,
   store: Pick<BlockStore, 'has' | 'get' | 'hold'>,
   holder: number,
+  signal?: AbortSignal,
 ): Promise<void> {
-  const seen = new Set<BlockKey>();
-  const stack: CID[] = [root];
-  for (let cid = stack.pop(); cid !== undefined; cid = stack.pop()) {
+  const walk = createDagWalk(root);
+  for await (const { cid } of walk.steps(signal)) {
     const key = blockKey(cid);
-    if (seen.has(key) || !store.has(key)) continue;
-    seen.add(key);
+    if (!store.has(key)) continue;
     store.hold(holder, key);
-    if (cid.code !== rawCode) for (const link of await linksHere(cid, store)) stack.push(link.cid);
+    try {
+      if (cid.code !== rawCode) walk.descend(linksOf(cid, await store.get(key)));
+    } catch (thrown) {
+      // After any other error the blocks below are still needed, and would not be held.
+      if (!deadEnds.has(systemCode(thrown))) throw thrown;
+      if (systemCode(thrown) === 'too-large') return;
+    }
   }
 }

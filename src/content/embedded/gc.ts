@@ -35,6 +35,8 @@ export interface GarbageDeps {
   readonly table: PinTable;
   readonly store: BlockStore;
   readonly files: Pick<BlockFiles, 'keys'>;
+  /** Ends the walks of a collection. */
+  readonly signal?: AbortSignal;
 }
 
 export interface Collector {
@@ -63,7 +65,7 @@ export function createCollector(deps: GarbageDeps): Collector {
   async function holdAll(cids: readonly CidText[], holder: number): Promise<void> {
     for (const cid of cids) {
       const root = wantedCid(cid);
-      if (root !== null) await holdPart(root, store, holder);
+      if (root !== null) await holdPart(root, store, holder, deps.signal);
     }
   }
 
@@ -106,7 +108,8 @@ export async function collectGarbage(
   { table, store, files }: GarbageDeps,
   before: () => Promise<void> = async () => undefined,
 ): Promise<Collected> {
-  let [blocks, bytes] = [0, 0];
+  let blocks = 0;
+  let bytes = 0;
   const isGarbage = (key: BlockKey): boolean => !store.busy(key) && !table.refers(key);
 
   async function removeBatch(batch: readonly BlockKey[]): Promise<void> {

@@ -156,9 +156,11 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
         },
       });
       if (!isWhole) return false;
-      const list = await listDag(root, store);
+      const list = await listDag(root, deps, { signal: abort.signal });
       abort.signal.throwIfAborted();
-      await table.complete(row.id, list.keys, list.bytes, wallMs());
+      await sound.whileSound(list.keys, () =>
+        table.complete(row.id, list.keys, list.bytes, wallMs()),
+      );
       return true;
     };
     const lane = fetchLanes[root.code === rawCode && row.attempts === 0 ? 'single' : laneOf(row)];

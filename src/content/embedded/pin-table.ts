@@ -14,7 +14,13 @@ import type { ContentDb } from './content-db.ts';
 
 const listChunkMax = 2000;
 /** A page of unreferenced blocks has at most this many, and reads at most this many rows. */
-const [looseMax, scannedMax] = [250, 20_000];
+const looseMax = 250;
+const scannedMax = 20_000;
+/**
+ * The `next_try_ms` of a pinned row whose list is known to be whole (list-audit.ts). A pinned row
+ * has no other use for that column, and every release resets it when it requeues the pin.
+ */
+const checkedMark = -1;
 
 /**
  * The holder of orphan blocks (orphan-blocks.ts). Once every pin is complete, it releases the
@@ -42,9 +48,17 @@ export interface PinTable {
   /** When the next tried pin is due, or null. */
   nextDueMs(): Ms | null;
   update(id: number, change: PinChange): void;
-  /** Stores the list and, in the last durable transaction, the state `pinned`. */
+  /**
+   * Stores the list and, in the last durable transaction, the state `pinned`. Throws `damaged` if a
+   * listed block is lost by then.
+   */
   complete(id: number, list: readonly BlockKey[], bytes: number, nowMs: Ms): Promise<void>;
   remove(id: number): Promise<void>;
+  /** Returns pinned pins whose list an older release stored, and that have not been checked. */
+  unchecked(limit: number): PinRow[];
+  markChecked(ids: readonly number[]): void;
+  /** Whether the pin's list has the block. */
+  lists(id: number, key: BlockKey): boolean;
   /** Holds all blocks that the pin lists. */
   holdList(id: number, holder: number): void;
   /** The block with that number in the pin's order, or null. */
@@ -150,7 +164,21 @@ function prepareAll({ sql }: ContentDb) {
     ),
     done: sql.prepare(
       `UPDATE pins SET state = 'pinned', since_ms = ?, bytes_done = ?, bytes_total = ?, blocks = ?,
-       last_error = NULL WHERE id = ?`,
+       last_error = NULL, next_try_ms = ${checkedMark} WHERE id = ?`,
+    ),
+    unchecked: sql.prepare(
+      `SELECT ${columns} FROM pins WHERE state = 'pinned' AND next_try_ms > ${checkedMark} LIMIT ?`,
+    ),
+    markChecked: sql.prepare(
+      `UPDATE pins SET next_try_ms = ${checkedMark} WHERE id = ? AND state = 'pinned'`,
+    ),
+    lists: sql.prepare(
+      `SELECT 1 FROM pin_blocks INDEXED BY pin_blocks_block
+       WHERE pin = ? AND block = (SELECT id FROM blocks WHERE key = ?)`,
+    ),
+    lostBlock: sql.prepare(
+      `SELECT b.key AS key FROM pin_blocks p JOIN blocks b ON b.id = p.block
+       WHERE p.pin = ? AND b.bytes < 0 LIMIT 1`,
     ),
     dropPin: sql.prepare('DELETE FROM pins WHERE id = ?'),
     dropList: sql.prepare('DELETE FROM pin_blocks WHERE pin = ?'),
@@ -249,6 +277,9 @@ export function createPinTable(db: ContentDb): PinTable {
     }
     await db.soon(() => {
       addChunk(seq);
+      const lost = q.lostBlock.get(id);
+      if (lost !== undefined)
+        throw new AgentError('damaged', `block ${lost.key} was lost while its pin was recorded`);
       q.done.run(nowMs, bytes, bytes, list.length, id);
       q.dropHolds.run(id);
       settleFound();
@@ -285,6 +316,12 @@ export function createPinTable(db: ContentDb): PinTable {
     update,
     complete,
     remove,
+    unchecked: (limit) => (q.unchecked.all(limit) as unknown as Raw[]).map(rowOf),
+    markChecked: (ids) =>
+      db.together(() => {
+        for (const id of ids) q.markChecked.run(id);
+      }),
+    lists: (id, key) => q.lists.get(id, key) !== undefined,
     holdList: (id, holder) => void q.holdList.run(holder, id),
     blockAt: (id, seq) => (q.blockAt.get(id, seq) as { key: string } | undefined)?.key ?? null,
     endWaits: (nowMs, waitMsMax) => void q.endWaits.run(nowMs, nowMs + waitMsMax),

@@ -142,7 +142,7 @@ test('the whole DAG is durable and in order afterwards, with each block fetched 
   const unique = new Set(cids.map(blockKey));
   await fetchDag({ ...opened, exchange }, root, options());
   expect(fetched).toHaveLength(unique.size + 1);
-  const { keys } = await listDag(root, opened.store);
+  const { keys } = await listDag(root, opened);
   expect(keys).toEqual([blockKey(root), ...unique]);
   expect(db.sql.prepare('SELECT count(*) AS n FROM blocks').get()).toEqual({ n: keys.length });
   await fetchDag({ ...opened, exchange }, root, options());

@@ -1,0 +1,82 @@
+/**
+ * The bounded depth-first walk that visits each block of a DAG once.
+ *
+ * In a walk, a block's identity is its codec and its multihash. The same bytes may be a raw leaf in
+ * one place and a node with links in another, although a store keeps them only once.
+ */
+import { CID } from 'multiformats/cid';
+import { AgentError } from '../../base/error.ts';
+import { createPace } from './pace.ts';
+
+/** Just below the capacity of a `Set`. */
+const blocksMax = 16_000_000;
+/** Limit on links that wait for their turn. It bounds the product of depth and width. */
+const pendingMax = 1_000_000;
+
+export interface DagLink {
+  readonly cid: CID;
+  /** Bytes of everything below, as the parent claims, or null. */
+  readonly bytes: number | null;
+}
+
+/** A block's identity in a walk: the bytes of its CIDv1, as a compact string. */
+export type WalkKey = string;
+
+export function walkKey(cid: CID): WalkKey {
+  const { buffer, byteOffset, length } = cid.toV1().bytes;
+  return Buffer.from(buffer, byteOffset, length).toString('latin1');
+}
+
+export const cidOfWalkKey = (key: WalkKey): CID => CID.decode(Buffer.from(key, 'latin1'));
+
+export interface DagWalk {
+  /** The next block that has not been visited, or undefined. Throws `too-large`. */
+  next(): DagLink | undefined;
+  /** Visits these links next, in order. Throws `too-large`. */
+  descend(links: readonly DagLink[]): void;
+  hasPending(): boolean;
+  readonly visited: ReadonlySet<WalkKey>;
+  /** Repeats `next`, yields to other work in between, and throws once `signal` is aborted. */
+  steps(signal?: AbortSignal): AsyncGenerator<DagLink>;
+}
+
+export function createDagWalk(root: CID): DagWalk {
+  const visited = new Set<WalkKey>();
+  // A CID object takes ten times the memory of its key.
+  const pending: WalkKey[] = [walkKey(root)];
+  const claims: (number | null)[] = [null];
+
+  function next(): DagLink | undefined {
+    for (let key = pending.pop(); key !== undefined; key = pending.pop()) {
+      const bytes = claims.pop() ?? null;
+      if (visited.has(key)) continue;
+      if (visited.size >= blocksMax)
+        throw new AgentError('too-large', `${root} has more than ${blocksMax} blocks`);
+      visited.add(key);
+      return { cid: cidOfWalkKey(key), bytes };
+    }
+    return undefined;
+  }
+
+  function descend(links: readonly DagLink[]): void {
+    const distinct = new Map(links.map(({ cid, bytes }) => [walkKey(cid), bytes]));
+    for (const [key, bytes] of [...distinct].reverse()) {
+      if (visited.has(key)) continue;
+      pending.push(key);
+      claims.push(bytes);
+    }
+    if (pending.length <= pendingMax) return;
+    const why = `the blocks on one of its paths have more than ${pendingMax} links`;
+    throw new AgentError('too-large', `${root} is too deep and wide: ${why}`);
+  }
+
+  async function* steps(signal?: AbortSignal): AsyncGenerator<DagLink> {
+    const pace = createPace(signal);
+    for (let link = next(); link !== undefined; link = next()) {
+      await pace();
+      yield link;
+    }
+  }
+
+  return { next, descend, hasPending: () => pending.length > 0, visited, steps };
+}
