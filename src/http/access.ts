@@ -2,14 +2,17 @@
  * Access control, checked before a body is read. `Host` must be one of this node's names, which
  * defeats DNS rebinding. Cross-site browser requests cannot write. The token is required for
  * writes, and for everything when the server listens beyond loopback. It is the node's own token,
- * or an API token whose scope covers the route.
+ * or an API token whose scope covers the route. An API token is checked again, against the leader,
+ * before a change begins and each time it is proposed.
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { BlockList, isIP } from 'node:net';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { assert } from '../base/assert.ts';
+import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { AccessServices, Caller } from '../node/access/api.ts';
+import { withCallerCheck } from '../node/access/caller-check.ts';
 import { apiTokenPrefix, covers, type Scope } from '../wire/api-token.ts';
 import { ProblemError } from './problem.ts';
 
@@ -51,6 +54,8 @@ export interface Access {
    * Resolves with null if no token was needed and none was recognised.
    */
   check(request: FastifyRequest, write: boolean, scope?: Scope): Promise<Caller | null>;
+  /** Runs the handler of a request that needs the token, unless that has ended since `check`. */
+  whileValid<T>(request: FastifyRequest, handle: () => T): T | Promise<T>;
   /** Ends a response that still runs when its API token expires or is revoked. */
   endWithToken(request: FastifyRequest, reply: FastifyReply): void;
   /** The only check for a route that is `open`. */
@@ -67,6 +72,10 @@ export function callerOf(request: FastifyRequest): Caller {
   assert(caller !== undefined, 'a route that needs the token has a caller');
   return caller;
 }
+
+/** For the handler of a read route, which may have no caller. */
+export const hasScope = (request: FastifyRequest, scope: Scope): boolean =>
+  covers(callers.get(request)?.scope ?? 'read', scope);
 
 const safeVerbs = new Set(['GET', 'HEAD', 'OPTIONS']);
 
@@ -137,7 +146,7 @@ export function createAccess(rules: AccessRules): Access {
     if (given !== undefined && timingSafeEqual(hash('sha256', given, 'buffer'), wanted))
       return owner;
     // An API token is checked even where none is needed, so that its holder learns of its end.
-    if (given?.startsWith(apiTokenPrefix)) return tokens.verify(given, write);
+    if (given?.startsWith(apiTokenPrefix)) return tokens.verify(given, false);
     if (!write && !beyondLoopback) return null;
     throw new AgentError(
       'unauthorized',
@@ -164,6 +173,12 @@ export function createAccess(rules: AccessRules): Access {
         );
       callers.set(request, caller);
       return caller;
+    },
+    whileValid(request, handle) {
+      if (callerOf(request) === owner) return handle();
+      const token = tokenOf(request) ?? '';
+      const check = (timeoutMs: Ms): Promise<void> => tokens.confirm(token, timeoutMs);
+      return tokens.verify(token, true).then(() => withCallerCheck(check, handle));
     },
     endWithToken(request, { raw }) {
       if ((callers.get(request) ?? owner) === owner || raw.closed) return;

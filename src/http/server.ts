@@ -257,6 +257,11 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
       const caller = await access.check(request, true, 'admin');
       if (caller) auditRequest(audit, caller, request, reply);
     }
+    function handle(request: FastifyRequest, reply: FastifyReply): unknown {
+      const run = (): unknown => inRequestSpan(request, () => each.handle({ request, reply }));
+      const needsToken = write || each.writesIf?.(request.body) === true;
+      return needsToken ? access.whileValid(request, run) : run();
+    }
     const served: RouteOptions = {
       method: verbsOf(each),
       url: fastifyPath(each.url),
@@ -273,7 +278,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
         done();
       },
       preHandler: each.writesIf === undefined ? [] : [admitChange],
-      handler: (request, reply) => inRequestSpan(request, () => each.handle({ request, reply })),
+      handler: handle,
     };
     if (each.probe === true) {
       app.route({ ...served, onSend: withoutBody });

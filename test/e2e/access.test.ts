@@ -1,7 +1,10 @@
 /** API tokens and TLS on real agents, through the command line, the gateway and MCP. */
+import { once } from 'node:events';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text as textOf } from 'node:stream/consumers';
 import { Client, StreamableHTTPClientTransport } from '@modelcontextprotocol/client';
 import { Agent, fetch, type RequestInit } from 'undici';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -103,6 +106,58 @@ test('a token from one node works on the others until it is revoked, and leaves 
   expect((await local('worker-2', 'audit', '--by', 'ci')).out).toMatch(
     new RegExp(`\\(ci\\) +127.0.0.1 +201 +POST /v1/content\\S* ${cid}\n$`),
   );
+});
+
+test('a request that began before the revocation of its token changes nothing', async () => {
+  const cid = 'bafkreiddrcha4m5f4h4ynmujjp7yjkzmcb3ii2ri6xjzx2vclwywurfvvi';
+  const { token, id } = await create('admin');
+  const { port } = (await statusOf('master-1')).mcp;
+  const tool = { name: 'add_content', arguments: { name: 'late', text: 'late' } };
+  const changes: [method: string, url: string, body: object | string][] = [
+    ['POST', '/v1/api-tokens', { scope: 'admin', name: 'late' }],
+    ['POST', '/v1/content?name=late', 'late'],
+    ['PUT', `/v1/pins/${cid}`, { name: 'late' }],
+    ['POST', '/pinning/pins', { cid, name: 'late' }],
+    ['PUT', '/v1/index/knowledge_graph/late', {}],
+    ['POST', '/api/dashboard/daemon/action', { daemon_name: 'ipfs', action: 'stop' }],
+    [
+      'POST',
+      `https://127.0.0.1:${port}/mcp`,
+      { jsonrpc: '2.0', id: 1, method: 'tools/call', params: tool },
+    ],
+  ];
+  const begun = changes.map(([method, url, body]) => {
+    const isUpload = typeof body === 'string';
+    const text = isUpload ? body : JSON.stringify(body);
+    const headers = {
+      authorization: `Bearer ${token}`,
+      accept: 'application/json, text/event-stream',
+      'content-type': isUpload ? 'application/octet-stream' : 'application/json',
+    };
+    const sent = request(new URL(url, urlOf('master-1')), {
+      method,
+      headers,
+      ca: readFileSync(ca.certFile),
+    });
+    // The node also closes the connections of a revoked token.
+    const answer = once(sent, 'response')
+      .then(([response]) => textOf(response))
+      .catch(() => 'closed');
+    const isSent = new Promise((resolve) => sent.write(text.slice(0, -1), resolve));
+    return { isSent, answer, end: () => sent.end(text.slice(-1)) };
+  });
+  const own = (path: string, init?: RequestInit) =>
+    ask('master-1', cluster.token('master-1'), path, init);
+  await Promise.all(begun.map(({ isSent }) => isSent));
+  await until(
+    'the upload runs',
+    async () => (await (await own('/v1/tasks')).text()).includes('"running"') || null,
+  );
+  expect((await own(`/v1/api-tokens/${id}`, { method: 'DELETE', body: '{}' })).ok).toBe(true);
+  for (const { end } of begun) end();
+  for (const { answer } of begun) expect.soft(await answer).toMatch(/was revoked at|^closed$/);
+  for (const path of ['/v1/api-tokens', '/v1/pins', '/v1/index/knowledge_graph'])
+    expect(await (await own(path)).text()).not.toContain('"late"');
 });
 
 test('only a master creates admin tokens, which outlast a rotation of the CA key', async () => {

@@ -18,7 +18,7 @@ import {
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import type { AdminSignatures } from './admin-signatures.ts';
-import type { ApiToken, ApiTokens } from './api.ts';
+import type { ApiToken, ApiTokens, Caller } from './api.ts';
 
 const activeMax = 500;
 /** Expired and revoked tokens are kept to explain a refusal. Beyond this many the oldest go. */
@@ -125,25 +125,32 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     if (deps.appliedIndex() < result.index) await tryCatchUp();
   }
 
+  async function verify(text: string, isChange: boolean): Promise<Caller> {
+    const id = idInToken(text);
+    if (id === null) throw refusal('the API token is truncated or mistyped');
+    const digest = hash('sha256', text, 'buffer');
+    const matches = (stored: Stored | null): stored is Stored =>
+      stored !== null && timingSafeEqual(digest, Buffer.from(stored.row.sha256, 'hex'));
+    const known = cache.get(id) ?? (await read(id));
+    // A token that was created on another node a moment ago may not have arrived yet.
+    if (known === null ? mayAskForUnknown() : isChange && matches(known)) await tryCatchUp();
+    const stored = await read(id);
+    if (!matches(stored))
+      throw refusal(`the API token ${id} is mistyped, or not one of this cluster's`);
+    const { name, scope, state, expiresAt, revokedAt } = await shown(stored);
+    if (state === 'revoked') throw refusal(`the API token ${id} was revoked at ${revokedAt}`);
+    if (state === 'expired') throw refusal(`the API token ${id} expired at ${expiresAt}`);
+    if (state === 'unsigned')
+      throw refusal(`the admin token ${id} is not signed by this cluster's CA; create a new one`);
+    return { id, name, scope };
+  }
+
   return {
-    async verify(text, isChange) {
-      const id = idInToken(text);
-      if (id === null) throw refusal('the API token is truncated or mistyped');
-      const digest = hash('sha256', text, 'buffer');
-      const matches = (stored: Stored | null): stored is Stored =>
-        stored !== null && timingSafeEqual(digest, Buffer.from(stored.row.sha256, 'hex'));
-      const known = cache.get(id) ?? (await read(id));
-      // A token that was created on another node a moment ago may not have arrived yet.
-      if (known === null ? mayAskForUnknown() : isChange && matches(known)) await tryCatchUp();
-      const stored = await read(id);
-      if (!matches(stored))
-        throw refusal(`the API token ${id} is mistyped, or not one of this cluster's`);
-      const { name, scope, state, expiresAt, revokedAt } = await shown(stored);
-      if (state === 'revoked') throw refusal(`the API token ${id} was revoked at ${revokedAt}`);
-      if (state === 'expired') throw refusal(`the API token ${id} expired at ${expiresAt}`);
-      if (state === 'unsigned')
-        throw refusal(`the admin token ${id} is not signed by this cluster's CA; create a new one`);
-      return { id, name, scope };
+    verify,
+
+    async confirm(text, timeoutMs) {
+      await deps.catchUp(timeoutMs);
+      await verify(text, false);
     },
 
     async create({ scope, name, ttlMs }, by, timeoutMs) {

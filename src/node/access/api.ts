@@ -35,6 +35,8 @@ export interface ApiTokens {
    * changes nothing once its revocation has been acknowledged.
    */
   verify(text: string, isChange: boolean): Promise<Caller>;
+  /** Like `verify`, but throws `no-quorum` rather than decide without the leader. */
+  confirm(text: string, timeoutMs: Ms): Promise<void>;
   /** The token's text is returned here and stored nowhere. Only a master creates admin tokens. */
   create(asked: TokenRequest, by: Caller, timeoutMs: Ms): Promise<ApiToken & { token: string }>;
   /** Newest first. */

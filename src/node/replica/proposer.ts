@@ -19,6 +19,7 @@ import {
   encodeEnvelope,
 } from '../../wire/command.ts';
 import { errorCodeOf } from '../../wire/frame.ts';
+import { currentCallerCheck } from '../access/caller-check.ts';
 import type { AgentMetrics } from '../telemetry/metrics.ts';
 import { traced } from '../telemetry/tracing.ts';
 import { createWaiters } from './waiters.ts';
@@ -176,6 +177,8 @@ export function createProposer(deps: ProposerDeps): Proposer {
     const deadlineMs = clock.now().monoMs + options.timeoutMs;
     metrics.count('proposals');
     try {
+      const checkCaller = currentCallerCheck();
+      if (checkCaller !== null) await checkCaller(options.timeoutMs);
       const number = await takeNumber(deadlineMs);
       const { id, unfinished } = number.session;
       try {

@@ -37,7 +37,7 @@ function setUp() {
       },
       ...more,
     });
-    return { verify: lagging.verify, catchUp };
+    return { verify: lagging.verify, confirm: lagging.confirm, catchUp };
   }
   return { agent, time, tokens, owner, create, follower };
 }
@@ -139,4 +139,15 @@ test('an admin token needs the signature of an accepted CA key, and survives a r
   Object.assign(ca, { signer: second, retired: first.x });
   const states = Object.fromEntries((await tokens.list()).map(({ id, state }) => [id, state]));
   expect(states).toEqual({ [admin.id]: 'active', [forged.id]: 'unsigned', [late.id]: 'unsigned' });
+});
+
+test('a node that is cut off confirms no token for a proposal', async () => {
+  const { tokens, owner, create, follower } = setUp();
+  const { token, id } = await create();
+  const { confirm, catchUp } = await follower();
+  await confirm(token, 1000);
+  await tokens.revoke(id, owner, 1000);
+  catchUp.mockRejectedValueOnce(new AgentError('no-quorum', 'no leader'));
+  await expect(confirm(token, 1000)).rejects.toMatchObject({ code: 'no-quorum' });
+  await expect(confirm(token, 1000)).rejects.toMatchObject({ code: 'unauthorized' });
 });

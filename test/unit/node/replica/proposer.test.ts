@@ -4,6 +4,7 @@ import type { Clock } from '../../../../src/base/clock.ts';
 import { AgentError } from '../../../../src/base/error.ts';
 import { pinPut } from '../../../../src/catalog/pin-request.ts';
 import type { Event } from '../../../../src/consensus/api.ts';
+import { withCallerCheck } from '../../../../src/node/access/caller-check.ts';
 import { createProposer } from '../../../../src/node/replica/proposer.ts';
 import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';
 import {
@@ -60,6 +61,18 @@ function setUp(windowMax = 4) {
 }
 
 describe('proposer', () => {
+  test("sends nothing for a refused caller, but the work that outlives the caller's request", async () => {
+    const { sent, turn, propose } = setUp();
+    const check = () => Promise.reject(new AgentError('unauthorized', 'revoked'));
+    const refused = await withCallerCheck(check, () => {
+      setImmediate(propose);
+      return propose();
+    });
+    expect([refused, sent]).toMatchObject([{ code: 'unauthorized' }, []]);
+    await turn();
+    expect(sent).toHaveLength(1);
+  });
+
   test('opens one session for many commands and numbers them from 1', async () => {
     const { sent, answer, turn, propose } = setUp();
     const both = [propose(), propose()];
