@@ -5,7 +5,12 @@ import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
 import { indexTypes } from '../wire/command.ts';
-import { indexingKinds, isReserved, reservedPrefix } from '../wire/reserved-keys.ts';
+import {
+  indexingKinds,
+  isReserved,
+  privatePrefixes,
+  reservedPrefix,
+} from '../wire/reserved-keys.ts';
 import { defineQuery, pageArgs, pageLimitMax, pageOf, statement } from './query.ts';
 
 export interface IndexRecord {
@@ -45,28 +50,34 @@ const listArgs = z.object({
   prefix: z.string().max(512).nullable().default(null),
   /** Includes reserved rows, as a reserved prefix does. */
   derived: z.boolean().default(false),
+  /** Leaves out the rows of API tokens and pinning requests, whatever the prefix. */
+  hidePrivate: z.boolean().default(false),
   ...pageArgs,
 });
 
 const above = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 /**
- * Selects a page as two ranges of the key, before and after the reserved rows, so that skipping
- * millions of those costs nothing.
+ * Selects a page as the ranges of the key around the skipped prefixes, so that skipping millions of
+ * reserved rows costs nothing.
  */
 function pageQuery(columns: string, { prefix, after, ...asked }: z.output<typeof listArgs>) {
   const from = prefix ?? '';
   if (after !== null && !after.startsWith(from))
     throw new AgentError('bad-request', 'query: `after` is not below the prefix');
-  const skipped =
-    asked.derived || isReserved(from) ? ['', ''] : [reservedPrefix, above(reservedPrefix)];
-  const range = (low: string, high: string): string =>
-    `SELECT ${columns} FROM index_rows
-     WHERE type = ?1 AND key >= ${low} AND key < ${high} AND key IS NOT ?6`;
+  const hidden = asked.hidePrivate ? Object.values(privatePrefixes) : [];
+  const skipped = asked.derived || isReserved(from) ? hidden : [reservedPrefix];
+  // ?2 and ?3 bound the page. From ?5 on, each pair of parameters bounds a skipped prefix.
+  const ranges = Array.from({ length: skipped.length + 1 }, (_, at) => {
+    const low = at === 0 ? '?2' : `max(?2, ?${4 + 2 * at})`;
+    const high = at === skipped.length ? '?3' : `min(?3, ?${5 + 2 * at})`;
+    return `SELECT ${columns} FROM index_rows
+      WHERE type = ?1 AND key >= ${low} AND key < ${high} AND key IS NOT ?4`;
+  });
+  const bounds = skipped.flatMap((one) => [one, above(one)]);
   return {
-    sql: `${range('?2', 'min(?3, ?4)')} UNION ALL ${range('max(?2, ?5)', '?3')}
-          ORDER BY key LIMIT ?7`,
-    args: [asked.index, after ?? from, above(from), ...skipped, after],
+    sql: `${ranges.join(' UNION ALL ')} ORDER BY key LIMIT ?${5 + bounds.length}`,
+    args: [asked.index, after ?? from, above(from), after, ...bounds],
     limit: asked.limit,
   };
 }

@@ -1,6 +1,6 @@
 /** Cluster-wide API tokens: their scopes, their text, and the reserved index row of each. */
 import { z } from 'zod';
-import { reservedPrefix } from './reserved-keys.ts';
+import { privatePrefixes } from './reserved-keys.ts';
 
 /** Each scope includes those before it. */
 export const scopes = ['read', 'write', 'admin'] as const;
@@ -22,7 +22,7 @@ export const idInToken = (text: string): string | null =>
 
 export const apiTokenRows = {
   index: 'content_metadata',
-  prefix: `${reservedPrefix}api-token/`,
+  prefix: privatePrefixes.apiTokens,
 } as const;
 
 /** Unix milliseconds, within the range of a date. */

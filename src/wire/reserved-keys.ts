@@ -1,11 +1,20 @@
 /**
  * The keys of the shared index that the agents write for themselves: `$bw/KIND/...`. They are
- * ordinary rows to the log, so every release replicates and backs them up. Users can read them, but
- * not write them, and listings leave them out unless asked.
+ * ordinary rows to the log, so every release replicates and backs them up. Users cannot write
+ * them, and listings leave them out unless asked. Some kinds are shown only to the scope `admin`.
  */
 import type { IndexType } from './index-write.ts';
 
 export const reservedPrefix = '$bw/';
+
+/** The rows that only the scope `admin` may read. Their prefixes are in the order of the keys. */
+export const privatePrefixes = {
+  apiTokens: `${reservedPrefix}api-token/`,
+  pinning: `${reservedPrefix}pinning/`,
+} as const;
+
+export const isPrivate = (key: string): boolean =>
+  Object.values(privatePrefixes).some((prefix) => key.startsWith(prefix));
 
 /** The kinds of rows that indexing writes, with the index that holds each. */
 export const indexingKinds = {

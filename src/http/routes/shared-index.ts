@@ -6,7 +6,8 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import type { IndexRecord } from '../../catalog/query-index.ts';
 import { type Command, indexTypes, type SimpleCommand } from '../../wire/command.ts';
-import { isReserved, reservedPrefix } from '../../wire/reserved-keys.ts';
+import { isPrivate, isReserved, reservedPrefix } from '../../wire/reserved-keys.ts';
+import { hasScope } from '../access.ts';
 import {
   after,
   appliedOf,
@@ -117,7 +118,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
           schema: 'IndexPage',
         },
       },
-      handle: async ({ params, query }, { reply }) => {
+      handle: async ({ params, query }, { request, reply }) => {
         const { prefix = null, after: from = null, limit: most } = query;
         const args = {
           index: params.type,
@@ -125,6 +126,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
           after: from,
           limit: most,
           derived: query.derived,
+          hidePrivate: !hasScope(request, 'admin'),
         };
         const fresh = await agent.query('index.list', args, query);
         return withFreshness(reply, fresh, fresh.value as Page);
@@ -180,7 +182,11 @@ export function createIndexRoutes(agent: Agent): Route[] {
         503: { description: '`overloaded`: too many wait already' },
       },
       handle: async ({ params, query }, exchange) => {
-        const { reply } = exchange;
+        const { request, reply } = exchange;
+        if (isPrivate(params.key) && !hasScope(request, 'admin')) {
+          const text = 'the entries of API tokens and pinning requests need the scope admin';
+          throw new ProblemError('forbidden', text, { requiredScope: 'admin' });
+        }
         const { fresh, entry: at } = await readOrWait(params, query, exchange);
         if (at === null) {
           const text = `no entry '${params.key}' in ${params.type}`;
