@@ -17,6 +17,7 @@ import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './conne
 import { createGatewayRoutes } from './gateway/routes.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
+import { createReplacedPinsLoop } from './pinning/replaced-pins.ts';
 import { createPinningRoutes } from './pinning/routes.ts';
 import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
 import { createReadGate } from './read-gate.ts';
@@ -189,6 +190,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
   });
   const gate = createReadGate();
   const routes = routesOf(agent, metrics, version);
+  const replacedPins = createReplacedPinsLoop(agent, (bug) => onBug(bug, 'replaced pins'));
   const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
     const problem = problemOf(thrown);
     if (problem.code === 'internal') onBug(thrown, `${request.method} ${pathOf(request)}`);
@@ -301,9 +303,10 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
           );
         throw thrown;
       }
+      replacedPins.start();
       const address = app.server.address();
       return { port: typeof address === 'object' && address ? address.port : options.port };
     },
-    close: () => app.close(),
+    close: async () => void (await Promise.all([replacedPins.stop(), app.close()])),
   };
 }

@@ -1,124 +1,53 @@
 /**
- * Stores the requests of the Pinning Service API in reserved rows of the shared index.
- *
- * - Each request has a row. Its key is its creation time, newest first, which makes that unique.
- * - Each requested CID has a row that counts its requests and names the version of the pin that the
- *   first of them made. The last request removes the pin only at that version, so a pin that was
- *   made or changed in any other way stays.
- *
- * A change is one batch that names the versions it read, and is retried if they have moved on.
+ * Adds, replaces and removes the requests of the Pinning Service API. A change is retried if the
+ * rows that it read have moved on. A replace removes no pin: `replaced-pins.ts` does that later.
  */
 import { randomUUID } from 'node:crypto';
 import type { Agent } from '../../agent/api.ts';
-import type { CidText, Ms } from '../../base/brand.ts';
+import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { withGiven } from '../../catalog/given-cid.ts';
-import { pinPut } from '../../catalog/pin-request.ts';
-import type { IndexRecord } from '../../catalog/query-index.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CatalogStats } from '../../catalog/query-records.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { reservedPrefix } from '../../wire/reserved-keys.ts';
 import { contentCidOf, refusalOf, timeoutMsDefault } from '../fields.ts';
+import { createPinningRows, type PinRequest, putRow, type Row, removeRow } from './rows.ts';
 import type { Pin } from './schemas.ts';
 
-const index = 'content_metadata';
-const requestPrefix = `${reservedPrefix}pinning/request/`;
-const cidPrefix = `${reservedPrefix}pinning/cid/`;
-const lastMs = 99_999_999_999_999;
 const attemptsMax = 20;
-
-export interface PinRequest {
-  readonly id: string;
-  readonly createdMs: Ms;
-  /** Version 1, in base32. */
-  readonly cid: CidText;
-  /** As the client sent it. */
-  readonly pin: Pin;
-}
-
-interface Use {
-  readonly requests: number;
-  /** `same`: the pin was written with this row and has its version. 0: no request made it. */
-  readonly pinVersion: number | 'same';
-}
+/** Below the guard's 100 removals an hour, so that such a request can still be removed. */
+const replacedMax = 64;
 
 export interface PinRequests {
   /** Throws `not-found`. */
   get(id: string): Promise<PinRequest>;
   /** Yields pages of all requests, newest first. */
   pages(): AsyncIterable<PinRequest[]>;
-  /** Adds a request, and removes the one with the id `replaced` in the same step. */
+  /** Adds a request. It takes the place, and the CIDs, of the one with the id `replaced`. */
   add(pin: Pin, replaced?: string): Promise<PinRequest>;
+  /** Also releases the CIDs that the request has replaced. */
   remove(id: string): Promise<void>;
 }
-
-const keyOf = (createdMs: Ms): string =>
-  requestPrefix + String(lastMs - createdMs).padStart(14, '0');
-const requestOf = ({ value }: IndexRecord): PinRequest => value as unknown as PinRequest;
 
 export function createPinRequests(
   agent: Pick<Agent, 'query' | 'propose' | 'copiesDefault'>,
 ): PinRequests {
+  const rows = createPinningRows(agent);
   let newestMs = 0;
 
-  async function read<T>(
-    name: string,
-    args: object,
-    consistency: 'local' | 'linearizable' = 'local',
-  ): Promise<T> {
-    return (await agent.query(name, args, { consistency, timeoutMs: timeoutMsDefault })).value as T;
-  }
-
-  /** This node has applied every earlier write afterwards, so the next reads can be local. */
-  const rowOf = (key: string) =>
-    read<IndexRecord | null>('index.get', { index, key }, 'linearizable');
-
-  async function find(id: string): Promise<IndexRecord> {
+  async function find(id: string): Promise<Row<PinRequest>> {
     const time = /^(\d{1,14})-/.exec(id)?.[1];
-    const row = time === undefined ? null : await rowOf(keyOf(Number(time)));
+    const row = time === undefined ? null : await rows.get('request', Number(time));
     if (row?.value.id === id) return row;
     throw new AgentError('not-found', `there is no pin request ${JSON.stringify(id.slice(0, 80))}`);
   }
 
-  async function stateOf(cid: CidText) {
-    const row = await rowOf(cidPrefix + cid);
-    const pin = await read<PinRecord | null>('pins.get', { cid });
-    const { requests, pinVersion } = (row?.value ?? {
-      requests: 0,
-      pinVersion: 0,
-    }) as unknown as Use;
-    const place = { index, key: cidPrefix + cid, expectedVersion: row?.version ?? 0 } as const;
-    const write = (use: Use): SimpleCommand =>
-      use.requests === 0
-        ? { type: 'index.rm', ...place }
-        : { type: 'index.put', ...place, value: { ...use } };
-    const made = pinVersion === 'same' ? place.expectedVersion : pinVersion;
-    return { pin, requests, made, write };
+  /** The CIDs that a request holds, oldest first, and the commands that remove its rows. */
+  async function heldBy(id: string): Promise<{ cids: CidText[]; removal: SimpleCommand[] }> {
+    const request = await find(id);
+    const replaced = await rows.get('replaced', request.value.createdMs);
+    return {
+      cids: [...(replaced?.value.cids ?? []), request.value.cid],
+      removal: (replaced === null ? [request] : [request, replaced]).map(removeRow),
+    };
   }
-
-  /** The commands that make a pin for the request, if there is none, and count the request. */
-  async function take({ cid, pin: asked }: PinRequest, added: 0 | 1): Promise<SimpleCommand[]> {
-    const { pin, requests, made, write } = await stateOf(cid);
-    if (pin !== null) return [write({ requests: requests + added, pinVersion: made })];
-    const put = pinPut(cid, { name: asked.name }, { expectedVersion: 0 }, agent.copiesDefault);
-    return [withGiven(put, asked.cid), write({ requests: requests + added, pinVersion: 'same' })];
-  }
-
-  /** `counted` makes the leader's guard against mass removals count it. */
-  async function release(cid: CidText, counted: { ofPins?: number }): Promise<SimpleCommand[]> {
-    const { pin, requests, made, write } = await stateOf(cid);
-    const count = write({ requests: Math.max(0, requests - 1), pinVersion: made });
-    if (requests > 1 || pin?.version !== made) return [count];
-    return [{ type: 'pin.rm', cid, expectedVersion: made, ...counted }, count];
-  }
-
-  const drop = ({ key, version }: IndexRecord): SimpleCommand => ({
-    type: 'index.rm',
-    index,
-    key,
-    expectedVersion: version,
-  });
 
   /** Changes of one CID would conflict, so this node makes them one after the other. */
   const queues = new Map<CidText, Promise<unknown>>();
@@ -139,42 +68,41 @@ export function createPinRequests(
   }
 
   return {
-    get: async (id) => requestOf(await find(id)),
+    get: async (id) => (await find(id)).value,
     async *pages() {
-      for (let after: string | null = null, more = true; more; more = after !== null) {
-        const args: object = { index, prefix: requestPrefix, after, limit: 500 };
-        const page: { entries: IndexRecord[]; next: string | null } = await read(
-          'index.list',
-          args,
-          after === null ? 'linearizable' : 'local',
-        );
-        yield page.entries.map(requestOf);
-        after = page.next;
-      }
+      for await (const page of rows.pages('request', 'linearizable'))
+        yield page.map(({ value }) => value);
     },
     add: (pin, replaced) => {
       const cid = contentCidOf(pin.cid);
       return commit(cid, async () => {
-        const old = replaced === undefined ? null : await find(replaced);
-        const oldCid = old === null ? null : requestOf(old).cid;
+        const old = replaced === undefined ? { cids: [], removal: [] } : await heldBy(replaced);
+        const cids = old.cids.filter((one) => one !== cid);
+        if (cids.length > replacedMax)
+          throw new AgentError(
+            'conflict',
+            `this request keeps ${replacedMax} pins that it replaced, because nothing newer is ` +
+              `verified. Make ${cids.at(-1)} available, or remove one such as ${cids.at(-2)} ` +
+              "with 'bellwether pin rm'",
+          );
         newestMs = Math.max(Date.now(), newestMs + 1);
-        const request = { id: `${newestMs}-${randomUUID()}`, createdMs: newestMs, cid, pin };
-        const key = keyOf(request.createdMs);
+        const createdMs = newestMs;
+        const request = { id: `${createdMs}-${randomUUID()}`, createdMs, cid, pin };
         const commands: SimpleCommand[] = [
-          { type: 'index.put', index, key, value: request, expectedVersion: 0 },
-          ...(await take(request, oldCid === cid ? 0 : 1)),
-          ...(old === null ? [] : [drop(old)]),
-          ...(oldCid === null || oldCid === cid ? [] : await release(oldCid, {})),
+          putRow('request', request, 0),
+          ...(cids.length === 0 ? [] : [putRow('replaced', { createdMs, cids }, 0)]),
+          ...(await rows.hold(request, cids.length < old.cids.length ? 0 : 1)),
+          ...old.removal,
         ];
         return [commands, request];
       });
     },
     remove: async (id) => {
-      const { cid } = requestOf(await find(id));
+      const { cid } = (await find(id)).value;
       await commit(cid, async () => {
-        const row = await find(id);
-        const { counts } = await read<CatalogStats>('stats', {});
-        return [[...(await release(cid, { ofPins: counts.pins ?? 0 })), drop(row)], null];
+        const { cids, removal } = await heldBy(id);
+        const releases = await Promise.all(cids.map((one) => rows.release(one)));
+        return [[...removal, ...releases.flat()], null];
       });
     },
   };

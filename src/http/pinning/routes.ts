@@ -4,7 +4,8 @@ import type { Agent } from '../../agent/api.ts';
 import { pinNow } from '../pin-listing.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 import { createProviderHints } from './provider-hints.ts';
-import { createPinRequests, type PinRequest } from './requests.ts';
+import { createPinRequests } from './requests.ts';
+import type { PinRequest } from './rows.ts';
 import {
   type ListQuery,
   listQuery,

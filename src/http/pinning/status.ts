@@ -1,7 +1,7 @@
 /** Pure rules of the Pinning Service API: the status of a request, and the filters of a listing. */
 import type { PinReport } from '../../replication/pin-reports.ts';
 import { cidOf } from '../cid-reference.ts';
-import type { PinRequest } from './requests.ts';
+import type { PinRequest } from './rows.ts';
 import type { ListQuery, PinStatus } from './schemas.ts';
 
 /**
@@ -24,6 +24,15 @@ export function progressOf(pin: PinReport | null): Pick<PinStatus, 'status' | 'i
   if (held >= Math.min(min, allocations.length || min)) return { status: 'pinned', info };
   if (states.every((state) => state === 'queued')) return { status: 'queued', info };
   return { status: states.every((state) => state === 'failed') ? 'failed' : 'pinning', info };
+}
+
+/**
+ * Whether `old` may go because `pin` replaced it. Only the leader's count decides. Fewer copies
+ * than the minimum suffice if the cluster could allocate no more to either pin.
+ */
+export function supersedes(pin: PinReport, old: PinReport): boolean {
+  const possible = Math.max(1, pin.allocations.length, old.allocations.length);
+  return pin.verified !== null && pin.verified >= Math.min(pin.min, possible);
 }
 
 /** Returns the test for every filter except `status`. */

@@ -2,11 +2,16 @@
 import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
+import type { IndexRecord } from '../../../src/catalog/query-index.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
 import type { PinState } from '../../../src/content/api.ts';
+import { releaseReplacedPins } from '../../../src/http/pinning/replaced-pins.ts';
 import type { PinStatus } from '../../../src/http/pinning/schemas.ts';
-import { progressOf } from '../../../src/http/pinning/status.ts';
+import { progressOf, supersedes } from '../../../src/http/pinning/status.ts';
+import { createUnpinGuard } from '../../../src/node/replica/unpin-guard.ts';
 import type { PinReport } from '../../../src/replication/pin-reports.ts';
+import type { Scope } from '../../../src/wire/api-token.ts';
+import { encodeEnvelope } from '../../../src/wire/command.ts';
 import { nobodysCid } from '../../conformance/content.ts';
 import { ask } from '../catalog/ask.ts';
 import { createBench } from '../catalog/log-writer.ts';
@@ -14,7 +19,9 @@ import { token } from './fake-agent.ts';
 import { openPorts } from './open-ports.ts';
 
 const portOf = openPorts();
-const [a, b] = [nobodysCid(1), nobodysCid(2)];
+const a = nobodysCid(1);
+const b = nobodysCid(2);
+const c = nobodysCid(3);
 const v0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG';
 
 function reportOf(pin: Partial<PinRecord>, states: PinState[]): PinReport {
@@ -31,18 +38,26 @@ function reportOf(pin: Partial<PinRecord>, states: PinState[]): PinReport {
   } as unknown as PinReport;
 }
 
-/** A node of the cluster whose catalog is `bench`. Only the pin `a` has copies. */
+/** A node of the cluster whose catalog is `bench`. At first only the pin `a` has copies. */
 function setUp(bench = createBench()) {
   const { agent, port } = portOf();
+  const verified = new Set([a]);
+  const guard = createUnpinGuard();
+  const time = { monoMs: 0, skippedMs: 0 };
   const pinOf = (cid: string) => ask(bench.db, 'pins.get', { cid }) as PinRecord | null;
   const shown = (pin: PinRecord) =>
-    reportOf(pin, pin.cid === a ? ['pinned', 'pinned'] : ['unavailable']);
+    reportOf(pin, verified.has(pin.cid) ? ['pinned', 'pinned'] : ['unavailable']);
   agent.query = async (name, args) => ({
     value: ask(bench.db, name, args),
     appliedIndex: 1,
     staleMs: 0,
   });
-  agent.propose = async (command) => bench.run(command);
+  agent.propose = async (command) => {
+    const envelope = { v: 1, session: 'a'.repeat(32), seq: 1, atMs: 0, idempotency: null } as const;
+    const objection = guard(encodeEnvelope({ ...envelope, command }), time);
+    if (objection !== null) throw new AgentError(objection.code, objection.detail);
+    return bench.run(command);
+  };
   agent.pin = async (cid) => {
     const pin = pinOf(cid);
     if (pin === null) throw new AgentError('not-found', 'no pin');
@@ -73,7 +88,18 @@ function setUp(bench = createBench()) {
   }
   const remove = async ({ requestid }: PinStatus) =>
     (await call('DELETE', `/pinning/pins/${requestid}`)).statusCode;
-  return { agent, bench, port, pinOf, call, request, remove };
+  /** Runs the leader's round, and returns those of the CIDs that are pinned afterwards. */
+  async function pinnedOf(...cids: string[]): Promise<string[]> {
+    await releaseReplacedPins(agent);
+    return cids.filter((cid) => pinOf(cid) !== null);
+  }
+  const rows = () =>
+    (
+      ask(bench.db, 'index.list', { index: 'content_metadata', derived: true }) as {
+        entries: IndexRecord[];
+      }
+    ).entries;
+  return { agent, bench, port, pinOf, call, request, remove, verified, time, pinnedOf, rows };
 }
 
 test('a pin goes with the last of its requests, also if two nodes take them at once', async () => {
@@ -113,7 +139,96 @@ test('a replacement is one step, and keeps the pin if the CID stays', async () =
   expect([pinOf(a), await remove(first)]).toEqual([made, 404]);
   const { length } = bench.entries;
   await request({ cid: b }, second);
-  expect([pinOf(a), pinOf(b)?.cid, bench.entries.length]).toEqual([null, b, length + 1]);
+  expect([pinOf(a), pinOf(b)?.cid, bench.entries.length]).toEqual([made, b, length + 1]);
+});
+
+test('replaced pins stay until a later one is verified, whichever node leads by then', async () => {
+  const { request, bench } = setUp();
+  await request({ cid: c }, await request({ cid: b }, await request({ cid: a })));
+  const { pinnedOf, verified, rows } = setUp(bench);
+  expect(await pinnedOf(a, b, c)).toEqual([a, b, c]);
+  verified.add(b);
+  expect(await pinnedOf(a, b, c)).toEqual([b, c]);
+  verified.add(c);
+  expect(await pinnedOf(a, b, c)).toEqual([c]);
+  expect(rows()).toHaveLength(2);
+});
+
+test('a replaced pin stays when its other request goes, or the pin that replaced it', async () => {
+  const { request, remove, call, pinnedOf } = setUp();
+  const other = await request({ cid: a });
+  await request({ cid: b }, await request({ cid: a }));
+  expect(await remove(other)).toBe(202);
+  expect((await call('DELETE', `/v1/pins/${b}`)).statusCode).toBe(200);
+  expect(await pinnedOf(a, b)).toEqual([a]);
+});
+
+test('removing a request removes what it replaced, unless another request holds that', async () => {
+  const { request, remove, pinnedOf, rows } = setUp();
+  const other = await request({ cid: b });
+  await remove(await request({ cid: c }, await request({ cid: b }, await request({ cid: a }))));
+  expect(await pinnedOf(a, b, c)).toEqual([b]);
+  await remove(other);
+  expect([await pinnedOf(b), rows()]).toEqual([[], []]);
+});
+
+test('a replace back to an earlier CID keeps that one', async () => {
+  const { request, remove, pinnedOf, rows } = setUp();
+  const last = await request({ cid: a }, await request({ cid: b }, await request({ cid: a })));
+  expect(await pinnedOf(a, b)).toEqual([a]);
+  await remove(last);
+  expect([await pinnedOf(a), rows()]).toEqual([[], []]);
+});
+
+test('no replaced pin goes on a follower, or while the cluster is paused', async () => {
+  const { agent, request, pinnedOf } = setUp();
+  await request({ cid: a }, await request({ cid: b }));
+  const by = { owner: 'me', reason: '' };
+  await agent.operations.pause(by, null);
+  expect(await pinnedOf(b)).toEqual([b]);
+  await agent.operations.resume();
+  agent.answer = { ...agent.answer, acting: false };
+  expect(await pinnedOf(b)).toEqual([b]);
+});
+
+test('replaces count for the guard against many removals', async () => {
+  const { request, pinnedOf, time } = setUp();
+  const cids = Array.from({ length: 110 }, (_, i) => nobodysCid(100 + i));
+  for (const cid of cids) await request({ cid: a }, await request({ cid }));
+  expect(await pinnedOf(...cids)).toHaveLength(10);
+  time.monoMs += 3_600_000;
+  expect(await pinnedOf(...cids)).toEqual([]);
+});
+
+test('a request keeps at most 64 replaced pins, and `pin rm` makes room', async () => {
+  const { request, call, pinnedOf } = setUp();
+  let last = await request({ cid: a });
+  for (let i = 0; i < 64; i++) last = await request({ cid: nobodysCid(100 + i) }, last);
+  const refused = await call('POST', `/pinning/pins/${last.requestid}`, { cid: b });
+  expect([refused.statusCode, refused.body]).toEqual([409, expect.stringContaining('keeps 64')]);
+  await call('DELETE', `/v1/pins/${nobodysCid(100)}`);
+  expect(await pinnedOf(a)).toEqual([a]);
+  await request({ cid: b }, last);
+});
+
+test('replaced pins stay if a node of release 0.2.0 takes their request away', async () => {
+  const { request, bench, pinnedOf, rows } = setUp();
+  await request({ cid: a }, await request({ cid: b }));
+  for (const { key } of rows().filter(({ key }) => key.includes('/request/') || key.endsWith(a)))
+    bench.run({ type: 'index.rm', index: 'content_metadata', key, expectedVersion: null });
+  expect([await pinnedOf(b), rows()]).toEqual([[b], []]);
+});
+
+test.each<[PinState[], PinState[], boolean]>([
+  [['pinned', 'pinned', 'fetching'], ['pinned', 'pinned', 'pinned'], true],
+  [['pinned'], ['pinned'], true],
+  [['pinned'], ['pinned', 'pinned'], false],
+  [['pinned', 'fetching'], ['pinned'], false],
+  [[], [], false],
+])('copies that are %j supersede those that are %j: %s', (states, old, wanted) => {
+  const pin = reportOf({}, states);
+  expect(supersedes(pin, reportOf({}, old))).toBe(wanted);
+  expect(supersedes({ ...pin, verified: null }, reportOf({}, old))).toBe(false);
 });
 
 test('a request is queued on a node that has not applied its pin yet', async () => {
@@ -190,4 +305,44 @@ test('pins are filtered across pages, and keep the spelling that they were given
   expect(await found('state=unavailable&label=tier')).toEqual([v0]);
   expect(await found('label=team&label=tier')).toEqual([]);
   expect((await call('GET', '/v1/pins?state=lost')).statusCode).toBe(400);
+});
+
+test('the rows of requests and tokens are read only with the scope admin', async () => {
+  const { agent, bench, port, request } = setUp();
+  const { tokens, owner } = agent.access;
+  await request({ cid: a });
+  const shown = ['$bw/a', '$bw/file/x', '$bw/queue/x', 'own'];
+  for (const key of shown)
+    bench.run({ type: 'index.put', index: 'content_metadata', key, value: {}, expectedVersion: 0 });
+  const create = async (scope: Scope) =>
+    (await tokens.create({ scope, name: null, ttlMs: null }, owner, 1000)).token;
+  const narrow = [null, await create('read'), await create('write')];
+  const read = (by: string | null, rest: string) =>
+    port.server.inject({
+      url: `/v1/index/content_metadata${rest}`,
+      headers: by === null ? {} : { authorization: `Bearer ${by}` },
+    });
+  /** Every key and every cursor, page by page. */
+  async function listed(by: string | null, query: string, after = ''): Promise<string[]> {
+    const { entries, next } = (
+      await read(by, `?${query}&limit=1${after && `&after=${after}`}`)
+    ).json();
+    const rest = next === null ? [] : [next, ...(await listed(by, query, next))];
+    return [...new Set([...entries.map(({ key }: { key: string }) => key), ...rest])];
+  }
+  const hidden = (await listed(token, 'derived=true')).filter((key) => !shown.includes(key));
+  expect(hidden).toHaveLength(4);
+  for (const by of narrow) {
+    expect(await listed(by, 'derived=true')).toEqual(shown);
+    expect(await listed(by, 'prefix=$bw/')).toEqual(shown.slice(0, 3));
+    expect((await read(by, `/${encodeURIComponent('$bw/file/x')}`)).statusCode).toBe(200);
+    for (const key of hidden) {
+      expect(await listed(by, `prefix=${key}`)).toEqual([]);
+      for (const query of ['', '?waitMs=1'])
+        expect((await read(by, `/${encodeURIComponent(key)}${query}`)).statusCode).toBe(403);
+    }
+  }
+  const admin = await create('admin');
+  for (const key of hidden)
+    expect((await read(admin, `/${encodeURIComponent(key)}`)).statusCode).toBe(200);
 });
