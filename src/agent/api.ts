@@ -29,7 +29,7 @@ import type { MemberDetail, StatusPage } from './status-document.ts';
 
 export type Readiness = Mode & {
   readonly ready: boolean;
-  /** Unmet: `joined`, `catalog-replayed`, `leader-known`, `quorum`, `member`. */
+  /** Unmet: `joined`, `catalog-replayed`, `leader-known`, `quorum`, `member`, `content`. */
   readonly unmet: readonly string[];
 };
 

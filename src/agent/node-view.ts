@@ -207,6 +207,7 @@ export function createNodeView(
       if (copyMs > copyMsMax || standsStill(now)) unmet.push('catalog-replayed');
       if (replica.status().leader === null) unmet.push('leader-known');
       if (now.degradedReason === 'no-quorum') unmet.push('quorum');
+      if (node.certificate().role !== 'witness' && !deps.holdsContent()) unmet.push('content');
       return { ready: unmet.length === 0, unmet, ...now };
     },
     status: createStatusCache({

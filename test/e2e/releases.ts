@@ -34,9 +34,16 @@ export const sourceOf = (file: string): Source => ({
   sha256: hash('sha256', readFileSync(file)),
 });
 
-export function packRelease(cluster: Cluster, version: string, entry?: string): Source {
+/** `change` gets the release's `dist` folder before it is packed. */
+export function packRelease(
+  cluster: Cluster,
+  version: string,
+  entry?: string,
+  change?: (dist: string) => void,
+): Source {
   const folder = mkdtempSync(join(cluster.dir, 'release-'));
   writePackage(cluster, join(folder, 'package'), version, entry);
+  change?.(join(folder, 'package/dist'));
   const file = join(folder, 'release.tgz');
   execFileSync('tar', ['-C', folder, '-I', 'gzip -1', '-cf', file, 'package']);
   return sourceOf(file);

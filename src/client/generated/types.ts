@@ -1197,7 +1197,7 @@ export interface Operations {
     input: Record<string, never>;
     answer: Alive;
   };
-  /** Joined, catalog replayed, a leader is known */
+  /** Joined, catalog replayed, a leader is known, the content thread runs */
   getReadiness: {
     input: Record<string, never>;
     answer: Readiness;

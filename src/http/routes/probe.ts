@@ -22,7 +22,7 @@ export function createProbeRoutes(agent: Agent): Route[] {
       method: 'GET',
       url: '/readyz',
       probe: true,
-      summary: 'Joined, catalog replayed, a leader is known',
+      summary: 'Joined, catalog replayed, a leader is known, the content thread runs',
       access: 'read',
       answers: {
         200: { description: 'Ready', schema: 'Readiness' },

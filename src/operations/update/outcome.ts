@@ -6,7 +6,12 @@ import type { Attempt, Outcome, UpdateState } from './state.ts';
 const controlMs: Ms = 15_000;
 
 /** `leaderAfterMs`: how long this agent took to find a working leader. */
-export function outcomeOf(attempt: Attempt, running: string | null, leaderAfterMs: Ms): Outcome {
+export function outcomeOf(
+  attempt: Attempt,
+  running: string | null,
+  leaderAfterMs: Ms,
+  contentRuns = true,
+): Outcome {
   const { run, release, verdict, detail } = attempt;
   const outcome = (result: Outcome['result'], why: string): Outcome => ({
     run,
@@ -19,6 +24,8 @@ export function outcomeOf(attempt: Attempt, running: string | null, leaderAfterM
     return outcome('rolled-back', 'it passed its trial, but its next start did not finish');
   if (verdict === 'broken') return outcome('rolled-back', detail);
   if (verdict !== 'unready') return outcome('failed', detail || 'the update was interrupted');
+  if (!contentRuns)
+    return outcome('failed', `${detail}; the old version's content thread does not start either`);
   return leaderAfterMs <= controlMs
     ? outcome('rolled-back', detail)
     : outcome('failed', `${detail}; the old version found no leader either`);

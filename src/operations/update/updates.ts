@@ -33,7 +33,10 @@ export interface UpdatesDeps extends TurnDeps {
   readonly data: string;
   /** null where the process can't replace itself. */
   readonly hooks: UpdateHooks | null;
-  readonly readiness: () => { readonly ready: boolean; readonly mode: 'normal' | 'degraded' };
+  readonly readiness: () => {
+    readonly unmet: readonly string[];
+    readonly mode: 'normal' | 'degraded';
+  };
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -93,10 +96,13 @@ export function createUpdates(deps: UpdatesDeps): RunningUpdates {
   }
 
   async function conclude(attempt: Attempt): Promise<void> {
-    const { ready, mode } = deps.readiness();
-    if (mode === 'normal') leaderAfterMs ??= performance.now() - startedMs;
-    if (!ready || leaderAfterMs === null) return;
-    const last = outcomeOf(attempt, ownRelease, leaderAfterMs);
+    const { unmet, mode } = deps.readiness();
+    const runsMs = performance.now() - startedMs;
+    if (mode === 'normal') leaderAfterMs ??= runsMs;
+    // A content thread that never starts must not keep the turn from the other members.
+    const awaited = unmet.filter((name) => name !== 'content' || runsMs < attempt.readyMs);
+    if (awaited.length > 0 || leaderAfterMs === null) return;
+    const last = outcomeOf(attempt, ownRelease, leaderAfterMs, !unmet.includes('content'));
     const { name, votes } = node.certificate();
     if (votes) await store.change((record) => withOutcome(record, name, last, deps.wallMs()));
     const { release, from } = attempt;

@@ -51,3 +51,7 @@ test('an installation by hand supersedes the release; a release that is missing 
   expect(byHand).toMatchObject({ current: null, superseded: 'old' });
   expect(stateAtStart(state, null, installed)).toMatchObject({ current: null, superseded: null });
 });
+
+test('a release is not rejected if the content thread of the old version does not start either', () => {
+  expect(outcomeOf({ ...attempt, verdict: 'unready' }, 'old', 0, false).result).toBe('failed');
+});
