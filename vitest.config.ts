@@ -55,10 +55,10 @@ const projects: [name: string, files: RegExp | ((file: string) => boolean), opti
   // .ci/long
   ['filecoin', /^test\/filecoin\//, agents],
   ['containers', /^test\/containers\//, slowAgents],
-  ['upgrade', /^test\/upgrade\//, slowAgents],
   ['daemons-long', /^test\/daemons\/.*\.long\.test\.ts$/, agents],
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],
   // .ci/run
+  ['upgrade', /^test\/(upgrade\/|formats\/agent\.)/, { ...agents, maxWorkers: 2 }],
   ['daemons', /^test\/daemons\//, agents],
   ['e2e-solo', /\.solo\.test\.ts$/, agents],
   ['e2e', /^test\/e2e\//, { ...agents, maxWorkers: 2 }],

@@ -5,7 +5,14 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { DaemonView } from '../../src/daemons/api.ts';
-import { type Cluster, createCluster, freePorts, getJson, until } from '../e2e/cluster.ts';
+import {
+  type Cluster,
+  type ClusterOptions,
+  createCluster,
+  freePorts,
+  getJson,
+  until,
+} from '../e2e/cluster.ts';
 import { daemonsFolder } from './binaries.ts';
 
 const portsPerNode = 9;
@@ -18,7 +25,7 @@ export interface DaemonCluster extends Cluster {
   end(): Promise<void>;
 }
 
-export interface DaemonClusterOptions {
+export interface DaemonClusterOptions extends Pick<ClusterOptions, 'bare' | 'env' | 'programOf'> {
   readonly names: readonly string[];
   readonly workersMayLead: boolean;
   /** With `kubo`, no ipfs-cluster daemon runs. @default embedded */
@@ -49,7 +56,7 @@ export async function createDaemonCluster(options: DaemonClusterOptions): Promis
   process.env.BELLWETHER_DAEMONS_DIR ??= daemonsFolder();
   const ports = await freePorts(names.length * portsPerNode);
   const cluster = await createCluster({
-    names,
+    ...options,
     timing: { holdMs: 3000, voterGraceMs: 3000, repairGraceMs: 5000 },
     configOf: (name) => {
       const at = names.indexOf(name) * portsPerNode;

@@ -96,6 +96,8 @@ export interface ClusterOptions {
   readonly diskMegabytes?: number;
   /** What the node binary is told besides the program. */
   readonly nodeFlags?: readonly string[];
+  /** Added to the environment of the agents. */
+  readonly env?: Readonly<Record<string, string>>;
   /** What else stands in a node's configuration. */
   readonly configOf?: (name: string) => Readonly<Record<string, unknown>>;
   /** Another program for a node; asked at each start. */
@@ -197,7 +199,8 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     const plain = [nodeBinary(), ...(options.nodeFlags ?? []), entry, ...node.args];
     const { diskMegabytes: size } = options;
     const [file = '', ...args] = size === undefined ? plain : onSmallDisk(node.data, size, plain);
-    const child = spawn(file, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    const env = { ...process.env, ...options.env };
+    const child = spawn(file, args, { stdio: ['ignore', 'pipe', 'pipe'], env });
     const log = createWriteStream(node.logFile, { flags: 'a' });
     child.stdout.pipe(log, { end: false });
     child.stderr.pipe(log, { end: false });

@@ -13,9 +13,14 @@ export interface Ended {
 export async function runCommand(
   program: string,
   args: readonly string[],
-  options: { readonly input?: string; readonly deadlineMs?: number } = {},
+  options: {
+    readonly input?: string;
+    readonly deadlineMs?: number;
+    readonly env?: Readonly<Record<string, string>>;
+  } = {},
 ): Promise<Ended> {
-  const child = spawn(nodeBinary(), [program, ...args], { stdio: 'pipe' });
+  const env = { ...process.env, ...options.env };
+  const child = spawn(nodeBinary(), [program, ...args], { stdio: 'pipe', env });
   const timer = setTimeout(() => child.kill('SIGKILL'), options.deadlineMs ?? 120_000);
   child.stdin.end(options.input ?? '');
   const [out, err, [code]] = await Promise.all([

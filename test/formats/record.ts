@@ -11,6 +11,7 @@ import { openStores, type Stores } from '../../src/node/datadir/stores.ts';
 import { encodeBackup } from '../../src/store/backup-file.ts';
 import { openEventStore } from '../../src/store/event-store.ts';
 import { writeDurably } from '../../src/system/durable-file.ts';
+import { version } from '../../src/system/version.ts';
 import type { Entry } from '../../src/wire/entry.ts';
 import { read, readBackup, readFolder, readSnapshotFile } from './readers.ts';
 import { clusterId, configurationOf, entriesOf, epoch, samples } from './samples.ts';
@@ -80,7 +81,7 @@ async function recordBackup(dir: string, peerId: string): Promise<void> {
       format: 'bellwether-backup',
       version: 1,
       createdAt,
-      software: '0.1.0',
+      software: version,
       clusterId,
       epoch,
       epochNumber: 2,

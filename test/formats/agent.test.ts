@@ -1,0 +1,79 @@
+/**
+ * The agent starts on the data folder that a released agent left, and on a restore of its backup,
+ * and gives the answers that the release gave.
+ */
+import { execFileSync } from 'node:child_process';
+import { existsSync, globSync, mkdirSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
+import { userOf } from '../daemons/engine-cluster.ts';
+import { runCommand } from '../e2e/command.ts';
+import { readJson } from './readers.ts';
+import { createLoneMaster, type Exchange, name, type Recording, send } from './recorded-agent.ts';
+
+const folders = globSync(join(import.meta.dirname, '../fixtures/formats/*/agent'));
+
+/** Certificates, silences and the history expire, so the clock continues from the recording. */
+function clockAt(wallMs: number): Record<string, string> {
+  const [library = ''] = globSync('/usr/lib/*/faketime/libfaketimeMT.so.1');
+  if (!existsSync(library)) throw new Error('install the Debian package libfaketime');
+  const seconds = Math.ceil((wallMs - Date.now()) / 1000);
+  const offset = seconds < 0 ? `${seconds}` : `+${seconds}`;
+  return { LD_PRELOAD: library, FAKETIME: offset, FAKETIME_DONT_FAKE_MONOTONIC: '1' };
+}
+
+async function expectAnswers(cluster: DaemonCluster, exchanges: readonly Exchange[]) {
+  cluster.start(name);
+  await cluster.leader();
+  await cluster.runs(name, 'ipfs');
+  for (const { status, answer, ...asked } of exchanges) {
+    const request = { ...asked, token: asked.token || cluster.token(name) };
+    await expect
+      .poll(() => send(cluster, request), { message: request.path, timeout: 60_000 })
+      .toMatchObject({ status, answer });
+  }
+}
+
+test('some agent is recorded', () => {
+  expect(folders.length).toBeGreaterThan(0);
+});
+
+describe.each(folders.map((folder) => [basename(dirname(folder)), folder]))(
+  'the agent of release %s',
+  (_, folder) => {
+    const { endedAtMs, kuboPins, exchanges } = readJson(join(folder, 'answers.json')) as Recording;
+    const env = clockAt(endedAtMs);
+    const adminToken = exchanges.find(({ path }) => path === '/v1/api-tokens')?.token;
+
+    /** A restore makes a new CA, which has not signed the admin token. The node's own stands in. */
+    function underNewCa(exchange: Exchange): Exchange {
+      if (exchange.token !== adminToken) return exchange;
+      const text = JSON.stringify(exchange.answer);
+      const answer = JSON.parse(
+        text.replace('"admin","state":"active"', '"admin","state":"unsigned"'),
+      );
+      return { ...exchange, token: '', answer };
+    }
+
+    test('its data folder opens completely', async () => {
+      const cluster = await createLoneMaster({ env });
+      onTestFinished(cluster.end);
+      const { data } = cluster.node(name);
+      mkdirSync(data, { mode: 0o700 });
+      execFileSync('tar', ['-C', data, '--no-same-owner', '-xzf', join(folder, 'data.tar.gz')]);
+      await expectAnswers(cluster, exchanges);
+      expect(await userOf(cluster).kuboPins(name)).toEqual(expect.arrayContaining([...kuboPins]));
+    });
+
+    test('its backup restores completely', async () => {
+      const cluster = await createLoneMaster({ env });
+      onTestFinished(cluster.end);
+      const backup = join(folder, 'cluster.backup');
+      const words = ['restore', backup, '--name', name, '--data', cluster.node(name).data];
+      const restored = await runCommand(cluster.program, words, { env });
+      expect(restored.exit, restored.err).toBe(0);
+      await expectAnswers(cluster, exchanges.filter(({ inBackup }) => inBackup).map(underNewCa));
+    });
+  },
+);

@@ -1,0 +1,157 @@
+/**
+ * Records what a running agent stores: its data folder, a backup, and its answers about both. The
+ * agent uses search, API tokens, settings, history, pinning requests and the engine kubo.
+ */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { daemonsFolder } from '../daemons/binaries.ts';
+import type { DaemonCluster } from '../daemons/daemon-cluster.ts';
+import { userOf } from '../daemons/engine-cluster.ts';
+import { until } from '../e2e/cluster.ts';
+import { runCommand } from '../e2e/command.ts';
+import { createLoneMaster, type Exchange, name, type Recording, send } from './recorded-agent.ts';
+
+type Fields = Record<string, unknown>;
+
+/** What describes the running process or the machine, and not what is stored. */
+const passingFields = new Set([
+  ...['staleMs', 'appliedIndex', 'delegates', 'info', 'detail', 'notice'],
+  ...['copies', 'allocations', 'verified', 'checking', 'followerCopies'],
+]);
+
+const stored = (answer: unknown): unknown =>
+  JSON.parse(JSON.stringify(answer, (key, value) => (passingFields.has(key) ? undefined : value)));
+
+async function fill(cluster: DaemonCluster, run: (...args: string[]) => Promise<string>) {
+  const token = cluster.token(name);
+  async function change(method: string, path: string, body?: object): Promise<Fields> {
+    const { status, answer } = await send(cluster, { method, path, token, ...(body && { body }) });
+    if (status >= 300) throw new Error(`${method} ${path}: ${JSON.stringify(answer)}`);
+    return answer as Fields;
+  }
+  await change('PUT', '/v1/settings/replication.min', { value: 1 });
+  await change('PUT', '/v1/settings/alerts.rules.disk.threshold', { value: 97 });
+  await change('POST', '/v1/alerts/silences', { rule: 'disk', durationMs: '7d', reason: 'move' });
+  const reader = await change('POST', '/v1/api-tokens', { scope: 'read', name: 'reader' });
+  const admin = await change('POST', '/v1/api-tokens', { scope: 'admin', name: 'admin' });
+  const revoked = await change('POST', '/v1/api-tokens', { scope: 'write', name: 'revoked' });
+  await change('DELETE', `/v1/api-tokens/${revoked.id}`);
+
+  const folder = join(cluster.dir, 'flock');
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'sheep.txt'), 'The wether wears a bell and leads the flock.\n');
+  writeFileSync(join(folder, 'goats.md'), '# Goats\n\nGoats climb and follow nobody.\n');
+  const { cid } = JSON.parse(await run('add', folder, '--json')) as { cid: string };
+  await change('PUT', '/v1/index/embeddings/own', { vector: [1, 2, 3], collection: 'own' });
+  await change('PUT', '/v1/index/knowledge_graph/edge', { from: 'a', to: 'b', type: 'leads' });
+
+  const user = userOf(cluster);
+  const requested: string[] = [];
+  for (const text of ['first', 'second']) {
+    writeFileSync(join(cluster.dir, text), `the ${text} version`);
+    requested.push(await user.ipfs(name, 'add', '-Q', join(cluster.dir, text)));
+  }
+  const first = await change('POST', '/pinning/pins', { cid: requested[0], name: 'site' });
+  const pin = { cid: requested[1], name: 'site', meta: { app: 'recorder' } };
+  await change('POST', `/pinning/pins/${first.requestid}`, pin);
+  await change('POST', '/pinning/pins', { cid, name: 'flock' });
+  return { cid, requested: requested[1], reader, admin, revoked };
+}
+
+async function exchangesOf(
+  cluster: DaemonCluster,
+  made: Awaited<ReturnType<typeof fill>>,
+): Promise<Exchange[]> {
+  const own = cluster.token(name);
+  const token = String(made.reader.token);
+  const waitFor = (path: string, isThere: (answer: Fields) => boolean) =>
+    until(
+      path,
+      async () => isThere((await send(cluster, { path, token })).answer as Fields) || null,
+      { deadlineMs: 120_000, everyMs: 500, seen: () => send(cluster, { path, token }) },
+    );
+  const has = (field: string, count: number) => (answer: Fields) =>
+    ((answer[field] as unknown[] | undefined)?.length ?? 0) >= count;
+  const history = '/v1/history?metric=disk_percent&step=10000';
+  await waitFor('/pinning/pins', has('results', 2));
+  await waitFor('/v1/search?q=wether&mode=semantic', has('hits', 2));
+  await waitFor(history, has('points', 3));
+  // The newest slot may still get samples.
+  const range = `from=${Date.now() - 600_000}&to=${Date.now() - 10_000}`;
+  const asked: (Pick<Exchange, 'path' | 'body'> & Partial<Exchange>)[] = [
+    { path: '/v1/pins' },
+    { path: '/pinning/pins?status=queued,pinning,pinned,failed' },
+    { path: '/v1/settings/history' },
+    { path: '/v1/index/content_metadata?prefix=$bw/monitoring/silences' },
+    { path: '/v1/search?q=wether&mode=text' },
+    { path: '/v1/search?q=wether&mode=semantic' },
+    { path: '/v1/search/vector', body: { vector: [1, 2, 3], collection: 'own' } },
+    { path: '/v1/graph/neighbors?node=a' },
+    { path: '/v1/index/content_metadata?prefix=$bw/pinning/', token: String(made.admin.token) },
+    { path: '/v1/api-tokens', token: String(made.admin.token) },
+    { path: '/v1/pins', token: String(made.revoked.token) },
+    { path: '/v1/audit?limit=12', token: own, inBackup: false },
+    { path: '/v1/events?after=0&limit=5', inBackup: false },
+    { path: `${history}&${range}`, inBackup: false },
+    { path: `/v1/content/${made.cid}/sheep.txt` },
+    { path: `/v1/content/${made.requested}` },
+  ];
+  const exchanges: Exchange[] = [];
+  for (const one of asked) {
+    const request = { token, inBackup: true, ...one };
+    const { status, answer } = await send(cluster, request);
+    if (status !== (request.token === made.revoked.token ? 401 : 200))
+      throw new Error(`${one.path}: ${JSON.stringify(answer)}`);
+    exchanges.push({ ...request, status, answer: stored(answer) });
+  }
+  return exchanges;
+}
+
+/** An archive keeps the empty folders and the modes, which git does not. */
+function pack(cluster: DaemonCluster, archive: string): void {
+  const { data } = cluster.node(name);
+  for (const note of ['daemons/ipfs/process.json', 'update/settings.json']) {
+    const text = readFileSync(join(data, note), 'utf8')
+      .replaceAll(daemonsFolder(), '/usr/local/bin')
+      .replaceAll(cluster.dir, '/srv');
+    writeFileSync(join(data, note), text);
+  }
+  for (const entry of readdirSync(data, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name);
+    if (
+      entry.isFile() &&
+      [cluster.dir, `${homedir()}/`, process.cwd()].some((own) => readFileSync(path).includes(own))
+    )
+      throw new Error(`${path} names a path of this machine`);
+  }
+  execFileSync('tar', ['-C', data, '--numeric-owner', '--sort=name', '-czf', archive, '.']);
+}
+
+/** Records the agent of this checkout, or another program, into `dir`. */
+export async function recordAgent(dir: string, program?: string): Promise<void> {
+  mkdirSync(dir, { recursive: true });
+  const cluster = await createLoneMaster({ programOf: () => program });
+  const { data } = cluster.node(name);
+  async function run(...args: string[]): Promise<string> {
+    const ended = await runCommand(program ?? cluster.program, [...args, '--data', data]);
+    if (ended.exit !== 0) throw new Error(`${args.join(' ')}: ${ended.out}${ended.err}`);
+    return ended.out;
+  }
+  try {
+    await run('init', '--name', name);
+    cluster.start(name);
+    await cluster.leader();
+    await cluster.runs(name, 'ipfs');
+    const exchanges = await exchangesOf(cluster, await fill(cluster, run));
+    const kuboPins = await userOf(cluster).kuboPins(name);
+    await run('backup', join(dir, 'cluster.backup'), '--with-blocks');
+    await cluster.signal(name, 'SIGTERM');
+    pack(cluster, join(dir, 'data.tar.gz'));
+    const recording: Recording = { endedAtMs: Date.now(), kuboPins, exchanges };
+    writeFileSync(join(dir, 'answers.json'), `${JSON.stringify(recording, null, 1)}\n`);
+  } finally {
+    await cluster.end();
+  }
+}

@@ -1,0 +1,78 @@
+/** What the recording of a running agent and its test have in common. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
+import {
+  createDaemonCluster,
+  type DaemonCluster,
+  type DaemonClusterOptions,
+} from '../daemons/daemon-cluster.ts';
+
+export const name = 'master-1';
+
+/** A request, and the part of its answer that every later release must give too. */
+export interface Exchange {
+  readonly path: string;
+  readonly token: string;
+  readonly body?: object;
+  readonly status: number;
+  readonly answer: unknown;
+  /** Whether a cluster that is restored from the backup gives this answer as well. */
+  readonly inBackup: boolean;
+}
+
+export interface Recording {
+  readonly endedAtMs: number;
+  /** The recursive pins of the node's kubo, with their names. */
+  readonly kuboPins: readonly string[];
+  readonly exchanges: readonly Exchange[];
+}
+
+/** An embeddings API whose vectors count vowels, so that no model is needed. */
+async function serveEmbeddings(): Promise<{ url: string; close(): void }> {
+  const server = createServer(async (request, response) => {
+    const { input } = (await json(request)) as { input: string[] };
+    const data = input.map((text, index) => ({
+      index,
+      embedding: [...'aeiou'].map((vowel) => text.split(vowel).length),
+    }));
+    response.setHeader('content-type', 'application/json').end(JSON.stringify({ data }));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  return { url: `http://127.0.0.1:${port}`, close: () => server.close().closeAllConnections() };
+}
+
+/** One master with the engine kubo. The caller makes its data folder. */
+export async function createLoneMaster(
+  options: Pick<DaemonClusterOptions, 'env' | 'programOf'>,
+): Promise<DaemonCluster> {
+  const embeddings = await serveEmbeddings();
+  const cluster = await createDaemonCluster({
+    ...options,
+    names: [name],
+    bare: [name],
+    workersMayLead: true,
+    engine: 'kubo',
+    env: { ...options.env, BELLWETHER_INDEX_EMBEDDER: embeddings.url },
+    more: { index: { model: 'vowels' } },
+  });
+  return { ...cluster, end: () => cluster.end().finally(embeddings.close) };
+}
+
+/** Bytes are sent as they are, and other bodies as JSON. An answer that is not JSON stays text. */
+export async function send(
+  cluster: DaemonCluster,
+  request: { method?: string; path: string; token: string; body?: object; type?: string },
+): Promise<{ status: number; answer: unknown }> {
+  const { path, token, body, type = 'application/json' } = request;
+  const response = await fetch(`${cluster.node(name).url}${path}`, {
+    method: request.method ?? (body === undefined ? 'GET' : 'POST'),
+    headers: { authorization: `Bearer ${token}`, ...(body && { 'content-type': type }) },
+    body: body instanceof Uint8Array ? Buffer.from(body) : (JSON.stringify(body) ?? null),
+  });
+  const text = await response.text();
+  const isJson = response.headers.get('content-type')?.includes('json') === true && text !== '';
+  return { status: response.status, answer: isJson ? JSON.parse(text) : text };
+}
