@@ -35,6 +35,13 @@ stage setup 'system packages, npm packages and the bundle; always runs first' '
   install_system_packages
   node scripts/setup.mjs --build'
 
+# Both scripts have this stage. The builds come first, so that test files don't race to make them.
+upgrade_description='clusters, data folders and backups of each release work with this build'
+upgrade_command='
+  scripts/install-daemons --no-path
+  node test/upgrade/build-releases.ts
+  vitest run --project upgrade'
+
 # Log lines that are shown for a stage that passed.
 summary_lines='^(seeds|cuts|bugs?|planted|failover|chaos|testbed|kills|note:|\|) |^ +Tests '
 # Log lines that name a failure. They are repeated at the end of the output.

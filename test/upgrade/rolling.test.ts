@@ -1,0 +1,152 @@
+/**
+ * Each released version creates a cluster of three nodes. The current build then replaces it node by
+ * node under constant writes. No data and no public name may be lost.
+ */
+import { expect, onTestFinished, test } from 'vitest';
+import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
+import { runCommand } from '../e2e/command.ts';
+import { addFile, copiesWhere } from '../e2e/pins.ts';
+import { compare, createWriter, readIndex } from '../e2e/writer.ts';
+import { programOfCommit, releasedCommits } from './releases.ts';
+import { metricsOf, routesOf, statusFieldsOf } from './surface.ts';
+
+const releases = Object.entries(releasedCommits);
+const names = ['master-1', 'worker-1', 'worker-2'];
+const deadlineMs = 60_000;
+
+/** Starts a cluster whose folders only the released version has written. */
+async function startReleased(released: string, upgraded: ReadonlySet<string>): Promise<Cluster> {
+  const cluster = await createCluster({
+    names,
+    bare: names,
+    timing: { holdMs: 1000 },
+    programOf: (name) => (upgraded.has(name) ? undefined : released),
+  });
+  onTestFinished(() => cluster.stop());
+  const run = async (...args: string[]): Promise<string> => {
+    const { exit, out, err } = await runCommand(released, args);
+    expect(exit, err).toBe(0);
+    return out.trim();
+  };
+  const { url, data } = cluster.node('master-1');
+  await run('init', '--name', 'master-1', '--data', data);
+  cluster.start('master-1');
+  await cluster.leader();
+  for (const name of names.slice(1)) {
+    const token = await run('token', 'create', '--role', 'worker', '--url', url, '--data', data);
+    await run('join', token, '--name', name, '--data', cluster.node(name).data, '--no-start');
+    cluster.start(name);
+  }
+  await cluster.voters(3);
+  return cluster;
+}
+
+/** The routes, status fields and metrics that any node of the cluster shows. */
+async function httpNamesOf(cluster: Cluster): Promise<Set<string>> {
+  const lists = cluster.nodes.flatMap(({ url }) =>
+    [routesOf, statusFieldsOf, metricsOf].map((list) => list(url)),
+  );
+  return new Set((await Promise.all(lists)).flat());
+}
+
+async function download(cluster: Cluster, name: string, cid: string): Promise<string> {
+  const response = await fetch(`${cluster.node(name).url}/v1/content/${cid}`, {
+    headers: { authorization: `Bearer ${cluster.token(name)}` },
+  });
+  expect(response.status).toBe(200);
+  return response.text();
+}
+
+/** Waits until every node is healthy, so that /status has no fields of a passing problem. */
+const allHealthy = (cluster: Cluster) =>
+  until(
+    'every node sees all nodes healthy, without a reason against its own health',
+    async () => {
+      const pages = (await Promise.all(names.map(cluster.status))) as ({
+        counts?: { healthy: number };
+        health?: { reasons: unknown[] };
+      } | null)[];
+      const isHealthy = pages.every(
+        (page) => page?.counts?.healthy === names.length && page.health?.reasons.length === 0,
+      );
+      return isHealthy || null;
+    },
+    { deadlineMs, seen: () => Promise.all(names.map(cluster.status)) },
+  );
+
+test.for(releases)(
+  'a rolling upgrade from %s loses no write, file or public name',
+  async ([, commit]) => {
+    const upgraded = new Set<string>();
+    const cluster = await startReleased(programOfCommit(commit), upgraded);
+    const identities = async () =>
+      (await Promise.all(names.map(cluster.status))).map((page) => [
+        page?.cluster.id,
+        page?.node.peerId,
+      ]);
+
+    let entryNode = 'worker-2';
+    const writer = createWriter({
+      target: () => ({ url: cluster.node(entryNode).url, token: cluster.token(entryNode) }),
+      prefix: 'k',
+      lanes: 2,
+    });
+    onTestFinished(() => writer.stop());
+    const moreWrites = () => {
+      const wanted = writer.acknowledged.size + 50;
+      return until('50 more writes', () => writer.acknowledged.size >= wanted || null, {
+        deadlineMs,
+      });
+    };
+    const files = new Map<string, string>();
+    const addFileOn = async (name: string): Promise<void> => {
+      const cid = await addFile(cluster, name, 3, 3);
+      files.set(cid, await download(cluster, name, cid));
+      await copiesWhere(cluster, cid, 'three', (holders) => holders.length === 3);
+    };
+
+    await moreWrites();
+    await addFileOn('worker-1');
+    await allHealthy(cluster);
+    const identitiesBefore = await identities();
+    const namesBefore = await httpNamesOf(cluster);
+    expect([...namesBefore]).toEqual(
+      expect.arrayContaining(['GET /status', '.members[].name', 'bellwether_http_request_seconds']),
+    );
+
+    // The master goes second, so each version leads a node of the other version.
+    for (const name of ['worker-1', 'master-1', 'worker-2']) {
+      if (entryNode === name) entryNode = 'worker-1';
+      await until(
+        `${name} is safe to stop`,
+        async () => (await fetch(`${cluster.node(name).url}/safe-to-stop`)).ok || null,
+        { deadlineMs },
+      );
+      await cluster.signal(name, 'SIGTERM');
+      await moreWrites();
+      upgraded.add(name);
+      cluster.start(name);
+      await cluster.voters(3);
+      await cluster.leads('master-1');
+      await moreWrites();
+      await addFileOn(name);
+    }
+    await writer.stop();
+
+    expect(await identities()).toEqual(identitiesBefore);
+    for (const name of names) {
+      const check = async () =>
+        compare(writer.acknowledged, await readIndex(cluster.node(name).url, 'k'));
+      await expect.poll(check, { timeout: deadlineMs }).toMatchObject({ lost: [], doubled: [] });
+    }
+    for (const [cid, content] of files) {
+      await copiesWhere(cluster, cid, 'three', (holders) => holders.length === 3);
+      for (const name of names) expect(await download(cluster, name, cid)).toBe(content);
+    }
+    const missing = async () => {
+      const namesNow = await httpNamesOf(cluster);
+      return [...namesBefore].filter((name) => !namesNow.has(name));
+    };
+    await expect.poll(missing, { timeout: deadlineMs, interval: 1000 }).toEqual([]);
+  },
+);
