@@ -1,11 +1,13 @@
 // Records every format, as this version writes it, into test/fixtures/formats/VERSION. Run it once
-// per release. Tests read every recording, and a recording is never replaced. It needs kubo:
-// scripts/install-daemons.
-import { existsSync, readFileSync } from 'node:fs';
+// per release. Tests read every recording, and a recording is never replaced. It also lists the
+// commands and flags in test/fixtures/commands. It needs kubo: scripts/install-daemons.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { runCommand } from '../test/e2e/command.ts';
 import { recordFormats } from '../test/formats/record.ts';
 import { recordAgent } from '../test/formats/record-agent.ts';
+import { commandsOf } from '../test/upgrade/surface.ts';
 
 const root = join(fileURLToPath(new URL('.', import.meta.url)), '..');
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -16,4 +18,6 @@ if (existsSync(dir)) {
 }
 await recordFormats(dir);
 await recordAgent(join(dir, 'agent'));
+const commands = await commandsOf((words) => runCommand(join(root, 'dist/bellwether.mjs'), words));
+writeFileSync(join(root, 'test/fixtures/commands', `${version}.txt`), `${commands.join('\n')}\n`);
 process.stdout.write(`recorded ${dir}\n`);

@@ -1,6 +1,6 @@
 /** Lists the public names of a build: routes, status fields, metrics, commands and flags. */
 import { getJson } from '../e2e/ask.ts';
-import { runCommand } from '../e2e/command.ts';
+import type { Ended } from '../e2e/command.ts';
 
 /** The operations of /openapi.json, such as `GET /status`. */
 export async function routesOf(url: string): Promise<string[]> {
@@ -39,8 +39,11 @@ function termsOf(help: string, heading: string): string[] {
 }
 
 /** Every command and flag that `--help` lists, such as `pin add` and `pin add --json`. */
-export async function commandsOf(program: string, path: readonly string[] = []): Promise<string[]> {
-  const { exit, out, err } = await runCommand(program, [...path, '--help']);
+export async function commandsOf(
+  run: (words: string[]) => Promise<Ended>,
+  path: readonly string[] = [],
+): Promise<string[]> {
+  const { exit, out, err } = await run([...path, '--help']);
   if (exit !== 0) throw new Error(`${path.join(' ')} --help exited with code ${exit}: ${err}`);
   const flags = termsOf(out, 'Options').flatMap((term) => term.match(/(?<!\S)--?[\w-]+/g) ?? []);
   const found = flags.map((flag) => [...path, flag].join(' '));
@@ -51,7 +54,7 @@ export async function commandsOf(program: string, path: readonly string[] = []):
     if (name === 'help') continue;
     found.push([...path, name].join(' '));
     // `sim` has no flags of its own: it passes its arguments to a script of the checkout.
-    if (name !== 'sim') found.push(...(await commandsOf(program, [...path, name])));
+    if (name !== 'sim') found.push(...(await commandsOf(run, [...path, name])));
   }
   return found;
 }
