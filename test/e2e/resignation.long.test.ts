@@ -16,7 +16,11 @@ import { compare, createWriter, readIndex, type Writer } from './writer.ts';
 
 const names = ['master-1', 'master-2', 'worker-1'];
 const timing = { holdMs: 2000, takeoverCooldownMs: 3000 };
-const megabytes = 144;
+/**
+ * Below 256 MiB of free space the health score is so low that one late timer makes a node
+ * `unhealthy`, and a resigning leader then rightly passes it over.
+ */
+const megabytes = 320;
 /** Enough to go on writing for the length of the test, and too little for a leader. */
 const littleBytes = diskFreeBytesMin * 0.6;
 let cluster: Cluster | null = null;
@@ -44,6 +48,8 @@ async function startCluster(options: Partial<ClusterOptions>): Promise<Cluster> 
     },
     { deadlineMs: 60_000, seen: () => made.status('master-1') },
   );
+  // A node that is still starting is no fit successor.
+  for (const name of names) await cannotLead(made, name, null);
   return made;
 }
 
