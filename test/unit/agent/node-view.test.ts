@@ -10,10 +10,11 @@ const whole = { leader: 'b', term: 3, copyMs: 100 };
 function viewOf(
   status: () => { copyMs: number | null },
   unwell: Readonly<Record<string, string>> = {},
+  { role = 'worker', contentRuns = true } = {},
 ) {
   const node = {
     self: 'a',
-    certificate: () => ({ zone: 'default' }),
+    certificate: () => ({ zone: 'default', role }),
     strays: () => [],
     directory: {
       self: 'a',
@@ -41,7 +42,7 @@ function viewOf(
       return { state: 'alive', record: { reasons: code ? [{ code }] : [] }, recordAgeMs: 0 };
     },
   };
-  const deps = { health, metrics, statusUrl: () => null };
+  const deps = { health, metrics, statusUrl: () => null, holdsContent: () => contentRuns };
   return createNodeView(node, deps as unknown as NodeViewDeps);
 }
 
@@ -88,4 +89,12 @@ test('nobody is ready while most voters write nothing, although they keep a lead
 
 test('a leader that was elected again is told with its new term, as the status page does', () => {
   expect(viewOf(() => whole).leader()).toMatchObject({ acting: false, term: whole.term });
+});
+
+test.each([
+  ['worker', ['content']],
+  ['leecher', ['content']],
+  ['witness', []],
+])('a %s whose content thread does not run lacks %j', (role, unmet) => {
+  expect(viewOf(() => whole, {}, { role, contentRuns: false }).readiness().unmet).toEqual(unmet);
 });
