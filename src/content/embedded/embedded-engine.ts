@@ -179,7 +179,9 @@ export function createEmbeddedEngine(
       const opened = { resolve: resolve as (value: unknown) => void, reject };
       made.on('message', (message: FromWorker) => onMessage(message, opened));
       made.on('error', (error) => {
-        reject(error);
+        reject(
+          new AgentError('unavailable', `the content thread can't start: ${errorText(error)}`),
+        );
         dead(errorText(error));
       });
       made.on('exit', (code) => {

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
 import { expect, test, vi } from 'vitest';
 import { spawnContentWorker } from '../../../../src/content/embedded/content-thread.ts';
 import { createEmbeddedEngine } from '../../../../src/content/embedded/embedded-engine.ts';
@@ -29,4 +30,16 @@ test('it is tried again until there is one', async () => {
     await engine.stop();
     rmSync(dir, { recursive: true, force: true });
   }
+});
+
+test('a thread that throws at its start is unavailable, not an internal error', async () => {
+  const spawn = () => new Worker('throw new Error("a broken build")', { eval: true });
+  const engine = createEmbeddedEngine(
+    { report: () => undefined, spawn },
+    { dir: tmpdir(), listen: [], networkKey: 'ef'.repeat(32) },
+  );
+  await expect(engine.start().finally(engine.stop)).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('a broken build'),
+  });
 });
