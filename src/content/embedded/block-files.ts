@@ -84,9 +84,16 @@ function readSmall(path: string, bytes: number): Uint8Array {
   }
 }
 
+export const blockFoldersOf = (dir: string): { blocks: string; temporary: string } => ({
+  blocks: join(dir, 'blocks'),
+  temporary: join(dir, 'tmp'),
+});
+
+export const blockFileOf = (dir: string, key: BlockKey): string =>
+  join(dir, 'blocks', key.slice(-2), `${key}${extension}`);
+
 export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: string }): BlockFiles {
-  const folder = join(options.dir, 'blocks');
-  const temporary = join(options.dir, 'tmp');
+  const { blocks: folder, temporary } = blockFoldersOf(options.dir);
   const unsynced = new Set<string>();
   let serial = 0;
   rmSync(temporary, { recursive: true, force: true });
@@ -94,7 +101,7 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   unsynced.add(options.dir);
 
-  const fileOf = (key: BlockKey): string => join(folder, key.slice(-2), `${key}${extension}`);
+  const fileOf = (key: BlockKey): string => blockFileOf(options.dir, key);
 
   async function write(key: BlockKey, bytes: Uint8Array): Promise<void> {
     await deps.lanes.run(async () => {
@@ -155,7 +162,8 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
     try {
       await Promise.all(paths.map((path) => deps.lanes.run(() => syncFolder(path))));
     } catch (thrown) {
-      for (const path of paths) unsynced.add(path);
+      // A folder that was deleted would fail every later call.
+      for (const path of paths) if (existsSync(path)) unsynced.add(path);
       throw thrown;
     }
   }

@@ -25,7 +25,6 @@ import { createAddedRoots } from './added-roots.ts';
 import { createBlockExchange } from './block-exchange.ts';
 import { readWholeCar } from './car-file.ts';
 import { createContentHost, type RefusedPeer } from './content-host.ts';
-import { createSameFolder } from './content-storage.ts';
 import { listDag } from './dag.ts';
 import { createCollector, discardHolder } from './gc.ts';
 import { openHostKey } from './host-key.ts';
@@ -35,6 +34,7 @@ import { createPinRunner } from './pin-runner.ts';
 import { statusOf } from './pin-table.ts';
 import { createPossession } from './possession.ts';
 import type { SmallFile } from './small-file.ts';
+import { watchStore } from './store-watch.ts';
 import { type ImportEntry, importSmallFile, importUnixfs } from './unixfs-import.ts';
 import {
   exportCar,
@@ -56,6 +56,7 @@ const addsMax = 16;
 const addressesMax = 16;
 /** The machine may get its address after the agent starts, and it may change at any time. */
 const addressCheckMs: Ms = 5000;
+const storeCheckMs: Ms = 1000;
 
 export interface ContentService {
   provider(): Provider;
@@ -108,7 +109,10 @@ export async function openContentService(
 ): Promise<ContentService> {
   const backend = openBackend(deps, options);
   const { db, files, store, table, generation, monoMs } = backend.storage;
-  const checkFolder = createSameFolder(options.dir);
+  const { hasFiles, blocksLost } = backend.storage;
+  const watch = watchStore(db, options.dir, hasFiles);
+  if (blocksLost > 0)
+    deps.onDamage({ what: 'block', detail: `the files of ${blocksLost} blocks are gone` });
   const found = await adoptOrphans({ db, store, files, generation, nowMs: Date.now() });
   const openedMs = monoMs();
   if (found > 0) deps.onFound(found);
@@ -183,12 +187,13 @@ export async function openContentService(
   });
   let current = provider();
   const addressTimer = setInterval(() => {
-    checkFolder(); // an error ends the thread, and the next thread opens the right table
     auditLists();
     const last = current;
     current = provider();
     if (current.addresses.join() !== last.addresses.join()) deps.onMoved(current);
   }, addressCheckMs);
+  // An error ends the thread, and the next thread opens what is on the disk then.
+  const storeTimer = setInterval(watch.check, storeCheckMs);
 
   const possession = createPossession(checking);
   const reading = {
@@ -206,6 +211,7 @@ export async function openContentService(
 
   /** Claims and pins roots whose blocks are stored and held. If that fails, none stays claimed. */
   async function pinStored(roots: readonly CID[]): Promise<StoredItem[]> {
+    watch.checkOpenFiles();
     const cids = roots.map(cidText);
     for (const cid of cids) addedRoots.claim(cid);
     try {
@@ -286,6 +292,7 @@ export async function openContentService(
       store.release(holder);
       return result;
     } catch (thrown) {
+      watch.check(); // if the store is gone, that is the cause
       await discard(holder);
       throw thrown;
     } finally {
@@ -324,7 +331,7 @@ export async function openContentService(
   async function collect(
     spared: readonly CidText[] = [],
   ): Promise<{ blocks: number; bytes: number }> {
-    checkFolder();
+    watch.check();
     if (!listAudit.isDone()) await listAudit.run();
     releaseOrphans(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
     if (collecting === null) lastHolder -= 1;
@@ -382,6 +389,7 @@ export async function openContentService(
     },
     stop: async () => {
       clearInterval(addressTimer);
+      clearInterval(storeTimer);
       stopping.abort(new AgentError('stopped', 'content is stopping'));
       exchange.stop();
       await backend.stop();
@@ -389,6 +397,7 @@ export async function openContentService(
       await host.stop();
       await store.settle(0);
       db.close();
+      watch.close();
     },
   };
   return backend.complete(service, runner);

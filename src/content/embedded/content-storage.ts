@@ -5,7 +5,6 @@
  */
 import { mkdirSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { AgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import { type BlockFiles, createBlockFiles } from './block-files.ts';
 import { createBlockStore } from './block-store.ts';
@@ -13,6 +12,7 @@ import { type CarStats, importCar } from './car-file.ts';
 import { type ContentDb, openContentDb } from './content-db.ts';
 import { createGeneration } from './generation.ts';
 import { createPinTable } from './pin-table.ts';
+import { matchFiles } from './store-watch.ts';
 import type { EmbeddedOptions } from './worker-protocol.ts';
 
 const diskLanesMax = 2; // of libuv's four threads; the others are the consensus log's
@@ -53,6 +53,8 @@ export function openStorage(
   const db = openContentDb(options.dir);
   const lanes = createSemaphore(diskLanesMax);
   const files = deps.files?.(db) ?? createBlockFiles({ lanes }, { dir: options.dir });
+  const hasFiles = deps.files === undefined;
+  const blocksLost = hasFiles ? matchFiles(db, options.dir, Date.now()) : 0;
   const monoMs = (): number => performance.now();
   const diskFree = (): number => (deps.diskFree ?? statDiskFree)(options.dir);
   const generation = createGeneration({ db, monoMs }, options);
@@ -60,23 +62,7 @@ export function openStorage(
     { db, files, generation, monoMs, diskFree },
     { reserveBytes: () => reserveOf(options), storeBytesMax },
   );
-  return { db, files, store, table: createPinTable(db), generation, monoMs };
-}
-
-/**
- * Returns a check that throws once `dir` is a different folder, for example after a disk was
- * mounted there late. The open table does not describe that folder's files.
- */
-export function createSameFolder(dir: string): () => void {
-  const identity = (): string => {
-    const { dev, ino } = statSync(dir, { bigint: true });
-    return `${dev}:${ino}`;
-  };
-  const opened = identity();
-  return () => {
-    if (identity() !== opened)
-      throw new AgentError('damaged', `${dir} was replaced by another folder`);
-  };
+  return { db, files, store, table: createPinTable(db), generation, monoMs, hasFiles, blocksLost };
 }
 
 /** Puts a CAR into the engine's folder `dir`, whose agent must not run, and pins its roots. */
