@@ -88,6 +88,7 @@ export interface Agent {
   ls(
     cid: CidText,
     path: string,
+    signal?: AbortSignal,
   ): Promise<{ path: string; type: 'file' | 'directory'; bytes: number }[]>;
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;

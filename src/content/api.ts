@@ -122,8 +122,12 @@ export interface ContentEngine {
   ): AsyncIterable<Uint8Array>;
   /** The whole DAG as a CAR stream, for another engine; fetches what is missing, as `cat` does. */
   car(cid: CidText, options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
-  /** Lists the tree below `path` in order. Use `cat` to read the files. */
-  ls(cid: CidText, path: string, options: { timeoutMs: Ms }): Promise<Listing[]>;
+  /** Lists the tree below `path` in order, or throws `too-large`. Use `cat` to read the files. */
+  ls(
+    cid: CidText,
+    path: string,
+    options: { timeoutMs: Ms; signal?: AbortSignal | undefined },
+  ): Promise<Listing[]>;
   /**
    * Streams the blocks of these pins as one CAR, including pins that are removed meanwhile. Fetches
    * missing blocks as `cat` does. The CAR lists every root, even one whose DAG is incomplete, so

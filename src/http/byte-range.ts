@@ -29,18 +29,12 @@ function spanOf({ request, reply }: Exchange, etag: string, size: number): Span 
 /** Reads one chunk ahead, so that a failure is still a proper answer and not a broken stream. */
 export async function started(source: AsyncIterable<Uint8Array>): Promise<Readable> {
   const iterator = source[Symbol.asyncIterator]();
-  const first = await iterator.next();
+  let next = await iterator.next();
   async function* rest(): AsyncIterable<Uint8Array> {
-    let ended = first.done === true;
     try {
-      if (first.done !== true) yield first.value;
-      while (!ended) {
-        const next = await iterator.next();
-        ended = next.done === true;
-        if (next.done !== true) yield next.value;
-      }
+      for (; next.done !== true; next = await iterator.next()) yield next.value;
     } finally {
-      if (!ended) await iterator.return?.();
+      if (next.done !== true) await iterator.return?.();
     }
   }
   const bytes = Readable.from(rest(), { objectMode: false });

@@ -4,11 +4,13 @@
  * refused.
  */
 import { isUtf8 } from 'node:buffer';
+import { once } from 'node:events';
 import { PassThrough, type Readable, Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import tar from 'tar-stream';
 import { AgentError, errorText } from '../base/error.ts';
 import type { AddEntry } from '../content/api.ts';
+import { createPace } from '../content/embedded/pace.ts';
 
 const pathCharactersMax = 4096;
 const nameBytesMax = 255;
@@ -201,8 +203,15 @@ async function packInto<Item extends TarItem>(
   pack: tar.Pack,
   items: Items<Item>,
   read: ReadItem<Item>,
+  out: PassThrough,
 ): Promise<void> {
+  const closed = new AbortController();
+  out.once('close', () => closed.abort());
+  const pace = createPace(closed.signal);
   for await (const item of items) {
+    // The pack takes any number of entries without content, however slow the reader is.
+    await pace();
+    while (out.writableNeedDrain) await once(out, 'drain', { signal: closed.signal });
     const { path, type, bytes } = item;
     if (type === 'directory') {
       pack.entry({ name: `${path}/`, type: 'directory', mode: 0o755 });
@@ -221,6 +230,6 @@ export function writeTar<Item extends TarItem>(items: Items<Item>, read: ReadIte
   pipeline(pack as unknown as NodeJS.ReadableStream, out).catch((error: Error) =>
     out.destroy(error),
   );
-  packInto(pack, items, read).catch((error: Error) => pack.destroy(error));
+  packInto(pack, items, read, out).catch((error: Error) => pack.destroy(error));
   return out;
 }

@@ -37,6 +37,7 @@ import type { SmallFile } from './small-file.ts';
 import { watchStore } from './store-watch.ts';
 import { type ImportEntry, importSmallFile, importUnixfs } from './unixfs-import.ts';
 import {
+  createSharedByReads,
   exportCar,
   type FilePart,
   listTree,
@@ -200,7 +201,7 @@ export async function openContentService(
     store,
     sound: backend.forReads(sound),
     exchange: forReads,
-    waiting: new Set<() => void>(),
+    ...createSharedByReads(),
   };
   const addedRoots = createAddedRoots();
   let adds = 0;

@@ -7,10 +7,15 @@ import { getPriority, setPriority } from 'node:os';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
-import type { PinStatus } from '../api.ts';
+import type { Listing, PinStatus } from '../api.ts';
 import type { RefusedPeer } from './content-host.ts';
 import { type ContentService, openContentService } from './content-service.ts';
-import { createPartReader, createPartWriter, type PartReader } from './part-stream.ts';
+import {
+  createPartReader,
+  createPartWriter,
+  type PartReader,
+  partBytesMax,
+} from './part-stream.ts';
 import type { ImportEntry } from './unixfs-import.ts';
 import {
   type Call,
@@ -23,6 +28,7 @@ import {
 const port = present(parentPort, 'the port to the main thread');
 const pinEventMs = 20;
 const refusalEventMs = 500;
+const pageEntries = 2000;
 const progressMsMin = 100;
 /** Lower priority than the main thread, so hashing yields to heartbeats on a busy machine. */
 const niceness = 5;
@@ -107,6 +113,12 @@ function contentOf(reader: PartReader, first: Uint8Array | null) {
   return { readToEnd, parts };
 }
 
+async function* pagesOf(listing: Promise<Listing[]>): AsyncGenerator<Uint8Array> {
+  // Entries are dropped as they are sent.
+  const rest = (await listing).reverse();
+  while (rest.length > 0) yield Buffer.from(JSON.stringify(rest.splice(-pageEntries).reverse()));
+}
+
 /** Sends what `open` yields until it ends or fails, or the reader closes the port. */
 async function sendBytes(
   stream: MessagePort,
@@ -114,16 +126,22 @@ async function sendBytes(
 ): Promise<null> {
   const abort = new AbortController();
   stream.on('close', () => abort.abort(new AgentError('stopped', 'the reader has gone')));
-  const writer = createPartWriter(stream, { onProgress: () => undefined });
+  // There may be many readers, and each may stall with a full window.
+  const writer = createPartWriter(stream, {
+    onProgress: () => undefined,
+    windowBytes: partBytesMax,
+  });
   try {
     // Copy the bytes: sending transfers the buffer, and a pending disk write may still need it.
-    for await (const bytes of open(abort.signal))
+    for await (const bytes of open(abort.signal)) {
+      await writer.ready();
       await writer.write({
         path: null,
         isDirectory: false,
         last: false,
         bytes: new Uint8Array(bytes),
       });
+    }
     writer.end();
   } catch (thrown) {
     writer.fail(thrown);
@@ -173,8 +191,8 @@ function handlersOf(service: ContentService): OperationHandlers {
       sendBytes(stream, (signal) => service.exportCar(cids, { timeoutMs, signal })),
     car: (cid, timeoutMs, stream) =>
       sendBytes(stream, (signal) => service.car(cid, { timeoutMs, signal })),
-    ls: (where, timeoutMs) =>
-      service.ls(where, { timeoutMs, signal: new AbortController().signal }),
+    ls: (where, timeoutMs, stream) =>
+      sendBytes(stream, (signal) => pagesOf(service.ls(where, { timeoutMs, signal }))),
     setProviders: (providers) => done(() => service.setProviders(providers)),
     setNetworkKeys: (keys) => done(() => service.setNetworkKeys(keys)),
     setKubo: (link) => done(() => service.setKubo(link)),

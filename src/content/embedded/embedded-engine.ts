@@ -13,7 +13,7 @@ import {
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
-import type { AddEntry, ContentEngine, PinStatus, Provider, StoredItem } from '../api.ts';
+import type { AddEntry, ContentEngine, Listing, PinStatus, Provider, StoredItem } from '../api.ts';
 import type { BackendEvent } from '../backend.ts';
 import { cidText, parseCid } from '../cid-text.ts';
 import type { KuboLink } from '../kubo/kubo-link.ts';
@@ -239,8 +239,12 @@ export function createEmbeddedEngine(
   /** The bytes that the content thread sends through the port it is handed. */
   async function* received(
     ask: (port: MessagePort) => Promise<unknown>,
+    signal?: AbortSignal,
   ): AsyncGenerator<Uint8Array> {
+    signal?.throwIfAborted();
     const { port1, port2 } = new MessageChannel();
+    const cancel = (): void => port1.close();
+    signal?.addEventListener('abort', cancel);
     const failed = ask(port2).catch((thrown: unknown) => {
       port1.close();
       return thrown;
@@ -249,6 +253,8 @@ export function createEmbeddedEngine(
       yield* bytesFrom(port1);
     } catch (thrown) {
       throw (await Promise.race([failed, null])) ?? thrown;
+    } finally {
+      signal?.removeEventListener('abort', cancel);
     }
   }
 
@@ -321,7 +327,13 @@ export function createEmbeddedEngine(
     exportCar: (cids, { timeoutMs }) =>
       received((port) => call('exportCar', [cids, timeoutMs, port], [port])),
     car: (cid, { timeoutMs }) => received((port) => call('car', [cid, timeoutMs, port], [port])),
-    ls: (cid, path, read) => call('ls', [{ cid, path }, read.timeoutMs]),
+    ls: async (cid, path, { timeoutMs, signal }) => {
+      const listing: Listing[] = [];
+      const ask = (port: MessagePort) => call('ls', [{ cid, path }, timeoutMs, port], [port]);
+      for await (const page of received(ask, signal))
+        listing.push(...(JSON.parse(Buffer.from(page.buffer).toString()) as Listing[]));
+      return listing;
+    },
     pin,
     unpin: async (cid) => void (await call('unpin', [cid])),
     pins: (after, limit) => call('pins', [after, limit]),

@@ -4,9 +4,12 @@
  */
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { type exporter, type UnixFSEntry, walkPath } from 'ipfs-unixfs-exporter';
+import { exporter, type UnixFSEntry, walkPath } from 'ipfs-unixfs-exporter';
 import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
+import { present } from '../../base/assert.ts';
+import { AgentError } from '../../base/error.ts';
+import { type WalkKey, walkKey } from './dag-walk.ts';
 
 export type Source = Parameters<typeof exporter>[1];
 export type Directory = Extract<UnixFSEntry, { type: 'directory' }>;
@@ -14,6 +17,8 @@ export type Directory = Extract<UnixFSEntry, { type: 'directory' }>;
 interface Child {
   readonly name: string;
   readonly cid: CID;
+  /** Bytes of its DAG, as the folder claims. */
+  readonly bytes: number | undefined;
 }
 
 /** Lets the exporter read blocks from `load`. It may bring CIDs of its own library version. */
@@ -36,18 +41,60 @@ async function flatChildren(directory: Directory, source: Source): Promise<Child
   const block = await buffer(Readable.from(source.get(directory.cid)));
   const hasMark = block.includes('\ufeff');
   let at = 0;
-  return directory.node.Links.map(({ Hash: cid, Name: name = '' }) => {
-    if (!hasMark) return { name, cid };
+  return directory.node.Links.map(({ Hash: cid, Name: name = '', Tsize: bytes }) => {
+    if (!hasMark) return { name, cid, bytes };
     at = block.indexOf(cid.bytes, at) + cid.bytes.length;
-    if (block[at] !== nameTag) return { name, cid };
+    if (block[at] !== nameTag) return { name, cid, bytes };
     const [length, lengthBytes] = varint.decode(block, at + 1);
     at += 1 + lengthBytes + length;
-    return { name: block.toString('utf8', at - length, at), cid };
+    return { name: block.toString('utf8', at - length, at), cid, bytes };
   });
 }
 
+/** A hash of 64 bits, with at least one bit for each level. */
+const shardDepthMax = 64;
+const shardsMax = 1_000_000;
+const shardsAhead = 8;
+
+/**
+ * The entries of a sharded directory. No valid one has the same shard twice, and the exporter would
+ * read such a shard again for every path to it.
+ */
+async function* shardedChildren(
+  shard: UnixFSEntry,
+  source: Source,
+  seen: Set<WalkKey>,
+  depth: number,
+): AsyncGenerator<Child> {
+  const refuse = (why: string): AgentError =>
+    new AgentError('bad-request', `block ${shard.cid} is not a valid shard of a folder: ${why}`);
+  if (shard.type !== 'directory' || shard.unixfs.fanout === undefined) throw refuse('no fanout');
+  if (seen.has(walkKey(shard.cid))) throw refuse('it occurs twice');
+  if (depth > shardDepthMax) throw refuse(`it is more than ${shardDepthMax} levels deep`);
+  if (seen.add(walkKey(shard.cid)).size > shardsMax)
+    throw new AgentError('too-large', `a folder has more than ${shardsMax} shards`);
+  // A link to an inner shard is named by its bucket alone.
+  const { length } = (shard.unixfs.fanout - 1n).toString(16);
+  const inner = shard.node.Links.filter(({ Name = '' }) => Name.length <= length).reverse();
+  const loading: Promise<UnixFSEntry>[] = [];
+  for (const { Hash: cid, Name = '', Tsize: bytes } of shard.node.Links) {
+    if (Name.length > length) {
+      yield { name: Name.slice(length), cid, bytes };
+      continue;
+    }
+    for (const { Hash } of inner.splice(loading.length - shardsAhead).reverse()) {
+      const next = exporter(Hash, source);
+      next.catch(() => undefined); // thrown at its turn
+      loading.push(next);
+    }
+    yield* shardedChildren(await present(loading.shift(), 'a shard'), source, seen, depth + 1);
+  }
+}
+
 export async function* childrenOf(directory: Directory, source: Source): AsyncIterable<Child> {
-  yield* isSharded(directory) ? directory.entries() : await flatChildren(directory, source);
+  yield* isSharded(directory)
+    ? shardedChildren(directory, source, new Set(), 0)
+    : await flatChildren(directory, source);
 }
 
 /** For a missing name it returns undefined, or throws the exporter's `NotFoundError`. */

@@ -10,7 +10,7 @@ import type { AddEntry } from '../api.ts';
 import { type ErrorData, errorData, errorFrom } from './worker-protocol.ts';
 
 export const partBytesMax = 1024 * 1024;
-const windowBytes = 4 * 1024 * 1024;
+const windowBytesDefault = 4 * 1024 * 1024;
 /** What a part costs besides its bytes, so that a million empty ones are bounded as well. */
 const partCostBytes = 1024;
 
@@ -33,6 +33,8 @@ type ToWriter =
 const costOf = (part: Part): number => partCostBytes + (part.bytes?.length ?? 0);
 
 export interface PartWriter {
+  /** Waits for credit. Throws `stopped` if the reader has closed the port. */
+  ready(): Promise<void>;
   /** Waits for credit and sends. Throws `stopped` if the reader has closed the port. */
   write(part: Part): Promise<void>;
   end(): void;
@@ -41,9 +43,9 @@ export interface PartWriter {
 
 export function createPartWriter(
   port: MessagePort,
-  options: { onProgress: (bytes: number) => void },
+  options: { onProgress: (bytes: number) => void; windowBytes?: number },
 ): PartWriter {
-  let credit = windowBytes;
+  let credit = options.windowBytes ?? windowBytesDefault;
   let closed = false;
   let wake: (() => void) | null = null;
 
@@ -57,7 +59,7 @@ export function createPartWriter(
     wake?.();
   });
 
-  async function write(part: Part): Promise<void> {
+  async function ready(): Promise<void> {
     while (credit <= 0 && !closed) {
       await new Promise<void>((resolve) => {
         wake = resolve;
@@ -65,6 +67,10 @@ export function createPartWriter(
       wake = null;
     }
     if (closed) throw new AgentError('stopped', 'the reader of the stream has gone');
+  }
+
+  async function write(part: Part): Promise<void> {
+    await ready();
     credit -= costOf(part);
     const moved: Transferable[] = part.bytes === null ? [] : [part.bytes.buffer as ArrayBuffer];
     port.postMessage({ type: 'part', part } satisfies ToReader, moved);
@@ -75,6 +81,7 @@ export function createPartWriter(
   }
 
   return {
+    ready,
     write,
     end: () => finish({ type: 'end' }),
     fail: (thrown) => finish({ type: 'error', error: errorData(thrown) }),

@@ -6,30 +6,30 @@
 import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
+import { withDeadline } from '../../system/deadline.ts';
+import { createSemaphore, type Semaphore } from '../../system/semaphore.ts';
 import type { BlockPlace, Listing, Span } from '../api.ts';
-import {
-  type BlockKey,
-  blockKey,
-  cidText,
-  inlineBytes,
-  parseCid,
-  rawCode,
-  wantedCid,
-} from '../cid-text.ts';
+import { type BlockKey, blockKey, cidText, inlineBytes, parseCid, rawCode } from '../cid-text.ts';
 import { readNames } from '../entry-path.ts';
 import type { BlockExchange, FetchSession } from './block-exchange.ts';
 import type { BlockStore } from './block-store.ts';
 import { type BlockLoader, carOf } from './car-file.ts';
 import { fileBytes, sizeOf } from './file-bytes.ts';
-import { childrenOf, type Directory, type Source, sourceOf } from './folder-entries.ts';
+import { type Source, sourceOf } from './folder-entries.ts';
+import { listFolder } from './list-tree.ts';
+import { createPace } from './pace.ts';
 import type { PinTable } from './pin-table.ts';
+import { createReadMemory, type ReadMemory } from './read-memory.ts';
 import { readError, resolvePath } from './resolve-path.ts';
 import { createStallGuard } from './stall-guard.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
-const nodeBytesMax = 8 * 1024 * 1024;
-const listingsMax = 1_000_000;
+/** Each read has a cache of its own. */
+const nodeBytesMax = 1024 * 1024;
+const listingMax = 1_000_000;
+const smallListingMax = 5000;
+const listingMsMax: Ms = 3_600_000;
 
 export interface FilePart {
   readonly cid: CidText;
@@ -38,12 +38,24 @@ export interface FilePart {
   readonly span?: Span | undefined;
 }
 
-export interface ReadDeps {
+/** What all reads of an engine share. */
+interface SharedByReads {
+  /** One progress callback per waiting read. Reads share the link, so any block resets all. */
+  readonly waiting: Set<() => void>;
+  readonly memory: ReadMemory;
+  readonly largeListings: Semaphore;
+}
+
+export const createSharedByReads = (): SharedByReads => ({
+  waiting: new Set(),
+  memory: createReadMemory(),
+  largeListings: createSemaphore(1),
+});
+
+export interface ReadDeps extends SharedByReads {
   readonly store: BlockStore;
   readonly sound: VerifiedBlocks;
   readonly exchange: BlockExchange;
-  /** One progress callback per waiting read. Reads share the link, so any block resets all. */
-  readonly waiting: Set<() => void>;
 }
 
 export interface ReadOptions {
@@ -58,6 +70,7 @@ function createLoader(
   options: ReadOptions,
 ): BlockLoader {
   const nodes = new Map<BlockKey, Uint8Array>();
+  const pace = createPace(options.signal);
   let nodeBytes = 0;
   let session: Promise<FetchSession> | null = null;
 
@@ -85,6 +98,7 @@ function createLoader(
   }
 
   return async function load(cid: CID): Promise<Uint8Array> {
+    await pace();
     const key = blockKey(cid);
     const here = inlineBytes(cid) ?? (await sound.read(key));
     if (here !== null) return here;
@@ -148,10 +162,7 @@ async function entryAt(
   const names = readNames(where.path);
   const shown = shownPath(where.cid, names);
   const loadAny = createLoader(deps, root, options);
-  const load: BlockLoader = async (cid) => {
-    options.signal.throwIfAborted();
-    return loadAny(cid.toV1());
-  };
+  const load: BlockLoader = (cid) => loadAny(cid.toV1());
   const source = sourceOf(load);
   try {
     const entry = await exporter(await resolvePath(root, names, load), source);
@@ -174,69 +185,39 @@ export async function* readFile(
     throw new AgentError('bad-request', `${shown} is not a file; get it as a CAR`);
   const { offset: start, length } = where.span ?? { offset: 0, length: sizeOf(entry) };
   const { signal } = options;
+  const load = (cid: CID): Promise<UnixFSEntry> => exporter(cid, source, { signal });
+  const share = deps.memory.share();
   try {
-    yield* fileBytes(entry, { start, end: start + length }, (cid) =>
-      exporter(cid, source, { signal }),
-    );
+    yield* fileBytes(entry, { start, end: start + length }, load, share);
   } catch (thrown) {
     throw readError(thrown, shown);
+  } finally {
+    share.close();
   }
 }
 
-/** Everything below, depth first, with paths relative to `where`; a file lists itself as ''. */
+/**
+ * Everything below, depth first, with paths relative to `where`; a file lists itself as ''. Large
+ * listings take turns, because each is built in memory.
+ */
 export async function listTree(
   deps: ReadDeps,
   where: { cid: CidText; path: string },
   options: ReadOptions,
 ): Promise<Listing[]> {
-  const { entry, source, shown } = await entryAt(deps, where, options);
-  if (entry.type !== 'directory') return [{ path: '', type: 'file', bytes: sizeOf(entry) }];
-  const found: Listing[] = [];
-  try {
-    await listBelow(entry, '', { source, options, found, store: deps.store });
-  } catch (thrown) {
-    throw readError(thrown, shown);
-  }
-  return found;
-}
-
-interface Listed {
-  readonly source: Source;
-  readonly options: ReadOptions;
-  readonly found: Listing[];
-  readonly store: BlockStore;
-}
-
-/** Sizes of the raw leaves among the children, so that listing doesn't read whole small files. */
-function leafSizes(directory: Directory, store: BlockStore): Map<BlockKey, number> {
-  const sizes = new Map<BlockKey, number>();
-  for (const { Hash, Tsize } of directory.node.Links) {
-    if (Hash.code !== rawCode) continue;
-    const bytes = store.bytesOf(blockKey(Hash)) ?? Tsize;
-    if (bytes !== undefined) sizes.set(blockKey(Hash), bytes);
-  }
-  return sizes;
-}
-
-async function listBelow(directory: Directory, prefix: string, listed: Listed): Promise<void> {
-  const { source, options, found } = listed;
-  const leaves = leafSizes(directory, listed.store);
-  for await (const child of childrenOf(directory, source)) {
-    const path = prefix === '' ? child.name : `${prefix}/${child.name}`;
-    if (found.length >= listingsMax)
-      throw new AgentError('too-large', `more than ${listingsMax} entries`);
-    const text = cidText(child.cid);
-    const cid = wantedCid(text) === null ? undefined : text;
-    const leaf = child.cid.code === rawCode ? leaves.get(blockKey(child.cid)) : undefined;
-    if (leaf !== undefined) {
-      found.push({ path, type: 'file', bytes: leaf, cid });
-      continue;
-    }
-    const entry = await exporter(child.cid, source, { signal: options.signal });
-    const bytes = sizeOf(entry);
-    if (entry.type === 'directory') {
-      found.push({ path, type: 'directory', bytes });
-      await listBelow(entry, path, listed);
-    } else found.push({ path, type: 'file', bytes, cid });
-  }
+  const list = async (signal: AbortSignal): Promise<Listing[]> => {
+    const { entry, source, shown } = await entryAt(deps, where, { ...options, signal });
+    if (entry.type !== 'directory') return [{ path: '', type: 'file', bytes: sizeOf(entry) }];
+    const load = (cid: CID): Promise<UnixFSEntry> => exporter(cid, source);
+    const tree = { store: deps.store, source, load, pace: createPace(signal) };
+    return listFolder(entry, tree, smallListingMax)
+      .catch((thrown: unknown) => {
+        if (asAgentError(thrown).code !== 'too-large') throw thrown;
+        return deps.largeListings.run(() => listFolder(entry, tree, listingMax), signal);
+      })
+      .catch((thrown: unknown) => {
+        throw readError(thrown, shown);
+      });
+  };
+  return withDeadline(listingMsMax, `the listing of ${where.cid}`, list, options.signal);
 }

@@ -8,7 +8,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
-import type { BlockPlace, Listing, LooseRoots, PinStatus, Provider, StoredItem } from '../api.ts';
+import type { BlockPlace, LooseRoots, PinStatus, Provider, StoredItem } from '../api.ts';
 import type { BackendEvent } from '../backend.ts';
 import type { ImportProfile } from '../import-profile.ts';
 import type { KuboLink, KuboOptions } from '../kubo/kubo-link.ts';
@@ -60,7 +60,8 @@ export interface Operations {
   block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
   cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
   car(cid: CidText, timeoutMs: Ms, port: MessagePort): null;
-  ls(where: { cid: CidText; path: string }, timeoutMs: Ms): Listing[];
+  /** Each part is a page of the listing in JSON, so that a long one never blocks the main thread. */
+  ls(where: { cid: CidText; path: string }, timeoutMs: Ms, port: MessagePort): null;
   exportCar(cids: readonly CidText[], timeoutMs: Ms, port: MessagePort): null;
   setProviders(providers: readonly Provider[]): null;
   setNetworkKeys(keys: NetworkKeys): null;

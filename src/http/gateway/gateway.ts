@@ -7,7 +7,8 @@ import { buffer } from 'node:stream/consumers';
 import { CID } from 'multiformats/cid';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
-import { blockKey, dagCborCode, parseCid } from '../../content/cid-text.ts';
+import { dagCborCode, parseCid } from '../../content/cid-text.ts';
+import { walkKey } from '../../content/embedded/dag-walk.ts';
 import { fileBytes, sizeOf } from '../../content/embedded/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '../../content/embedded/folder-entries.ts';
 import {
@@ -20,6 +21,7 @@ import { carStream } from '../../content/embedded/scoped-car.ts';
 import { sendBytes, started } from '../byte-range.ts';
 import { cidReferenceOf } from '../cid-reference.ts';
 import { carType, rawType } from '../media-type.ts';
+import { type Reader, readersOf } from '../readers.ts';
 import { pathInside } from '../tar-folder.ts';
 import { wrongField } from '../validation.ts';
 import { fileTypeOf, headBytes } from './file-type.ts';
@@ -31,8 +33,12 @@ const sandbox = 'sandbox allow-scripts allow-forms allow-modals allow-popups all
 /** Private, because a shared cache would serve it without the token. */
 const immutable = 'private, max-age=29030400, immutable';
 
+/** What a response of about one block reserves. */
+const smallBytes = 1024 * 1024;
+
 /** A request whose path is resolved. */
 interface Found extends GatewayRequest {
+  readonly reader: Reader;
   readonly blocks: Blocks;
   readonly names: readonly string[];
   /** `/ipfs/CID/path`, escaped for a URL. */
@@ -73,6 +79,7 @@ function sendBlock(found: Found, type: string, ending: string): Promise<unknown>
   const etag = `"${target}.${ending}"`;
   return unlessCached(found, etag, async () => {
     const block = await blocks.load(target);
+    found.reader.reserve(block.length);
     blocks.rememberLinks(target, block);
     if (ending !== 'dag-json')
       nameAs(
@@ -107,7 +114,9 @@ async function sendCar(found: Found): Promise<unknown> {
   const variant = [found.url, 'car', scope, ...(bytes ?? []), dups].join('.');
   const etag = `W/"${variant}"`;
   return unlessCached(found, etag, async () => {
-    const car = carStream(found.blocks.load, found, { scope, bytes, hasDuplicates: dups === 'y' });
+    found.reader.reserve(scope === 'block' ? smallBytes : Infinity);
+    const wanted = { scope, bytes, hasDuplicates: dups === 'y' };
+    const car = carStream(found.blocks.load, found, wanted, found.reader.share);
     const body = request.method === 'HEAD' ? undefined : await started(car);
     nameAs(found, 'attachment', query.filename ?? `${target}.car`);
     reply.header('accept-ranges', 'none');
@@ -117,10 +126,17 @@ async function sendCar(found: Found): Promise<unknown> {
 
 function sendFile(found: Found, file: Entry, name: string): Promise<unknown> {
   const { filename, download } = found.query;
-  const [etag, size] = [`"${file.cid}"`, sizeOf(file)];
+  const etag = `"${file.cid}"`;
+  const size = sizeOf(file);
   const read = ({ offset: start, length } = { offset: 0, length: size }) =>
-    fileBytes(file, { start, end: start + length }, (cid) => entryOf(found, cid));
+    fileBytes(
+      file,
+      { start, end: start + length },
+      (cid) => entryOf(found, cid),
+      found.reader.share,
+    );
   return unlessCached(found, etag, async () => {
+    found.reader.reserve(size);
     const type = await fileTypeOf(filename ?? name, () =>
       buffer(read({ offset: 0, length: headBytes })),
     );
@@ -156,6 +172,7 @@ async function sendFolder(found: Found, folder: Directory): Promise<unknown> {
     });
     const title = ['/ipfs', found.cid, ...names].join('/');
     const page = await folderPage(title, names.length > 0, childrenOf(folder, source));
+    found.reader.reserve(page.length);
     return reply.type('text/html; charset=utf-8').send(page);
   });
 }
@@ -175,6 +192,7 @@ async function send(found: Found): Promise<unknown> {
 
 export function createGateway(agent: Agent): (asked: GatewayRequest) => Promise<unknown> {
   const open = createPinnedBlocks(agent);
+  const admit = readersOf(agent);
   return async (asked) => {
     const { reply } = asked;
     reply.header('content-security-policy', sandbox).header('x-content-type-options', 'nosniff');
@@ -184,15 +202,24 @@ export function createGateway(agent: Agent): (asked: GatewayRequest) => Promise<
     const start = spelling.startsWith('Qm') ? CID.parse(spelling) : parseCid(cid, 'cid');
     const names = pathInside(asked.path.replace(/^\/+/, ''), 'path')?.split('/') ?? [];
     const url = ['/ipfs', `${start}`, ...names.map(encodeURIComponent)].join('/');
-    const blocks = await open(start);
+    const reader = admit(asked);
+    const blocks = await open(start, reader.signal);
     const proof = new Map<string, CID>();
     try {
       const target = await resolvePath(start, names, (each) => {
-        proof.set(blockKey(each), each);
+        proof.set(walkKey(each), each);
         return blocks.load(each);
       });
       reply.header('x-ipfs-path', url);
-      return await send({ ...asked, blocks, names, url, target, proof: [...proof.values()] });
+      return await send({
+        ...asked,
+        reader,
+        blocks,
+        names,
+        url,
+        target,
+        proof: [...proof.values()],
+      });
     } catch (thrown) {
       throw readError(thrown, [start, ...names].join('/'));
     }

@@ -10,6 +10,7 @@ import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { type BlockKey, blockKey, cidText, inlineBytes } from '../../content/cid-text.ts';
 import { linksOf } from '../../content/embedded/dag.ts';
+import { createPace } from '../../content/embedded/pace.ts';
 import { timeoutMsDefault } from '../fields.ts';
 
 const rememberedMax = 50_000;
@@ -22,10 +23,10 @@ export interface Blocks {
   rememberLinks(cid: CID, bytes: Uint8Array): void;
 }
 
-/** Returns a function that opens a CID, or throws `not-found`. */
+/** Returns a function that opens a CID, or throws `not-found`. `signal` ends its loads. */
 export function createPinnedBlocks(
   agent: Pick<Agent, 'query' | 'block'>,
-): (start: CID) => Promise<Blocks> {
+): (start: CID, signal: AbortSignal) => Promise<Blocks> {
   const pinOf = new Map<BlockKey, CidText>();
 
   async function isPinned(cid: CidText): Promise<boolean> {
@@ -59,10 +60,14 @@ export function createPinnedBlocks(
     }
   }
 
-  return async (start) => {
+  return async (start, signal) => {
     const root = await rootOf(start);
+    const pace = createPace(signal);
     return {
-      load: async (cid) => inlineBytes(cid) ?? agent.block({ cid: cidText(cid), root }),
+      load: async (cid) => {
+        await pace();
+        return inlineBytes(cid) ?? agent.block({ cid: cidText(cid), root });
+      },
       rememberLinks: (cid, bytes) => {
         if (root !== null) remember(linksOf(cid, bytes), root);
       },

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
+import { createPace } from '../../content/embedded/pace.ts';
 import { importProfiles } from '../../content/import-profile.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
@@ -21,12 +22,15 @@ import {
   wholeNumber,
 } from '../fields.ts';
 import { carType, mediaTypeOf } from '../media-type.ts';
+import { readersOf } from '../readers.ts';
 import { type Exchange, type Route, route, type Sent } from '../route.ts';
 import { pathInside, readTar, writeTar } from '../tar-folder.ts';
 import { wrongField } from '../validation.ts';
 
 const fileType = 'application/octet-stream';
 const tarType = 'application/x-tar';
+const jsonType = 'application/json; charset=utf-8';
+const pageEntries = 1000;
 const bodyTypes = [fileType, tarType, carType];
 
 const copies = wholeNumber(1, 100).optional();
@@ -151,6 +155,17 @@ function guard({ reply }: Exchange): void {
   reply.header('content-security-policy', "sandbox; default-src 'none'");
 }
 
+/** The listing as JSON in pieces. As one text, a long one would block the thread. */
+async function* inPages({ items, ...rest }: Sent<'ContentListing'>): AsyncGenerator<string> {
+  const pace = createPace();
+  yield JSON.stringify({ ...rest, items: [] }).slice(0, -']}'.length);
+  for (let at = 0; at < items.length; at += pageEntries) {
+    await pace();
+    yield (at === 0 ? '' : ',') + JSON.stringify(items.slice(at, at + pageEntries)).slice(1, -1);
+  }
+  yield ']}';
+}
+
 async function get(
   agent: Agent,
   at: { cid: string; path: string; list: boolean },
@@ -161,8 +176,14 @@ async function get(
   const path = pathInside([...names, at.path].join('/'), 'path') ?? '';
   const etag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
   if (!at.list && request.headers['if-none-match'] === etag) return reply.code(304).send();
-  const items: readonly Listing[] = await agent.ls(cid, path);
-  if (at.list) return { cid, path, items } satisfies Sent<'ContentListing'>;
+  const reader = readersOf(agent)(exchange);
+  const items: readonly Listing[] = await agent.ls(cid, path, reader.signal);
+  const bodyBytes = at.list ? 0 : items.reduce((sum, { bytes }) => sum + bytes, 0);
+  reader.reserve(bodyBytes, items.length > 1 ? items.length : 0);
+  const listing: Sent<'ContentListing'> = { cid, path, items };
+  if (at.list && items.length <= pageEntries) return listing;
+  if (at.list)
+    return reply.type(jsonType).send(Readable.from(inPages(listing), { objectMode: false }));
   guard(exchange);
   const [only] = items;
   if (items.length === 1 && only?.path === '' && only.type === 'file') {

@@ -1,7 +1,6 @@
 /**
  * Reads a file's text through the extraction process, one file at a time so that it fails alone.
  */
-import { buffer } from 'node:stream/consumers';
 import { asAgentError } from '../../base/error.ts';
 import { workerFile } from '../../base/worker-file.ts';
 import type { Span } from '../../content/api.ts';
@@ -32,6 +31,19 @@ export interface Extractor {
 /** Files up to this size are read in one go, and several at a time. */
 const smallBytesMax = 256 * 1024;
 
+/** Reads into one buffer. A list of the pieces would be many times larger if they are tiny. */
+async function bytesOf(file: SourceFile, span?: Span): Promise<Buffer> {
+  const bytes = Buffer.alloc(span?.length ?? file.bytes);
+  let filled = 0;
+  for await (const piece of file.read(span)) {
+    const fitting = piece.subarray(0, bytes.length - filled);
+    bytes.set(fitting, filled);
+    filled += fitting.length;
+    if (fitting.length < piece.length) break; // its folder understates its size
+  }
+  return bytes.subarray(0, filled);
+}
+
 export function createExtractor(fileBytesMax: number): Extractor {
   const child = createChildService<ExtractFunctions>({
     name: 'text extraction',
@@ -54,7 +66,7 @@ export function createExtractor(fileBytesMax: number): Extractor {
     if (!hasText) return without(null);
     if (file.bytes > fileBytesMax)
       return without(`the file has ${file.bytes} bytes; index.fileBytesMax is ${fileBytesMax}`);
-    const bytes = head.length === file.bytes ? head : await buffer(file.read());
+    const bytes = head.length === file.bytes ? head : await bytesOf(file);
     try {
       return { mediaType, error: null, ...(await child.call('extract', bytes, mediaType)) };
     } catch (thrown) {
@@ -67,7 +79,7 @@ export function createExtractor(fileBytesMax: number): Extractor {
   return {
     extract: async (file) => {
       const span = file.bytes <= smallBytesMax ? undefined : { offset: 0, length: headBytes };
-      const head = await buffer(file.read(span));
+      const head = await bytesOf(file, span);
       return alone(() => textOf(file, head));
     },
     stop: child.stop,

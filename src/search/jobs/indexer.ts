@@ -4,6 +4,7 @@
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { Embedder } from '../embed/embedder.ts';
 import type { Extractor } from '../extract/extractor.ts';
@@ -53,6 +54,7 @@ export function createIndexer(deps: IndexerDeps): Indexer {
   let ready: { job: Row<'job'>; name: string | null }[] = [];
   let waitingSince = new Map<CidText, Ms>();
   const ended = new Set<CidText>();
+  const largeJobs = createSemaphore(1);
   let isStopped = false;
 
   async function propose(command: Command): Promise<CommandResult> {
@@ -85,11 +87,13 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     const log = createJobLog(job, propose);
     const isText = job.value.stage === 'text';
     try {
-      if (isText) await runTextJob({ ...deps, embeds: embedder.model !== null }, log, name);
+      if (isText)
+        await runTextJob({ ...deps, embeds: embedder.model !== null, largeJobs }, log, name);
       else await runVectorJob(reader, embedder, log);
     } catch (thrown) {
       if (thrown instanceof Interrupted) return;
-      await giveBack(job, asAgentError(thrown).message.slice(0, 1000), isText);
+      const { code, message } = asAgentError(thrown);
+      await giveBack(job, message.slice(0, 1000), isText && code !== 'overloaded');
     }
   }
 
@@ -128,9 +132,11 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     const pins = await reader.pins(cids);
     const held = new Set(cids.length === 0 ? [] : await deps.content.held(cids));
     const waited = waitingSince;
-    [ready, waitingSince] = [[], new Map()];
+    ready = [];
+    waitingSince = new Map();
     for (const [at, job] of mine.entries()) {
-      const [cid, pin] = [cidIn(job.key), pins[at]];
+      const cid = cidIn(job.key);
+      const pin = pins[at];
       // A job that ran while the rows were read may have changed its row since.
       if (running.has(cid) || ended.has(cid)) continue;
       const isComing = pin?.allocation.peers.includes(deps.self) === true && !held.has(cid);

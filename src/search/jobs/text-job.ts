@@ -2,9 +2,10 @@
  * The first stage of indexing a pin: delete its old derived rows, then write a row for each file,
  * each section of text and each edge. For a removed pin, only the deletion remains.
  */
-import type { CidText } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
 import type { Listing, Span } from '../../content/api.ts';
+import type { Semaphore } from '../../system/semaphore.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
 import { linkTarget, nodeOf } from '../plan/links.ts';
 import { idOf, indexerVersion, keyOf, putRow, removeRow, type Values } from '../plan/rows.ts';
@@ -21,9 +22,15 @@ export interface TextJobDeps {
   readonly content: ContentSource;
   readonly extractor: Extractor;
   readonly embeds: boolean;
+  /** Jobs with a long listing take turns, because each keeps its listing in memory. */
+  readonly largeJobs: Semaphore;
 }
 
 const entriesMax = 200_000;
+const smallEntriesMax = 10_000;
+/** A small DAG may repeat the same large file in every entry. */
+const charactersMax = 1024 ** 3;
+const jobMsMax: Ms = 24 * 3_600_000;
 const readAhead = 8;
 const derivedKinds = ['file', 'text', 'failed', 'vector', 'edge'] as const;
 
@@ -56,24 +63,31 @@ const listingOf = (content: ContentSource, cid: CidText): Promise<readonly Listi
     throw thrown;
   });
 
-export async function runTextJob(
-  deps: TextJobDeps,
+/** What an attempt has written. */
+interface Written {
+  hasSections: boolean;
+  /** The number of the first entry that is not written. */
+  next: number;
+}
+
+/** Writes the rows of the entries. Throws `too-large` where it reaches a limit. */
+async function writeEntries(
+  { content, extractor }: TextJobDeps,
   log: JobLog,
-  name: string | null,
+  { name, all, written }: { name: string; all: readonly Listing[]; written: Written },
 ): Promise<void> {
-  const { reader, content, extractor } = deps;
-  const { cid, resumeAfter } = log;
-  if (resumeAfter === null || name === null) await deleteDerived(reader, log);
-  if (name === null) return log.finish(removeRow('pin', keyOf('pin', cid)));
-  const all = await listingOf(content, cid);
+  const { cid } = log;
   const entries = all.slice(0, entriesMax);
   const paths = new Set(['', ...entries.map(({ path }) => path)]);
-  let hasSections = resumeAfter !== null;
+  const endMs = performance.now() + jobMsMax;
+  let characters = 0;
+  const tooLarge = (why: string): AgentError =>
+    new AgentError('too-large', `${why}; only the first ${written.next} entries are indexed`);
 
   function read({ path, type, bytes, cid: own }: Listing): Promise<FileText> | null {
     if (type !== 'file') return null;
     const open = (span?: Span) => content.cat(own ?? cid, own === undefined ? path : '', span);
-    return extractor.extract({ name: path || name || '', bytes, read: open });
+    return extractor.extract({ name: path || name, bytes, read: open });
   }
 
   async function write(number: number, { path, bytes }: Listing, text: FileText | null) {
@@ -83,23 +97,56 @@ export async function runTextJob(
     const { mediaType, sections, error } = text;
     for (const [at, body] of sections.entries())
       await log.add(putRow('text', idOf(cid, number, at), { path, mediaType, body }));
-    hasSections ||= sections.length > 0;
+    for (const body of sections) characters += body.length;
+    written.hasSections ||= sections.length > 0;
     await log.add(putRow('file', idOf(cid, number), { path, mediaType, bytes }));
     if (error !== null) await log.add(putRow('failed', idOf(cid, number), { path, error }));
   }
 
-  for (let first = Number(resumeAfter ?? -1) + 1; first < entries.length; first += readAhead) {
+  while (written.next < entries.length) {
+    if (characters > charactersMax)
+      throw tooLarge(`it has over ${charactersMax} characters of text`);
+    if (performance.now() > endMs) throw tooLarge('it takes more than a day to index');
+    const first = written.next;
     const group = entries.slice(first, first + readAhead);
     const texts = await Promise.all(group.map(read));
     for (const [at, entry] of group.entries()) await write(first + at, entry, texts[at] ?? null);
-    await log.reach(String(first + group.length - 1));
+    written.next += group.length;
+    await log.reach(String(written.next - 1));
   }
-  const error = `it has ${all.length} entries; only the first ${entriesMax} are indexed`;
+  if (all.length > entriesMax) throw tooLarge(`it has ${all.length} entries`);
+}
+
+/** Resolves with null if the listing is too long for a job that does not take turns. */
+async function shortListingOf(content: ContentSource, cid: CidText) {
+  const all = await listingOf(content, cid);
+  return all.length > smallEntriesMax ? null : all;
+}
+
+/** A pin beyond a limit is finished like any other, with the reason, so it is not tried again. */
+export async function runTextJob(
+  deps: TextJobDeps,
+  log: JobLog,
+  name: string | null,
+): Promise<void> {
+  const { reader, content } = deps;
+  const { cid, resumeAfter } = log;
+  if (resumeAfter === null || name === null) await deleteDerived(reader, log);
+  if (name === null) return log.finish(removeRow('pin', keyOf('pin', cid)));
+  const written = { hasSections: resumeAfter !== null, next: Number(resumeAfter ?? -1) + 1 };
+  const write = (all: readonly Listing[]) => writeEntries(deps, log, { name, all, written });
+  let error: string | null = null;
+  try {
+    const short = await shortListingOf(content, cid);
+    if (short !== null) await write(short);
+    else await deps.largeJobs.run(async () => write(await listingOf(content, cid)));
+  } catch (thrown) {
+    if (asAgentError(thrown).code !== 'too-large') throw thrown;
+    error = asAgentError(thrown).message;
+  }
   await log.finish(
     putRow('pin', cid, { indexer: indexerVersion, hasText: true, model: null }),
-    ...(all.length > entriesMax
-      ? [putRow('failed', idOf(cid, entriesMax), { path: '', error })]
-      : []),
-    ...(deps.embeds && hasSections ? [putRow('embed', cid, {})] : []),
+    ...(error === null ? [] : [putRow('failed', idOf(cid, written.next), { path: '', error })]),
+    ...(deps.embeds && written.hasSections ? [putRow('embed', cid, {})] : []),
   );
 }

@@ -97,6 +97,8 @@ const own: Readonly<Record<string, string>> = {
   'consensus/takeover.ts': 'openings of terms, looked at when the entry came (follow.ts)',
   'content/embedded/block-server.ts': 'names that this very module gave to bitswap',
   'content/embedded/dag-walk.ts': 'CIDs that it has encoded itself',
+  'content/embedded/embedded-engine.ts': 'listings from a thread of this process',
+  'content/embedded/scoped-car.ts': 'CIDs that it has encoded itself',
   'content/embedded/folder-entries.ts': 'CIDs that the exporter has decoded',
   'http/gateway/file-type.ts': 'only whether the first bytes of a file are text',
   'content/embedded/cid-version.ts': 'a verified block that linksOf has decoded before',

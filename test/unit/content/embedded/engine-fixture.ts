@@ -95,7 +95,7 @@ function engineOf(
       service.cat({ cid, path, span }, { timeoutMs, signal }),
     car: (cid, { timeoutMs }) => service.car(cid, { timeoutMs, signal }),
     exportCar: (cids, { timeoutMs }) => service.exportCar(cids, { timeoutMs, signal }),
-    ls: (cid, path, { timeoutMs }) => service.ls({ cid, path }, { timeoutMs, signal }),
+    ls: (cid, path, read) => service.ls({ cid, path }, { ...read, signal: read.signal ?? signal }),
     pin: (cid) => service.pin([cid]),
     unpin: service.unpin,
     pins: async (after, limit) => service.pins(after, limit),

@@ -8,7 +8,11 @@ import { type BlockKey, cidText } from '../../../../src/content/cid-text.ts';
 import type { BlockExchange } from '../../../../src/content/embedded/block-exchange.ts';
 import type { BlockStore } from '../../../../src/content/embedded/block-store.ts';
 import { type ImportEntry, importUnixfs } from '../../../../src/content/embedded/unixfs-import.ts';
-import { listTree, readFile } from '../../../../src/content/embedded/unixfs-read.ts';
+import {
+  createSharedByReads,
+  listTree,
+  readFile,
+} from '../../../../src/content/embedded/unixfs-read.ts';
 import type { VerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
 
 async function* one(text: string): AsyncGenerator<Uint8Array> {
@@ -33,7 +37,7 @@ async function stored(paths: readonly string[]) {
   const bytesOf = (key: BlockKey): number | null => blocks.get(key)?.length ?? null;
   const store = { has: () => true, bytesOf } as unknown as BlockStore;
   const exchange = {} as BlockExchange;
-  const deps = { sound, store, exchange, waiting: new Set<() => void>() };
+  const deps = { sound, store, exchange, ...createSharedByReads() };
   const options = { timeoutMs: 60_000, signal: new AbortController().signal };
   const listed = await listTree(deps, { cid: cidText(root), path: '' }, options);
   const largest = Math.max(...[...blocks.values()].map((block) => block.length));

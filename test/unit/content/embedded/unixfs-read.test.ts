@@ -8,7 +8,7 @@ import { AgentError } from '../../../../src/base/error.ts';
 import { type BlockKey, blockKey, cidText } from '../../../../src/content/cid-text.ts';
 import type { BlockExchange } from '../../../../src/content/embedded/block-exchange.ts';
 import type { BlockStore } from '../../../../src/content/embedded/block-store.ts';
-import { readFile } from '../../../../src/content/embedded/unixfs-read.ts';
+import { createSharedByReads, readFile } from '../../../../src/content/embedded/unixfs-read.ts';
 import type { VerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
 import { bytesOf, readAll } from '../../../conformance/content.ts';
 
@@ -54,7 +54,7 @@ async function openFile(lineMs: number | null = null) {
     },
   } as unknown as BlockExchange;
   const store = { has: () => true } as unknown as BlockStore;
-  const deps = { store, sound, exchange, waiting: new Set<() => void>() };
+  const deps = { store, sound, exchange, ...createSharedByReads() };
   const options = { timeoutMs: 10_000, signal: new AbortController().signal };
   const read = (span?: { offset: number; length: number }) =>
     readFile(deps, { cid: cidText(made.cid), path: '', span }, options);
