@@ -227,6 +227,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       figures: createGossipedFigures(() => ({
         daemons: daemons.views(),
         replication: replication?.summary() ?? null,
+        reserveBytes: config.content.reserveBytes,
         certificateExpires: started.trust.own().claims.exp,
         events: events.newest(),
         wallMs: clock.wallMs(),
@@ -275,6 +276,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       node: started,
       config: config.index,
       dataDir: folder.path,
+      catalogDir: folder.catalogDir,
+      reserveBytes: config.content.reserveBytes,
       clock,
       health,
       content: replication,

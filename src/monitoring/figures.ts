@@ -46,6 +46,8 @@ export function daemonFigures(daemons: readonly DaemonView[]): Figures {
 interface GossipInput {
   readonly daemons: readonly DaemonView[];
   readonly replication: ReplicationSummary | null;
+  /** `content.reserveBytes`. */
+  readonly reserveBytes?: number;
   /** Unix seconds. */
   readonly certificateExpires: number;
   readonly events: readonly AgentEvent[];
@@ -65,6 +67,7 @@ function gossipedFigures(input: GossipInput): Figures {
     follower_pins_missing,
     bytes_stored: input.replication?.bytesStored,
     bytes_free: input.replication?.bytesFree,
+    reserve_bytes: input.reserveBytes,
     certificate_expires: input.certificateExpires,
     damage_repairs: repairs.length === 0 ? null : repairs.length,
   });

@@ -118,6 +118,8 @@ export interface IndexingStatus {
   readonly indexed: number;
   /** Files that could not be read or embedded. */
   readonly failed: number;
+  /** Why the pending pins are not being indexed, or null. */
+  readonly waiting: string | null;
   readonly embedder: EmbedderStatus;
 }
 

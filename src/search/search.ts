@@ -18,6 +18,7 @@ import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import type { Problem, SearchApi } from './api.ts';
 import { createEmbedder } from './embed/embedder.ts';
 import { createExtractor } from './extract/extractor.ts';
+import { createDiskRoom, largestDatabaseIn, type MemberDisk } from './jobs/disk-room.ts';
 import { createIndexer, type IndexerDeps } from './jobs/indexer.ts';
 import { createRowReader } from './jobs/row-reader.ts';
 import { createScheduler } from './jobs/scheduler.ts';
@@ -29,6 +30,9 @@ export interface SearchDeps {
   readonly node: Node;
   readonly config: IndexConfig;
   readonly dataDir: string;
+  readonly catalogDir: string;
+  /** This node's `content.reserveBytes`. It stands in for that of a member of an older release. */
+  readonly reserveBytes: number;
   readonly clock: Clock;
   readonly health: Pick<HealthWatch, 'of'>;
   readonly content: IndexerDeps['content'];
@@ -78,17 +82,31 @@ export function startSearch(deps: SearchDeps): Search {
     );
 
   const isUp = (peer: PeerId): boolean => !['failed', 'left'].includes(deps.health.of(peer).state);
+  const members = () => node.directory.configuration().members;
+  const room = createDiskRoom({
+    disks: () =>
+      members().flatMap(({ name, peerId }): MemberDisk[] => {
+        const { record, recordAgeMs } = deps.health.of(peerId);
+        const freeBytes = record?.resources?.diskFreeBytes ?? null;
+        if (freeBytes === null || !isUp(peerId)) return [];
+        const reserveBytes = record?.figures?.reserve_bytes ?? deps.reserveBytes;
+        return [{ name, freeBytes, reserveBytes, ageMs: recordAgeMs ?? 0 }];
+      }),
+    writers: () => members().filter(({ role }) => indexes(role)).length,
+    catalogBytes: () => largestDatabaseIn(deps.catalogDir),
+    nowMs: () => performance.now(),
+  });
   const schedule = createScheduler({
     reader,
     model: embedder.model,
     actingTerm: () => (deps.isPaused() ? null : (replica.mayAct()?.term ?? null)),
     appliedIndex: stores.catalog.appliedIndex,
     changedIndex: stores.catalog.changedIndex,
+    lacksRoom: async () => (await room.whyWaiting()) !== null,
     wallMs,
     candidates: () =>
-      node.directory
-        .configuration()
-        .members.filter(({ role, peerId }) => indexes(role) && !deps.isDraining(peerId))
+      members()
+        .filter(({ role, peerId }) => indexes(role) && !deps.isDraining(peerId))
         .map(({ peerId }) => peerId)
         .filter((peer) => (peer === self ? config.enabled : isUp(peer))),
     askModel: async (peer) => {
@@ -106,6 +124,7 @@ export function startSearch(deps: SearchDeps): Search {
     embedder,
     wallMs,
     propose,
+    room,
     content: deps.content,
     isPaused: deps.isPaused,
     onChange: () => working.trigger(),
@@ -149,7 +168,9 @@ export function startSearch(deps: SearchDeps): Search {
     status: async () => {
       const { queue, embed, job, file, failed } = await reader.counts();
       const indexed = Math.max(0, file - failed);
-      return { pending: queue + embed + job, indexed, failed, embedder: embedder.status() };
+      const pending = queue + embed + job;
+      const waiting = pending > 0 ? await room.whyWaiting() : null;
+      return { pending, indexed, failed, waiting, embedder: embedder.status() };
     },
     problems: async (limit) => {
       const of = async (kind: 'failed' | 'queue' | 'embed'): Promise<Problem[]> =>

@@ -32,6 +32,7 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
   const model = [embedder.name, embedder.state, embedder.detail].filter(Boolean).join(', ');
   const lines = [
     `${report.indexed} files indexed, ${report.failed} failed, ${report.pending} pins pending`,
+    ...(report.waiting ? [`waiting: ${clean(report.waiting)}`] : []),
     `embedder: ${clean(model)}`,
   ];
   if (totals !== null)

@@ -2591,6 +2591,8 @@ export interface IndexingProgress {
   /** Files that can be found */
   indexed: number;
   failed: number;
+  /** Why the pending pins are not being indexed */
+  waiting: string | null;
   embedder: {
     name: string | null;
     state: 'off' | 'idle' | 'loading' | 'ready' | 'unavailable';
@@ -2999,6 +3001,8 @@ export interface IndexingReport {
   /** Files that can be found */
   indexed: number;
   failed: number;
+  /** Why the pending pins are not being indexed */
+  waiting: string | null;
   embedder: {
     name: string | null;
     state: 'off' | 'idle' | 'loading' | 'ready' | 'unavailable';

@@ -47,6 +47,7 @@ export const IndexingProgress = z.object({
   pending: int.describe('Pins whose text or embeddings are not done'),
   indexed: int.describe('Files that can be found'),
   failed: int,
+  waiting: text.nullable().describe('Why the pending pins are not being indexed'),
   embedder: z.object({
     name: text.nullable(),
     state: z.enum(['off', 'idle', 'loading', 'ready', 'unavailable']),

@@ -1,7 +1,9 @@
 /**
  * Runs the jobs that the log assigns to this node. A job that fails goes back to the queue with a
- * delay. One that is interrupted, by an election or a pause, stays and resumes from its cursor.
+ * delay. One that is interrupted, by an election, a pause or a full disk, stays and resumes
+ * from its cursor. The job of a removed pin only deletes rows, and never waits for disk space.
  */
+import { setTimeout as wait } from 'node:timers/promises';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
@@ -9,6 +11,7 @@ import type { Command, CommandResult } from '../../wire/command.ts';
 import type { Embedder } from '../embed/embedder.ts';
 import type { Extractor } from '../extract/extractor.ts';
 import { cidIn, idOf, putRow, type Row, removeRow, type Stage } from '../plan/rows.ts';
+import type { DiskRoom } from './disk-room.ts';
 import { createJobLog } from './job-log.ts';
 import type { RowReader } from './row-reader.ts';
 import { type ContentSource, runTextJob } from './text-job.ts';
@@ -23,6 +26,7 @@ export interface IndexerDeps {
   };
   readonly extractor: Extractor;
   readonly embedder: Embedder;
+  readonly room: DiskRoom;
   readonly isPaused: () => boolean;
   readonly wallMs: () => Ms;
   readonly propose: (command: Command) => Promise<CommandResult>;
@@ -42,10 +46,14 @@ const runningMax: Readonly<Record<Stage, number>> = { text: 16, vectors: 2 };
 const attemptsMax = 6;
 /** A job gives way to others if its content has not arrived here by then. */
 const contentWaitMs: Ms = 10_000;
+const roomCheckMs: Ms = 500;
 const retryMsMax: Ms = 120_000;
 
 /** Thrown when results cannot be committed now. The job itself is not at fault. */
 class Interrupted extends Error {}
+
+const isRemoval = (job: Row<'job'>, name: string | null): boolean =>
+  job.value.stage === 'text' && name === null;
 
 export function createIndexer(deps: IndexerDeps): Indexer {
   const { reader, embedder } = deps;
@@ -62,6 +70,17 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     const result = await deps.propose(command).catch(() => null);
     if (!result?.ok) throw new Interrupted();
     return result;
+  }
+
+  async function proposeWithRoom(command: Command, characters: number): Promise<CommandResult> {
+    for (; !isStopped; await wait(roomCheckMs)) {
+      const answer = await deps.room.take(characters);
+      if (answer === 'granted') return propose(command);
+      if (answer === 'refused') break;
+    }
+    // The jobs that are ready would be refused as well.
+    ready = ready.filter(({ job, name }) => isRemoval(job, name));
+    throw new Interrupted();
   }
 
   /** Only reading can fail for good. Missing content and a missing model are waited for. */
@@ -84,7 +103,7 @@ export function createIndexer(deps: IndexerDeps): Indexer {
   }
 
   async function run(job: Row<'job'>, name: string | null): Promise<void> {
-    const log = createJobLog(job, propose);
+    const log = createJobLog(job, isRemoval(job, name) ? propose : proposeWithRoom);
     const isText = job.value.stage === 'text';
     try {
       if (isText)
@@ -131,6 +150,7 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     const cids = mine.map(({ key }) => cidIn(key));
     const pins = await reader.pins(cids);
     const held = new Set(cids.length === 0 ? [] : await deps.content.held(cids));
+    const hasRoom = (await deps.room.whyWaiting()) === null;
     const waited = waitingSince;
     ready = [];
     waitingSince = new Map();
@@ -139,6 +159,7 @@ export function createIndexer(deps: IndexerDeps): Indexer {
       const pin = pins[at];
       // A job that ran while the rows were read may have changed its row since.
       if (running.has(cid) || ended.has(cid)) continue;
+      if (!hasRoom && !isRemoval(job, pin?.name ?? null)) continue;
       const isComing = pin?.allocation.peers.includes(deps.self) === true && !held.has(cid);
       const sinceMs = waited.get(cid) ?? performance.now();
       if (job.value.stage === 'vectors' || !isComing) ready.push({ job, name: pin?.name ?? null });

@@ -26,7 +26,8 @@ const commitEveryMs = 2000;
 
 export function createJobLog(
   job: Row<'job'>,
-  propose: (command: Command) => Promise<CommandResult>,
+  /** `characters` is about the size of the command. */
+  propose: (command: Command, characters: number) => Promise<CommandResult>,
 ): JobLog {
   const cid = cidIn(job.key);
   let { version } = job;
@@ -37,10 +38,13 @@ export function createJobLog(
 
   async function commit(...last: SimpleCommand[]): Promise<void> {
     const commands = [...last, ...batch];
-    [batch, characters] = [[], 0];
-    const result = await propose({ type: 'batch', commands });
+    const size = characters;
+    batch = [];
+    characters = 0;
+    const result = await propose({ type: 'batch', commands }, size);
     if (!result.ok) throw new AgentError('conflict', result.detail);
-    [version, committedMs] = [result.index, performance.now()];
+    version = result.index;
+    committedMs = performance.now();
   }
 
   const flush = (): Promise<void> => commit(putRow('job', cid, { ...job.value, cursor }, version));

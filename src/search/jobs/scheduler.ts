@@ -18,6 +18,8 @@ export interface SchedulerDeps {
   readonly appliedIndex: () => LogIndex;
   /** The last applied entry that may have removed a pin. */
   readonly changedIndex: () => LogIndex;
+  /** Whether a member is near its disk reserve. */
+  readonly lacksRoom: () => Promise<boolean>;
   readonly wallMs: () => Ms;
   /** The masters and workers that are alive and not draining. */
   readonly candidates: () => readonly PeerId[];
@@ -58,7 +60,8 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
   }
 
   async function statesOf(cids: readonly CidText[]): Promise<(cid: CidText) => PinState> {
-    const [pins, markers] = [await reader.pins(cids), await reader.rows('pin', cids)];
+    const pins = await reader.pins(cids);
+    const markers = await reader.rows('pin', cids);
     const embeds = await reader.rows('embed', cids);
     const places = new Map(cids.map((cid, at) => [cid, at]));
     return (cid) => {
@@ -80,7 +83,8 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
   async function sweep(term: Term): Promise<boolean> {
     if (leading?.term !== term)
       leading = { term, removed: createRemovedPins(reader, deps.appliedIndex()), sweptIndex: null };
-    const [state, index] = [leading, deps.changedIndex()];
+    const state = leading;
+    const index = deps.changedIndex();
     if (state.sweptIndex === index) return false;
     const request = (cid: CidText): SimpleCommand[] => [requestIndexing(cid)];
     const hasMore = await state.removed.next((cids) => commit(term, cids.map(request)));
@@ -98,12 +102,14 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
     const texts = jobs.filter(({ value }) => value.stage === 'text').length;
     const able = await indexers();
     const embeds = able.some(({ model }) => model !== null);
-    const queue = await waiting('queue', jobsMax.text - texts);
+    const onlyRemovals = await deps.lacksRoom();
+    const queue = await waiting('queue', onlyRemovals ? jobsMax.text : jobsMax.text - texts);
     const embed = await waiting('embed', embeds ? jobsMax.vectors - (jobs.length - texts) : 0);
     const pinOf = await statesOf([...jobs, ...queue, ...embed].map(({ key }) => cidIn(key)));
-    const input = { term, nowMs: deps.wallMs(), model: deps.model, indexers: able };
+    const input = { term, nowMs: deps.wallMs(), model: deps.model, indexers: able, onlyRemovals };
     const groups = planJobs({ ...input, jobs, queue, embed, pinOf });
     await commit(term, groups);
-    return sweeps || groups.length > 0 || (queue.length > 0 && cursors.queue !== null);
+    const hasMore = !onlyRemovals && queue.length > 0 && cursors.queue !== null;
+    return sweeps || groups.length > 0 || hasMore;
   };
 }

@@ -27,6 +27,8 @@ export interface PlanInput {
   readonly nowMs: Ms;
   /** The leader's model. Only nodes with the same one embed, so that all vectors compare. */
   readonly model: string | null;
+  /** While a disk is near its reserve, only the jobs of removed pins start. @default false */
+  readonly onlyRemovals?: boolean;
   readonly indexers: readonly Indexer[];
   readonly jobs: readonly Row<'job'>[];
   readonly queue: readonly Row<'queue'>[];
@@ -62,7 +64,10 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
   }
 
   function start(stage: Stage, cid: CidText, attempts = 0): SimpleCommand | null {
-    const node = load(stage) < jobsMax[stage] ? choose(stage, cid) : null;
+    if (input.onlyRemovals && (stage !== 'text' || pinOf(cid).holders !== null)) return null;
+    // The jobs that wait for disk space may fill all the usual places.
+    const places = jobsMax[stage] * (input.onlyRemovals ? 2 : 1);
+    const node = load(stage) < places ? choose(stage, cid) : null;
     if (node === null) return null;
     planned.add(cid);
     const job = { stage, node, term, attempts, cursor: null };

@@ -77,3 +77,11 @@ test("only a node with the leader's model embeds", () => {
   ]);
   expect(plan({ embed, indexers: indexers.slice(1) }).commands).toEqual([]);
 });
+
+test('near a disk reserve only the job of a removed pin starts, even if all places are taken', () => {
+  const queue = [row('queue', 'x', {})];
+  expect(plan({ queue, onlyRemovals: true }).jobs).toEqual([]);
+  const jobs = Array.from({ length: jobsMax.text }, (_, i) => job(`c${i}`, 'a'));
+  const removed = { holders: null, marker: indexed };
+  expect(plan({ queue, jobs, onlyRemovals: true }, removed).jobs).toHaveLength(1);
+});
