@@ -223,6 +223,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       onFailure,
       contentUp: () =>
         started.certificate().role === 'witness' || (replication?.provider() ?? null) !== null,
+      contentFailed: () => stopping === null && (replication?.contentGone() ?? false),
       daemons: daemons.views,
       figures: createGossipedFigures(() => ({
         daemons: daemons.views(),

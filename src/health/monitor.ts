@@ -54,6 +54,7 @@ export interface HealthWatchDeps {
   readonly clock: Clock;
   readonly resources: () => Promise<Resources>;
   readonly contentUp: () => boolean;
+  readonly contentFailed?: () => boolean;
   readonly bootstrapPeers: number;
   readonly extraFields: () => Pick<
     HealthGossip,
@@ -118,11 +119,13 @@ export function createHealthWatch(deps: HealthWatchDeps): HealthWatch {
 
   function measure(): NodeScore {
     const settled = nowMs() - startedMs >= settleMs;
+    const contentFailed = deps.contentFailed?.() ?? false;
     const components = [
       agentComponent({
         storeWritable: replica.storage.failure() === null,
         loopLagMs: replica.loopLagMs(),
-        contentUp: !settled || deps.contentUp(),
+        contentUp: (!settled && !contentFailed) || deps.contentUp(),
+        contentFailed,
         leaderKnown: !settled || node.leadership.view().leader !== null,
         identityClash: node.clashes.own() !== null,
         corrupt: replica.status().cannotLeadReason === 'corrupt',

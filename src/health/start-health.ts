@@ -18,6 +18,7 @@ export interface StartHealthDeps {
   readonly metrics: AgentMetrics;
   readonly dataFolder: string;
   readonly contentUp: () => boolean;
+  readonly contentFailed: () => boolean;
   readonly bootstrapPeers: number;
   readonly dialOutOnly: boolean;
   readonly daemons: () => readonly DaemonView[];
@@ -92,6 +93,7 @@ export function startHealth(deps: StartHealthDeps): HealthWatch {
     node,
     clock,
     contentUp,
+    contentFailed: deps.contentFailed,
     bootstrapPeers,
     extraFields: () => ({
       ...dialableOf(dialBack.found()),

@@ -14,6 +14,8 @@ export interface AgentStats {
   readonly loopLagMs: Ms;
   /** False where the node should hold content and its engine does not run. */
   readonly contentUp: boolean;
+  /** The engine has ended or could not open its store, as opposed to not having started yet. */
+  readonly contentFailed?: boolean;
   readonly leaderKnown: boolean;
   /** Another machine runs with this node's key. */
   readonly identityClash: boolean;
@@ -32,6 +34,8 @@ export function agentComponent(stats: AgentStats): Component {
   if (stats.loopLagMs >= lagStalledMs) findings.push({ code: 'event-loop-stalled', detail: lag });
   else if (stats.loopLagMs >= lagSlowMs) findings.push({ code: 'event-loop-slow', detail: lag });
   if (!stats.contentUp) findings.push({ code: 'content-down', detail: 'no content engine runs' });
+  if (stats.contentFailed)
+    findings.push({ code: 'content-failed', detail: 'the content store is not open' });
   if (!stats.leaderKnown) findings.push({ code: 'no-leader', detail: 'no leader is known here' });
   return componentOf('agent', findings, { weight: 3, critical: true });
 }

@@ -14,6 +14,7 @@ export const deductions = {
   'event-loop-stalled': 60,
   'event-loop-slow': 20,
   'content-down': 30,
+  'content-failed': 45,
   'no-leader': 30,
   // machine
   'disk-full': 80,

@@ -47,6 +47,7 @@ const alone: [ReasonCode, () => Component][] = [
   ['store-not-writable', () => agentComponent({ ...fineAgent, storeWritable: false })],
   ['event-loop-slow', () => agentComponent({ ...fineAgent, loopLagMs: 250 })],
   ['event-loop-stalled', () => agentComponent({ ...fineAgent, loopLagMs: 1000 })],
+  ['content-failed', () => agentComponent({ ...fineAgent, contentFailed: true })],
   ['content-down', () => agentComponent({ ...fineAgent, contentUp: false })],
   ['corrupt', () => agentComponent({ ...fineAgent, corrupt: true })],
   ['identity-clash', () => agentComponent({ ...fineAgent, identityClash: true })],
