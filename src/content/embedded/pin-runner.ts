@@ -101,6 +101,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
   let restsInRow = 0;
   let stopped = false;
 
+  const isCrowded = (): boolean => running.tried > lookupsMax.tried / 2;
   const spread = (ms: Ms): Ms => ms * (0.5 + deps.random());
   const backoffMs = (failures: number, msMax: Ms): Ms =>
     spread(Math.min(msMax, backoffMsMin * 2 ** Math.min(failures, 20)));
@@ -125,7 +126,9 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       ...job.progress,
       lastError,
     });
-    report(job, attempts, lastError);
+    // Thousands of pins that nobody has would otherwise flood the holder and the leader for ever.
+    const isRepeat = state === 'unavailable' && job.row.state === state && job.reportedMs === 0;
+    if (!(isRepeat && isCrowded())) report(job, attempts, lastError);
   }
 
   function begin(job: Job): void {
@@ -235,8 +238,8 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       kick();
     };
     jobs.delete(job.row.cid);
-    const isCrowded = lane === 'tried' && running.tried > lookupsMax.tried / 2;
-    if (isCrowded && job.state === 'unavailable') setTimeout(free, failedSlotMs).unref();
+    if (lane === 'tried' && isCrowded() && job.state === 'unavailable')
+      setTimeout(free, failedSlotMs).unref();
     else free();
   }
 

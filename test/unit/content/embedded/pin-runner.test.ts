@@ -178,3 +178,24 @@ test('while the full disk takes no note at all, less and less is tried', async (
   expect(table.page(null, 2)).toMatchObject([{ state: 'unavailable' }, { state: 'unavailable' }]);
   await runner.stop();
 });
+
+test('of many pins that stay unavailable, only the first failure is reported', async () => {
+  let wallMs = 0;
+  let lookups = 0;
+  const reported: number[] = [];
+  const lookup = () => {
+    lookups += 1;
+    return Promise.reject(new AgentError('unavailable', 'nobody has it'));
+  };
+  const runner = openRunner(
+    { lookup },
+    { wallMs: () => wallMs, onChange: ({ attempts }) => reported.push(attempts) },
+  );
+  runner.pin(Array.from({ length: 100 }, (_, i) => nobodysCid(i)));
+  await until(() => reported.length === 200);
+  wallMs += 1000;
+  runner.kick();
+  await until(() => lookups === 200);
+  await runner.stop();
+  expect(reported.filter((attempts) => attempts > 0)).toEqual(Array(100).fill(1));
+});
