@@ -12,14 +12,14 @@ import type { Exchange } from './route.ts';
 
 const mebibyte = 1024 * 1024;
 const readersMax = 256;
-const bytesMax = 160 * mebibyte;
+const bytesMax = 128 * mebibyte;
 /** Responses above 1 MiB leave the rest to small ones. */
-const largeBytesMax = 128 * mebibyte;
+const largeBytesMax = 96 * mebibyte;
 /** A stream buffers at most this much, however long it is. */
 const streamBytesMax = 4 * mebibyte;
 const listedEntryBytes = 512;
 /** So one listing of any size fits, and a second one as large does not. */
-const listingBytesMax = 96 * mebibyte;
+const listingBytesMax = 64 * mebibyte;
 const stalledMs: Ms = 30_000;
 
 export interface Reader {

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
 import { createPrng } from '../../src/base/prng.ts';
-import type { AddEntry, ContentEngine, PinStatus } from '../../src/content/api.ts';
+import type { AddEntry, ContentEngine, Listing, PinStatus } from '../../src/content/api.ts';
 
 export interface ContentCluster {
   readonly engines: readonly ContentEngine[];
@@ -37,6 +37,15 @@ export async function readAll(source: AsyncIterable<Uint8Array>): Promise<Buffer
   const parts: Uint8Array[] = [];
   for await (const part of source) parts.push(part);
   return Buffer.concat(parts);
+}
+
+/** Collects the pages of a listing. */
+export async function listingOf(
+  list: (onPage: (page: Listing[]) => Promise<void>) => Promise<void>,
+): Promise<Listing[]> {
+  const all: Listing[] = [];
+  await list(async (page) => void all.push(...page));
+  return all;
 }
 
 /** Resolves with the first status of that pin that satisfies `wanted`. */

@@ -116,8 +116,8 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   function stateOf(peer: string): PeerState {
     let state = peers.get(peer);
     if (state === undefined) {
-      const [heardMs, windowBytes] = [monoMs(), windowBytesMin];
-      state = { wants: new Map(), bytes: 0, windowBytes, receivedMs: heardMs, draining: false };
+      const windowBytes = windowBytesMin;
+      state = { wants: new Map(), bytes: 0, windowBytes, receivedMs: monoMs(), draining: false };
       peers.set(peer, state);
     }
     return state;

@@ -62,7 +62,8 @@ export function openContentDb(dir: string): ContentDb {
   // Holds of adds (negative holders) ended with the previous process. Holds of pins persist.
   sql.exec('DELETE FROM holds WHERE holder < 0');
 
-  const [begin, end] = [sql.prepare('BEGIN IMMEDIATE'), sql.prepare('COMMIT')];
+  const begin = sql.prepare('BEGIN IMMEDIATE');
+  const end = sql.prepare('COMMIT');
 
   function together<T>(work: () => T): T {
     begin.run();

@@ -10,7 +10,6 @@ import { AgentError } from '../../base/error.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../../wire/network-key.ts';
 import {
   type BlockPlace,
-  type Listing,
   type LooseRoots,
   type PinStatus,
   type Provider,
@@ -29,6 +28,7 @@ import { listDag } from './dag.ts';
 import { createCollector, discardHolder } from './gc.ts';
 import { openHostKey } from './host-key.ts';
 import { createListAudit } from './list-audit.ts';
+import type { OnPage } from './list-tree.ts';
 import { adoptOrphans, releaseOrphans } from './orphan-blocks.ts';
 import { createPinRunner } from './pin-runner.ts';
 import { statusOf } from './pin-table.ts';
@@ -79,7 +79,7 @@ export interface ContentService {
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
   car(cid: CidText, options: ReadOptions): AsyncGenerator<Uint8Array>;
-  ls(where: { cid: CidText; path: string }, options: ReadOptions): Promise<Listing[]>;
+  ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;
   exportCar(cids: readonly CidText[], options: ReadOptions): AsyncGenerator<Uint8Array>;
   pin(cids: readonly CidText[]): void;
   unpin(cid: CidText): Promise<void>;
@@ -359,7 +359,7 @@ export async function openContentService(
     block: (where, read) => readBlock({ ...reading, table }, where, read),
     cat: (where, read) => readFile(reading, where, read),
     car: (cid, read) => readCar(reading, cid, read),
-    ls: (where, read) => listTree(reading, where, read),
+    ls: (where, read, onPage) => listTree(reading, where, read, onPage),
     exportCar: exportPins,
     pin: (cids) => {
       const texts = cids.map((cid) => cidText(parseCid(cid, 'cid')));

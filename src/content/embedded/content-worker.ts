@@ -7,7 +7,7 @@ import { getPriority, setPriority } from 'node:os';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
-import type { Listing, PinStatus } from '../api.ts';
+import type { PinStatus } from '../api.ts';
 import type { RefusedPeer } from './content-host.ts';
 import { type ContentService, openContentService } from './content-service.ts';
 import {
@@ -28,7 +28,6 @@ import {
 const port = present(parentPort, 'the port to the main thread');
 const pinEventMs = 20;
 const refusalEventMs = 500;
-const pageEntries = 2000;
 const progressMsMin = 100;
 /** Lower priority than the main thread, so hashing yields to heartbeats on a busy machine. */
 const niceness = 5;
@@ -113,16 +112,10 @@ function contentOf(reader: PartReader, first: Uint8Array | null) {
   return { readToEnd, parts };
 }
 
-async function* pagesOf(listing: Promise<Listing[]>): AsyncGenerator<Uint8Array> {
-  // Entries are dropped as they are sent.
-  const rest = (await listing).reverse();
-  while (rest.length > 0) yield Buffer.from(JSON.stringify(rest.splice(-pageEntries).reverse()));
-}
-
-/** Sends what `open` yields until it ends or fails, or the reader closes the port. */
-async function sendBytes(
+/** Runs `work` until it ends or fails, or the reader closes the port. */
+async function sendFrom(
   stream: MessagePort,
-  open: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
+  work: (send: (bytes: Uint8Array) => Promise<void>, signal: AbortSignal) => Promise<void>,
 ): Promise<null> {
   const abort = new AbortController();
   stream.on('close', () => abort.abort(new AgentError('stopped', 'the reader has gone')));
@@ -131,23 +124,32 @@ async function sendBytes(
     onProgress: () => undefined,
     windowBytes: partBytesMax,
   });
-  try {
+  async function send(bytes: Uint8Array): Promise<void> {
+    await writer.ready();
     // Copy the bytes: sending transfers the buffer, and a pending disk write may still need it.
-    for await (const bytes of open(abort.signal)) {
-      await writer.ready();
-      await writer.write({
-        path: null,
-        isDirectory: false,
-        last: false,
-        bytes: new Uint8Array(bytes),
-      });
-    }
+    await writer.write({
+      path: null,
+      isDirectory: false,
+      last: false,
+      bytes: new Uint8Array(bytes),
+    });
+  }
+  try {
+    await work(send, abort.signal);
     writer.end();
   } catch (thrown) {
     writer.fail(thrown);
   }
   return null;
 }
+
+const sendBytes = (
+  stream: MessagePort,
+  open: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
+): Promise<null> =>
+  sendFrom(stream, async (send, signal) => {
+    for await (const bytes of open(signal)) await send(bytes);
+  });
 
 /** Runs an import on the entries that arrive at `stream`, and reports its progress there. */
 async function importFrom<T>(
@@ -192,7 +194,9 @@ function handlersOf(service: ContentService): OperationHandlers {
     car: (cid, timeoutMs, stream) =>
       sendBytes(stream, (signal) => service.car(cid, { timeoutMs, signal })),
     ls: (where, timeoutMs, stream) =>
-      sendBytes(stream, (signal) => pagesOf(service.ls(where, { timeoutMs, signal }))),
+      sendFrom(stream, (send, signal) =>
+        service.ls(where, { timeoutMs, signal }, (page) => send(Buffer.from(JSON.stringify(page)))),
+      ),
     setProviders: (providers) => done(() => service.setProviders(providers)),
     setNetworkKeys: (keys) => done(() => service.setNetworkKeys(keys)),
     setKubo: (link) => done(() => service.setKubo(link)),

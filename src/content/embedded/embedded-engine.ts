@@ -67,6 +67,14 @@ async function* bytesFrom(port: MessagePort): AsyncGenerator<Uint8Array> {
   }
 }
 
+/** Decodes a page of a listing. Equal files share the text of their CID, to save memory. */
+function entriesIn(page: Uint8Array): Listing[] {
+  const entries = JSON.parse(Buffer.from(page.buffer).toString()) as Listing[];
+  const cids = new Map(entries.map(({ cid }) => [cid, cid]));
+  for (const entry of entries) if (entry.cid) Object.assign(entry, { cid: cids.get(entry.cid) });
+  return entries;
+}
+
 async function* asEntry(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddEntry> {
   yield { path: 'car', content };
 }
@@ -330,8 +338,7 @@ export function createEmbeddedEngine(
     ls: async (cid, path, { timeoutMs, signal }) => {
       const listing: Listing[] = [];
       const ask = (port: MessagePort) => call('ls', [{ cid, path }, timeoutMs, port], [port]);
-      for await (const page of received(ask, signal))
-        listing.push(...(JSON.parse(Buffer.from(page.buffer).toString()) as Listing[]));
+      for await (const page of received(ask, signal)) listing.push(...entriesIn(page));
       return listing;
     },
     pin,

@@ -76,7 +76,10 @@ export function createCollector(deps: GarbageDeps): Collector {
       const cids = hashes.flatMap((hash) => [...codecs].map((code) => CID.createV1(code, hash)));
       return { cids: cids.map(cidText), next };
     },
-    arrived: (cids) => void changedPins?.push(...cids),
+    arrived: (cids) => {
+      // There may be too many for the arguments of one call.
+      for (const cid of cids) changedPins?.push(cid);
+    },
     collect: async (holder, spared) => {
       const come: CidText[] = [...spared];
       changedPins = come;

@@ -1,7 +1,7 @@
 /**
  * Lists a UnixFS folder and everything below it. A folder that occurs many times is read once, and
- * the size of the listing is known before it is built. A small DAG that unfolds to a huge tree is
- * therefore refused at the cost of its own blocks.
+ * the size of the listing is known before its first page. A small DAG that unfolds to a huge tree
+ * is therefore refused at the cost of its own blocks.
  */
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
@@ -23,11 +23,17 @@ const charactersPerEntry = 64;
 /** Limit on the links of the folders on one path, which are all decoded at the same time. */
 const openLinksMax = 200_000;
 
+const pageEntries = 2000;
+
+/** Takes the next entries of a listing. The listing waits for it. */
+export type OnPage = (page: Listing[]) => Promise<void>;
+
 export interface TreeDeps {
   readonly store: Pick<BlockStore, 'bytesOf'>;
   readonly source: Source;
   readonly load: (cid: CID) => Promise<Entry>;
   readonly pace: Pace;
+  readonly onPage: OnPage;
 }
 
 /** An entry whose `path` is still its name. */
@@ -108,19 +114,20 @@ function readFolders(top: Directory, deps: TreeDeps, entriesMax: number): Promis
   return readFolder(top, 0);
 }
 
-/** Everything below the folder, depth first. Throws `too-large`. */
+/** Passes on everything below the folder, depth first, or throws `too-large` before any of it. */
 export async function listFolder(
   top: Directory,
   deps: TreeDeps,
   entriesMax: number,
-): Promise<Listing[]> {
+): Promise<void> {
   const found: Listing[] = [];
   async function unfold({ children }: Folder, prefix: string): Promise<void> {
     for (const child of children) {
       await deps.pace();
+      if (found.length >= pageEntries) await deps.onPage(found.splice(0));
       const { type, bytes, cid, folder } = child;
       const path = `${prefix}${child.path}`;
-      if (folder === undefined) found.push(prefix === '' ? child : { path, type, bytes, cid });
+      if (folder === undefined) found.push({ path, type, bytes, cid });
       else {
         found.push({ path, type, bytes });
         await unfold(folder, path === '' ? '' : `${path}/`);
@@ -128,5 +135,5 @@ export async function listFolder(
     }
   }
   await unfold(await readFolders(top, deps, entriesMax), '');
-  return found;
+  await deps.onPage(found);
 }

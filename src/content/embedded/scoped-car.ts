@@ -127,6 +127,7 @@ export async function* carStream(
       throw new AgentError('too-large', `${fruitlessMax} blocks in a row add nothing to the CAR`);
     const block = await (step.loading ?? load(cid));
     for (const below of (await stepsBelow(step, block, wanted)).reverse()) stack.push(below);
+    if (sent.size > freeEntries && !share.resize(usedBytes())) sent.clear();
     mustResize(share, usedBytes());
     loadAhead();
     yield* section(cid, block, step.at === null);

@@ -128,7 +128,8 @@ export async function importUnixfs(
 ): Promise<Imported> {
   const options = profileOptions[profile];
   const note = createPathLedger();
-  let [bytes, files] = [0, 0];
+  let bytes = 0;
+  let files = 0;
   const blocks = {
     put: async (cid: CID, block: Uint8Array): Promise<CID> => {
       await sound.put(holder, blockKey(cid), block);

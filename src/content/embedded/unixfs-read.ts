@@ -9,7 +9,7 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createSemaphore, type Semaphore } from '../../system/semaphore.ts';
-import type { BlockPlace, Listing, Span } from '../api.ts';
+import type { BlockPlace, Span } from '../api.ts';
 import { type BlockKey, blockKey, cidText, inlineBytes, parseCid, rawCode } from '../cid-text.ts';
 import { readNames } from '../entry-path.ts';
 import type { BlockExchange, FetchSession } from './block-exchange.ts';
@@ -17,7 +17,7 @@ import type { BlockStore } from './block-store.ts';
 import { type BlockLoader, carOf } from './car-file.ts';
 import { fileBytes, sizeOf } from './file-bytes.ts';
 import { type Source, sourceOf } from './folder-entries.ts';
-import { listFolder } from './list-tree.ts';
+import { listFolder, type OnPage } from './list-tree.ts';
 import { createPace } from './pace.ts';
 import type { PinTable } from './pin-table.ts';
 import { createReadMemory, type ReadMemory } from './read-memory.ts';
@@ -198,18 +198,20 @@ export async function* readFile(
 
 /**
  * Everything below, depth first, with paths relative to `where`; a file lists itself as ''. Large
- * listings take turns, because each is built in memory.
+ * listings take turns, because each keeps its folders in memory.
  */
 export async function listTree(
   deps: ReadDeps,
   where: { cid: CidText; path: string },
   options: ReadOptions,
-): Promise<Listing[]> {
-  const list = async (signal: AbortSignal): Promise<Listing[]> => {
+  onPage: OnPage,
+): Promise<void> {
+  const list = async (signal: AbortSignal): Promise<void> => {
     const { entry, source, shown } = await entryAt(deps, where, { ...options, signal });
-    if (entry.type !== 'directory') return [{ path: '', type: 'file', bytes: sizeOf(entry) }];
+    if (entry.type !== 'directory')
+      return onPage([{ path: '', type: 'file', bytes: sizeOf(entry) }]);
     const load = (cid: CID): Promise<UnixFSEntry> => exporter(cid, source);
-    const tree = { store: deps.store, source, load, pace: createPace(signal) };
+    const tree = { store: deps.store, source, load, onPage, pace: createPace(signal) };
     return listFolder(entry, tree, smallListingMax)
       .catch((thrown: unknown) => {
         if (asAgentError(thrown).code !== 'too-large') throw thrown;

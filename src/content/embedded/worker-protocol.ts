@@ -60,7 +60,7 @@ export interface Operations {
   block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
   cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
   car(cid: CidText, timeoutMs: Ms, port: MessagePort): null;
-  /** Each part is a page of the listing in JSON, so that a long one never blocks the main thread. */
+  /** Each part is a page of the listing in JSON, so that a long one blocks no thread. */
   ls(where: { cid: CidText; path: string }, timeoutMs: Ms, port: MessagePort): null;
   exportCar(cids: readonly CidText[], timeoutMs: Ms, port: MessagePort): null;
   setProviders(providers: readonly Provider[]): null;

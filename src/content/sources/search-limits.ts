@@ -25,7 +25,8 @@ const turnedAway = (): AgentError =>
 /** For sources that answer promptly. Searches queue for a slot, unless all recent ones failed. */
 export function createQuickLimit(): SearchLimit {
   const slots = createSemaphore(searchesMax);
-  let [admitted, misses] = [0, 0];
+  let admitted = 0;
+  let misses = 0;
   return async (_key, search, signal) => {
     const isFlooded = (): boolean => misses >= searchesMax && admitted > searchesMax;
     admitted += 1;

@@ -111,7 +111,8 @@ async function reading<T>(request: Readable, use: (body: Readable) => Promise<T>
 
 async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, reply }: Exchange) {
   const type = request.headers['content-type']?.toLowerCase() ?? '';
-  const [isTar, isCar] = [type.startsWith(tarType), type.startsWith(carType)];
+  const isTar = type.startsWith(tarType);
+  const isCar = type.startsWith(carType);
   const length = Number(request.headers['content-length']);
   const source = request.body;
   if (!(source instanceof Readable))

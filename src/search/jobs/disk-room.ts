@@ -39,7 +39,7 @@ export interface DiskRoomDeps {
 export interface DiskRoom {
   /** Names the member that is near its reserve, or is null if there is none. */
   whyWaiting(): Promise<string | null>;
-  /** `granted` counts the write. `later`: there may be room once recent writes have been measured. */
+  /** `granted` counts the write. `later`: there may be room once recent writes are measured. */
   take(characters: number): Promise<'granted' | 'later' | 'refused'>;
 }
 
@@ -78,7 +78,8 @@ export function createDiskRoom(deps: DiskRoomDeps): DiskRoom {
       if (near === undefined) return null;
       const shown = (bytes: number): string => `${Math.round(bytes / mebibyte)} MiB`;
       const needed = shown(near.reserveBytes + marginBytes);
-      return `${near.name} is near its disk reserve: ${shown(near.freeBytes)} free, ${needed} needed`;
+      const free = shown(near.freeBytes);
+      return `${near.name} is near its disk reserve: ${free} free, ${needed} needed`;
     },
     take: async (characters) => {
       const all = await rooms();

@@ -44,14 +44,14 @@ async function serve() {
 
 test('large downloads leave room for small ones, and both are limited', async () => {
   const { countAdmitted } = await serve();
-  expect(await countAdmitted(40, large)).toBe(32);
-  expect(await countAdmitted(240, 1000)).toBe(256 - 32);
+  expect(await countAdmitted(40, large)).toBe(24);
+  expect(await countAdmitted(240, 1000)).toBe(256 - 24);
 });
 
 test('a client that leaves cancels its read and frees its place', async () => {
   const { admitted, download, countAdmitted } = await serve();
   const first = await download(large);
-  await countAdmitted(31, large);
+  await countAdmitted(23, large);
   first.destroy();
   await expect.poll(() => admitted[0]?.reader.signal.aborted).toBe(true);
   expect(await countAdmitted(2, large)).toBe(1);
@@ -59,7 +59,7 @@ test('a client that leaves cancels its read and frees its place', async () => {
 
 test('a download that has stalled gives way to a new one', async () => {
   const { clock, admitted, countAdmitted } = await serve();
-  await countAdmitted(32, large);
+  await countAdmitted(24, large);
   admitted[5]?.response.write(Buffer.alloc(32 * 1024 * 1024));
   expect(await countAdmitted(1, large)).toBe(0);
   clock.nowMs += 30_000;

@@ -18,6 +18,7 @@ import {
   type EngineEvent,
 } from '../../../../src/content/embedded/embedded-engine.ts';
 import type { Damage, EmbeddedOptions } from '../../../../src/content/embedded/worker-protocol.ts';
+import { listingOf } from '../../../conformance/content.ts';
 
 export interface Open {
   readonly engine: ContentEngine;
@@ -95,7 +96,10 @@ function engineOf(
       service.cat({ cid, path, span }, { timeoutMs, signal }),
     car: (cid, { timeoutMs }) => service.car(cid, { timeoutMs, signal }),
     exportCar: (cids, { timeoutMs }) => service.exportCar(cids, { timeoutMs, signal }),
-    ls: (cid, path, read) => service.ls({ cid, path }, { ...read, signal: read.signal ?? signal }),
+    ls: (cid, path, read) =>
+      listingOf((onPage) =>
+        service.ls({ cid, path }, { ...read, signal: read.signal ?? signal }, onPage),
+      ),
     pin: (cid) => service.pin([cid]),
     unpin: service.unpin,
     pins: async (after, limit) => service.pins(after, limit),

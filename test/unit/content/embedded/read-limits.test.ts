@@ -10,7 +10,7 @@ import {
   type ReadDeps,
   readFile,
 } from '../../../../src/content/embedded/unixfs-read.ts';
-import { readAll } from '../../../conformance/content.ts';
+import { listingOf, readAll } from '../../../conformance/content.ts';
 import { type Block, fileBlock, folderBlock, rawBlock, shardBlock, stacked } from './dag-blocks.ts';
 
 const leaf = rawBlock('x');
@@ -33,7 +33,7 @@ function open(blocks: readonly [Block, ...Block[]], loadsMax: number) {
   return {
     abort,
     loads: () => loads,
-    ls: () => listTree(deps, where, options),
+    ls: () => listingOf((onPage) => listTree(deps, where, options, onPage)),
     cat: () => readFile(deps, where, options),
     car: (bytes: [number, number]) =>
       carStream(
@@ -121,7 +121,7 @@ test('stalled readers share one budget for reading ahead, and others still finis
     return { readers, ahead: loads() - before - 2 * count };
   }
   const { readers, ahead } = await stall(100);
-  expect(ahead).toBeLessThanOrEqual(48);
+  expect(ahead).toBeLessThanOrEqual(24);
   expect(await readAll(cat())).toHaveLength(20);
   for (const reader of readers) await reader.return(undefined);
   expect((await stall(1)).ahead).toBe(8);

@@ -3,6 +3,8 @@ import { globSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { openStorage } from '../../../../src/content/embedded/content-storage.ts';
+import { watchStore } from '../../../../src/content/embedded/store-watch.ts';
 import { entriesOf, pinHere } from '../../../conformance/content.ts';
 import { carBytes, fileBlock, isStored, rawBlock } from './dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, meet, type Open } from './engine-fixture.ts';
@@ -23,31 +25,48 @@ const remove = (pattern: string) => (dir: string) => {
   for (const path of globSync(join(dir, pattern))) rmSync(path, { recursive: true });
 };
 
-test.each([
-  ['everything is deleted', remove('*')],
-  ['the blocks folder is deleted', remove('blocks')],
-  ['the blocks folder is emptied', remove('blocks/*')],
-  ['the table is deleted', remove('content.sqlite')],
-  [
-    'the folder is replaced',
-    (dir: string) => {
-      rmSync(dir, { recursive: true });
-      mkdirSync(dir);
-    },
-  ],
-])('the engine restarts, fetches again and takes adds when %s', async (_, harm) => {
-  const source = await place.openHere('a');
-  const node = await place.open('b');
-  await add(source);
-  await add(node);
-  harm(node.dir);
-  await expect.poll(() => node.events.map(({ type }) => type)).toContain('content-restarted');
+async function expectWorking(node: Open): Promise<void> {
   expect((await node.engine.pinsOf([cid]))[0]?.state).not.toBe('pinned');
+  const source = await place.openHere('source');
+  await add(source);
   meet(node, source);
   await pinHere(node.engine, cid);
   expect(blocks.every((block) => isStored(node.dir, block))).toBe(true);
   await node.engine.add(entriesOf({ f: Buffer.from('new') }), () => undefined);
   expect(isStored(node.dir, rawBlock('new'))).toBe(true);
+}
+
+test('an engine whose folder is emptied restarts, fetches again and takes adds', async () => {
+  const node = await place.open('a');
+  await add(node);
+  remove('*')(node.dir);
+  await expect.poll(() => node.events.map(({ type }) => type)).toContain('content-restarted');
+  await expectWorking(node);
+});
+
+const replace = (name: string) => (dir: string) => {
+  rmSync(join(dir, name), { recursive: true });
+  mkdirSync(join(dir, name));
+};
+
+test.each([
+  ['the blocks folder is deleted', remove('blocks')],
+  ['the blocks folder is emptied', remove('blocks/*')],
+  ['the blocks folder is replaced', replace('blocks')],
+  ['the table is deleted', remove('content.sqlite')],
+  ['the whole folder is replaced', replace('')],
+])('the watch notices when %s, and the store works once it is reopened', async (_, harm) => {
+  const first = await place.openHere('a');
+  await add(first);
+  await first.stop();
+  const { db } = openStorage({}, { dir: first.dir });
+  const watch = watchStore(db, first.dir, true);
+  watch.check();
+  harm(first.dir);
+  expect(watch.check).toThrow('the store is being reopened');
+  db.close();
+  watch.close();
+  await expectWorking(await place.openHere('a'));
 });
 
 test('blocks that were away for one start are used again when they are back', async () => {

@@ -14,6 +14,7 @@ import {
   readFile,
 } from '../../../../src/content/embedded/unixfs-read.ts';
 import type { VerifiedBlocks } from '../../../../src/content/embedded/verified-blocks.ts';
+import { listingOf } from '../../../conformance/content.ts';
 
 async function* one(text: string): AsyncGenerator<Uint8Array> {
   yield Buffer.from(text);
@@ -39,7 +40,9 @@ async function stored(paths: readonly string[]) {
   const exchange = {} as BlockExchange;
   const deps = { sound, store, exchange, ...createSharedByReads() };
   const options = { timeoutMs: 60_000, signal: new AbortController().signal };
-  const listed = await listTree(deps, { cid: cidText(root), path: '' }, options);
+  const listed = await listingOf((onPage) =>
+    listTree(deps, { cid: cidText(root), path: '' }, options, onPage),
+  );
   const largest = Math.max(...[...blocks.values()].map((block) => block.length));
   const read = (cid: string, path: string) => text(readFile(deps, { cid, path }, options));
   return { root, largest, listed, read, found: listed.map(({ path }) => path).sort() };

@@ -9,7 +9,12 @@ function open(freeMebibytes: number, catalogBytes = 0) {
   const room = createDiskRoom({
     disks: () => [
       { name: 'large', freeBytes: 1e12, reserveBytes, ageMs: 0 },
-      { name: 'small', freeBytes: state.freeBytes, reserveBytes, ageMs: state.nowMs - state.measuredMs },
+      {
+        name: 'small',
+        freeBytes: state.freeBytes,
+        reserveBytes,
+        ageMs: state.nowMs - state.measuredMs,
+      },
     ],
     writers: () => 2,
     catalogBytes: async () => catalogBytes,
@@ -20,7 +25,9 @@ function open(freeMebibytes: number, catalogBytes = 0) {
 
 test('indexing waits while any member is near its reserve, and names it', async () => {
   const { state, room } = open(280);
-  expect(await room.whyWaiting()).toBe('small is near its disk reserve: 280 MiB free, 288 MiB needed');
+  expect(await room.whyWaiting()).toBe(
+    'small is near its disk reserve: 280 MiB free, 288 MiB needed',
+  );
   expect(await room.take(1)).toBe('refused');
   state.freeBytes = 300 * mebibyte;
   expect(await room.whyWaiting()).toBeNull();

@@ -10,7 +10,11 @@ interface Written {
   readonly value?: Record<string, unknown>;
 }
 
-const files: Listing[] = Array.from({ length: 100 }, (_, i) => ({ path: `${i}`, type: 'file', bytes: 1 }));
+const files: Listing[] = Array.from({ length: 100 }, (_, i) => ({
+  path: `${i}`,
+  type: 'file',
+  bytes: 1,
+}));
 
 function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infinity } = {}) {
   const job = {
@@ -40,7 +44,10 @@ function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infi
     },
     isPaused: () => false,
     wallMs: () => 0,
-    propose: async ({ commands }: { commands: Written[] }) => ({ ok: true, index: batches.push(commands) }),
+    propose: async ({ commands }: { commands: Written[] }) => ({
+      ok: true,
+      index: batches.push(commands),
+    }),
     onChange: ended.resolve,
   } as unknown as IndexerDeps);
   onTestFinished(indexer.stop);
@@ -59,7 +66,10 @@ test('a DAG that is too large is recorded as failed, and is not queued again', a
     'index.put $bw/pin/cid',
     'index.put $bw/failed/cid/000000',
   ]);
-  expect(batches[0]?.slice(1)).toMatchObject([{ value: { hasText: true } }, { value: { error: 'huge' } }]);
+  expect(batches[0]?.slice(1)).toMatchObject([
+    { value: { hasText: true } },
+    { value: { error: 'huge' } },
+  ]);
 });
 
 test('a running job stops at the disk reserve, and stays assigned', async () => {
