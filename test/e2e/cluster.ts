@@ -5,7 +5,8 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createWriteStream, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { bootstrapMembers } from '../../src/node/trust/bootstrap.ts';
@@ -286,7 +287,9 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
           await gone;
         }),
       );
-      if (process.env.BELLWETHER_KEEP === undefined) rmSync(dir, { recursive: true, force: true });
+      // The child processes of a killed agent may write for another moment.
+      if (process.env.BELLWETHER_KEEP === undefined)
+        await rm(dir, { recursive: true, force: true, maxRetries: 10 });
     },
   };
 }
