@@ -295,7 +295,11 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       isDraining: maintenanceState.isDraining,
       replication: replication.summary,
     };
-    whatIf = createWhatIf({ ...observed, isPaused: () => maintenanceState.pause() !== null });
+    whatIf = createWhatIf({
+      ...observed,
+      gaps: replication.gaps,
+      isPaused: () => maintenanceState.pause() !== null,
+    });
     monitoring = startMonitoring({
       ...observed,
       live,

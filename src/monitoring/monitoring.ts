@@ -63,7 +63,7 @@ function recordOf({ health, node }: MonitoringDeps, peer: PeerId): HealthGossip 
 
 function factsOf(deps: MonitoringDeps): Facts {
   const configuration = deps.node.directory.configuration();
-  const { underReplicated = null, checking = null } = deps.replication() ?? {};
+  const { underReplicated = null, checking = null, unknown = [] } = deps.replication() ?? {};
   return {
     self: deps.live.config.nodeId,
     wallMs: deps.clock.wallMs(),
@@ -72,6 +72,7 @@ function factsOf(deps: MonitoringDeps): Facts {
     failureTolerance: failureTolerance(configuration, deps.votes),
     // A new leader's count is too low until it has checked every pin.
     underReplicated: underReplicated === 0 && checking ? null : underReplicated,
+    overdue: unknown.filter(({ overdue }) => overdue),
     members: configuration.members.map(({ name, peerId }) => {
       const { state, lastSeenMs } = deps.health.of(peerId);
       const isAssumed = state === 'alive' && lastSeenMs === null && peerId !== deps.node.self;

@@ -85,10 +85,7 @@ export function createMaintenance(deps: MaintenanceDeps): Maintenance {
     deps.onLeft();
   }
 
-  const adding = (): number =>
-    (deps.replication()?.tasks() ?? []).filter(
-      ({ kind, state }) => kind === 'add' && state === 'running',
-    ).length;
+  const adding = async (): Promise<number> => (await deps.replication()?.finishAdds()) ?? 0;
   const isAlive = (peer: PeerId): boolean =>
     ['alive', 'suspect'].includes(deps.health.of(peer).state);
   const operations = createOperations({

@@ -26,6 +26,8 @@ import { createSwitchover } from './switchover.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
 const reconfigureTimeoutMs: Ms = 15_000;
+/** A drain's state is polled, so it waits only briefly for copies in flight. */
+const drainWaitMs: Ms = 500;
 
 export interface OperationsDeps {
   readonly node: Pick<
@@ -51,7 +53,7 @@ export interface OperationsDeps {
   /** The newest events of this node, oldest first. */
   readonly events: () => readonly AgentEvent[];
   /** Adds that have not been committed yet. */
-  readonly adding: () => number;
+  readonly adding: () => Promise<number>;
   /** Records in the folder that this node has left, and ends the process. */
   readonly onLeft: () => Promise<void>;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -80,7 +82,7 @@ export function createOperations(
       replica.proposer.propose(command, { idempotency: null, timeoutMs }),
     leaseMs: deps.config.timing.leaseMs,
     nowMs: () => clock.now().monoMs,
-    holding: (peer) => deps.replication().holding(peer),
+    holding: (peer, waitMs) => deps.replication().holding(peer, waitMs),
   });
 
   async function commit(command: MaintenanceCommand): Promise<void> {
@@ -108,8 +110,13 @@ export function createOperations(
     const { name: known, peer } = memberNamed(name);
     const { drains } = await maintenanceState.read();
     const drain = drains.find((one) => one.peer === peer) ?? null;
-    const { acting, leads, reasons, pinsAtRisk, allocated } = await safety.ask(peer);
+    const { acting, leads, reasons, pinsAtRisk, allocated } = await safety.ask(
+      peer,
+      undefined,
+      drainWaitMs,
+    );
     const reported = acting && !reasons.some(({ code }) => code === 'not-reported');
+    const isRehashing = reasons.some(({ code }) => code === 'rehashing');
     return {
       name: known,
       peerId: peer,
@@ -117,7 +124,7 @@ export function createOperations(
       leads,
       pinsAtRisk: reported ? pinsAtRisk : null,
       allocated: acting ? allocated : null,
-      drained: drain !== null && reported && !leads && pinsAtRisk === 0,
+      drained: drain !== null && reported && !leads && pinsAtRisk === 0 && !isRehashing,
       owner: drain?.owner ?? null,
       reason: drain?.reason ?? null,
       since: drain === null ? null : iso(drain.sinceMs),
@@ -182,7 +189,7 @@ export function createOperations(
   }
 
   async function safeToStop(reserveMs: Ms | null): Promise<SafeToStop> {
-    const adding = deps.adding();
+    const adding = await deps.adding();
     const own = adding > 0 ? [{ code: 'adding', detail: `${adding} adds are under way here` }] : [];
     const { votes } = node.certificate();
     // No quorum depends on a leecher, and no pin unless it held copies in an earlier role. So it

@@ -10,7 +10,7 @@ import { AgentError, asAgentError } from '../base/error.ts';
 import type { StopReservationRow } from '../catalog/query-operations.ts';
 import { quorumWithout } from '../consensus/voter-liveness.ts';
 import type { Node } from '../node/node.ts';
-import type { StopImpact } from '../replication/api.ts';
+import type { StopImpact } from '../replication/leader/api.ts';
 import { atRisk, whyUnsafe } from '../replication/plan/safety.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
@@ -18,6 +18,10 @@ import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { type SafetyAnswer, safetyAnswerSchema, safetySchema } from '../wire/operation-message.ts';
 
 const askTimeoutMs: Ms = 2000;
+/** The leader waits this long for copies that are being made or re-hashed. */
+const waitMsUsual: Ms = 5000;
+/** A node of an older release names no time, and gives up after `askTimeoutMs`. */
+const waitMsOlder: Ms = 1000;
 /** A reservation outlasts its duration by the time that a death may go unnoticed. */
 const reservationGraceMs: Ms = 10_000;
 const proposeTimeoutMs: Ms = 5000;
@@ -26,7 +30,7 @@ export interface SafetyDeps {
   readonly node: Pick<Node, 'self' | 'directory' | 'leadership' | 'mesh' | 'replica' | 'peers'>;
   readonly leaseMs: Ms;
   readonly nowMs: () => Ms;
-  readonly holding: (peer: PeerId) => Promise<StopImpact>;
+  readonly holding: (peer: PeerId, waitMs: Ms) => Promise<StopImpact>;
   /** The stop reservation in the local catalog. */
   readonly reservation: () => Promise<StopReservationRow | null>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
@@ -62,7 +66,7 @@ export interface Safety {
    * Returns the leader's answer, and throws if the leader can't be reached. With `reserveMs`, the
    * member gets the stop reservation if stopping is safe.
    */
-  ask(peer: PeerId, reserveMs?: Ms): Promise<SafetyAnswer>;
+  ask(peer: PeerId, reserveMs?: Ms, waitMs?: Ms): Promise<SafetyAnswer>;
 }
 
 export function createSafety(deps: SafetyDeps): Safety {
@@ -82,14 +86,16 @@ export function createSafety(deps: SafetyDeps): Safety {
     return { code: 'reserved', detail };
   }
 
-  async function answer(peer: PeerId): Promise<SafetyAnswer> {
-    const reserved = taken(reservationClock.inForce(await deps.reservation()), peer);
-    const { held, allocated, moreAtRisk = 0 } = await holding(peer);
+  async function answer(peer: PeerId, waitMs: Ms): Promise<SafetyAnswer> {
+    const reservedBy = async () => taken(reservationClock.inForce(await deps.reservation()), peer);
+    const impact = await holding(peer, (await reservedBy()) === null ? waitMs : 0);
+    const { held, allocated, moreAtRisk = 0 } = impact;
+    const reserved = await reservedBy();
     const status = replica.status();
     const { term } = status;
     if (replica.mayAct() === null) return nobody(term);
     const votes = quorumWithout(peer, status, { self, leaseMs, nowMs: nowMs() });
-    const reasons = whyUnsafe({ ...votes, held, moreAtRisk });
+    const reasons = whyUnsafe({ ...votes, ...impact });
     return {
       acting: true,
       term,
@@ -103,9 +109,9 @@ export function createSafety(deps: SafetyDeps): Safety {
     };
   }
 
-  async function reserve(peer: PeerId, forMs: Ms): Promise<SafetyAnswer> {
+  async function reserve(peer: PeerId, forMs: Ms, endMs: Ms): Promise<SafetyAnswer> {
     const before = await deps.reservation();
-    const found = await answer(peer);
+    const found = await answer(peer, Math.max(0, endMs - nowMs()));
     if (!found.acting || found.reasons.length > 0) return found;
     // A non-voter may stop alongside others. It can't write, so it couldn't release a reservation.
     if (directory.certificateOf(peer)?.votes === false) return { ...found, reserved: true };
@@ -120,25 +126,31 @@ export function createSafety(deps: SafetyDeps): Safety {
   }
 
   /** Reservations are serialized, so the second request sees the first one's result. */
-  function decide(peer: PeerId, reserveMs: Ms | undefined): Promise<SafetyAnswer> {
-    if (reserveMs === undefined) return answer(peer);
-    return exclusive(() => reserve(peer, reserveMs));
+  function decide(peer: PeerId, reserveMs: Ms | undefined, waitMs: Ms): Promise<SafetyAnswer> {
+    if (reserveMs === undefined) return answer(peer, waitMs);
+    const endMs = nowMs() + waitMs;
+    return exclusive(() => reserve(peer, reserveMs, endMs));
   }
 
   node.peers.serve('safety', 'member', async (from, body) => {
-    const { peer, reserveMs } = decodeNodeMessage('safety', safetySchema, body);
+    const question = decodeNodeMessage('safety', safetySchema, body);
+    const { peer, reserveMs, waitMs = waitMsOlder } = question;
     if (reserveMs !== undefined && from !== peer)
       throw new AgentError('forbidden', `${from} asks for the stop reservation of ${peer}`);
-    return encodeNodeMessage(await decide(peer, reserveMs));
+    return encodeNodeMessage(await decide(peer, reserveMs, waitMs));
   });
 
   return {
-    ask: async (peer, reserveMs) => {
+    ask: async (peer, reserveMs, waitMs = waitMsUsual) => {
       const { leader, term } = leadership.view();
       if (leader === null) return nobody(term);
-      if (leader === self) return decide(peer, reserveMs);
-      const body = encodeNodeMessage({ peer, ...(reserveMs === undefined ? {} : { reserveMs }) });
-      const timeoutMs = reserveMs === undefined ? askTimeoutMs : askTimeoutMs + proposeTimeoutMs;
+      if (leader === self) return decide(peer, reserveMs, waitMs);
+      const body = encodeNodeMessage({
+        peer,
+        waitMs,
+        ...(reserveMs !== undefined && { reserveMs }),
+      });
+      const timeoutMs = askTimeoutMs + waitMs + (reserveMs === undefined ? 0 : proposeTimeoutMs);
       const reply = await mesh.request(leader, 'safety', body, { timeoutMs });
       return decodeNodeMessage('safety answer', safetyAnswerSchema, reply);
     },

@@ -2,7 +2,7 @@
  * Applies the election's and the planner's own rules to a cluster in which some members are gone.
  * It does no I/O.
  */
-import type { PeerId } from '../base/brand.ts';
+import type { CidText, PeerId } from '../base/brand.ts';
 import { createPrng } from '../base/prng.ts';
 import type { PinGroup } from '../catalog/query-monitoring.ts';
 import type { Configuration } from '../consensus/api.ts';
@@ -10,7 +10,9 @@ import { healthyFrom } from '../consensus/leader-fitness.ts';
 import { isVoter, verdict } from '../consensus/quorum.ts';
 import { precedes } from '../consensus/state.ts';
 import { failureTolerance } from '../health/failure-tolerance.ts';
-import type { NodeView } from '../replication/plan/observed.ts';
+import { isVerified } from '../replication/plan/copy-state.ts';
+import type { Claim, NodeView } from '../replication/plan/observed.ts';
+import { clusterOf, pinCopiesOf } from '../replication/plan/pin-copies.ts';
 import { planReplication } from '../replication/plan/replication.ts';
 import type { Certificate } from '../wire/member.ts';
 
@@ -19,6 +21,8 @@ export interface AssumedMember extends Certificate {
   readonly isGone: boolean;
   /** It takes part in decisions if it is a voter. */
   readonly canVote: boolean;
+  /** The leader knows nothing about its copies, so they do not count. */
+  readonly isUnknown?: boolean;
   readonly draining: boolean;
   readonly flapping: boolean;
   readonly score: number | null;
@@ -57,17 +61,27 @@ export function electionAfter(
 }
 
 export interface GroupOutcome {
-  /** The allocated copies that remain. */
+  /** The verified copies that remain. */
   readonly copies: number;
   /** The copies that the planner adds to each pin once the repair grace time is over. */
   readonly added: number;
+  /** The incomplete copies that their remaining nodes can still fetch. */
+  readonly refetched: number;
 }
+
+/** Everything that is unknown now has been so for the whole grace time. */
+const moment = { nowMs: 1, graceMs: 1 };
+const vouching: Claim = { type: 'vouching', through: Infinity, behindSinceMs: null };
+const silent: Claim = { type: 'none', cause: 'silent', sinceMs: 0 };
 
 const nodeViewOf = (member: AssumedMember): NodeView => ({
   peer: member.peerId,
   role: member.role,
   zone: member.zone,
   state: member.isGone ? 'failed' : 'alive',
+  claim: member.isGone || member.isUnknown ? silent : vouching,
+  listed: new Map(),
+  checks: new Map(),
   goneForMs: member.isGone ? Number.POSITIVE_INFINITY : null,
   steadyForMs: 0,
   draining: member.draining,
@@ -77,23 +91,35 @@ const nodeViewOf = (member: AssumedMember): NodeView => ({
   bytesQueued: 0,
 });
 
+/** `gaps`: the allocated peers whose copies are incomplete or in doubt. */
+export type GroupPlanner = (group: PinGroup, gaps?: readonly PeerId[]) => GroupOutcome;
+
 /** Returns a function that runs the planner on one pin of average size from a group. */
-export function createGroupPlanner(
-  members: readonly AssumedMember[],
-): (group: PinGroup) => GroupOutcome {
-  const nodes = members.map(nodeViewOf);
-  const present = new Set(members.flatMap(({ peerId, isGone }) => (isGone ? [] : [peerId])));
-  const round = { nodes, term: 0, wallMs: 0, repairBytes: Infinity, prng: createPrng(1) };
+export function createGroupPlanner(members: readonly AssumedMember[]): GroupPlanner {
+  const resting = clusterOf(members.map(nodeViewOf), moment);
+  const round = { ...moment, term: 0, wallMs: 0, repairBytes: Infinity, actionsMax: 1 };
   const unversioned = { version: 0, createdIndex: 0, createdAtMs: 0 };
-  return ({ cid, peers, min, max, pins, bytes }) => {
-    const copies = peers.filter((peer) => present.has(peer)).length;
-    // Nothing is lost, or there is nothing left to copy from.
-    if (copies === peers.length || copies === 0) return { copies, added: 0 };
+  const prng = createPrng(1);
+
+  function withGaps(cid: CidText, gaps: readonly PeerId[]): NodeView[] {
+    const checks = new Map([[cid, { type: 'doubted', sinceMs: moment.nowMs } as const]]);
+    return [...resting.nodes.values()].map((node) => {
+      return gaps.includes(node.peer) ? { ...node, checks } : node;
+    });
+  }
+
+  return ({ cid, peers, min, max, pins, bytes }, gaps = []) => {
     const allocation = { peers, version: 0, reliesOn: [], term: 0, reason: '' };
     const policy = { name: '', min, max, labels: {}, expiresAtMs: null };
     const pin = { cid, bytes: bytes / pins, blocks: null, allocation, ...policy, ...unversioned };
-    const { actions } = planReplication({ ...round, pins: [pin], copiesOf: () => [] });
+    const cluster = gaps.length === 0 ? resting : clusterOf(withGaps(cid, gaps), moment);
+    const copies = pinCopiesOf(pin, cluster).copies.filter(({ state }) => isVerified(state)).length;
+    // Nothing is lost, or there is nothing left to copy from.
+    if (copies === peers.length || copies === 0) return { copies, added: 0, refetched: 0 };
+    const nodes = [...cluster.nodes.values()];
+    const { actions } = planReplication({ ...round, prng, nodes, pins: [pin] });
     const repair = actions.find((action) => action.type === 'reallocate');
-    return { copies, added: repair?.added.length ?? 0 };
+    const refetched = gaps.filter((peer) => cluster.nodes.get(peer)?.claim === vouching).length;
+    return { copies, added: repair?.added.length ?? 0, refetched };
   };
 }

@@ -1,23 +1,33 @@
 /**
  * Answers what would happen if some members were lost now, from this node's own view and catalog.
- * It needs no leader and changes nothing. A reader thread groups the pins page by page, so memory
- * does not grow with their number.
+ * It changes nothing, and needs a leader only to learn which copies are incomplete. A reader thread
+ * groups the pins page by page, so memory does not grow with their number.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { z } from 'zod';
-import type { Ms, PeerId } from '../base/brand.ts';
+import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import type { PinGroupPage } from '../catalog/query-monitoring.ts';
+import type { PinGroup, PinGroupPage } from '../catalog/query-monitoring.ts';
+import type { PinRecord } from '../catalog/query-pins.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Node } from '../node/node.ts';
-import type { ReplicationSummary } from '../replication/api.ts';
+import type { Replication, ReplicationSummary } from '../replication/api.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Certificate } from '../wire/member.ts';
-import { type AssumedMember, createGroupPlanner, electionAfter } from './what-if-rules.ts';
+import type { GapsAnswer } from '../wire/node-message.ts';
+import {
+  type AssumedMember,
+  createGroupPlanner,
+  electionAfter,
+  type GroupOutcome,
+  type GroupPlanner,
+} from './what-if-rules.ts';
 
 /** Planning yields to the event loop after this long. */
 const sliceMs: Ms = 2;
 const waitingMax = 32;
+const gapPagesMax = 30;
+const gapsPerTurn = 50;
 
 export const outcomeSchema = z.object({
   /** The members that are assumed lost. */
@@ -56,6 +66,7 @@ export interface WhatIfDeps {
   readonly isDraining: (peer: PeerId) => boolean;
   readonly isPaused: () => boolean;
   readonly replication: () => ReplicationSummary | null;
+  readonly gaps: Replication['gaps'];
 }
 
 function lostNames({ names, zones }: Loss, members: readonly Certificate[]): string[] {
@@ -73,12 +84,26 @@ function lostNames({ names, zones }: Loss, members: readonly Certificate[]): str
   return lost.map(({ name }) => name).sort();
 }
 
-function notesOf({ replication, isPaused }: WhatIfDeps): string[] {
-  const summary = replication();
+function notesOf({ replication, isPaused }: WhatIfDeps, knowsGaps: boolean): string[] {
   const notes = isPaused() ? ['the cluster is paused, so repairs wait until it resumes'] : [];
-  if (summary === null || summary.fetching + summary.failed + summary.underReplicated > 0)
+  if (!knowsGaps)
     notes.push('some allocated copies may not be complete, and are counted as if they were');
+  for (const { node, cause } of replication()?.unknown ?? [])
+    if (cause !== 'silent')
+      notes.push(`the copies on ${node} are unknown (${cause}) and do not count`);
   return notes;
+}
+
+type Sums = Pick<Outcome, 'pinsBelowMin' | 'pinsLost' | 'pinsStayingBelowMin' | 'bytesToCopy'>;
+
+/** Adds a group's outcome to the sums, or takes it off again. */
+function tally(sums: Sums, group: PinGroup, outcome: GroupOutcome, sign: 1 | -1): void {
+  const { copies, added, refetched } = outcome;
+  const pins = sign * group.pins;
+  if (copies < group.min) sums.pinsBelowMin += pins;
+  if (copies === 0 && group.peers.length > 0) sums.pinsLost += pins;
+  if (copies + added + refetched < group.min) sums.pinsStayingBelowMin += pins;
+  sums.bytesToCopy += sign * added * group.bytes;
 }
 
 export function createWhatIf(deps: WhatIfDeps): WhatIf {
@@ -88,9 +113,14 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
 
   function assume(member: Certificate, lose: readonly string[]): AssumedMember {
     const { state, score, flapsForMs, record } = deps.health.of(member.peerId);
+    // Whether a member is silent is decided by the failure detector, which is more current.
+    const unknown = deps.replication()?.unknown ?? [];
     return {
       ...member,
       isGone: lose.includes(member.name) || state === 'failed' || state === 'left',
+      isUnknown: unknown.some(
+        ({ peerId, cause }) => peerId === member.peerId && cause !== 'silent',
+      ),
       canVote: deps.votes(member.peerId),
       draining: deps.isDraining(member.peerId),
       flapping: flapsForMs > 0,
@@ -99,8 +129,32 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     };
   }
 
+  /** Corrects the sums for incomplete copies. Returns false if the leader did not name them all. */
+  async function countGaps(sums: Sums, plan: GroupPlanner): Promise<boolean> {
+    let after: CidText | null = null;
+    for (let pages = 0; pages < gapPagesMax; pages++) {
+      const page: GapsAnswer | null = await deps.gaps(after);
+      if (page === null) return false;
+      const cids = page.pins.map(({ cid }) => cid);
+      const { value } = await stores.catalog.query('pins.getMany', { cids });
+      for (const [i, pin] of (value as { pins: (PinRecord | null)[] }).pins.entries()) {
+        if (pin === null) continue;
+        const group = { ...pin, peers: pin.allocation.peers, pins: 1, bytes: pin.bytes ?? 0 };
+        tally(sums, group, plan(group), -1);
+        tally(sums, group, plan(group, page.pins[i]?.peers), 1);
+        if (i % gapsPerTurn === 0) await nextTurn();
+      }
+      after = page.next;
+      if (after === null) return true;
+    }
+    return false;
+  }
+
   async function countPins(members: AssumedMember[], repairs: boolean, signal: AbortSignal) {
-    const plan = createGroupPlanner(members);
+    const planner = createGroupPlanner(members);
+    const plan: GroupPlanner = (group, gaps) => {
+      return { ...planner(group, gaps), ...(!repairs && { added: 0 }) };
+    };
     const sums = { pins: 0, pinsBelowMin: 0, pinsLost: 0, pinsStayingBelowMin: 0, bytesToCopy: 0 };
     let after: string | null = null;
     do {
@@ -109,20 +163,18 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       const { groups, next } = value as PinGroupPage;
       let yieldAtMs = performance.now() + sliceMs;
       for (const group of groups) {
-        const { copies, added: planned } = plan(group);
-        const added = repairs ? planned : 0;
         sums.pins += group.pins;
-        if (copies < group.min) sums.pinsBelowMin += group.pins;
-        if (copies === 0 && group.peers.length > 0) sums.pinsLost += group.pins;
-        if (copies + added < group.min) sums.pinsStayingBelowMin += group.pins;
-        sums.bytesToCopy += added * group.bytes;
+        tally(sums, group, plan(group), 1);
         if (performance.now() < yieldAtMs) continue;
         await nextTurn();
         yieldAtMs = performance.now() + sliceMs;
       }
       after = next;
     } while (after !== null);
-    return sums;
+    const knowsGaps = sums.pins === 0 || (await countGaps(sums, plan));
+    // A pin that changed between the two passes may have been taken off without being counted.
+    for (const key of Object.keys(sums) as (keyof Sums)[]) sums[key] = Math.max(0, sums[key]);
+    return { sums, knowsGaps };
   }
 
   return async (loss, signal) => {
@@ -134,11 +186,13 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     if (waiting >= waitingMax)
       throw new AgentError('overloaded', `${waitingMax} what-if requests are waiting`);
     waiting += 1;
-    const sums = await exclusive(() => countPins(members, leader !== null, signal)).finally(() => {
+    const { sums, knowsGaps } = await exclusive(() =>
+      countPins(members, leader !== null, signal),
+    ).finally(() => {
       waiting -= 1;
     });
     const alreadyDown = down.map(({ name }) => name).sort();
-    const notes = sums.pins === 0 ? [] : notesOf(deps);
+    const notes = sums.pins === 0 ? [] : notesOf(deps, knowsGaps);
     return { lose, alreadyDown, ...election, leader: leader?.name ?? null, ...sums, notes };
   };
 }

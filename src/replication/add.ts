@@ -17,9 +17,9 @@ import { cidV0Text } from '../content/cid-text.ts';
 import type { ImportProfile } from '../content/import-profile.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { AddEnd, AddEvent } from './holder/api.ts';
 import { metadataCommand, pathsMax } from './plan/metadata.ts';
 import type { Tasks } from './tasks.ts';
-import { type AddedCopies, createAddedCopies } from './uncommitted-adds.ts';
 
 const proposeTimeoutMs = 30_000;
 /** The limit on concurrent adds. */
@@ -54,6 +54,8 @@ export interface AddingDeps {
   /** The CID's row in `content_metadata`, or null. */
   readonly metadataOf: (cid: CidText) => Promise<Readonly<Record<string, unknown>> | null>;
   readonly propose: (command: Command, options: ProposeOptions) => Promise<CommandResult>;
+  /** Tells the holder, which must not drop the copy while the pin is on its way. */
+  readonly onAdd: (event: AddEvent) => void;
 }
 
 /** Reads from the local copy of the index. */
@@ -78,12 +80,10 @@ export interface Adding {
   /** Pins all roots of the CAR in one log entry. */
   addCar(car: AsyncIterable<Uint8Array>, options: AddOptions): Promise<AddResult>;
   active(): number;
-  readonly added: AddedCopies;
 }
 
 export function createAdding(deps: AddingDeps): Adding {
   const { engine, tasks } = deps;
-  const added = createAddedCopies();
   let active = 0;
 
   async function commandsOf(
@@ -125,33 +125,30 @@ export function createAdding(deps: AddingDeps): Adding {
     tookMs: number,
   ) {
     const above = deps.appliedIndex();
-    const copies = items.map(({ cid, isNew }) => ({ cid, isNew, copy: added.begin(cid, above) }));
     const roots = items.map(({ cid }) => cid);
+    deps.onAdd({ type: 'add-stored', roots: items });
     engine.releaseAdded(roots);
-    const refused = (index?: LogIndex): void => {
-      for (const { cid, isNew, copy } of copies)
-        if (isNew || copy.wasRefused) added.refused(cid, copy, index ?? copy.above);
-    };
     const how = { idempotency: idempotencyOf(roots, options), timeoutMs: proposeTimeoutMs };
     const proposal = Promise.all(items.map((item) => commandsOf(item, options, seen))).then(
       (made) =>
         proposeLong(() => deps.propose({ type: 'batch', commands: made.flat() }, how), tookMs),
     );
+    const ended = (end: AddEnd): void => deps.onAdd({ type: 'add-ended', cids: roots, end });
     const result = await proposal.catch((thrown: unknown) => {
       const { code } = asAgentError(thrown);
       // The caller's token is checked before the proposal is sent.
-      if (neverTaken.has(code) || code === 'unauthorized') refused();
+      const isRefused = neverTaken.has(code) || code === 'unauthorized';
+      ended(isRefused ? { type: 'refused', index: 0 } : { type: 'unknown' });
       throw thrown;
     });
+    ended({ type: result.ok ? 'committed' : 'refused', index: result.index });
     // A reused key gets its old result, although the pin may have been removed since.
-    for (const { cid, copy } of copies)
-      if (result.ok && result.index <= copy.above && !(await deps.isPinned(cid)))
+    for (const cid of roots)
+      if (result.ok && result.index <= above && !(await deps.isPinned(cid)))
         throw new AgentError(
           'conflict',
           'the pin that was made under this Idempotency-Key has been removed: use another key',
         );
-    if (result.ok) for (const cid of roots) added.committed(cid, result.index);
-    else refused(result.index);
     return { roots, result };
   }
 
@@ -180,7 +177,6 @@ export function createAdding(deps: AddingDeps): Adding {
   }
 
   return {
-    added,
     active: () => active,
     add: (entries, options) =>
       run(options, async (seen, onProgress) => {

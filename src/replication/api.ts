@@ -1,6 +1,6 @@
 /** The replication module's interface and its dependencies. */
 
-import type { CidText, PeerId } from '../base/brand.ts';
+import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { BlockPlace, ContentEngine, Provider, Span } from '../content/api.ts';
 import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
@@ -12,10 +12,10 @@ import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { EmitEvent } from '../wire/event.ts';
+import type { GapsAnswer } from '../wire/node-message.ts';
 import type { Adding } from './add.ts';
-import type { ScrubProgress } from './holder/scrub.ts';
+import type { StopImpact } from './leader/api.ts';
 import type { PinReport } from './pin-reports.ts';
-import type { HeldPin } from './plan/safety.ts';
 import type { Task } from './tasks.ts';
 
 export interface ReplicationDeps {
@@ -71,6 +71,8 @@ export interface Replication {
   /** Those of the CIDs that are stored here completely. */
   held(cids: readonly CidText[]): Promise<CidText[]>;
   tasks(): Task[];
+  /** Waits a moment for the adds that are running now. Returns how many of them still run. */
+  finishAdds(): Promise<number>;
   /** For the status document; null until the leader has sent a summary. */
   summary(): ReplicationSummary | null;
   /** Where this node's content host listens; null while it doesn't run. */
@@ -79,17 +81,35 @@ export interface Replication {
   contentGone(): boolean;
   /** Whether this node holds copies, or may. */
   holdsCopies(): Promise<boolean>;
-  /** On the leader: the pins that would lack copies without this member. */
-  holding(peer: PeerId): Promise<StopImpact>;
+  /**
+   * On the leader: the pins that would lack copies without this member. Waits up to `waitMs` for
+   * copies that are being made or re-hashed.
+   */
+  holding(peer: PeerId, waitMs: Ms): Promise<StopImpact>;
+  /** A page of the allocated copies that do not count; null if no leader answers. */
+  gaps(after: CidText | null): Promise<GapsAnswer | null>;
 }
 
-export interface StopImpact {
-  /** The pins that were judged one by one; null if the leader has no full report yet. */
-  readonly held: readonly HeldPin[] | null;
-  /** How many of its other pins would fall below their minimum. */
-  readonly moreAtRisk?: number;
-  /** Pins whose allocation names it. */
-  readonly allocated: number;
+export interface ScrubProgress {
+  readonly periodMs: Ms;
+  /** Whether this pass runs at full speed, because damage was found. */
+  readonly urgent: boolean;
+  /** The copies that this pass has read, of about `total`. */
+  readonly checked: number;
+  readonly total: number;
+  readonly damaged: number;
+  /** When the last whole pass ended, in RFC 3339; null before the first. */
+  readonly finishedAt: string | null;
+}
+
+/** A storing member whose copies are all unknown. */
+export interface UnknownNode {
+  readonly node: string;
+  readonly peerId: PeerId;
+  readonly cause: string;
+  readonly forMs: Ms;
+  /** The grace time has passed, so its copies count as lost. */
+  readonly overdue: boolean;
 }
 
 export interface ReplicationSummary {
@@ -100,6 +120,7 @@ export interface ReplicationSummary {
   readonly overReplicated: number;
   readonly fetching: number;
   readonly failed: number;
+  readonly unknown?: readonly UnknownNode[];
   readonly bytesStored: number;
   readonly bytesFree: number;
   /** This node's scrub. */

@@ -8,100 +8,74 @@ import { present } from '../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
-import type { PinStatus } from '../content/api.ts';
-import {
-  type Copies,
-  type CopiesAnswer,
-  copiesAnswerSchema,
-  copiesSchema,
-  decodeNodeMessage,
-  encodeNodeMessage,
-} from '../wire/node-message.ts';
+import type { ContentEngine, PinStatus } from '../content/api.ts';
+import type { CopiesAnswer } from '../wire/node-message.ts';
 import type { FollowerCopy } from './federation/follower-copies.ts';
-import { type KnownCopiesDeps, knownCopies } from './leader/known-copies.ts';
-
-const askTimeoutMs = 2000;
 
 const timeText = (wallMs: Ms): string => new Date(wallMs).toISOString();
 
-export interface PinReportsDeps extends KnownCopiesDeps {
+export interface PinReportsDeps {
+  readonly self: PeerId;
+  readonly engine: Pick<ContentEngine, 'pinsOf'>;
   readonly query: (name: string, args: unknown) => Promise<unknown>;
-  readonly leader: () => PeerId | null;
   readonly nameOf: (peer: PeerId) => string;
-  readonly request: (to: PeerId, body: Uint8Array, timeoutMs: Ms) => Promise<Uint8Array>;
+  /** null if no leader answers. */
+  readonly askLeader: (cids: readonly CidText[]) => Promise<CopiesAnswer | null>;
 }
 
 export interface PinReports {
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
-  /** Answers a peer's `copies` request. */
-  onCopies(body: Uint8Array): Promise<Uint8Array>;
-  /** Answers the leader's `holdings` request. */
-  onHoldings(body: Uint8Array): Promise<Uint8Array>;
 }
 
 type Row = PinReport['copies'][number];
-type PinCopies = CopiesAnswer['pins'][number]['copies'];
+type Known = Pick<CopiesAnswer['pins'][number], 'copies' | 'states'>;
+type Source = Pick<CopiesAnswer, 'leads' | 'gathering'>;
 
 export function createPinReports(deps: PinReportsDeps): PinReports {
-  const known = (pins: readonly PinRecord[]): Promise<CopiesAnswer> => knownCopies(pins, deps);
-
   async function ownOnly(cids: readonly CidText[]): Promise<CopiesAnswer> {
     const own = new Map((await deps.engine.pinsOf(cids)).map((status) => [status.cid, status]));
     const pins = cids.map((cid) => {
       const status = own.get(cid);
       const copy = { peerId: deps.self, verified: false, unasked: false, ageMs: 0 };
-      return { cid, copies: status === undefined ? [] : [{ ...copy, status: { ...status } }] };
+      return { cid, copies: status === undefined ? [] : [{ ...copy, status }] };
     });
     return { leads: false, gathering: false, pins };
   }
 
   async function reportsOf(pins: readonly PinRecord[]): Promise<PinReport[]> {
+    if (pins.length === 0) return [];
     const cids = pins.map(({ cid }) => cid);
-    let answer: CopiesAnswer | null = null;
-    const leader = deps.leader();
-    if (deps.leads()) answer = await known(pins);
-    else if (leader !== null && cids.length > 0) {
-      const asked: Copies = { cids };
-      // If the leader does not answer, fall back to what this node knows.
-      answer = await deps
-        .request(leader, encodeNodeMessage(asked), askTimeoutMs)
-        .then((body) => decodeNodeMessage('copies answer', copiesAnswerSchema, body))
-        .catch(() => null);
-    }
-    if (answer?.leads !== true) answer = await ownOnly(cids);
-    const { leads, gathering } = answer;
-    const copies = new Map(answer.pins.map((pin) => [pin.cid, pin.copies]));
-    return pins.map((pin) => report(pin, copies.get(pin.cid) ?? [], { leads, gathering }));
+    const fromLeader = await deps.askLeader(cids);
+    const answer = fromLeader?.leads ? fromLeader : await ownOnly(cids);
+    const known = new Map(answer.pins.map((pin) => [pin.cid, pin]));
+    return pins.map((pin) => report(pin, known.get(pin.cid) ?? { copies: [] }, answer));
   }
 
   /**
    * Only the leader knows which copies are verified. Without its answer `verified` is null, as it
    * is while a new leader has yet to hear from a copy's node, or that node is checking itself.
    */
-  function report(
-    pin: PinRecord,
-    copies: PinCopies,
-    { leads, gathering }: Pick<CopiesAnswer, 'leads' | 'gathering'>,
-  ): PinReport {
-    const { cid, name, bytes, blocks, min, max, labels, version, allocation } = pin;
-    const rows: Row[] = copies.map(({ peerId, status, verified, unasked, ageMs }) => ({
+  function rowOf(peerId: PeerId, pin: PinRecord, known: Known & Source): Row {
+    const copy = known.copies.find((one) => one.peerId === peerId);
+    const judged = known.states?.find((one) => one.peerId === peerId);
+    // A leader of an older release gives no states.
+    const isChecking = judged?.checking ?? copy?.unasked ?? known.gathering;
+    const isOpen = !known.leads || (isChecking && pin.allocation.peers.includes(peerId));
+    return {
       peerId,
       node: deps.nameOf(peerId),
-      status,
-      // Only allocated copies are sure to be challenged.
-      verified: leads && !(unasked && allocation.peers.includes(peerId)) ? verified : null,
-      ageMs,
-    }));
-    for (const peer of allocation.peers)
-      if (!rows.some((row) => row.peerId === peer))
-        rows.push({
-          peerId: peer,
-          node: deps.nameOf(peer),
-          status: null,
-          verified: leads && !gathering ? false : null,
-          ageMs: null,
-        });
+      status: copy?.status ?? null,
+      verified: isOpen ? null : (copy?.verified ?? false),
+      ageMs: copy?.ageMs ?? null,
+      ...(judged && { state: judged.state, cause: judged.cause }),
+    };
+  }
+
+  function report(pin: PinRecord, copies: Known, { leads, gathering }: Source): PinReport {
+    const { cid, name, bytes, blocks, min, max, labels, version, allocation } = pin;
+    const peers = new Set([...copies.copies.map(({ peerId }) => peerId), ...allocation.peers]);
+    const rows = [...peers].map((peer) => rowOf(peer, pin, { ...copies, leads, gathering }));
     const verified = rows.filter((row) => row.verified).length;
     const checking = rows.filter((row) => row.verified === null).length;
     const known = leads && (checking === 0 || verified >= min);
@@ -136,16 +110,6 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
       };
       return { pins: await reportsOf(page.pins), next: page.next };
     },
-    onCopies: async (body) => {
-      const { cids } = decodeNodeMessage('copies', copiesSchema, body);
-      const found = (await deps.query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
-      return encodeNodeMessage(await known(found.pins.filter((pin) => pin !== null)));
-    },
-    onHoldings: async (body) => {
-      const { cids } = decodeNodeMessage('holdings', copiesSchema, body);
-      const pins = await deps.engine.pinsOf(cids);
-      return encodeNodeMessage({ pins: pins.map((status) => ({ ...status })) });
-    },
   };
 }
 
@@ -175,6 +139,10 @@ export interface PinReport {
     status: PinStatus | null;
     verified: boolean | null;
     ageMs: Ms | null;
+    /** The leader's verdict (plan/copy-state.ts); absent without its answer. */
+    state?: string;
+    /** Why the copy is unknown, or was for the whole grace time. */
+    cause?: string | null;
   }[];
   /** Copies on ipfs-cluster followers, which are not counted. Listings omit them. */
   readonly followerCopies?: readonly FollowerCopy[];

@@ -3,11 +3,14 @@ import { randomUUID } from 'node:crypto';
 
 import type { Ms } from '../base/brand.ts';
 import { asAgentError } from '../base/error.ts';
+import { within } from '../system/deadline.ts';
 
 const tasksMax = 500;
 
 export interface Tasks {
   list(): Task[];
+  /** Waits up to `waitMs` for the tasks that are running now. Returns how many still run. */
+  finish(kind: Task['kind'], waitMs: Ms): Promise<number>;
   /** Runs `work` as a task; its end is the task's end. */
   run<T>(
     options: { kind: Task['kind']; bytesTotal: number | null },
@@ -17,6 +20,7 @@ export interface Tasks {
 
 export function createTasks(wallMs: () => Ms): Tasks {
   const tasks = new Map<string, Task>();
+  const ends = new Map<string, Promise<void>>();
   const now = (): string => new Date(wallMs()).toISOString();
   const update = (id: string, change: Partial<Task>): void => {
     const task = tasks.get(id);
@@ -31,6 +35,12 @@ export function createTasks(wallMs: () => Ms): Tasks {
 
   return {
     list: () => [...tasks.values()],
+    finish: async (kind, waitMs) => {
+      const running = [...ends].filter(([id]) => tasks.get(id)?.kind === kind);
+      const all = Promise.all(running.map(([, end]) => end));
+      await Promise.allSettled([within(waitMs, 'the running tasks', all)]);
+      return running.filter(([id]) => ends.has(id)).length;
+    },
     run: async ({ kind, bytesTotal }, work) => {
       evictEnded();
       const id = randomUUID();
@@ -45,6 +55,8 @@ export function createTasks(wallMs: () => Ms): Tasks {
         error: null,
         result: null,
       });
+      const end = Promise.withResolvers<void>();
+      ends.set(id, end.promise);
       try {
         const result = await work({ id, progress: (bytesDone) => update(id, { bytesDone }) });
         update(id, { state: 'done', endedAt: now(), result });
@@ -53,6 +65,9 @@ export function createTasks(wallMs: () => Ms): Tasks {
         const { code, message } = asAgentError(thrown);
         update(id, { state: 'failed', endedAt: now(), error: `${code}: ${message}` });
         throw thrown;
+      } finally {
+        ends.delete(id);
+        end.resolve();
       }
     },
   };

@@ -93,6 +93,27 @@ export const pinStatusSchema = z.object({
   lastError: z.string().max(1024).nullable(),
 });
 
+export type CopyStatus = Readonly<z.infer<typeof pinStatusSchema>>;
+
+/**
+ * What a node can say about the copies that it does not list. `forMs` is how long it has vouched
+ * for none of them.
+ */
+const holderStateSchema = z.discriminatedUnion('type', [
+  /** It holds every copy that was allocated to it up to `through`, apart from the listed ones. */
+  z.object({
+    type: z.literal('vouching'),
+    through: z.int().min(0),
+    /** The list reflects no log entry above this one. */
+    appliedIndex: z.int().min(0),
+  }),
+  z.object({
+    type: z.enum(['starting', 'rehashing', 'store-down', 'overflow']),
+    forMs: z.number().min(0),
+  }),
+]);
+export type HolderState = z.infer<typeof holderStateSchema>;
+
 /** Observed state for the leader: everything (`full`) or what changed since the last report. */
 export const reportSchema = z.looseObject({
   epoch: hex32,
@@ -117,8 +138,38 @@ export const reportSchema = z.looseObject({
    * up to this log index, apart from the listed ones. null while it cannot vouch for that.
    */
   through: z.int().min(0).nullable().optional(),
+  /**
+   * Says more than `through`, which leaders of release 0.2.0 read. Absent in the reports of older
+   * nodes. A state of a later release is read as absent.
+   */
+  state: holderStateSchema.optional().catch(undefined),
 });
 export type Report = z.infer<typeof reportSchema>;
+
+/** The most nodes that a summary names. */
+export const unknownNodesMax = 32;
+
+/** The leader's totals over all pins. */
+const summarySchema = z.object({
+  pins: z.int().min(0),
+  underReplicated: z.int().min(0),
+  overReplicated: z.int().min(0),
+  fetching: z.int().min(0),
+  failed: z.int().min(0),
+  /** Storing members whose copies are all unknown; `overdue` once they count as lost. */
+  unknown: z
+    .array(
+      z.object({
+        peerId,
+        cause: z.string().max(64),
+        forMs: z.number().min(0),
+        overdue: z.boolean(),
+      }),
+    )
+    .max(unknownNodesMax)
+    .optional(),
+});
+export type Summary = z.infer<typeof summarySchema>;
 
 /** `resend`: a report was missed, or the leader is new: send everything. */
 export const reportAnswerSchema = z.looseObject({
@@ -129,16 +180,7 @@ export const reportAnswerSchema = z.looseObject({
    * elsewhere: where the node's own catalog says the same, it may forget them.
    */
   released: z.array(cid).max(reportPinsMax).default([]),
-  summary: z
-    .looseObject({
-      pins: z.int().min(0),
-      underReplicated: z.int().min(0),
-      overReplicated: z.int().min(0),
-      fetching: z.int().min(0),
-      failed: z.int().min(0),
-    })
-    .nullable()
-    .default(null),
+  summary: summarySchema.nullable().default(null),
   /** The reporting node is flapping; for this long it should lead only as a last resort. */
   flapsForMs: z.number().min(0).default(0),
   /** This leader accepts reports by exception. Older ones need a list of all copies. */
@@ -170,6 +212,19 @@ export const copiesAnswerSchema = z.looseObject({
             }),
           )
           .max(1000),
+        /** The state of each allocated or listed copy. Older leaders omit it. */
+        states: z
+          .array(
+            z.looseObject({
+              peerId,
+              state: z.string().max(64),
+              cause: z.string().max(64).nullable(),
+              /** It does not count yet, but probably will. */
+              checking: z.boolean(),
+            }),
+          )
+          .max(1000)
+          .optional(),
       }),
     )
     .max(1000),
@@ -179,6 +234,16 @@ export type CopiesAnswer = z.infer<typeof copiesAnswerSchema>;
 /** A node's own states of the pins that a `copiesSchema` request names. */
 export const holdingsAnswerSchema = z.looseObject({ pins: z.array(pinStatusSchema).max(1000) });
 export type HoldingsAnswer = z.infer<typeof holdingsAnswerSchema>;
+
+/** Which allocated copies do not count, although their nodes do? Asked of the leader, in pages. */
+export const gapsSchema = z.looseObject({ after: cid.nullable() });
+export type Gaps = z.infer<typeof gapsSchema>;
+
+export const gapsAnswerSchema = z.looseObject({
+  pins: z.array(z.looseObject({ cid, peers: z.array(peerId).max(1000) })).max(1000),
+  next: cid.nullable(),
+});
+export type GapsAnswer = z.infer<typeof gapsAnswerSchema>;
 
 /** The most copies that one `challenges` order names. */
 export const challengesMax = 128;
@@ -223,6 +288,9 @@ export const orderAnswerSchema = z.looseObject({
 });
 export type OrderAnswer = z.infer<typeof orderAnswerSchema>;
 
+/** What a node answers to an order that has passed the fence. */
+export type OrderResult = Pick<OrderAnswer, 'proof' | 'blocks' | 'proofs'>;
+
 /** A liveness probe; request and response are empty. */
 export const probeRequest = 'health.probe';
 /** Do you reach this peer? */
@@ -254,6 +322,8 @@ export function encodeNodeMessage(
     | Copies
     | CopiesAnswer
     | HoldingsAnswer
+    | Gaps
+    | GapsAnswer
     | Reach
     | ReachAnswer
     | DialBackAnswer

@@ -1,5 +1,5 @@
 /**
- * A small world for the planner: a real catalog, nodes with disks that fetch, prove and delete as
+ * A small world for the planner: a real catalog, nodes with disks that fetch and delete as
  * nodes may (deletion only by what the catalog says), leaders that come and go. Time is rounds of a
  * minute. Every deletion is checked: at least `min` other disks must hold the pin.
  */
@@ -10,7 +10,7 @@ import { openCatalog } from '../../src/catalog/catalog.ts';
 import { queries } from '../../src/catalog/queries.ts';
 import { mayDrop, type PinRecord } from '../../src/catalog/query-pins.ts';
 import { type Action, commandOf } from '../../src/replication/plan/action.ts';
-import type { CopyView, NodeView } from '../../src/replication/plan/observed.ts';
+import type { NodeView } from '../../src/replication/plan/observed.ts';
 import { createPlanRound, type Plan } from '../../src/replication/plan/replication.ts';
 import {
   type CommandResult,
@@ -19,6 +19,12 @@ import {
   type SimpleCommand,
 } from '../../src/wire/command.ts';
 import { chainStart, type EntryKind, makeEntry } from '../../src/wire/entry.ts';
+import {
+  type CopyView,
+  copy,
+  node as plainNode,
+  withCopies,
+} from '../unit/replication/plan/cluster.ts';
 
 const roundMs = 60_000;
 export const graceRounds = 3;
@@ -71,7 +77,6 @@ export function createPlanWorld(
     goneRounds: 0,
     disk: new Set<string>(),
   }));
-  let proofs = new Set<string>();
   let term = 1;
   let round = 0;
   const members = () => nodes.filter(({ member }) => member);
@@ -91,7 +96,7 @@ export function createPlanWorld(
   };
 
   const view = (node: WorldNode): NodeView => ({
-    peer: node.peer,
+    ...plainNode(node.peer),
     role: node.role,
     zone: node.zone,
     state: node.up ? 'alive' : node.goneRounds > 0 ? 'failed' : 'suspect',
@@ -107,39 +112,25 @@ export function createPlanWorld(
   const copiesOf = (cid: string): CopyView[] =>
     members()
       .filter(({ up, disk }) => up && disk.has(cid))
-      .map(({ peer }) => ({
-        peer,
-        state: 'pinned',
-        stateForMs: roundMs,
-        verifiedForMs: proofs.has(`${peer}|${cid}`) ? 0 : null,
-        doubtedForMs: null,
-      }));
+      .map(({ peer }) => copy(peer));
 
   const plan = (): Plan => {
+    const all = pins();
     const made = createPlanRound({
-      nodes: members().map(view),
+      nodes: withCopies(members().map(view), all, copiesOf),
       term,
-      copiesOf,
       wallMs: round,
       repairBytes: 20_000,
       prng,
-      rules: {
-        repairGraceMs: graceRounds * roundMs,
-        challengeAgeMs: 1e12,
-        rereadAgeMs: 1e12,
-        actionsMax: 8,
-      },
+      nowMs: 0,
+      graceMs: graceRounds * roundMs,
+      actionsMax: 8,
     });
-    const all = pins();
     for (let at = 0; at < all.length; at += 5) made.page(all.slice(at, at + 5));
     return made.finish();
   };
 
   const execute = (action: Action): void => {
-    if (action.type === 'challenge') {
-      const node = byPeer.get(action.peer);
-      if (node?.up && node.disk.has(action.cid)) proofs.add(`${action.peer}|${action.cid}`);
-    }
     const command = commandOf(action, term);
     if (command === null) return;
     const result = propose(command);
@@ -160,7 +151,6 @@ export function createPlanWorld(
         const holders = nodes.filter((other) => other !== node && other.disk.has(cid)).length;
         assert(holders >= min, `round ${round}: ${node.peer} drops ${cid}, ${holders} others`);
         node.disk.delete(cid);
-        proofs.delete(`${node.peer}|${cid}`);
       }
     }
   };
@@ -190,11 +180,12 @@ export function createPlanWorld(
     tick,
     catalog,
     verified: (pin: PinRecord): number =>
-      pin.allocation.peers.filter((peer) => proofs.has(`${peer}|${pin.cid}`)).length,
-    /** A new leader has heard everybody who is up just now, and has no proofs. */
+      pin.allocation.peers.filter(
+        (peer) => byPeer.get(peer)?.up && byPeer.get(peer)?.disk.has(pin.cid),
+      ).length,
+    /** A new leader has heard everybody who is up just now. */
     newLeader: (): void => {
       term++;
-      proofs = new Set();
       for (const node of nodes) node.goneRounds = 0;
     },
   };

@@ -2,11 +2,12 @@ import { describe, expect, test } from 'vitest';
 import { createPrng, type Prng } from '../../src/base/prng.ts';
 import type { PinRecord } from '../../src/catalog/query-pins.ts';
 import type { Action } from '../../src/replication/plan/action.ts';
-import type { CopyView, NodeView } from '../../src/replication/plan/observed.ts';
+import type { NodeView } from '../../src/replication/plan/observed.ts';
 import { planReplication } from '../../src/replication/plan/replication.ts';
+import { type CopyView, node as plainNode, withCopies } from '../unit/replication/plan/cluster.ts';
 import { createPlanWorld, graceRounds, type PlanWorld } from './plan-world.ts';
 
-const isChange = ({ type }: Action): boolean => type !== 'hurry' && type !== 'challenge';
+const isChange = ({ type }: Action): boolean => type !== 'hurry';
 
 function fault(world: PlanWorld, prng: Prng): void {
   const workers = world.nodes.filter(({ role, member }) => role === 'worker' && member);
@@ -97,6 +98,7 @@ describe('plans cut short', () => {
         world.work();
       }
       world.newLeader();
+      for (let round = 0; round < graceRounds; round++) world.tick();
       expect(settle(world, 200), `cut after ${cut}`).toBeLessThan(200);
       for (const pin of world.pins()) {
         expect(world.verified(pin), `cut ${cut} ${pin.cid}`).toBeGreaterThanOrEqual(pin.min);
@@ -155,7 +157,7 @@ describe('one pin against a dumb second opinion', () => {
     const nodes: NodeView[] = peers.map((peer) => {
       const state = pick(prng, ['alive', 'alive', 'alive', 'suspect', 'failed'] as const);
       return {
-        peer,
+        ...plainNode(peer),
         role: pick(prng, ['master', 'worker', 'worker', 'leecher', 'witness'] as const),
         zone: pick(prng, ['a', 'b']),
         state,
@@ -176,8 +178,7 @@ describe('one pin against a dumb second opinion', () => {
         peer,
         state: pick(prng, ['pinned', 'pinned', 'fetching', 'failed', 'unavailable'] as const),
         stateForMs: pick(prng, [10, 1000]),
-        verifiedForMs: pick(prng, [null, 5]),
-        doubtedForMs: null,
+        doubtedForMs: pick(prng, [null, 5]),
       }));
     const pin: PinRecord = {
       cid: `c${prng.int(1000)}`,
@@ -211,13 +212,13 @@ describe('one pin against a dumb second opinion', () => {
     const { peers } = pin.allocation;
     const isThere = nodes.some(({ peer, state, steadyForMs }) => {
       const held = copy.get(peer);
-      const isProved = held?.state === 'pinned' && held.verifiedForMs !== null;
+      const isProved = held?.state === 'pinned' && held.doubtedForMs === null;
       return isProved && state === 'alive' && steadyForMs >= 100;
     });
     const lost = (peer: string): boolean => {
       const view = node.get(peer);
       if (!view || !stores(peer) || view.draining) return true;
-      if (view.state === 'failed' && (view.goneForMs ?? 0) >= 100) return true;
+      if (view.state !== 'alive') return (view.goneForMs ?? 0) >= 100;
       const report = copy.get(peer);
       if (report === undefined || report.stateForMs < 100) return false;
       return report.state === 'failed' || (report.state === 'unavailable' && isThere);
@@ -226,14 +227,18 @@ describe('one pin against a dumb second opinion', () => {
       !lost(peer) &&
       node.get(peer)?.state === 'alive' &&
       copy.get(peer)?.state === 'pinned' &&
-      copy.get(peer)?.verifiedForMs !== null;
+      copy.get(peer)?.doubtedForMs === null;
+    const isHeld = (peer: string): boolean =>
+      node.get(peer)?.state === 'alive' &&
+      copy.get(peer)?.state === 'pinned' &&
+      copy.get(peer)?.doubtedForMs === null;
     const eligible = nodes.filter(({ peer, state, draining, bytesFree, bytesQueued }) => {
       if (!stores(peer) || peers.includes(peer) || state !== 'alive' || draining) return false;
       const room = bytesFree === null || bytesFree - bytesQueued >= 100;
-      return room || copy.get(peer)?.state === 'pinned';
+      return room || isHeld(peer);
     });
     const strays = nodes.filter(
-      ({ peer }) => stores(peer) && !peers.includes(peer) && copy.get(peer)?.state === 'pinned',
+      ({ peer }) => stores(peer) && !peers.includes(peer) && isHeld(peer),
     );
     return {
       standing: peers.filter((peer) => !lost(peer)).length,
@@ -253,13 +258,14 @@ describe('one pin against a dumb second opinion', () => {
       const said = opinion(one);
       const { actions } = planReplication({
         term: 1,
-        nodes: one.nodes,
+        nodes: withCopies(one.nodes, [pin], () => one.copies),
         pins: [pin],
-        copiesOf: () => one.copies,
         wallMs: 0,
         repairBytes: 1e9,
         prng: createPrng(1),
-        rules: { repairGraceMs: 100, challengeAgeMs: 1000, rereadAgeMs: 1000, actionsMax: 100 },
+        nowMs: 0,
+        graceMs: 100,
+        actionsMax: 100,
       });
       const changes = actions.filter(isChange);
       const what = `seed ${seed}: ${JSON.stringify({ pin, said, changes })}`;

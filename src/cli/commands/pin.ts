@@ -61,9 +61,9 @@ export function pinText(pin: Pin): string {
     `size ${sizeOf(pin.bytes)}, copies verified ${copiesText(pin)}, version ${pin.version}\n` +
     (labels === '' ? '' : `labels ${clean(labels)}\n`) +
     (pin.expiresAt === null ? '\n' : `ends ${pin.expiresAt}\n\n`);
-  const rows = pin.copies.map(({ node, status, verified, ageMs }) => [
+  const rows = pin.copies.map(({ node, status, verified, ageMs, cause }) => [
     node,
-    status?.state ?? 'not reported',
+    `${status?.state ?? (cause ? 'unknown' : 'not reported')}${cause ? ` (${clean(cause)})` : ''}`,
     verified === null ? (pin.checking ? 'checking' : '?') : verified ? 'yes' : 'no',
     status ? sizeOf(status.bytesDone) : null,
     ageOf(ageMs),

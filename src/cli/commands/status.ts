@@ -90,6 +90,11 @@ function statusText(page: Status): string {
     const short = `under-replicated ${underReplicated}${checking}`;
     lines.push(['pins', `${pins}, ${short}`]);
     lines.push(['copies', `fetching ${fetching}, failed ${failed}`]);
+    for (const { node, cause, forMs, overdue } of replication.unknown ?? []) {
+      const effect = overdue ? 'count as lost' : 'do not count';
+      const since = `${cause} for ${Math.round(forMs / 1000)} s`;
+      lines.push(['unknown', `the copies on ${node} ${effect}: ${since}`]);
+    }
     lines.push(['store', `${sizeOf(bytesStored)}, free ${sizeOf(bytesFree)}`]);
   }
   const { engine = 'embedded' } = page.content ?? {};

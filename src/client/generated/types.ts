@@ -2574,6 +2574,14 @@ export interface Replication {
   overReplicated: number;
   fetching: number;
   failed: number;
+  /** Storing members whose copies do not count; overdue ones are repaired like a loss */
+  unknown?: {
+    node: string;
+    peerId: string;
+    cause: string;
+    forMs: number;
+    overdue: boolean;
+  }[];
   bytesStored: number;
   bytesFree: number;
   scrub?: {
@@ -2824,6 +2832,10 @@ export interface Copy {
   } | null;
   verified: boolean | null;
   ageMs: number | null;
+  /** proved, vouched, unknown, incomplete or absent */
+  state?: string;
+  /** Why the copy is unknown, or counts as absent */
+  cause?: string | null;
 }
 export interface PinWritten {
   cid: string;

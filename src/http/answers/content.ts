@@ -33,6 +33,8 @@ export const Copy = z.object({
   status: pinStatusSchema.nullable(),
   verified: flag.nullable(),
   ageMs: number.nullable(),
+  state: text.optional().describe('proved, vouched, unknown, incomplete or absent'),
+  cause: text.nullable().optional().describe('Why the copy is unknown, or counts as absent'),
 });
 export const Pin = z.object({
   cid: text,

@@ -69,6 +69,10 @@ export const Replication = z.object({
   overReplicated: int,
   fetching: int,
   failed: int,
+  unknown: z
+    .array(z.object({ node: text, peerId: text, cause: text, forMs: int, overdue: flag }))
+    .optional()
+    .describe('Storing members whose copies do not count; overdue ones are repaired like a loss'),
   bytesStored: number,
   bytesFree: number,
   scrub: z

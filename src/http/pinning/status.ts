@@ -13,8 +13,7 @@ export function progressOf(pin: PinReport | null): Pick<PinStatus, 'status' | 'i
     return { status: 'failed', info: { status_details: 'the pin was removed or has expired' } };
   const { copies, min, allocations, bytes, expiresAt } = pin;
   const states = copies.map(({ status }) => status?.state ?? 'queued');
-  // While a new leader checks the copies, their holders' reports count.
-  const held = pin.verified ?? states.filter((state) => state === 'pinned').length;
+  const held = copies.filter(({ verified }) => verified === true).length;
   const error = copies.find(({ status }) => status?.lastError)?.status?.lastError;
   const info = {
     status_details: `${held} of ${min} copies${error ? `; ${error}` : ''}`,

@@ -25,6 +25,8 @@ export interface Facts {
   readonly failureTolerance: number;
   /** null while the leader has not counted them. */
   readonly underReplicated: number | null;
+  /** Members whose copies have been unknown for the whole grace time, and count as lost. */
+  readonly overdue?: readonly { readonly node: string; readonly cause: string }[];
   readonly members: readonly MemberFacts[];
 }
 
@@ -100,6 +102,12 @@ const recordChecks = {
   },
 } satisfies Partial<Record<RuleName, RecordCheck>>;
 
+/** The most members that one alert names. */
+const namedMax = 3;
+
+const lostText = ({ node, cause }: { node: string; cause: string }): string =>
+  `the copies on ${node} count as lost (${cause})`;
+
 function failureOf({ name, state, draining }: MemberFacts): Verdict {
   if (state === 'failed') return `${name} does not answer`;
   if (state === 'left') return !draining && `${name} was stopped and has not returned`;
@@ -120,16 +128,24 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
     if (voters < 2 || spare >= threshold) return false;
     return `${spare === 0 ? 'none' : spare} of the ${voters} voters may still fail`;
   });
-  check('under-replicated', null, (threshold) =>
-    short === null
-      ? null
-      : short > threshold && `${count(short, 'pin')} below the minimum of copies`,
-  );
+  const { overdue = [] } = facts;
+  check('under-replicated', null, (threshold) => {
+    if (short === null) return null;
+    const causes = overdue.slice(0, namedMax).map((one) => `; ${lostText(one)}`);
+    return (
+      short > threshold && `${count(short, 'pin')} below the minimum of copies${causes.join('')}`
+    );
+  });
   for (const member of facts.members) {
     const { name, record } = member;
+    // A silent member has an alert of its own.
+    const lost = overdue.find(({ node, cause }) => node === name && cause !== 'silent');
     check('member-failed', name, () => failureOf(member));
     for (const [rule, judge] of Object.entries<RecordCheck>(recordChecks))
-      check(rule as RuleName, name, (limit) => record && judge(record, limit, facts.wallMs));
+      check(rule as RuleName, name, (limit) => {
+        if (rule === 'storage-damage' && lost !== undefined) return lostText(lost);
+        return record && judge(record, limit, facts.wallMs);
+      });
   }
   return found;
 }

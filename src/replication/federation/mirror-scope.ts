@@ -6,7 +6,7 @@
 import type { CidText } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { differenceOf } from '../holder/list-difference.ts';
-import { createPinChanges, type PinChanges } from '../pin-changes.ts';
+import { type ChangeCursor, type ChangePage, createChangeCursor } from '../machine/pin-changes.ts';
 import type { MirrorNode } from './mirror-changes.ts';
 import type { ServicePinset } from './service-pinset.ts';
 
@@ -23,7 +23,7 @@ export interface MirrorWindow {
 
 export function createMirrorScope() {
   let after: CidText | null = null;
-  let changes: PinChanges | null = null;
+  let changes: ChangeCursor | null = null;
   const changed = new Set<CidText>();
 
   async function next({ stores }: MirrorNode, pinset: ServicePinset): Promise<MirrorWindow> {
@@ -40,9 +40,10 @@ export function createMirrorScope() {
     for (const pin of page.pins) pins.set(pin.cid, pin);
     const isWhole = after === null && end === null;
     if (!isWhole) {
-      changes ??= createPinChanges({ query, appliedIndex: catalog.appliedIndex });
-      if (changed.size < windowPins / 2)
-        for (const cid of await changes.next(windowPins / 2)) changed.add(cid);
+      changes ??= createChangeCursor(catalog.appliedIndex);
+      const read = changed.size < windowPins / 2 ? changes.read(windowPins / 2) : null;
+      for (const cid of read?.take((await query('pins.changed', read.args)) as ChangePage) ?? [])
+        changed.add(cid);
       const cids = [...changed];
       const found = (await query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
       for (const [i, cid] of cids.entries()) pins.set(cid, found.pins[i] ?? null);

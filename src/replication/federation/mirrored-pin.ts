@@ -3,7 +3,7 @@ import type { PeerId } from '../../base/brand.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { type ClusterAllocation, isFor } from '../../daemons/cluster/rest.ts';
-import { bytesUnknown } from '../plan/observed.ts';
+import { bytesUnknown } from '../plan/stored-size.ts';
 
 export interface Wanted {
   readonly cid: string;

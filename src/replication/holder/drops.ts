@@ -1,97 +1,110 @@
 /**
- * Drops copies that this node no longer needs.
+ * Drops copies that this node no longer needs. This is the only place that deletes a copy.
  *
  * A copy is dropped only because of one of these:
  * - the pin's committed removal (its tombstone);
- * - the committed refusal of the pin that a local add stored it for, or a proposal of that pin that
- *   no leader accepted;
- * - a committed allocation that omits this node and names the verified copies that it relied on,
+ * - the refusal of the pin that a local add stored it for;
+ * - a committed allocation that omits this node and names the proved copies that it relied on,
  *   and only while the leader confirms those copies.
  *
  * A pin's absence proves nothing. Nor does a catalog that may have missed a later pin of the same
  * content: after a partition this node may hold the last copy of something that was removed and
- * pinned again. A part of removed content may be a pin of its own that is still being copied from
- * here. It is then held like any other copy that has not been released.
+ * pinned again. So the catalog catches up first.
  */
-import type { CidText, LogIndex, PeerId } from '../../base/brand.ts';
-import { mayDrop, type PinRecord, type Tombstone } from '../../catalog/query-pins.ts';
-import type { ContentEngine } from '../../content/api.ts';
-import type { Adding } from '../add.ts';
+import { assert } from '../../base/assert.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
+import { summarized } from '../machine/event-groups.ts';
+import { reportLastsMs } from '../machine/report-timing.ts';
+import type { Procedure } from '../machine/runtime.ts';
+import type { HolderContext } from './api.ts';
+import type { AddedCopies } from './uncommitted-adds.ts';
 
-/** This many copies are dropped at once, so that they share their disk syncs. */
-const parallelMax = 64;
+type Reason = 'removed' | 'refused' | 'allocated-elsewhere';
 
-export interface DropsDeps {
-  readonly self: PeerId;
-  readonly engine: ContentEngine;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
-  readonly appliedIndex: () => LogIndex;
-  /** Running and recent adds, whose copies are not in the catalog yet. */
-  readonly adding: Pick<Adding, 'active' | 'added'>;
-  /** Resolves when the catalog here has all that was committed before; rejects without a leader. */
-  readonly caughtUp: () => Promise<LogIndex>;
-  /** While the cluster is paused, no copy is dropped and no garbage is collected. */
-  readonly paused: () => boolean;
+export interface Drops {
+  /** The leader confirms exactly these copies as surplus, answering a report sent at `sentMs`. */
+  release(cids: readonly CidText[], sentMs: Ms): void;
+  revokeReleases(): void;
+  /** Whether the copy may be unneeded. `pin` is null if the catalog has none. */
+  isCandidate(cid: CidText, pin: PinRecord | null): boolean;
+  /** Drops those of the copies for which there is a committed reason. */
+  drop(cids: readonly CidText[]): Procedure;
+  /** Such a copy may go at any moment, so it proves nothing to the leader. */
+  isDropping(cid: CidText): boolean;
 }
 
-export interface DropHandlers {
-  /** Whether the leader confirms that the pin has enough verified copies elsewhere. */
-  readonly isReleased: (cid: CidText) => boolean;
-  readonly onDropped: (cid: CidText, reason: string) => void;
-  /** A copy had to stay because of a pause or a running add. */
-  readonly onPostponed: () => void;
-}
+export function createDrops(
+  context: HolderContext,
+  { added, onDropped }: { added: AddedCopies; onDropped: (cid: CidText) => void },
+): Drops {
+  const { runtime, query, self, limits } = context;
+  let released: ReadonlySet<CidText> = new Set();
+  let releasedUntilMs: Ms = -Infinity;
+  let dropping: ReadonlySet<CidText> = new Set();
 
-/** Drops those of the copies for which there is a committed reason. */
-export async function dropCopies(
-  cids: readonly CidText[],
-  deps: DropsDeps & DropHandlers,
-): Promise<void> {
-  const { active, added } = deps.adding;
-  let current: Promise<unknown> | null = null;
+  const isReleased = (cid: CidText): boolean =>
+    released.has(cid) && runtime.nowMs() < releasedUntilMs;
 
-  /** The committed reason that permits dropping the copy, or null. */
-  async function licence(cid: CidText): Promise<string | null> {
-    const appliedIndex = deps.appliedIndex();
-    const pin = (await deps.query('pins.get', { cid })) as PinRecord | null;
-    if (pin === null) {
-      if (added.isRefused(cid, appliedIndex)) return 'refused';
-      const tombstone = (await deps.query('tombstones.get', { cid })) as Tombstone | null;
-      return tombstone !== null && added.removedSince(cid, tombstone.removedIndex)
-        ? 'removed'
-        : null;
+  const isSurplus = (pin: PinRecord): boolean => mayDrop(pin, self) && isReleased(pin.cid);
+
+  /** What permits dropping the copy by the local catalog, or null. */
+  function* reasonFor(cid: CidText): Procedure<Reason | null> {
+    const [pin = null] = (yield* query('pins.getMany', { cids: [cid] })).pins;
+    if (pin !== null) return isSurplus(pin) ? 'allocated-elsewhere' : null;
+    if (added.isRefused(cid)) return 'refused';
+    return (yield* query('tombstones.get', { cid })) === null ? null : 'removed';
+  }
+
+  function* dropOne(cid: CidText): Procedure<{ cid: CidText; reason: Reason } | null> {
+    const reason = yield* reasonFor(cid);
+    if (reason === null || added.isProtected(cid) || context.paused()) return null;
+    assert(dropping.has(cid), `${cid} is marked before it is dropped`);
+    yield* runtime.call('store.unpin', { cid });
+    if (reason === 'refused') added.forget(cid);
+    onDropped(cid);
+    return { cid, reason };
+  }
+
+  /** The copies with a reason. Most copies without a pin have none, and need no leader. */
+  function* withReason(cids: readonly CidText[]): Procedure<CidText[]> {
+    const reasons = yield* runtime.all(cids.map(reasonFor));
+    return cids.filter((_, i) => reasons[i]?.ok !== true || reasons[i].value !== null);
+  }
+
+  function* drop(cids: readonly CidText[]): Procedure {
+    assert(dropping.size === 0, 'one drop runs at a time');
+    const dropped: { cid: CidText; reason: Reason }[] = [];
+    try {
+      for (let at = 0; at < cids.length; at += limits.drops) {
+        const group = yield* withReason(cids.slice(at, at + limits.drops));
+        if (group.length === 0) continue;
+        // A proof that began before this mark is for an allocation that the catalog will show.
+        dropping = new Set(group);
+        yield* runtime.call('catalog.catchUp', null);
+        const outcomes = yield* runtime.all(group.map(dropOne));
+        dropped.push(...outcomes.flatMap((outcome) => (outcome.ok && outcome.value) || []));
+        // `conflict`: an add has just stored the copy again, and will announce it.
+        for (const outcome of outcomes)
+          if (!outcome.ok && outcome.error.code !== 'conflict') throw outcome.error;
+      }
+    } finally {
+      dropping = new Set();
+      for (const [first, count] of summarized(dropped, ({ reason }) => reason))
+        runtime.event('copy-forgotten', { ...first, ...count });
     }
-    added.seen(cid, pin.version);
-    return mayDrop(pin, deps.self) && deps.isReleased(cid) ? 'allocated-elsewhere' : null;
   }
 
-  /**
-   * Like `licence`, but after catching up: an entry that is not applied here yet may have recreated
-   * the pin. A pin that was refused a moment ago may have been pinned by someone else since this
-   * group caught up. Without a leader the copy stays for a later round.
-   */
-  async function sureLicence(cid: CidText): Promise<string | null> {
-    const reason = await licence(cid);
-    if (reason === null) return null;
-    if (current === null || reason === 'refused') current = deps.caughtUp();
-    await current;
-    return licence(cid);
-  }
-
-  async function drop(cid: CidText): Promise<void> {
-    const reason = deps.paused() ? null : await sureLicence(cid);
-    // An add stores its blocks before its pin is committed: an old tombstone must not take them.
-    const addRuns = reason !== null && reason !== 'allocated-elsewhere' && active() > 0;
-    if (deps.paused() || addRuns) return deps.onPostponed();
-    if (reason === null) return;
-    await deps.engine.unpin(cid);
-    added.forget(cid);
-    deps.onDropped(cid, reason);
-  }
-
-  for (let at = 0; at < cids.length; at += parallelMax) {
-    current = null;
-    const results = await Promise.allSettled(cids.slice(at, at + parallelMax).map(drop));
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
-  }
+  return {
+    release: (cids, sentMs) => {
+      released = new Set(cids);
+      releasedUntilMs = sentMs + reportLastsMs(context.members());
+    },
+    revokeReleases: () => {
+      released = new Set();
+    },
+    isCandidate: (cid, pin) => !added.isProtected(cid) && (pin === null || isSurplus(pin)),
+    drop,
+    isDropping: (cid) => dropping.has(cid),
+  };
 }

@@ -3,26 +3,23 @@
  * are not allocated here. The node reports these instead of everything that it holds.
  */
 import type { CidText } from '../../base/brand.ts';
-import type { PinStatus } from '../../content/api.ts';
-
-/** A node with more exceptions than this cannot vouch for its other copies. */
-const exceptionsMax = 30_000;
+import type { CopyStatus } from '../../wire/node-message.ts';
 
 export interface Exceptions {
-  get(cid: CidText): PinStatus | undefined;
-  all(): PinStatus[];
+  get(cid: CidText): CopyStatus | undefined;
+  all(): CopyStatus[];
   /** Returns false if the list is full and does not have this CID. */
-  put(status: PinStatus): boolean;
+  put(status: CopyStatus): boolean;
   remove(cid: CidText): void;
   /** Whether at least half of the list is free. */
   hasRoom(): boolean;
 }
 
 export function createExceptions(
-  onChange: (cid: CidText, status: PinStatus | null) => void,
-  sizeMax = exceptionsMax,
+  onChange: (cid: CidText, status: CopyStatus | null) => void,
+  sizeMax: number,
 ): Exceptions {
-  const listed = new Map<CidText, PinStatus>();
+  const listed = new Map<CidText, CopyStatus>();
   return {
     get: (cid) => listed.get(cid),
     all: () => [...listed.values()],

@@ -2,94 +2,83 @@
  * Schedules the collection of unpinned blocks. They are collected shortly after a copy is dropped.
  * They are also collected after every start, because a crash before that or during an add leaves
  * some, and once a day, because some become garbage through time alone.
+ *
+ * A part of removed content may be a pin of its own that is still being copied from here. It is
+ * pinned first, and then held like any other copy that has not been released.
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
-import type { ContentEngine, LooseRoots } from '../../content/api.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { mayDrop } from '../../catalog/query-pins.ts';
+import { attempt, type Procedure } from '../machine/runtime.ts';
+import type { HolderContext } from './api.ts';
 
-const collectAfterMs = 30_000;
-const collectEveryMs = 86_400_000;
-const pageLimit = 1000;
-
-export interface GarbageDeps {
-  readonly self: PeerId;
-  readonly engine: ContentEngine;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
-  readonly paused: () => boolean;
-  readonly onFailure: (text: string, error: unknown) => void;
-}
+const collectAfterMs: Ms = 30_000;
+const collectEveryMs: Ms = 86_400_000;
+const failureText = 'garbage was not collected';
 
 export interface Garbage {
   start(): void;
-  stop(): void;
   dropped(cid: CidText): void;
   collectLater(): void;
 }
 
-export function createGarbage(deps: GarbageDeps): Garbage {
-  const { self, engine } = deps;
-  /** When each recently dropped copy was dropped. Its blocks must stay for a while. */
+export function createGarbage(context: HolderContext): Garbage {
+  const { runtime, query, self, limits } = context;
+  /** When each recently dropped copy was dropped, oldest first. Its blocks stay for a while. */
   const recent = new Map<CidText, Ms>();
-  let collectTimer: NodeJS.Timeout | null = null;
-  let daily: NodeJS.Timeout | undefined;
-  let running = false;
-
-  /** One collection at a time. A copy dropped during one is spared and needs the next. */
-  function collectLater(afterMs: Ms = collectAfterMs): void {
-    if (!running) return;
-    collectTimer ??= setTimeout(async () => {
-      const againMs = await collect().catch((error: unknown) => {
-        if (running) deps.onFailure('garbage was not collected', error);
-        return collectAfterMs;
-      });
-      collectTimer = null;
-      if (againMs !== null) collectLater(againMs);
-    }, afterMs);
-  }
+  const wanted = runtime.signal();
 
   /** Pins the loose blocks that are the root of a pin whose other copies are not proved yet. */
-  async function keepParts(): Promise<void> {
+  function* keepParts(): Procedure {
     for (let after: number | null = 0; after !== null; ) {
-      const { cids, next }: LooseRoots = await engine.looseRoots(after);
-      for (let at = 0; at < cids.length; at += pageLimit) {
-        const answer = await deps.query('pins.getMany', { cids: cids.slice(at, at + pageLimit) });
-        const { pins } = answer as { pins: (PinRecord | null)[] };
+      const page: { cids: readonly CidText[]; next: number | null } = yield* runtime.call(
+        'store.looseRoots',
+        { after },
+      );
+      for (let at = 0; at < page.cids.length; at += limits.page) {
+        const cids = page.cids.slice(at, at + limits.page);
+        const { pins } = yield* query('pins.getMany', { cids });
         const needed = pins.flatMap((pin) => (pin === null || mayDrop(pin, self) ? [] : [pin.cid]));
-        for (const cid of await engine.abandoned(needed)) engine.pin(cid);
+        if (needed.length === 0) continue;
+        const abandoned = yield* runtime.call('store.abandoned', { cids: needed });
+        yield* runtime.call('store.pin', { cids: abandoned });
       }
-      after = next;
+      after = page.next;
     }
   }
 
   /** Collects garbage. Returns the delay until there is more to collect, or null. */
-  async function collect(): Promise<Ms | null> {
-    if (deps.paused()) return collectAfterMs;
-    await keepParts();
-    const dueMs = performance.now() - collectAfterMs;
-    for (const [cid, atMs] of recent) if (atMs <= dueMs) recent.delete(cid);
-    // Spare recent ones: a user may undo a removal, and all nodes collect at about the same time.
-    await engine.collectGarbage([...recent.keys()]);
+  function* collect(): Procedure<Ms | null> {
+    if (context.paused()) return collectAfterMs;
+    const dueMs = runtime.nowMs() - collectAfterMs;
+    const due = [...recent].filter(([, atMs]) => atMs <= dueMs);
+    // A part may have been pinned by an entry that this node has not applied yet.
+    if (due.length > 0) yield* runtime.call('catalog.catchUp', null);
+    yield* keepParts();
+    for (const [cid, atMs] of due) if (recent.get(cid) === atMs) recent.delete(cid);
+    // A user may undo a removal, and all nodes collect at about the same time.
+    yield* runtime.call('store.collect', { spared: [...recent.keys()] });
     const [oldestMs] = recent.values();
-    if (oldestMs === undefined) return null;
-    return Math.max(1, oldestMs + collectAfterMs - performance.now());
+    return oldestMs === undefined ? null : oldestMs + collectAfterMs - runtime.nowMs();
+  }
+
+  function* loop(): Procedure {
+    for (let delayMs: Ms | null = collectAfterMs; ; ) {
+      if (delayMs === null) yield* wanted.wait(collectEveryMs);
+      yield* runtime.sleep(delayMs ?? collectAfterMs);
+      wanted.clear();
+      const outcome = yield* attempt(collect());
+      if (!outcome.ok) runtime.failure(failureText, outcome.error);
+      delayMs = outcome.ok ? outcome.value : collectAfterMs;
+    }
   }
 
   return {
-    start: () => {
-      running = true;
-      collectLater();
-      daily = setInterval(collectLater, collectEveryMs);
-    },
-    stop: () => {
-      running = false;
-      clearInterval(daily);
-      if (collectTimer !== null) clearTimeout(collectTimer);
-    },
+    start: () => runtime.spawn(failureText, loop()),
     dropped: (cid) => {
-      recent.delete(cid); // the oldest comes first
-      recent.set(cid, performance.now());
-      collectLater();
+      recent.delete(cid);
+      recent.set(cid, runtime.nowMs());
+      wanted.raise();
     },
-    collectLater: () => collectLater(),
+    collectLater: wanted.raise,
   };
 }

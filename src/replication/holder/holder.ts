@@ -1,119 +1,130 @@
-/** Wires together a node's duties as a holder: its pin tracker, its scrub and its reports. */
-import { join } from 'node:path';
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import { isVoteless } from '../../consensus/voter-liveness.ts';
-import type { ContentEngine } from '../../content/api.ts';
-import { writeDurably } from '../../system/durable-file.ts';
-import { readStoredJson } from '../../system/stored-file.ts';
-import type { Report, ReportAnswer } from '../../wire/node-message.ts';
-import type { Adding } from '../add.ts';
-import type { ReplicationDeps } from '../api.ts';
-import { summarized } from '../event-groups.ts';
+/**
+ * The holder: a node's duties towards its own copies, as a step machine. This file wires its parts,
+ * and decides what the node may say about the copies that it does not list.
+ */
+import { unreachable } from '../../base/assert.ts';
+import type { Ms } from '../../base/brand.ts';
+import type { HolderState } from '../../wire/node-message.ts';
+import { queryOf } from '../machine/catalog-calls.ts';
+import { createRuntime } from '../machine/runtime.ts';
+import type {
+  Holder,
+  HolderCalls,
+  HolderContext,
+  HolderEvent,
+  HolderOptions,
+  HolderServices,
+  HolderView,
+} from './api.ts';
+import { createDrops } from './drops.ts';
 import { createExceptions } from './exceptions.ts';
+import { createGarbage } from './garbage.ts';
+import { executeOrder } from './order-execution.ts';
 import { createPinTracker } from './pin-tracker.ts';
 import { createReporter } from './reporter.ts';
-import { createScrub, type ScrubState, scrubStateSchema } from './scrub.ts';
+import { createScrub } from './scrub.ts';
+import { createStoreWatch } from './store-watch.ts';
+import { createAddedCopies } from './uncommitted-adds.ts';
 
-const readIndexTimeoutMs: Ms = 5000;
-/** Copies that are dropped within this time share their events. */
-const forgottenGatherMs: Ms = 100;
+export function createHolder(view: HolderView, options: HolderOptions): Holder {
+  const { runtime, machineOf } = createRuntime<HolderCalls>();
+  const context: HolderContext = { ...view, ...options, runtime, query: queryOf(runtime) };
+  /** When the node last stopped vouching; null while it vouches. */
+  let unvouchedSinceMs: Ms | null = null;
 
-export interface HolderParts {
-  readonly engine: ContentEngine;
-  readonly adding: Adding;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
-  readonly holdsContent: () => boolean;
-  readonly deliver: (leader: PeerId, report: Report) => Promise<ReportAnswer>;
-  readonly onAnswer: (answer: ReportAnswer) => void;
-}
+  const added = createAddedCopies(options.limits.unsettledAdds);
+  const garbage = createGarbage(context);
+  const exceptions = createExceptions(
+    (cid, status) => reporter.exceptionChanged(cid, status),
+    options.limits.exceptions,
+  );
+  const store = createStoreWatch(context, (isDown) => {
+    // Copies may have changed unseen while the store was down.
+    if (!isDown) tracker.rescan();
+    reporter.hurry();
+  });
+  const drops = createDrops(context, {
+    added,
+    onDropped: (cid) => {
+      exceptions.remove(cid);
+      garbage.dropped(cid);
+      reporter.copyChanged(cid, null);
+    },
+  });
+  const tracker = createPinTracker(context, {
+    exceptions,
+    added,
+    drops,
+    onHeld: (copy) => reporter.copyChanged(copy.cid, copy),
+    onVouched: () => reporter.hurry(),
+  });
+  const scrub = createScrub(context, { store, onUrgency: () => reporter.hurry() });
+  const reporter = createReporter(context, {
+    exceptions,
+    store,
+    state,
+    onReleased: (cids, sentMs) => {
+      drops.release(cids, sentMs);
+      if (!view.paused()) tracker.recheck(cids);
+    },
+  });
 
-export function createHolder(deps: ReplicationDeps, parts: HolderParts) {
-  const { node, onFailure } = deps;
-  const { self, replica, directory, leadership } = node;
-  const { engine, query } = parts;
-  const scrubFile = join(deps.folder.contentDir, 'scrub.json');
-  const forgotten: { cid: CidText; reason: string }[] = [];
-
-  function reportForgotten(): void {
-    for (const [first, count] of summarized(forgotten.splice(0), ({ reason }) => reason))
-      deps.event('copy-forgotten', { ...first, ...count });
+  function state(): HolderState {
+    const unvouched = (type: Exclude<HolderState['type'], 'vouching'>): HolderState => {
+      unvouchedSinceMs ??= runtime.nowMs();
+      return { type, forMs: runtime.nowMs() - unvouchedSinceMs };
+    };
+    const through = tracker.through();
+    if (store.isDown()) return unvouched('store-down');
+    if (scrub.isUrgent()) return unvouched('rehashing');
+    if (through === null) return unvouched(tracker.hasOverflowed() ? 'overflow' : 'starting');
+    unvouchedSinceMs = null;
+    return { type: 'vouching', through, appliedIndex: view.appliedIndex() };
   }
 
-  /** The file holds only a position, so the scrub starts again without it. */
-  function loadScrub(): ScrubState | null {
-    try {
-      return readStoredJson(scrubFile, scrubStateSchema);
-    } catch (thrown) {
-      onFailure("the scrub's position was not read", asAgentError(thrown));
-      return null;
+  function onEvent(event: HolderEvent): void {
+    switch (event.type) {
+      case 'applied':
+        tracker.trigger();
+        break;
+      case 'leader-changed':
+        drops.revokeReleases();
+        reporter.leaderChanged();
+        break;
+      case 'copy-changed':
+        reporter.copyChanged(event.status.cid, event.status);
+        tracker.noticed(event.status);
+        break;
+      case 'damage':
+        scrub.damaged();
+        break;
+      case 'store-restarted':
+        tracker.rescan();
+        // Interrupted work may have left blocks behind.
+        garbage.collectLater();
+        break;
+      case 'store-link':
+        store.linkChanged(event.isUp);
+        break;
+      case 'add-stored':
+        for (const { cid, isNew } of event.roots) added.begin(cid, isNew);
+        break;
+      case 'add-ended':
+        for (const cid of event.cids) added.end(cid, event.end);
+        tracker.trigger();
+        break;
+      default:
+        unreachable(event);
     }
   }
 
-  const exceptions = createExceptions((cid, status) => reporter.exceptionChanged(cid, status));
-  const tracker = createPinTracker({
-    self,
-    engine,
-    query,
-    exceptions,
-    adding: parts.adding,
-    appliedIndex: node.stores.catalog.appliedIndex,
-    paused: deps.paused,
-    caughtUp: () => replica.read(readIndexTimeoutMs),
-    onHeld: (copy) => reporter.copyChanged(copy.cid, copy),
-    onVouched: () => reporter.hurry(),
-    onForgotten: (cid, reason) => {
-      reporter.copyChanged(cid, null);
-      if (forgotten.push({ cid, reason }) === 1) setTimeout(reportForgotten, forgottenGatherMs);
+  const machine = machineOf<HolderServices, HolderEvent>({
+    start: () => {
+      for (const part of [reporter, tracker, scrub, garbage]) part.start();
     },
-    onFailure,
+    onEvent,
+    onSuspended: drops.revokeReleases,
+    services: { order: (order) => executeOrder(order, { runtime, tracker, drops, scrub }) },
   });
-  const scrub = createScrub({
-    engine,
-    periodMs: deps.config.content.scrubPeriodMs,
-    wallMs: () => deps.clock.wallMs(),
-    total: async () =>
-      ((await query('allocations.count', { peer: self })) as { count: number }).count,
-    load: loadScrub,
-    save: (state) => writeDurably(scrubFile, JSON.stringify(state)),
-    onUrgency: () => reporter.hurry(),
-    onFailure,
-  });
-  const reporter = createReporter({
-    ...parts,
-    incarnation: deps.incarnation,
-    exceptions: exceptions.all,
-    through: () => (scrub.isUrgent() ? null : tracker.through()),
-    epoch: () => node.member.epoch,
-    // A node that takes no more entries misses new pins. It stops reporting, so that it is
-    // replaced.
-    leader: () => (isVoteless(replica.status().cannotLeadReason) ? null : leadership.view().leader),
-    members: () => directory.configuration().members.length,
-    onAnswer: (answer) => {
-      parts.onAnswer(answer);
-      tracker.release(answer.released);
-    },
-    onFailure,
-  });
-
-  return {
-    tracker,
-    scrub,
-    start: (): void => {
-      engine.onPinChange((status) => {
-        reporter.copyChanged(status.cid, status);
-        tracker.noticed(status);
-      });
-      for (const part of [reporter, tracker, scrub]) part.start();
-    },
-    stop: async (): Promise<void> => {
-      await Promise.all([tracker.stop(), reporter.stop(), scrub.stop()]);
-      reportForgotten();
-    },
-    leaderChanged: (): void => {
-      // The previous leader's releases are not valid under the new one.
-      tracker.release([]);
-      reporter.leaderChanged();
-    },
-  };
+  return { ...machine, usage: store.usage, scrub: scrub.progress };
 }

@@ -21,7 +21,8 @@ export function differenceOf(first: KeyPage, second: KeyPage): Difference {
   const after = ends.sort()[0] ?? null;
   const covered = ({ keys }: KeyPage): Set<string> =>
     new Set(keys.filter((key) => after === null || key <= after));
-  const [one, two] = [covered(first), covered(second)];
+  const one = covered(first);
+  const two = covered(second);
   return {
     onlyFirst: [...one].filter((key) => !two.has(key)),
     onlySecond: [...two].filter((key) => !one.has(key)),

@@ -5,89 +5,89 @@
  * unchanged pins cost almost nothing.
  *
  * The node vouches for its unlisted copies only after a whole scan has fitted into the list. The
- * scan is fast after a start, after a restart of the engine, and when a copy has vanished.
+ * scan is fast after a start, after an outage of the store, and when a copy has vanished.
  */
+import { assert } from '../../base/assert.ts';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
-import { errorText } from '../../base/error.ts';
-import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
-import type { CidPage } from '../../catalog/query-placements.ts';
-import type { PinStatus } from '../../content/api.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import { createPinChanges } from '../pin-changes.ts';
-import { type DropsDeps, dropCopies } from './drops.ts';
+import { AgentError } from '../../base/error.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CopyStatus } from '../../wire/node-message.ts';
+import { createPinChanges } from '../machine/pin-changes.ts';
+import { createRounds } from '../machine/rounds.ts';
+import type { Procedure } from '../machine/runtime.ts';
+import type { HolderContext } from './api.ts';
+import type { Drops } from './drops.ts';
 import type { Exceptions } from './exceptions.ts';
-import { createGarbage } from './garbage.ts';
 import { differenceOf } from './list-difference.ts';
+import type { AddedCopies } from './uncommitted-adds.ts';
 
-const pageLimit = 1000;
-/** A round stops looking for more copies to check once it has this many. */
-const checksMax = 5000;
-/** The pages that a fast scan compares in one round. */
-const fastPagesMax = 20;
-/** A round with this many copies rests as after this much work, so that groups grow in a burst. */
-const [burstCopies, burstWorkMs] = [10, 60];
+const periodMs: Ms = 5000;
+/** A round with this many copies is part of a burst. */
+const burstCopies = 10;
+/** In a burst, a round rests as after this much work, so that its groups grow. */
+const burstWorkMs: Ms = 60;
 
-export interface PinTrackerDeps extends DropsDeps {
+export interface PinTrackerDeps {
   readonly exceptions: Exceptions;
+  readonly added: AddedCopies;
+  readonly drops: Drops;
   /** A new or changed pin already has its copy here, which the leader may not know. */
-  readonly onHeld: (copy: PinStatus) => void;
+  readonly onHeld: (copy: CopyStatus) => void;
   /** `through` has changed in a way that the leader is waiting for. */
   readonly onVouched: () => void;
-  readonly onForgotten: (cid: CidText, reason: string) => void;
-  readonly onFailure: (text: string, error: unknown) => void;
 }
 
 export interface PinTracker {
   start(): void;
-  stop(): Promise<void>;
   /** The catalog may have changed. */
   trigger(): void;
-  /** The engine reports a copy's state. */
-  noticed(status: PinStatus): void;
+  /** The store reports a copy's state. */
+  noticed(status: CopyStatus): void;
   /** Checks these copies in the next round. */
   recheck(cids: readonly CidText[]): void;
+  /** Vouches for nothing until all copies have been compared with the catalog again. */
+  rescan(): void;
   /** Every copy allocated here up to this index is complete or an exception; null if unknown. */
   through(): LogIndex | null;
-  /** The leader confirms that exactly these pins have enough verified copies elsewhere. */
-  release(cids: readonly CidText[]): void;
-  /** The engine restarted. Its interrupted work may have left blocks behind. */
-  restarted(): void;
+  /** Whether some exceptions did not fit into the list. */
+  hasOverflowed(): boolean;
 }
 
-const absent = (cid: CidText, lastError: string | null): PinStatus => ({
-  cid,
-  state: lastError === null ? 'queued' : 'failed',
-  sinceMs: Date.now(),
-  attempts: 0,
-  bytesDone: 0,
-  bytesTotal: null,
-  blocks: 0,
-  lastError,
-});
+interface Scan {
+  after: CidText | null;
+  readonly isFast: boolean;
+  /** Every exception since the scan began is listed. */
+  isFaithful: boolean;
+}
 
-export function createPinTracker(deps: PinTrackerDeps): PinTracker {
-  const { self, engine, exceptions } = deps;
-  const { active, added } = deps.adding;
-  const changes = createPinChanges(deps);
-  const garbage = createGarbage(deps);
+/** What the checks of one round have found. */
+interface Findings {
+  /** Copies that may be unneeded. */
+  readonly needless: CidText[];
+  /** Some checked pin is allocated here. */
+  concernsSelf: boolean;
+}
+
+const newScan = (isFast: boolean): Scan => ({ after: null, isFast, isFaithful: true });
+
+export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): PinTracker {
+  const { runtime, query, self, limits } = context;
+  const { exceptions, added, drops } = deps;
+  const changes = createPinChanges(context);
+  const rounds = createRounds(runtime, {
+    periodMs,
+    run: reconcile,
+    failureText: 'the local copies were not reconciled',
+  });
   /** Pins whose copy here may not be as the catalog wants it. */
   const open = new Set<CidText>();
-  /** `isFaithful`: every exception since the scan began is listed. */
-  let scan = { after: null as CidText | null, isFast: true, isFaithful: true };
+  let scan = newScan(true);
   let through: LogIndex | null = null;
   let overflowed = false;
-  /** A droppable copy had to stay, so a fast scan must find it again. */
+  /** A copy stayed because of a pause, so a fast scan must find it again. */
   let postponed = false;
-  /** The engine has reported changes since the last round. */
+  /** The store has reported changes since the last round. */
   let isBusy = false;
-  let released: ReadonlySet<CidText> = new Set();
-  const rounds = createReconcileLoop({
-    periodMs: 5000,
-    gatherMs: 20,
-    apartMs: 100,
-    run: reconcile,
-    onFailure: (error) => deps.onFailure('the local copies were not reconciled', error),
-  });
 
   function withdraw(): void {
     if (through === null) return;
@@ -95,13 +95,13 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
     deps.onVouched();
   }
 
-  function scanAnew(): void {
-    scan = { after: null, isFast: true, isFaithful: true };
+  function rescan(): void {
+    scan = newScan(true);
     withdraw();
     rounds.trigger();
   }
 
-  function list(status: PinStatus): boolean {
+  function list(status: CopyStatus): boolean {
     if (exceptions.put(status)) return true;
     overflowed = true;
     scan.isFaithful = false;
@@ -109,14 +109,20 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
     return false;
   }
 
+  function listMissing(cid: CidText, lastError: string | null): void {
+    const progress = { attempts: 0, bytesDone: 0, bytesTotal: null, blocks: 0 };
+    const state = lastError === null ? 'queued' : 'failed';
+    list({ cid, state, sinceMs: context.wallMs(), ...progress, lastError });
+  }
+
   /** Compares the next page of allocations with the local copies. Returns true at the end. */
-  async function compare(current: typeof scan): Promise<boolean> {
-    const asked = { peer: self, after: current.after, limit: pageLimit };
-    const page = (await deps.query('allocations.forPeer', asked)) as CidPage;
-    const held = await engine.pins(current.after, pageLimit);
+  function* compare(current: Scan): Procedure<boolean> {
+    const range = { after: current.after, limit: limits.page };
+    const page = yield* query('allocations.forPeer', { peer: self, ...range });
+    const held = yield* runtime.call('store.pins', range);
     const { onlyFirst, onlySecond, after } = differenceOf(
       { keys: page.cids, last: page.next === null },
-      { keys: held.map(({ cid }) => cid), last: held.length < pageLimit },
+      { keys: held.map(({ cid }) => cid), last: held.length < limits.page },
     );
     for (const cid of [...onlyFirst, ...onlySecond]) open.add(cid);
     for (const { cid, state } of held)
@@ -125,13 +131,11 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
     return after === null;
   }
 
-  function fetch(cid: CidText): void {
-    try {
-      list(absent(cid, null));
-      engine.pin(cid);
-    } catch (error) {
-      list(absent(cid, errorText(error).slice(0, 1024)));
-      deps.onFailure("a pin can't be held here", error);
+  function* fetch(cids: readonly CidText[]): Procedure {
+    for (const cid of cids) listMissing(cid, null);
+    for (const { cid, error } of yield* runtime.call('store.pin', { cids })) {
+      listMissing(cid, error.slice(0, 1024));
+      runtime.failure("a pin can't be held here", new AgentError('bad-request', error));
     }
   }
 
@@ -139,126 +143,111 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
   const isVouchedFor = ({ cid, allocation }: PinRecord): boolean =>
     through !== null && allocation.version <= through && exceptions.get(cid) === undefined;
 
-  /** Fetches missing copies, lists the exceptions, and returns the copies that may be unneeded. */
-  async function check(cids: readonly CidText[]) {
-    const needless: CidText[] = [];
-    let concernsSelf = false;
-    const answer = (await deps.query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
-    const held = new Map((await engine.pinsOf(cids)).map((copy) => [copy.cid, copy]));
+  /** Fetches the missing copies and lists the exceptions. */
+  function* check(cids: readonly CidText[], findings: Findings): Procedure {
+    const { pins } = yield* query('pins.getMany', { cids });
+    const copies = yield* runtime.call('store.pinsOf', { cids });
+    const held = new Map(copies.map((copy) => [copy.cid, copy]));
+    const missing: CidText[] = [];
     for (const [i, cid] of cids.entries()) {
-      const pin = answer.pins[i] ?? null;
+      const pin = pins[i] ?? null;
       const copy = held.get(cid);
       const wanted = pin?.allocation.peers.includes(self) ?? false;
-      concernsSelf ||= wanted;
-      if (pin !== null) added.seen(cid, pin.version);
+      findings.concernsSelf ||= wanted;
+      if (pin !== null) added.forget(cid);
       if (pin !== null && wanted && copy === undefined) {
-        if (isVouchedFor(pin)) scanAnew();
-        fetch(cid);
+        if (isVouchedFor(pin)) rescan();
+        missing.push(cid);
         continue;
       }
       const isComplete = copy?.state === 'pinned';
       if (pin !== null && isComplete) deps.onHeld(copy);
       if (pin === null || copy === undefined || (wanted && isComplete)) exceptions.remove(cid);
       else list(copy);
-      if (copy === undefined || wanted) continue;
-      if (pin === null || (mayDrop(pin, self) && released.has(cid))) needless.push(cid);
+      if (copy !== undefined && drops.isCandidate(cid, pin)) findings.needless.push(cid);
     }
-    return { needless, concernsSelf };
+    if (missing.length > 0) yield* fetch(missing);
   }
 
-  const drop = (cids: readonly CidText[]): Promise<void> =>
-    dropCopies(cids, {
-      ...deps,
-      isReleased: (cid) => released.has(cid),
-      onPostponed: () => {
-        postponed = true;
-      },
-      onDropped: (cid, reason) => {
-        exceptions.remove(cid);
-        garbage.dropped(cid);
-        deps.onForgotten(cid, reason);
-      },
-    });
-
   /** Runs `work`, and leaves the CIDs for the next round if it fails. */
-  async function orReopen<T>(cids: readonly CidText[], work: Promise<T>): Promise<T> {
+  function* orReopen(cids: readonly CidText[], work: Procedure): Procedure {
     try {
-      return await work;
+      yield* work;
     } catch (thrown) {
       for (const cid of cids) open.add(cid);
       throw thrown;
     }
   }
 
-  async function checkOpen() {
+  function* checkOpen(): Procedure<Findings> {
     const cids = [...open];
-    const needless: CidText[] = [];
-    let concernsSelf = false;
-    for (let at = 0; at < cids.length; at += pageLimit) {
-      const page = cids.slice(at, at + pageLimit);
+    const findings: Findings = { needless: [], concernsSelf: false };
+    for (let at = 0; at < cids.length; at += limits.page) {
+      const page = cids.slice(at, at + limits.page);
       // A copy that changes during its check is opened again.
       for (const cid of page) open.delete(cid);
-      const found = await orReopen(page, check(page));
-      needless.push(...found.needless);
-      concernsSelf ||= found.concernsSelf;
+      yield* orReopen(page, check(page, findings));
     }
-    return { needless, concernsSelf };
+    return findings;
   }
 
   /** Finds the copies to check. Returns true if the scan has reached its end. */
-  async function gather(current: typeof scan): Promise<boolean> {
+  function* gather(current: Scan): Procedure<boolean> {
     const before = open.size;
-    do for (const cid of await changes.next(pageLimit)) open.add(cid);
-    while (changes.more() && open.size < checksMax);
+    for (const cid of added.settle(context.appliedIndex())) open.add(cid);
+    do for (const cid of yield* changes.next(limits.page)) open.add(cid);
+    while (changes.more() && open.size < limits.checks);
     // A slow scan yields to a burst of changes.
-    const pages = current.isFast ? fastPagesMax : Number(open.size === before && !isBusy);
+    const pages = current.isFast ? limits.scanPages : Number(open.size === before && !isBusy);
     isBusy = false;
-    for (let page = 0; page < pages && open.size < checksMax; page++)
-      if (await compare(current)) return true;
+    // A fast scan advances in every round, however many copies are open.
+    for (let page = 0; page < pages && (page === 0 || open.size < limits.checks); page++)
+      if (yield* compare(current)) return true;
     return false;
   }
 
-  async function reconcile(): Promise<Ms> {
-    const begunMs = performance.now();
-    const current = scan;
-    const hasEnded = await gather(current);
-    const isBurst = open.size >= burstCopies;
-    const { needless, concernsSelf } = await checkOpen();
+  /** Vouches for the changes that were checked, if the list is known to be complete. */
+  function advance(isScanComplete: boolean, concernsSelf: boolean): void {
+    if (through === null && !isScanComplete) return;
     const before = through;
-    const isComplete = hasEnded && current === scan && current.isFaithful;
-    if (through !== null || isComplete) through = changes.through();
+    through = changes.through();
+    overflowed = false;
+    assert(through >= (before ?? 0), 'a node vouches for ever newer entries');
     if (through !== before && (concernsSelf || before === null)) deps.onVouched();
-    if (isComplete) overflowed = false;
-    if (hasEnded && current === scan) scan = { after: null, isFast: false, isFaithful: true };
-    await orReopen(needless, drop(needless));
-    const mayDropNow = postponed && !deps.paused() && active() === 0;
-    if (!scan.isFast && (mayDropNow || (overflowed && exceptions.hasRoom()))) {
-      scan = { after: null, isFast: true, isFaithful: true };
-      postponed = false;
-    }
-    if (open.size > 0 || changes.more() || scan.isFast) rounds.trigger();
-    // Most of a round is spent waiting for the catalog's and the engine's threads.
-    return Math.max((performance.now() - begunMs) / 8, isBurst ? burstWorkMs : 0);
   }
 
-  function recheck(cids: readonly CidText[]): void {
-    if (cids.length === 0) return;
-    if (open.size < checksMax) for (const cid of cids) open.add(cid);
-    rounds.trigger();
+  function* reconcile(): Procedure<Ms> {
+    const begunMs = runtime.nowMs();
+    const current = scan;
+    const isAtEnd = yield* gather(current);
+    const isBurst = open.size >= burstCopies;
+    const { needless, concernsSelf } = yield* checkOpen();
+    const hasEnded = isAtEnd && current === scan;
+    advance(hasEnded && current.isFaithful, concernsSelf);
+    if (hasEnded) scan = newScan(false);
+    if (!context.paused()) yield* orReopen(needless, drops.drop(needless));
+    if (context.paused()) postponed ||= needless.length > 0;
+    const mayDropNow = postponed && !context.paused();
+    if (!scan.isFast && (mayDropNow || (overflowed && exceptions.hasRoom()))) {
+      scan = newScan(true);
+      postponed &&= !mayDropNow;
+    }
+    if (open.size > 0 || changes.more() || scan.isFast) rounds.trigger();
+    // Most of a round is spent waiting for the catalog's and the store's threads.
+    return Math.max((runtime.nowMs() - begunMs) / 8, isBurst ? burstWorkMs : 0);
   }
 
   return {
-    start: () => {
-      rounds.start();
-      garbage.start();
-    },
-    stop: async () => {
-      garbage.stop();
-      await rounds.stop();
-    },
+    start: rounds.start,
     trigger: rounds.trigger,
-    recheck,
+    rescan,
     through: () => through,
+    hasOverflowed: () => overflowed,
+    recheck: (cids) => {
+      if (cids.length === 0) return;
+      if (open.size < limits.checks) for (const cid of cids) open.add(cid);
+      rounds.trigger();
+    },
     noticed: (status) => {
       const before = exceptions.get(status.cid)?.state ?? 'pinned';
       const isComplete = status.state === 'pinned';
@@ -268,16 +257,6 @@ export function createPinTracker(deps: PinTrackerDeps): PinTracker {
       isBusy = true;
       open.add(status.cid);
       rounds.trigger();
-    },
-    release: (cids) => {
-      recheck(cids.filter((cid) => !released.has(cid)));
-      released = new Set(cids);
-      if (cids.length > 0) rounds.trigger();
-    },
-    restarted: () => {
-      // Lost calls may have left gaps anywhere.
-      scanAnew();
-      garbage.collectLater();
     },
   };
 }

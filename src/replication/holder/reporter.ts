@@ -6,189 +6,187 @@
  * A report lists only the exceptions. A leader of release 0.1.0 needs every copy instead, so a full
  * report begins with an empty part, whose answer tells which kind the leader takes.
  */
-import type { CidText, EpochId, LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { ContentEngine, PinStatus } from '../../content/api.ts';
-import { type Report, type ReportAnswer, reportPinsMax } from '../../wire/node-message.ts';
-import { firstReportMs, reportPeriodMs } from '../leader/node-views.ts';
+import type { CopyStatus, HolderState, Report, ReportAnswer } from '../../wire/node-message.ts';
+import { firstReportMs, reportPeriodMs } from '../machine/report-timing.ts';
+import { attempt, type Procedure } from '../machine/runtime.ts';
+import type { HolderContext } from './api.ts';
+import type { Exceptions } from './exceptions.ts';
+import type { StoreWatch } from './store-watch.ts';
 
 /** Changes within this time go in one report. */
-const gatherMs = 40;
+const gatherMs: Ms = 40;
 /** After a report that did not arrive: the leader may be just starting. */
-const retryMs = 250;
+const retryMs: Ms = 250;
+const failureText = 'the report did not reach the leader';
+const noUsage: Report['usage'] = { bytesStored: 0, bytesFree: 0, blocks: 0 };
 
 export interface ReporterDeps {
-  readonly engine: ContentEngine;
-  readonly incarnation: number;
-  readonly exceptions: () => readonly PinStatus[];
-  /** The log index up to which the exceptions are complete, or null. */
-  readonly through: () => LogIndex | null;
-  /** Whether copies may be placed here (a leecher holds content only for itself). */
-  readonly holdsContent: () => boolean;
-  readonly epoch: () => EpochId;
-  /** The leader to report to; null if there is none, or if this node has stopped taking part. */
-  readonly leader: () => PeerId | null;
-  /** The number of members. The more there are, the rarer the heartbeats. */
-  readonly members: () => number;
-  /** Sends to the leader, which may be this node. */
-  readonly deliver: (leader: PeerId, report: Report) => Promise<ReportAnswer>;
-  readonly onAnswer: (answer: ReportAnswer) => void;
-  readonly onFailure: (text: string, error: unknown) => void;
+  readonly exceptions: Exceptions;
+  readonly store: StoreWatch;
+  readonly state: () => HolderState;
+  /** The leader has answered a report that was sent at `sentMs`. */
+  readonly onReleased: (cids: readonly CidText[], sentMs: Ms) => void;
 }
 
 export interface Reporter {
   start(): void;
-  stop(): Promise<void>;
   leaderChanged(): void;
   /** Any copy has changed; null if it is gone. */
-  copyChanged(cid: CidText, status: PinStatus | null): void;
+  copyChanged(cid: CidText, status: CopyStatus | null): void;
   /** An exception has changed; null if it has ended. */
-  exceptionChanged(cid: CidText, status: PinStatus | null): void;
+  exceptionChanged(cid: CidText, status: CopyStatus | null): void;
   /** Sends the next report without waiting for the period. */
   hurry(): void;
 }
 
-type Part = Partial<Pick<Report, 'full' | 'more' | 'gone' | 'through'>> & {
-  readonly pins: readonly PinStatus[];
-};
+interface Part extends Partial<Pick<Report, 'full' | 'more' | 'gone'>> {
+  readonly pins: readonly CopyStatus[];
+  /** Absent in a list of all copies, and before the last part of a full report. */
+  readonly state?: HolderState;
+}
 
-export function createReporter(deps: ReporterDeps): Reporter {
-  const { engine } = deps;
-  const pending = new Map<CidText, PinStatus | null>();
+type Listing = 'exceptions' | 'all';
+
+export function createReporter(context: HolderContext, deps: ReporterDeps): Reporter {
+  const { runtime, limits } = context;
+  const pending = new Map<CidText, CopyStatus | null>();
+  const hurried = runtime.signal();
   let seq = 0;
+  /** The leader that has a full report and all changes since, apart from the pending ones. */
   let reportedTo: PeerId | null = null;
   /** What the current leader gets; null until it has answered. */
-  let listing: 'exceptions' | 'all' | null = null;
-  let sentThrough: LogIndex | null = null;
-  let hurried = false;
-  let timer: NodeJS.Timeout | null = null;
-  let timerAtMs = 0;
-  let sending: Promise<void> | null = null;
-  let running = false;
+  let listing: Listing | null = null;
+  let sentState: HolderState = { type: 'starting', forMs: 0 };
+  let firstDelayMs: Ms = 0;
 
-  function arm(afterMs: Ms): void {
-    if (!running) return;
-    const atMs = performance.now() + afterMs;
-    if (timer !== null && timerAtMs <= atMs) return;
-    if (timer !== null) clearTimeout(timer);
-    timerAtMs = atMs;
-    timer = setTimeout(() => {
-      timer = null;
-      sending ??= send()
-        .then(() =>
-          hurried || (pending.size > 0 && reportedTo !== null)
-            ? gatherMs
-            : reportPeriodMs(deps.members()),
-        )
-        .catch((error: unknown) => {
-          reportedTo = null;
-          deps.onFailure('the report did not reach the leader', error);
-          return retryMs;
-        })
-        .then((pauseMs) => {
-          sending = null;
-          arm(pauseMs);
-        });
-    }, afterMs);
-  }
-
-  async function deliver(leader: PeerId, part: Part): Promise<ReportAnswer> {
+  function* deliver(leader: PeerId, part: Part): Procedure<ReportAnswer> {
+    const { state } = part;
+    const sentMs = runtime.nowMs();
     seq += 1;
-    const answer = await deps.deliver(leader, {
+    const report: Report = {
       full: false,
       more: false,
       gone: [],
       ...part,
-      pins: part.pins.map((status) => ({ ...status })),
+      ...(state && { through: state.type === 'vouching' ? state.through : null }),
+      pins: [...part.pins],
       seq,
-      usage: await engine.usage(),
-      epoch: deps.epoch(),
-      incarnation: deps.incarnation,
-      holdsContent: deps.holdsContent(),
-    });
-    deps.onAnswer(answer);
+      usage: deps.store.usage() ?? noUsage,
+      epoch: context.epoch(),
+      incarnation: context.incarnation,
+      holdsContent: context.holdsContent(),
+    };
+    const answer = yield* runtime.call('report', { leader, report });
+    // Releases of a previous leader are not valid under the current one.
+    if (leader === context.leader()) deps.onReleased(answer.released, sentMs);
     return answer;
   }
 
-  async function* exceptionParts(): AsyncGenerator<Part> {
-    const all = deps.exceptions();
-    sentThrough = deps.through();
-    let at = 0;
-    for (; at + reportPinsMax < all.length; at += reportPinsMax)
-      yield { pins: all.slice(at, at + reportPinsMax), more: true, through: null };
-    yield { pins: all.slice(at), through: sentThrough };
+  function* deliverPart(leader: PeerId, part: Part): Procedure<ReportAnswer> {
+    const answer = yield* deliver(leader, part);
+    if (!answer.leads) throw new AgentError('not-leader', `${leader} does not lead any more`);
+    return answer;
   }
 
-  async function* allParts(): AsyncGenerator<Part> {
-    for (let after: CidText | null = null, more = true; more; ) {
-      const pins: PinStatus[] = await engine.pins(after, reportPinsMax);
-      more = pins.length === reportPinsMax;
+  /**
+   * The state to send. A newer index would vouch for copies whose exceptions are still pending, but
+   * a withdrawal never waits.
+   */
+  function stateToSend(): HolderState {
+    const state = deps.state();
+    if (pending.size === 0 || state.type !== 'vouching') sentState = state;
+    else if (sentState.type === 'vouching') sentState = { ...state, through: sentState.through };
+    return sentState;
+  }
+
+  /** Returns whether the leader has taken all parts. */
+  function* sendExceptions(leader: PeerId): Procedure<boolean> {
+    const all = deps.exceptions.all();
+    sentState = deps.state();
+    let at = 0;
+    for (; at + limits.report < all.length; at += limits.report) {
+      const pins = all.slice(at, at + limits.report);
+      if ((yield* deliverPart(leader, { pins, more: true })).resend) return false;
+    }
+    return !(yield* deliverPart(leader, { pins: all.slice(at), state: stateToSend() })).resend;
+  }
+
+  function* sendCopies(leader: PeerId): Procedure<boolean> {
+    for (let after: CidText | null = null; ; ) {
+      const range = { after, limit: limits.report };
+      const pins: readonly CopyStatus[] = yield* runtime.call('store.pins', range);
+      const more = pins.length === limits.report;
+      if ((yield* deliverPart(leader, { pins, more })).resend) return false;
+      if (!more) return true;
       after = pins.at(-1)?.cid ?? null;
-      yield { pins, more };
     }
   }
 
-  async function sendAll(leader: PeerId): Promise<void> {
-    const mustLead = (answer: ReportAnswer): ReportAnswer => {
-      if (answer.leads) return answer;
-      throw new AgentError('not-leader', `${leader} does not lead any more`);
-    };
-    const { byException } = mustLead(await deliver(leader, { pins: [], full: true, more: true }));
+  function* sendAll(leader: PeerId): Procedure {
+    const { byException } = yield* deliverPart(leader, { pins: [], full: true, more: true });
     listing = byException ? 'exceptions' : 'all';
-    for await (const part of byException ? exceptionParts() : allParts())
-      if (mustLead(await deliver(leader, part)).resend) return;
-    reportedTo = leader;
+    if (yield* byException ? sendExceptions(leader) : sendCopies(leader)) reportedTo = leader;
+    else hurried.raise();
   }
 
-  async function sendChanges(leader: PeerId): Promise<void> {
-    const batch = [...pending].slice(0, reportPinsMax);
+  function* sendChanges(leader: PeerId): Procedure {
+    const batch = [...pending].slice(0, limits.report);
     for (const [cid] of batch) pending.delete(cid);
-    const pins = batch.flatMap(([, status]) => (status === null ? [] : [status]));
+    const pins = batch.flatMap(([, status]) => status ?? []);
     const gone = batch.flatMap(([cid, status]) => (status === null ? [cid] : []));
-    const through = deps.through();
-    // A newer index would vouch for copies whose exceptions are still waiting to be sent.
-    if (pending.size === 0 || through === null) sentThrough = through;
-    const claim = listing === 'exceptions' && { through: sentThrough };
-    const answer = await deliver(leader, { pins, gone, ...claim });
-    if (!answer.leads || answer.resend) reportedTo = null;
-    hurried ||= answer.resend;
+    const claim = listing === 'exceptions' && { state: stateToSend() };
+    const answer = yield* deliver(leader, { pins, gone, ...claim });
+    if (!answer.leads || answer.resend) forgetLeader();
+    if (answer.resend) hurried.raise();
   }
 
-  async function send(): Promise<void> {
-    const leader = deps.leader();
-    hurried = false;
-    if (leader !== null && leader === reportedTo) return sendChanges(leader);
+  function forgetLeader(): void {
     reportedTo = null;
     listing = null;
     pending.clear();
-    if (leader !== null) await sendAll(leader);
   }
 
-  function hurry(): void {
-    if (listing === null) return;
-    hurried = true;
-    arm(gatherMs);
+  function* send(): Procedure {
+    yield* deps.store.probe();
+    hurried.clear();
+    const leader = context.leader();
+    if (leader !== null && leader === reportedTo) return yield* sendChanges(leader);
+    forgetLeader();
+    if (leader !== null) yield* sendAll(leader);
   }
 
-  const changedIn = (kind: typeof listing) => (cid: CidText, status: PinStatus | null) => {
+  function* loop(): Procedure {
+    for (;;) {
+      const outcome = yield* attempt(send());
+      if (!outcome.ok) {
+        forgetLeader();
+        runtime.failure(failureText, outcome.error);
+      }
+      if (pending.size > 0) hurried.raise();
+      const pauseMs = outcome.ok ? reportPeriodMs(context.members()) : retryMs;
+      if (yield* hurried.wait(pauseMs)) yield* runtime.sleep(gatherMs + firstDelayMs);
+      firstDelayMs = 0;
+    }
+  }
+
+  const changedIn = (kind: Listing) => (cid: CidText, status: CopyStatus | null) => {
     if (listing !== kind) return;
     pending.set(cid, status);
-    arm(gatherMs);
+    hurried.raise();
   };
 
   return {
+    start: () => runtime.spawn(failureText, loop()),
     copyChanged: changedIn('all'),
     exceptionChanged: changedIn('exceptions'),
-    hurry,
-    start: () => {
-      running = true;
-      arm(0);
+    hurry: () => {
+      if (listing !== null) hurried.raise();
     },
-    stop: async () => {
-      running = false;
-      if (timer !== null) clearTimeout(timer);
-      await sending;
+    leaderChanged: () => {
+      firstDelayMs = firstReportMs(context.members(), context.prng.float());
+      hurried.raise();
     },
-    leaderChanged: () => arm(gatherMs + firstReportMs(deps.members(), Math.random())),
   };
 }

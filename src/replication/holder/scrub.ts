@@ -1,164 +1,152 @@
 /**
  * Re-hashes every stored copy once per period, in CID order, so that damage is found even in
- * content that nobody reads. The engine fetches a damaged copy again. The position survives a
+ * content that nobody reads. The store fetches a damaged copy again. The position survives a
  * restart.
  *
- * Damage is rarely alone. Once a scrub or a challenge has found some, an urgent pass reads all
- * copies at full speed, and the node vouches for none of them until that pass has ended.
+ * Damage is rarely alone. Once any read has found some, an urgent pass reads all copies at full
+ * speed. The node vouches for none of them until one whole pass has followed the last finding.
  */
-import { setTimeout as wait } from 'node:timers/promises';
-import { z } from 'zod';
 import type { CidText, Ms } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
-import type { ContentEngine } from '../../content/api.ts';
-import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { ErrorCode } from '../../base/error.ts';
+import { attempt, type Procedure } from '../machine/runtime.ts';
+import type { Holder, HolderContext, ScrubState } from './api.ts';
+import type { StoreWatch } from './store-watch.ts';
 
 const tickMs: Ms = 5000;
-const pageLimit = 500;
-const urgentParallelMax = 8;
 const saveEveryMs: Ms = 60_000;
+const failureText = 'the scrub did not go on';
 
-export const scrubStateSchema = z.object({
-  after: z.string().nullable(),
-  checked: z.int().min(0),
-  damaged: z.int().min(0),
-  urgent: z.boolean(),
-  /** Wall times: when this pass began, and when the one before it ended. */
-  begunAtMs: z.number(),
-  finishedAtMs: z.number().nullable(),
-});
-export type ScrubState = z.infer<typeof scrubStateSchema>;
-
-export interface ScrubProgress {
-  readonly periodMs: Ms;
-  /** Whether this pass runs at full speed, because damage was found. */
-  readonly urgent: boolean;
-  /** The copies that this pass has read, of about `total`. */
-  readonly checked: number;
-  readonly total: number;
-  readonly damaged: number;
-  /** When the last whole pass ended, in RFC 3339; null before the first. */
-  readonly finishedAt: string | null;
-}
-
-export interface ScrubDeps {
-  readonly engine: Pick<ContentEngine, 'pins' | 'verify'>;
-  readonly periodMs: Ms;
-  readonly wallMs: () => Ms;
-  /** The number of copies that are allocated to this node. */
-  readonly total: () => Promise<number>;
-  readonly load: () => ScrubState | null;
-  readonly save: (state: ScrubState) => Promise<void>;
-  /** An urgent pass has begun or ended. */
-  readonly onUrgency: () => void;
-  readonly onFailure: (text: string, error: unknown) => void;
-}
+/** After these errors the copy was not read, so the pass must not go past it. */
+const notRead: ReadonlySet<ErrorCode> = new Set(['unavailable', 'stopped', 'overloaded']);
 
 export interface Scrub {
   start(): void;
-  stop(): Promise<void>;
-  /** Begins an urgent pass, unless one is running. */
-  hurry(): void;
+  /** Damage was found. */
+  damaged(): void;
   isUrgent(): boolean;
-  progress(): ScrubProgress;
+  readonly progress: Holder['scrub'];
 }
 
-export function createScrub(deps: ScrubDeps): Scrub {
-  const { engine, periodMs, wallMs } = deps;
+export interface ScrubDeps {
+  readonly store: StoreWatch;
+  /** An urgent pass has begun or ended. */
+  readonly onUrgency: () => void;
+}
+
+export function createScrub(context: HolderContext, { store, onUrgency }: ScrubDeps): Scrub {
+  const { runtime, limits, wallMs, scrubPeriodMs: periodMs } = context;
   const newPass = (urgent: boolean, finishedAtMs: Ms | null): ScrubState => {
     return { after: null, checked: 0, damaged: 0, urgent, begunAtMs: wallMs(), finishedAtMs };
   };
-  let pass = deps.load() ?? newPass(false, null);
-  let saved: { pass: ScrubState; atMs: Ms } | null = null;
+  const due = runtime.signal();
+  const unsaved = runtime.signal();
+  let pass = context.scrubState ?? newPass(false, null);
+  /** Whether this pass has begun to read copies. */
+  let hasRead = pass.after !== null;
   let total = 0;
-  const stopping = Promise.withResolvers<void>();
-  let stopped = false;
-  const rounds = createReconcileLoop({
-    periodMs: Math.min(tickMs, periodMs / 10),
-    gatherMs: 0,
-    apartMs: 0,
-    // Reading a large copy can take hours, and a stop does not wait for it.
-    run: () => Promise.race([round(), stopping.promise]).then(() => 0),
-    onFailure: (error) => deps.onFailure('the scrub did not go on', error),
-  });
 
-  function hurry(): void {
-    if (pass.urgent) return;
-    pass = { ...newPass(true, pass.finishedAtMs), damaged: 1 };
-    deps.onUrgency();
-    rounds.trigger();
+  function begin(next: ScrubState): void {
+    const wasUrgent = pass.urgent;
+    pass = next;
+    hasRead = false;
+    unsaved.raise();
+    if (pass.urgent) due.raise();
+    if (pass.urgent !== wasUrgent) onUrgency();
+  }
+
+  function damaged(): void {
+    if (!pass.urgent) begin({ ...newPass(true, pass.finishedAtMs), damaged: 1 });
+    else if (hasRead && !pass.again) {
+      pass.again = true;
+      unsaved.raise();
+    }
   }
 
   /** How many copies the pass is behind its schedule. At the end of the period, all are due. */
-  function dueOf({ urgent, begunAtMs, checked }: ScrubState): number {
+  function behind({ urgent, begunAtMs, checked }: ScrubState): number {
     const share = Math.abs(wallMs() - begunAtMs) / periodMs;
     return urgent || share >= 1 ? Infinity : Math.floor(share * total) - checked;
   }
 
-  async function isDamaged(cid: CidText): Promise<boolean> {
-    try {
-      await engine.verify(cid);
-      return false;
-    } catch (thrown) {
-      const { code } = asAgentError(thrown);
-      if (code === 'unavailable' || code === 'stopped' || code === 'overloaded') throw thrown;
-      // One unreadable copy must not keep the pass from the others. `not-found`: it was dropped.
-      if (code !== 'damaged' && code !== 'not-found') deps.onFailure('a copy was not read', thrown);
-      return code === 'damaged';
+  function* verify(cid: CidText, current: ScrubState): Procedure {
+    const outcome = yield* attempt(runtime.call('store.verify', { cid }));
+    if (outcome.ok) return;
+    const { error } = outcome;
+    if (notRead.has(error.code)) throw error;
+    if (error.code === 'damaged') {
+      current.damaged += 1;
+      damaged();
     }
+    // One unreadable copy must not keep the pass from the others. `not-found`: it was dropped.
+    else if (error.code !== 'not-found') runtime.failure('a copy was not read', error);
   }
 
   /** Reads the next copies. Returns true at the end of the pass. */
-  async function read(current: ScrubState, limit: number): Promise<boolean> {
-    const page = await engine.pins(current.after, limit);
-    const width = current.urgent ? urgentParallelMax : 1;
-    for (let at = 0; at < page.length; at += width) {
-      if (stopped || current !== pass) return false;
-      const begunMs = performance.now();
+  function* read(current: ScrubState, limit: number): Procedure<boolean> {
+    const storeChanges = store.changes();
+    // A store that is down shows its copies as incomplete, and the pass would skip them.
+    const isValid = (): boolean => current === pass && store.changes() === storeChanges;
+    const page = yield* runtime.call('store.pins', { after: current.after, limit });
+    const width = current.urgent ? limits.scrubWidth : 1;
+    for (let at = 0; at < page.length && isValid(); at += width) {
+      const begunMs = runtime.nowMs();
       const group = page.slice(at, at + width);
       const complete = group.filter(({ state }) => state === 'pinned');
-      const damaged = (await Promise.all(complete.map(({ cid }) => isDamaged(cid)))).filter(
-        Boolean,
-      );
+      hasRead = true;
+      for (const outcome of yield* runtime.all(complete.map(({ cid }) => verify(cid, current))))
+        if (!outcome.ok) throw outcome.error;
+      if (!isValid()) return false;
       current.after = group.at(-1)?.cid ?? null;
       current.checked += group.length;
-      current.damaged += damaged.length;
-      if (damaged.length > 0) hurry();
       // A pass that is behind, after a long downtime, leaves the disk idle half of the time.
-      if (!current.urgent) await wait(performance.now() - begunMs, null, { ref: false });
+      if (!current.urgent) yield* due.wait(runtime.nowMs() - begunMs);
     }
-    return page.length < limit;
+    return isValid() && page.length < limit;
   }
 
-  async function round(): Promise<void> {
-    total = await deps.total();
+  /** Returns whether more copies are due at once. */
+  function* round(): Procedure<boolean> {
+    total = (yield* context.query('allocations.count', { peer: context.self })).count;
     const current = pass;
-    const due = dueOf(current);
-    const hasEnded = due > 0 && (await read(current, Math.min(due, pageLimit)));
-    if (stopped) return;
-    if (hasEnded && current === pass) {
-      pass = newPass(false, wallMs());
-      if (current.urgent) deps.onUrgency();
-    } else if (due > pageLimit) rounds.trigger();
-    const isOld = due > 0 && performance.now() - (saved?.atMs ?? 0) >= saveEveryMs;
-    if (saved?.pass === pass && !isOld) return;
-    saved = { pass, atMs: performance.now() };
-    await deps.save(pass);
+    const copies = behind(current);
+    if (copies <= 0 || store.isDown()) return false;
+    if (!(yield* read(current, Math.min(copies, limits.page)))) return copies > limits.page;
+    if (current.again) begin({ ...newPass(true, current.finishedAtMs), damaged: current.damaged });
+    else begin(newPass(false, wallMs()));
+    return false;
+  }
+
+  function* scrubbing(): Procedure {
+    for (;;) {
+      due.clear();
+      const outcome = yield* attempt(round());
+      if (!outcome.ok) runtime.failure(failureText, outcome.error);
+      if (!outcome.ok || !outcome.value) yield* due.wait(Math.min(tickMs, periodMs / 10));
+    }
+  }
+
+  /** Saves beside the reads, because one read can take hours. */
+  function* saving(): Procedure {
+    let saved = JSON.stringify(context.scrubState);
+    for (;;) {
+      unsaved.clear();
+      const text = JSON.stringify(pass);
+      if (text !== saved) {
+        const outcome = yield* attempt(runtime.call('scrub.save', { ...pass }));
+        if (outcome.ok) saved = text;
+        else runtime.failure("the scrub's position was not saved", outcome.error);
+      }
+      yield* unsaved.wait(saveEveryMs);
+    }
   }
 
   return {
-    start: rounds.start,
-    stop: async () => {
-      stopped = true;
-      stopping.resolve();
-      await rounds.stop();
+    start: () => {
+      runtime.spawn(failureText, scrubbing());
+      runtime.spawn(failureText, saving());
     },
-    hurry,
+    damaged,
     isUrgent: () => pass.urgent,
-    progress: () => {
-      const { urgent, checked, damaged, finishedAtMs } = pass;
-      const finishedAt = finishedAtMs === null ? null : new Date(finishedAtMs).toISOString();
-      return { periodMs, urgent, checked, total: Math.max(total, checked), damaged, finishedAt };
-    },
+    progress: () => ({ ...pass, total: Math.max(total, pass.checked) }),
   };
 }

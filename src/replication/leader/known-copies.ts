@@ -2,95 +2,136 @@
  * Describes the copies of some pins for a listing. The leader keeps no details of resting copies,
  * so it asks their nodes. For a node that does not answer in time it relies on that node's reports.
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { ContentEngine, PinStatus } from '../../content/api.ts';
-import { within } from '../../system/deadline.ts';
+import type { CopiesAnswer, CopyStatus, GapsAnswer } from '../../wire/node-message.ts';
+import type { Procedure } from '../machine/runtime.ts';
 import {
-  type CopiesAnswer,
-  decodeNodeMessage,
-  encodeNodeMessage,
-  holdingsAnswerSchema,
-} from '../../wire/node-message.ts';
-import type { NodeView } from '../plan/observed.ts';
-import { completeStatus, type Observed, type ObservedNode } from './observed.ts';
+  causeOf,
+  copyStateOf,
+  isChecking,
+  isSound,
+  isVerified,
+  restingStateOf,
+} from '../plan/copy-state.ts';
+import type { ListedCopy, NodeEvidence, NodeView } from '../plan/observed.ts';
+import type { Cluster } from '../plan/pin-copies.ts';
+import type { LeaderContext } from './api.ts';
 
 const holdingsTimeoutMs: Ms = 700;
 
-export interface KnownCopiesDeps {
-  readonly self: PeerId;
-  readonly engine: Pick<ContentEngine, 'pinsOf'>;
-  readonly observed: Observed;
-  /** The nodes' states. Copies on a node that has stopped reporting can't be relied on. */
-  readonly nodes: () => readonly Pick<NodeView, 'peer' | 'state'>[];
-  readonly leads: () => boolean;
-  readonly nowMs: () => Ms;
-  readonly askHoldings: (to: PeerId, body: Uint8Array, timeoutMs: Ms) => Promise<Uint8Array>;
-}
+type Described = CopiesAnswer['pins'][number];
 
-type Holdings = ReadonlyMap<CidText, PinStatus>;
+/** The status of a complete copy, as far as the catalog can tell it. */
+const completeStatus = (pin: PinRecord): CopyStatus => ({
+  cid: pin.cid,
+  state: 'pinned',
+  sinceMs: pin.createdAtMs,
+  attempts: 0,
+  bytesDone: pin.bytes ?? 0,
+  bytesTotal: pin.bytes,
+  blocks: pin.blocks ?? 0,
+  lastError: null,
+});
 
-/** The node's own states of these pins, or null if it does not answer. */
-async function holdingsOf(peer: PeerId, cids: CidText[], deps: KnownCopiesDeps) {
-  const ask = async (): Promise<readonly PinStatus[]> => {
-    if (peer === deps.self) return within(holdingsTimeoutMs, 'holdings', deps.engine.pinsOf(cids));
-    const body = await deps.askHoldings(peer, encodeNodeMessage({ cids }), holdingsTimeoutMs);
-    return decodeNodeMessage('holdings answer', holdingsAnswerSchema, body).pins;
-  };
-  const pins = await ask().catch(() => null);
-  return pins && new Map(pins.map((status) => [status.cid, status]));
-}
+const concerns = ({ cid, allocation }: PinRecord, node: NodeView): boolean =>
+  allocation.peers.includes(node.peer) || node.listed.has(cid);
 
-function statusOf(pin: PinRecord, node: ObservedNode, own: Holdings | null): PinStatus | null {
-  const listed = node.pins.get(pin.cid);
-  const reported = listed?.isAdopted === false ? listed.status : null;
-  if (own !== null) {
-    const status = own.get(pin.cid) ?? null;
+/** A node's own answer lists all its copies of the pins that were asked for. */
+function withAnswer(node: NodeView, answer: readonly CopyStatus[], nowMs: Ms): NodeEvidence {
+  const listed = new Map<CidText, ListedCopy>();
+  for (const status of answer) {
+    const reported = node.listed.get(status.cid);
     // A report has the progress of a running fetch, which the node's table lacks.
-    const isComplete = status?.state === 'pinned' || reported?.state === 'pinned';
-    return isComplete ? status : (reported ?? status);
+    const isRunning = status.state !== 'pinned' && reported?.status.state !== 'pinned';
+    listed.set(status.cid, (isRunning && reported) || { status, sinceMs: nowMs });
   }
-  const { peers, version, reliesOn } = pin.allocation;
-  const isCovered = (node.through ?? version) >= version || reliesOn.includes(node.peerId);
-  const isVouchedFor = node.byException && peers.includes(node.peerId) && isCovered;
-  return reported ?? (isVouchedFor ? completeStatus(pin) : null);
+  return { ...node, listed, claim: isSound(node.claim) ? { type: 'listing' } : node.claim };
 }
 
-export async function knownCopies(
-  pins: readonly PinRecord[],
-  deps: KnownCopiesDeps,
-): Promise<CopiesAnswer> {
-  const states = new Map(deps.nodes().map(({ peer, state }) => [peer, state]));
-  const nodes = await Promise.all(
-    [...deps.observed.nodes()].map(async (node) => {
-      const state = states.get(node.peerId) ?? 'failed';
-      const cids = pins.flatMap(({ cid, allocation }) =>
-        allocation.peers.includes(node.peerId) || node.pins.has(cid) ? [cid] : [],
-      );
-      const isAsked = node.byException && state === 'alive' && cids.length > 0;
-      return { node, state, own: isAsked ? await holdingsOf(node.peerId, cids, deps) : null };
-    }),
-  );
-  const nowMs = deps.nowMs();
-  const copiesOf = (pin: PinRecord) =>
-    nodes.flatMap(({ node, state, own }) => {
-      const status = statusOf(pin, node, own);
-      if (status === null) return [];
-      const listed = node.pins.get(pin.cid);
-      const isSound = status.state === 'pinned' && (listed?.doubtedSinceMs ?? null) === null;
-      const isVerified =
-        isSound && (node.through !== null || (listed?.verifiedTerm ?? null) !== null);
-      return {
-        peerId: node.peerId,
-        status: { ...status },
-        verified: isVerified && state === 'alive',
-        unasked: isSound && !isVerified && state !== 'failed',
-        ageMs: Math.max(0, nowMs - node.reportedMs),
-      };
-    });
+/** A node whose list is newer than the pins that were read may have dropped one of them since. */
+function withoutAnswer(context: LeaderContext, node: NodeView, readIndex: LogIndex): NodeEvidence {
+  const isAhead = (context.observed.node(node.peer)?.listedAtIndex ?? 0) > readIndex;
+  if (node.claim.type !== 'vouching' || !isAhead) return node;
+  return { ...node, claim: { type: 'none', cause: 'starting', sinceMs: context.runtime.nowMs() } };
+}
+
+function describe(
+  context: LeaderContext,
+  pin: PinRecord,
+  { nodes, cluster }: { nodes: readonly NodeEvidence[]; cluster: Cluster },
+): Described {
+  const copies: Described['copies'] = [];
+  const states: NonNullable<Described['states']> = [];
+  for (const node of nodes) {
+    const listed = node.listed.get(pin.cid);
+    if (listed === undefined && !pin.allocation.peers.includes(node.peer)) continue;
+    const state = copyStateOf(pin, node, cluster);
+    const verified = isVerified(state);
+    const checking = isChecking(state, pin.allocation.reason);
+    states.push({ peerId: node.peer, state: state.type, cause: causeOf(state), checking });
+    const status = listed?.status ?? (verified ? completeStatus(pin) : null);
+    const reportedMs = context.observed.node(node.peer)?.reportedMs ?? cluster.nowMs;
+    const ageMs = Math.max(0, cluster.nowMs - reportedMs);
+    if (status !== null)
+      copies.push({ peerId: node.peer, status, verified, unasked: checking, ageMs });
+  }
+  return { cid: pin.cid, copies, states };
+}
+
+export function* knownCopies(
+  context: LeaderContext,
+  cids: readonly CidText[],
+): Procedure<CopiesAnswer> {
+  const { runtime } = context;
+  const readIndex = context.appliedIndex();
+  const pins = (yield* context.query('pins.getMany', { cids })).pins.filter((pin) => pin !== null);
+  const answers = new Map<PeerId, readonly CopyStatus[]>();
+  function* ask(node: NodeView): Procedure {
+    const own = pins.filter((pin) => concerns(pin, node)).map(({ cid }) => cid);
+    if (own.length === 0 || node.state !== 'alive' || node.claim.type === 'listing') return;
+    const asked = { to: node.peer, cids: own, timeoutMs: holdingsTimeoutMs };
+    answers.set(node.peer, yield* runtime.call('holdings', asked));
+  }
+  yield* runtime.all([...context.cluster().nodes.values()].map(ask));
+  const cluster = context.cluster();
+  const views = [...cluster.nodes.values()];
+  const nodes = views.map((node) => {
+    const answer = answers.get(node.peer);
+    if (answer === undefined) return withoutAnswer(context, node, readIndex);
+    return withAnswer(node, answer, cluster.nowMs);
+  });
   return {
-    leads: deps.leads(),
-    gathering: [...states.values()].includes('suspect'),
-    pins: pins.map((pin) => ({ cid: pin.cid, copies: copiesOf(pin) })),
+    leads: true,
+    gathering: views.some(({ state }) => state === 'suspect'),
+    pins: pins.map((pin) => describe(context, pin, { nodes, cluster })),
+  };
+}
+
+export function* knownGaps(context: LeaderContext, after: CidText | null): Procedure<GapsAnswer> {
+  const later = new Set<CidText>();
+  for (const { listed, checks } of context.observed.nodes()) {
+    for (const [cid, { status }] of listed)
+      if (cid > (after ?? '') && status.state !== 'pinned') later.add(cid);
+    for (const [cid, { type }] of checks)
+      if (cid > (after ?? '') && type === 'doubted') later.add(cid);
+  }
+  const cids = [...later].sort().slice(0, context.limits.page);
+  const { pins } = yield* context.query('pins.getMany', { cids });
+  const cluster = context.cluster();
+  const isGap = (pin: PinRecord, peer: PeerId): boolean => {
+    const node = cluster.nodes.get(peer);
+    if (node === undefined || !isVerified(restingStateOf(node.claim, cluster))) return false;
+    return !isVerified(copyStateOf(pin, node, cluster));
+  };
+  return {
+    pins: pins
+      .filter((pin) => pin !== null)
+      .map((pin) => ({
+        cid: pin.cid,
+        peers: pin.allocation.peers.filter((one) => isGap(pin, one)),
+      }))
+      .filter(({ peers }) => peers.length > 0),
+    next: later.size > cids.length ? (cids.at(-1) ?? null) : null,
   };
 }

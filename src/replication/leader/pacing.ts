@@ -4,10 +4,9 @@
  * added waits a moment for its node's report, because that node should keep the first copy.
  */
 import type { LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { CopyStates } from '../plan/copy-state.ts';
-import type { Observed } from './observed.ts';
+import type { PinCopies } from '../plan/pin-copies.ts';
+import type { LeaderContext } from './api.ts';
 
-const windowCopies = 4000;
 const adderWaitMs: Ms = 2500;
 
 export interface Pacing {
@@ -17,16 +16,13 @@ export interface Pacing {
    * Takes a place in each peer's window. Returns false, and takes none, if one is full. Content
    * that was just added has a single copy, so it gets twice the window.
    */
-  admit(peers: readonly PeerId[], states: CopyStates): boolean;
+  admit(peers: readonly PeerId[], states: PinCopies): boolean;
   committed(index: LogIndex, takers: readonly PeerId[]): void;
-  awaitsAdder(states: CopyStates): boolean;
+  awaitsAdder(states: PinCopies): boolean;
 }
 
-export function createPacing(deps: {
-  readonly observed: Observed;
-  readonly nowMs: () => Ms;
-  readonly appliedIndex: () => LogIndex;
-}): Pacing {
+export function createPacing(context: LeaderContext): Pacing {
+  const { observed, runtime, limits } = context;
   /** Committed copies that their nodes have not reported on yet. */
   let unreported: { index: LogIndex; peer: PeerId; copies: number; atMs: Ms }[] = [];
   let taken = new Map<PeerId, number>();
@@ -37,32 +33,32 @@ export function createPacing(deps: {
 
   return {
     begin: () => {
-      const nowMs = deps.nowMs();
-      marks.push({ index: deps.appliedIndex(), atMs: nowMs });
+      const nowMs = runtime.nowMs();
+      marks.push({ index: context.appliedIndex(), atMs: nowMs });
       while (nowMs - (marks[1]?.atMs ?? nowMs) >= adderWaitMs) marks.shift();
       unreported = unreported.filter(({ index, peer, atMs }) => {
-        const through = deps.observed.node(peer)?.through ?? null;
-        return through === null ? nowMs - atMs < adderWaitMs : through < index;
+        const claim = observed.node(peer)?.claim;
+        return claim?.type === 'vouching' ? claim.through < index : nowMs - atMs < adderWaitMs;
       });
       taken = new Map();
-      for (const { peerId, totals } of deps.observed.nodes()) take(peerId, totals.fetching);
+      for (const { peerId, totals } of observed.nodes()) take(peerId, totals.fetching);
       for (const { peer, copies } of unreported) take(peer, copies);
     },
     admit: (peers, { pin, strays }) => {
       const isJustAdded = pin.allocation.version === 0 && strays.length > 0;
-      const most = isJustAdded ? 2 * windowCopies : windowCopies;
+      const most = isJustAdded ? 2 * limits.window : limits.window;
       if (peers.some((peer) => (taken.get(peer) ?? 0) >= most)) return false;
       for (const peer of peers) take(peer, 1);
       return true;
     },
     committed: (index, takers) => {
       for (const [peer, copies] of Map.groupBy(takers, (taker) => taker))
-        unreported.push({ index, peer, copies: copies.length, atMs: deps.nowMs() });
+        unreported.push({ index, peer, copies: copies.length, atMs: runtime.nowMs() });
     },
-    awaitsAdder: ({ pin, reports }) =>
+    awaitsAdder: ({ pin, surplus }) =>
       pin.allocation.version === 0 &&
       pin.bytes !== null &&
-      reports.length === 0 &&
+      surplus.length === 0 &&
       pin.version > (marks[0]?.index ?? Infinity),
   };
 }

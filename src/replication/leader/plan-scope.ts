@@ -4,62 +4,55 @@
  * because time alone changes what they need. A resting pin is never examined.
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { createPinChanges } from '../pin-changes.ts';
-import type { Observed } from './observed.ts';
+import { createPinChanges } from '../machine/pin-changes.ts';
+import type { Procedure } from '../machine/runtime.ts';
+import type { LeaderContext } from './api.ts';
 import { createSweep, type Situation } from './sweep.ts';
 
-const touchedLimit = 2000;
-const changesLimit = 1000;
-const expiredLimit = 250;
-/** The most pins that one round examines. */
-export const examinedMax = 10_000;
-const postponedMax = 4000;
 const retryMs: Ms = 500;
 /** Postponed pins hold up new work until none has got on for this long. A sweep then finds them. */
 const patienceMs: Ms = 3000;
-const [reviewMsMin, reviewMsMax]: [Ms, Ms] = [5000, 60_000];
+const reviewMsMin: Ms = 5000;
+const reviewMsMax: Ms = 60_000;
 /** With many pins in trouble, reviews are at least this far apart for each of them. */
 const reviewMsPerPin: Ms = 2;
-
-export interface PlanScopeDeps {
-  readonly observed: Observed;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
-  readonly appliedIndex: () => LogIndex;
-  readonly nowMs: () => Ms;
-  readonly repairGraceMs: Ms;
-  /** The pins whose state differs from what their placement lets one expect. */
-  readonly deviating: () => Iterable<CidText>;
-}
 
 export interface PlanScope {
   /** Marks pins whose copies have changed. */
   touch(cids: Iterable<CidText>): void;
   /** Examines the pin again once the peer has reported on this index. */
-  await(cid: CidText, peer: PeerId, index: LogIndex): void;
+  waitFor(cid: CidText, peer: PeerId, index: LogIndex): void;
   /** A limit left the pin's work undone. */
   postpone(cid: CidText): void;
   /** Some work was done, so postponed pins are worth waiting for. */
   progressed(): void;
-  next(situation: Situation, wallMs: Ms): Promise<CidText[]>;
+  next(situation: Situation, wallMs: Ms): Procedure<CidText[]>;
   /** How many pins are waiting to be examined, at most. */
-  backlog(): Promise<number>;
+  backlog(): Procedure<number>;
   /** Whether another round has something to do. */
   isBusy(): boolean;
 }
 
-export function createPlanScope(deps: PlanScopeDeps): PlanScope {
-  const { observed, nowMs } = deps;
-  const changes = createPinChanges(deps);
-  const sweep = createSweep(deps);
+/** `deviating`: the pins whose state differs from what their placement lets one expect. */
+export function createPlanScope(
+  context: LeaderContext,
+  deviating: () => Iterable<CidText>,
+): PlanScope {
+  const { observed, query, limits } = context;
+  const { nowMs } = context.runtime;
+  const changes = createPinChanges(context);
+  const sweep = createSweep(context);
   // The first three are bounded by the reported copies and the allocations in flight.
   const touched = new Set<CidText>();
   const reviewed = new Set<CidText>();
   const awaited = new Map<CidText, { peer: PeerId; index: LogIndex }>();
   const postponed = new Set<CidText>();
-  let vouching = new Set<PeerId>();
+  /** The index up to which each node vouched in the last round. */
+  let vouching = new Map<PeerId, LogIndex>();
   let seenHolders = '';
-  let [retryAtMs, progressMs, reviewAtMs] = [0, 0, 0];
+  let retryAtMs: Ms = 0;
+  let progressMs: Ms = 0;
+  let reviewAtMs: Ms = 0;
 
   function touch(cids: Iterable<CidText>): void {
     for (const cid of cids) touched.add(cid);
@@ -67,24 +60,27 @@ export function createPlanScope(deps: PlanScopeDeps): PlanScope {
 
   /** Adds all pins in trouble to `into`. */
   function review(into: Set<CidText>): void {
-    for (const cid of deps.deviating()) into.add(cid);
-    for (const node of observed.nodes()) for (const cid of node.pins.keys()) into.add(cid);
-    const usualMs = Math.min(reviewMsMax, Math.max(reviewMsMin, deps.repairGraceMs));
+    for (const cid of deviating()) into.add(cid);
+    for (const { listed, checks } of observed.nodes()) {
+      for (const cid of listed.keys()) into.add(cid);
+      for (const [cid, { type }] of checks) if (type === 'doubted') into.add(cid);
+    }
+    const usualMs = Math.min(reviewMsMax, Math.max(reviewMsMin, context.graceMs()));
     reviewAtMs = nowMs() + Math.max(usualMs, into.size * reviewMsPerPin);
   }
 
   /** Looks for what the nodes' reports have changed, beyond single copies. */
   function followNodes({ holders, needsAll, paused }: Situation): void {
     const before = vouching;
-    vouching = new Set();
-    for (const { peerId, through } of observed.nodes()) {
-      if (through === null) continue;
-      vouching.add(peerId);
-      // Its word does not cover the allocations since.
-      if (!before.has(peerId)) changes.rewind(through);
+    vouching = new Map();
+    for (const { peerId, claim } of observed.nodes()) {
+      if (claim.type !== 'vouching') continue;
+      vouching.set(peerId, claim.through);
+      // The survey counts its copies of later allocations too, so those pins must be examined.
+      if (claim.through < (before.get(peerId) ?? Infinity)) changes.rewind(claim.through);
     }
     for (const [cid, { peer, index }] of awaited) {
-      if ((observed.node(peer)?.through ?? index) < index) continue;
+      if ((vouching.get(peer) ?? index) < index) continue;
       awaited.delete(cid);
       touched.add(cid);
     }
@@ -109,30 +105,29 @@ export function createPlanScope(deps: PlanScopeDeps): PlanScope {
 
   return {
     touch,
-    await: (cid, peer, index) => void awaited.set(cid, { peer, index }),
+    waitFor: (cid, peer, index) => void awaited.set(cid, { peer, index }),
     postpone: (cid) => {
-      if (postponed.size < postponedMax) postponed.add(cid);
+      if (postponed.size < limits.postponed) postponed.add(cid);
       else sweep.repeat();
     },
     progressed: () => {
       progressMs = nowMs();
     },
-    next: async (situation, wallMs) => {
+    *next(situation, wallMs) {
       followNodes(situation);
-      const asked = { atMs: wallMs, limit: expiredLimit };
-      const { pins } = (await deps.query('pins.expired', asked)) as { pins: PinRecord[] };
+      const { pins } = yield* query('pins.expired', { atMs: wallMs, limit: limits.firstPins });
       const cids = new Set([...pins.map(({ cid }) => cid), ...takePostponed()]);
       try {
         // New work waits for a backlog of postponed pins, which shows that the holders are busy.
-        if (cids.size + postponed.size < changesLimit / 2) {
-          for (const cid of await changes.next(changesLimit)) cids.add(cid);
-          for (const cid of await sweep.next(situation)) cids.add(cid);
+        if (cids.size + postponed.size < limits.page / 2) {
+          for (const cid of yield* changes.next(limits.page)) cids.add(cid);
+          for (const cid of yield* sweep.next(situation)) cids.add(cid);
         }
       } catch (thrown) {
         touch(cids);
         throw thrown;
       }
-      const most = cids.size + touchedLimit;
+      const most = cids.size + limits.touched;
       for (const waiting of [touched, reviewed]) {
         for (const cid of waiting) {
           if (cids.size >= most) break;
@@ -142,11 +137,10 @@ export function createPlanScope(deps: PlanScopeDeps): PlanScope {
       }
       return [...cids];
     },
-    backlog: async () => {
+    *backlog() {
       if (sweep.isOwed()) return Infinity;
       if (!changes.more() && postponed.size === 0) return touched.size;
-      const asked = { above: changes.through() };
-      const { count } = (await deps.query('pins.changedCount', asked)) as { count: number };
+      const { count } = yield* query('pins.changedCount', { above: changes.through() });
       return count + touched.size;
     },
     isBusy: () =>

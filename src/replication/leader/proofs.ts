@@ -1,167 +1,119 @@
 /**
- * Challenges many copies with one order per node. All holders of a pin hash a nonce with the same
- * random block, and two equal answers prove both copies. Any other outcome is left to
- * challenges.ts.
- *
- * Proofs are taken before a copy may be deleted, and as random samples that keep the nodes honest.
- * The samples have a fixed rate per node, however many pins there are.
+ * Has holders re-hash every block of their copies. A copy that passes is proved, which permits
+ * deleting another copy of the pin, and ends any doubt about it. A copy that fails is in doubt, and
+ * its node fetches what it lacks.
  */
-import { randomBytes, randomInt } from 'node:crypto';
-import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
+import { assert } from '../../base/assert.ts';
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import type { AgentError, ErrorCode } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { AgentMetrics } from '../../node/telemetry/metrics.ts';
-import { challengesMax, type OrderAnswer } from '../../wire/node-message.ts';
-import { type Orders, proofMsMax } from '../orders.ts';
-import type { Challenges } from './challenges.ts';
-import { isFreshlyProved } from './copy-views.ts';
-import { doubt, type Observed } from './observed.ts';
+import type { Outcome } from '../machine/api.ts';
+import { attempt, type Procedure } from '../machine/runtime.ts';
+import { isSound } from '../plan/copy-state.ts';
+import { type LeaderContext, rehashMsMax } from './api.ts';
 
-/** A hung node occupies up to five of these with its samples. */
-const parallelMax = 8;
-const queueMax = 5000;
+/**
+ * A proof lasts this long, plus the time that its re-hash took. So the proof of the slowest copy
+ * outlasts a repeated re-hash of the others, however large the pin is.
+ */
+const proofLastsMs: Ms = 60_000;
+/** A re-hash may take a day. */
+const ordersMax = 144;
+/** After a failure the pin keeps its slot this long, which bounds the rate of retries. */
+const retryMs: Ms = 1000;
 
-export interface ProofRequest {
-  readonly pin: PinRecord;
-  /** The nodes that are believed to hold a complete copy. */
-  readonly peers: readonly PeerId[];
-  /** Nothing relies on a sample, so a passed one is not recorded. */
-  readonly isSample: boolean;
-}
-
-export interface ProofsDeps {
-  readonly observed: Observed;
-  readonly challenges: Pick<Challenges, 'ask'>;
-  readonly give: Orders['give'];
-  readonly metrics: AgentMetrics;
-  readonly nowMs: () => Ms;
-  readonly actingTerm: () => Term | null;
-  /** Copies of these pins were proved or put in doubt. */
-  readonly onCopies: (cids: readonly CidText[]) => void;
-}
+/** These errors reveal nothing about the copy. */
+const inconclusive: ReadonlySet<ErrorCode> = new Set([
+  'timeout',
+  'unavailable',
+  'overloaded',
+  'not-leader',
+  'stopped',
+]);
 
 export interface Proofs {
-  /** Queues the request, once per pin. Returns false if the queue is full. */
-  ask(request: ProofRequest): boolean;
-  clear(): void;
-  idle(): Promise<void>;
+  /**
+   * Queues the re-hash of these allocated copies, unless the pin has one under way. Returns false
+   * if the queue is full.
+   */
+  ask(pin: PinRecord, peers: readonly PeerId[]): boolean;
 }
 
-type Answer = NonNullable<OrderAnswer['proofs']>[number];
-type BlockPick = { readonly cid: CidText; readonly pick: number };
+/** `onCopies`: the re-hashes of these pins have ended. */
+export function createProofs(
+  context: LeaderContext,
+  onCopies: (cids: readonly CidText[]) => void,
+): Proofs {
+  const { runtime, observed, limits } = context;
+  const queue = new Map<CidText, { pin: PinRecord; peers: readonly PeerId[] }>();
+  const running = new Set<CidText>();
+  /** The copies whose failure has been recorded as an event, so that a retry adds none. */
+  const reported = new WeakSet<object>();
 
-export function createProofs(deps: ProofsDeps): Proofs {
-  const { observed, challenges } = deps;
-  const queue = new Map<CidText, ProofRequest>();
-  const asking = new Set<CidText>();
-  const running = new Set<Promise<void>>();
-
-  /** The node's answers by CID; none if it did not answer. */
-  async function answersOf(peer: PeerId, picks: BlockPick[], nonce: string) {
-    const answers = new Map<CidText, Answer>();
-    const node = observed.node(peer);
-    if (!node?.byException) return answers;
-    try {
-      const { proofs = [] } = await deps.give(
-        peer,
-        { type: 'challenges', picks, nonce },
-        proofMsMax,
-      );
-      for (const [i, { cid }] of picks.entries()) answers.set(cid, proofs[i] ?? null);
-      node.muteSinceMs = null;
-    } catch (thrown) {
-      // A node that has also stopped reporting is silent already, and for longer.
-      if (asAgentError(thrown).code === 'timeout') node.muteSinceMs ??= node.reportedMs;
-    }
-    return answers;
+  function canRehash(peer: PeerId): boolean {
+    const node = context.cluster().nodes.get(peer);
+    return node !== undefined && isSound(node.claim);
   }
 
-  /** Records the answers for one pin. Returns whether the planner must look at it again. */
-  function judge(request: ProofRequest, answers: ReadonlyMap<PeerId, Answer>, term: Term): boolean {
-    const { pin, peers, isSample } = request;
-    const nowMs = deps.nowMs();
-    const wasProved = (peer: PeerId) => isFreshlyProved(pin, peer, { observed, term, nowMs });
-    const proofs = [...answers.values()].flatMap((answer) => answer?.proof ?? []);
-    // Nodes of release 0.1.0 take only single challenges.
-    const undecided = isSample ? [] : peers.filter((peer) => !observed.node(peer)?.byException);
-    let hasChanged = false;
-    for (const [peer, answer] of answers) {
-      // A node that vouches for nothing may well lack the copy.
-      if (answer === null && observed.node(peer)?.through === null) continue;
-      const equal = proofs.filter((proof) => proof === answer?.proof).length;
-      const isAlone = equal === 1 && proofs.length === 1;
-      if (equal > 1) deps.metrics.count('challenges_passed');
-      if (isSample && (equal > 1 || isAlone)) continue;
-      const copy = observed.adopt(peer, { cid: pin.cid, blocks: pin.blocks ?? 1 }, nowMs);
-      if (copy?.status.state !== 'pinned') continue;
-      if (isAlone) undecided.push(peer);
-      else if (equal > 1 && copy.doubtedSinceMs === null) {
-        hasChanged ||= !wasProved(peer);
-        copy.verifiedTerm = term;
-        copy.verifiedMs = nowMs;
-      } else {
-        // The planner has it read again, unless the node was allowed to drop it meanwhile.
-        doubt(copy, nowMs);
-        hasChanged = true;
-      }
-    }
-    for (const peer of undecided) if (!wasProved(peer)) challenges.ask(pin.cid, peer);
-    return hasChanged;
+  function failed(cid: CidText, peer: PeerId, error: AgentError): void {
+    observed.doubt(peer, cid, runtime.nowMs());
+    runtime.count('challenges_failed');
+    const doubt = observed.node(peer)?.checks.get(cid);
+    if (doubt === undefined || reported.has(doubt)) return;
+    reported.add(doubt);
+    const detail = `${error.code}: ${error.message}`;
+    runtime.event('possession-failed', { cid, node: context.nameOf(peer), detail });
   }
 
-  async function prove(requests: readonly ProofRequest[]): Promise<CidText[]> {
-    const term = deps.actingTerm();
-    const nonce = randomBytes(16).toString('hex');
-    const picks = new Map<PeerId, BlockPick[]>();
-    for (const { pin, peers } of requests) {
-      const pick = { cid: pin.cid, pick: randomInt(2 ** 40) };
-      for (const peer of peers) picks.set(peer, [...(picks.get(peer) ?? []), pick]);
+  /** Returns whether every block was found whole. */
+  function* rehash({ cid, allocation }: PinRecord, peer: PeerId): Procedure<boolean> {
+    const order = { to: peer, order: { type: 'verify', cid }, timeoutMs: rehashMsMax } as const;
+    const begunMs = runtime.nowMs();
+    const { pass, end } = observed.beginRehash(peer, cid);
+    let outcome: Outcome<unknown> | null = null;
+    for (let orders = 0; orders < ordersMax && canRehash(peer); orders++) {
+      outcome = yield* attempt(runtime.call('order', order));
+      if (outcome.ok || outcome.error.code !== 'timeout') break;
     }
-    const answered = await Promise.all(
-      [...picks].map(async ([peer, own]) => [peer, await answersOf(peer, own, nonce)] as const),
-    );
-    if (term === null || deps.actingTerm() !== term) return [];
-    return requests.flatMap((request) => {
-      const { cid } = request.pin;
-      const answers = new Map<PeerId, Answer>();
-      for (const [peer, own] of answered) if (own.has(cid)) answers.set(peer, own.get(cid) ?? null);
-      return judge(request, answers, term) ? [cid] : [];
-    });
+    if (outcome?.ok) {
+      const untilMs = runtime.nowMs() + proofLastsMs + (runtime.nowMs() - begunMs);
+      pass({ type: 'passed', untilMs, version: allocation.version });
+      runtime.count('challenges_passed');
+    } else if (outcome && !inconclusive.has(outcome.error.code)) failed(cid, peer, outcome.error);
+    end();
+    return outcome?.ok ?? false;
+  }
+
+  function* prove(pin: PinRecord, peers: readonly PeerId[]): Procedure {
+    const { cid } = pin;
+    const outcomes = yield* runtime.all(peers.map((peer) => rehash(pin, peer)));
+    if (!outcomes.every((outcome) => outcome.ok && outcome.value)) {
+      onCopies([cid]);
+      yield* runtime.sleep(retryMs);
+    }
+    running.delete(cid);
+    onCopies([cid]);
+    pump();
   }
 
   function pump(): void {
-    while (running.size < parallelMax && queue.size > 0) {
-      const requests = [...queue.values()].slice(0, challengesMax);
-      for (const { pin } of requests) {
-        queue.delete(pin.cid);
-        asking.add(pin.cid);
-      }
-      const work: Promise<void> = prove(requests).then((changed) => {
-        for (const { pin } of requests) asking.delete(pin.cid);
-        running.delete(work);
-        if (changed.length > 0) deps.onCopies(changed);
-        pump();
-      });
-      running.add(work);
+    for (const [cid, { pin, peers }] of queue) {
+      if (running.size >= limits.proofsRunning) return;
+      queue.delete(cid);
+      running.add(cid);
+      runtime.spawn('copies were not re-hashed', prove(pin, peers));
     }
   }
 
   return {
-    ask: (request) => {
-      const { cid } = request.pin;
-      const queued = queue.get(cid);
-      if (queued?.isSample === false || (asking.has(cid) && !request.isSample)) return true;
-      if (queue.size >= queueMax && !request.isSample) return false;
-      // Requests that come together share an order.
-      if (queue.size === 0) queueMicrotask(pump);
-      const peers = [...new Set([...request.peers, ...(queued?.peers ?? [])])];
-      queue.set(cid, { ...request, peers });
+    ask: (pin, peers) => {
+      const isAllocated = (peer: PeerId): boolean => pin.allocation.peers.includes(peer);
+      assert(peers.every(isAllocated), 'only allocated copies are proved');
+      if (peers.length === 0 || running.has(pin.cid)) return true;
+      if (queue.size >= limits.proofsQueued && !queue.has(pin.cid)) return false;
+      queue.set(pin.cid, { pin, peers });
+      pump();
       return true;
-    },
-    clear: () => queue.clear(),
-    idle: async () => {
-      await Promise.resolve();
-      while (running.size > 0) await Promise.all(running);
     },
   };
 }

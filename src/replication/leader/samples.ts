@@ -1,82 +1,122 @@
 /**
- * Picks the copies that the leader challenges at random: one per node and report period. A node
- * with few copies gets fewer, so that a small cluster stays idle.
+ * Challenges copies at random: one pin per node and report period, however many pins there are. A
+ * node with few copies gets fewer, so that a small cluster stays idle. All holders of the pin hash
+ * a nonce with the same block. A copy whose answer matches no other is in doubt, and is re-hashed.
+ * A passed challenge proves nothing, because it reads one block.
  */
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { Prng } from '../../base/prng.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { NodeView } from '../plan/observed.ts';
-import { copyViewsOf } from './copy-views.ts';
-import { alivePeers, reportLastsMs } from './node-views.ts';
-import type { Observed, ObservedNode } from './observed.ts';
-import type { Proofs } from './proofs.ts';
+import { reportLastsMs, reportPeriodMs } from '../machine/report-timing.ts';
+import { attempt, type Procedure } from '../machine/runtime.ts';
+import { copyStateOf, isVerified } from '../plan/copy-state.ts';
+import { challengeMsMax, type LeaderContext } from './api.ts';
 
 /** A node with this many copies gets a challenge in every period. */
 const copiesForFullRate = 5;
-/** The walk through a node's copies advances by up to this many. */
-const strideMax = 1000;
 const countEveryMs: Ms = 30_000;
 const base32 = 'abcdefghijklmnopqrstuvwxyz234567';
 
-export interface SamplesDeps {
-  readonly observed: Observed;
-  readonly proofs: Pick<Proofs, 'ask'>;
-  readonly prng: Prng;
-  readonly nowMs: () => Ms;
-  readonly nodes: () => readonly NodeView[];
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
-}
-
+/** A walk through a node's allocations, which advances by up to a page at a time. */
 interface Walk {
   after: CidText;
   copies: number;
   countedMs: Ms;
 }
 
-/** Returns the function that takes one period's samples. */
-export function createSamples(deps: SamplesDeps): () => Promise<void> {
-  const { observed, prng, query } = deps;
+/** Challenges the nodes for as long as the machine runs. */
+export function* sampleCopies(
+  context: LeaderContext,
+  onCopies: (cids: readonly CidText[]) => void,
+): Procedure {
+  const { runtime, observed, prng, query, limits } = context;
   const walks = new Map<PeerId, Walk>();
+  const busy = new Set<PeerId>();
 
   /** A random place among the CIDs of single blocks or of DAGs. */
   const anywhere = (): CidText =>
     `${prng.int(2) === 0 ? 'bafkrei' : 'bafybei'}${base32[prng.int(8)]}${base32[prng.int(32)]}`;
 
-  async function pick(peer: PeerId, isUrgent: boolean): Promise<PinRecord | null> {
+  function* pick(peer: PeerId, isUrgent: boolean): Procedure<PinRecord | null> {
     const walk = walks.get(peer) ?? { after: anywhere(), copies: 0, countedMs: 0 };
     walks.set(peer, walk);
-    if (walk.copies < strideMax || deps.nowMs() - walk.countedMs >= countEveryMs) {
-      walk.copies = ((await query('allocations.count', { peer })) as { count: number }).count;
-      walk.countedMs = deps.nowMs();
+    if (walk.copies < limits.page || runtime.nowMs() - walk.countedMs >= countEveryMs) {
+      walk.copies = (yield* query('allocations.count', { peer })).count;
+      walk.countedMs = runtime.nowMs();
     }
     if (walk.copies === 0 || (!isUrgent && prng.int(copiesForFullRate) >= walk.copies)) return null;
-    const after = walk.copies <= strideMax ? '' : walk.after;
-    const skip = prng.int(Math.min(walk.copies, strideMax));
-    const pin = (await query('allocations.pick', { peer, after, skip })) as PinRecord | null;
+    const after = walk.copies <= limits.page ? '' : walk.after;
+    const skip = prng.int(Math.min(walk.copies, limits.page));
+    const pin = yield* query('allocations.pick', { peer, after, skip });
     walk.after = pin?.cid ?? '';
     return pin;
   }
 
-  return async () => {
-    const nodes = deps.nodes();
-    const alive = alivePeers(nodes);
-    const isHeard = ({ reportedMs }: ObservedNode): boolean =>
-      deps.nowMs() - reportedMs < reportLastsMs(nodes.length);
-    for (const peer of walks.keys()) if (observed.node(peer) === null) walks.delete(peer);
-    for (const { peer } of nodes) {
-      const node = observed.node(peer);
-      const isMute = node !== null && node.muteSinceMs !== null && isHeard(node);
-      if (!node?.byException || !(alive.has(peer) || isMute)) continue;
-      const pin = await pick(peer, isMute);
-      if (pin === null) {
-        node.muteSinceMs = null;
-        continue;
-      }
-      const peers = copyViewsOf(pin, { observed, term: null, nowMs: deps.nowMs() })
-        .filter((copy) => copy.verifiedForMs !== null && copy.peer !== peer && alive.has(copy.peer))
-        .map((copy) => copy.peer);
-      const isDue = (node.through ?? 0) >= pin.allocation.version && !node.pins.has(pin.cid);
-      if (isDue || isMute) deps.proofs.ask({ pin, peers: [peer, ...peers], isSample: true });
+  /** The node's proof, or null if it has none. Fails if it does not answer. */
+  function* challenge(peer: PeerId, cid: CidText, nonce: string): Procedure<string | null> {
+    const node = observed.node(peer);
+    const pick = Number.parseInt(nonce.slice(0, 10), 16);
+    const blockIndex = pick % Math.max(1, node?.listed.get(cid)?.status.blocks ?? 1);
+    // A node that lists all its copies is of release 0.1.0, and knows only the first form.
+    const order =
+      node?.claim.type === 'listing'
+        ? ({ type: 'challenge', cid, blockIndex, nonce } as const)
+        : { type: 'challenges' as const, picks: [{ cid, pick }], nonce };
+    const asked = { to: peer, order, timeoutMs: challengeMsMax };
+    const outcome = yield* attempt(runtime.call('order', asked));
+    const code = outcome.ok ? null : outcome.error.code;
+    if (code === null || code === 'timeout') observed.setMute(peer, code !== null);
+    if (outcome.ok) return outcome.value.proofs?.[0]?.proof ?? outcome.value.proof;
+    if (code === 'damaged' || code === 'not-found') return null;
+    throw outcome.error;
+  }
+
+  function* sample(peer: PeerId, isMute: boolean): Procedure {
+    const pin = yield* pick(peer, isMute);
+    if (pin === null) return isMute ? observed.setMute(peer, false) : undefined;
+    const cluster = context.cluster();
+    const holders = pin.allocation.peers.filter((one) => {
+      const node = cluster.nodes.get(one);
+      return node !== undefined && isVerified(copyStateOf(pin, node, cluster));
+    });
+    const nonce = context.nonce();
+    // A mute node is asked only to learn whether it answers again.
+    if (isMute) yield* attempt(challenge(peer, pin.cid, nonce));
+    if (!holders.includes(peer)) return;
+    const outcomes = yield* runtime.all(holders.map((one) => challenge(one, pin.cid, nonce)));
+    const proofs = outcomes.flatMap((outcome) => (outcome.ok && outcome.value) || []);
+    for (const [i, holder] of holders.entries()) {
+      const outcome = outcomes[i];
+      if (!outcome?.ok) continue;
+      const equal = proofs.filter((proof) => proof === outcome.value).length;
+      if (equal > 1) runtime.count('challenges_passed');
+      const isAlone = equal === 1 && proofs.length === 1;
+      if (equal > 1 || isAlone) continue;
+      // If the node was allowed to drop the copy meanwhile, the planner forgets the doubt.
+      if (observed.doubt(holder, pin.cid, runtime.nowMs())) onCopies([pin.cid]);
     }
-  };
+  }
+
+  function* sampleOnce(peer: PeerId, isMute: boolean): Procedure {
+    try {
+      yield* sample(peer, isMute);
+    } finally {
+      busy.delete(peer);
+    }
+  }
+
+  for (;;) {
+    const members = context.members().length;
+    yield* runtime.sleep(reportPeriodMs(members));
+    if (!context.mayAct()) continue;
+    const { nodes, nowMs } = context.cluster();
+    for (const peer of walks.keys()) if (!nodes.has(peer)) walks.delete(peer);
+    for (const { peer, state } of nodes.values()) {
+      const node = observed.node(peer);
+      if (node === null || busy.has(peer)) continue;
+      const isMute = node.muteSinceMs !== null && nowMs - node.reportedMs < reportLastsMs(members);
+      if (state !== 'alive' && !isMute) continue;
+      busy.add(peer);
+      runtime.spawn('no copy was picked for a challenge', sampleOnce(peer, isMute));
+    }
+  }
 }

@@ -1,6 +1,6 @@
 /** Emits `copies-short` when the pins that find no node, or the reasons for that, change. */
 import type { Ms } from '../../base/brand.ts';
-import type { EmitEvent } from '../../wire/event.ts';
+import type { Scheduler } from '../machine/runtime.ts';
 import type { Shortfall } from '../plan/action.ts';
 
 /** The most pins that one event lists, and the most nodes per pin. */
@@ -8,7 +8,7 @@ const listedMax = 20;
 /** Rounds that see only some of the pins emit at most one event in this time. */
 const partialApartMs: Ms = 60_000;
 
-export function createShortfallEvents(deps: { readonly event: EmitEvent; nowMs(): Ms }) {
+export function createShortfallEvents(deps: Pick<Scheduler, 'event' | 'nowMs'>) {
   let reported = '';
   let reportedMs: Ms = -Infinity;
   return (shortfalls: readonly Shortfall[], sawAllPins: boolean): void => {

@@ -1,47 +1,62 @@
 /**
- * Tracks surplus copies: those outside the allocation of a pin that has enough freshly proved
- * copies within it. Incomplete copies count too, because fetching them only slows other fetches.
- * They are noted during planning and checked again before they are released, because the copies
- * that they rely on may have gone since.
+ * Tracks surplus copies: those outside the allocation of a pin that has enough proved copies within
+ * it. Incomplete copies count too, because fetching them only slows other fetches. They are noted
+ * during planning and judged again before they are released, because the copies that they rely on
+ * may have gone since.
  */
 import type { CidText, PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import { reportPinsMax } from '../../wire/node-message.ts';
-
-/** The allocated copies of a pin that are verified, on a living node, and freshly proved. */
-export type ProvedCopies = (pin: PinRecord) => number;
+import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
+import { type Cluster, type PinCopies, provedPeersOf } from '../plan/pin-copies.ts';
 
 export interface Surplus {
-  /** Updates this pin's surplus copies. Returns false if a per-node limit left some out. */
-  note(pin: PinRecord, strays: readonly PeerId[], proved: ProvedCopies): boolean;
+  /** Updates this pin's surplus copies. Returns false if a node's limit left some out. */
+  note(copies: PinCopies, cluster: Cluster): boolean;
   forget(cid: CidText): void;
   /** What this peer may drop now. */
-  of(peer: PeerId, proved: ProvedCopies): CidText[];
+  of(peer: PeerId, cluster: () => Cluster): CidText[];
 }
 
-const isPlaced = (pin: PinRecord, proved: ProvedCopies): boolean =>
-  pin.allocation.version > 0 && proved(pin) >= pin.min;
+const isProved = (pin: PinRecord, cluster: Cluster): boolean =>
+  provedPeersOf(pin, cluster).length >= Math.max(1, pin.min);
 
-export function createSurplus(): Surplus {
+/** The nodes that wait for the leader to confirm the pin's other copies. */
+export const waitingPeersOf = ({ pin, surplus }: PinCopies): PeerId[] =>
+  surplus
+    .filter(({ state, claim }) => {
+      const isDown = claim.type === 'none' && claim.cause === 'store-down';
+      return state === 'alive' && !isDown;
+    })
+    .map(({ peer }) => peer)
+    .filter((peer) => mayDrop(pin, peer));
+
+/** `copiesMax`: for each node. */
+export function createSurplus(copiesMax: number): Surplus {
   const held = new Map<PeerId, Map<CidText, PinRecord>>();
   const forget = (cid: CidText): void => {
     for (const pins of held.values()) pins.delete(cid);
   };
   return {
-    note: (pin, strays, proved) => {
+    note: (copies, cluster) => {
+      const { pin } = copies;
       forget(pin.cid);
-      if (strays.length === 0 || !isPlaced(pin, proved)) return true;
+      const waiting = waitingPeersOf(copies);
+      if (waiting.length === 0 || !isProved(pin, cluster)) return true;
       let fits = true;
-      for (const peer of strays) {
+      for (const peer of waiting) {
         const pins = held.get(peer) ?? new Map<CidText, PinRecord>();
         held.set(peer, pins);
-        if (pins.size < reportPinsMax) pins.set(pin.cid, pin);
+        if (pins.size < copiesMax) pins.set(pin.cid, pin);
         else fits = false;
       }
       return fits;
     },
     forget,
-    of: (peer, proved) =>
-      [...(held.get(peer) ?? [])].flatMap(([cid, pin]) => (isPlaced(pin, proved) ? [cid] : [])),
+    of: (peer, cluster) => {
+      const pins = held.get(peer);
+      if (pins === undefined || pins.size === 0) return [];
+      const now = cluster();
+      for (const [cid, pin] of pins) if (!isProved(pin, now)) pins.delete(cid);
+      return [...pins.keys()];
+    },
   };
 }

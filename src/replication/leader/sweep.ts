@@ -7,10 +7,9 @@
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { Holder } from '../../catalog/placements.ts';
 import type { CidPage, Survey } from '../../catalog/query-placements.ts';
+import type { Procedure } from '../machine/runtime.ts';
+import type { LeaderContext } from './api.ts';
 
-/** Every sweep begins with this many pins, whatever their state. */
-const firstPins = 250;
-const pageLimit = 1000;
 const everyMs: Ms = 60_000;
 /** In a quiet cluster, sweeps take at most this share of the time. */
 const shareMax = 1 / 20;
@@ -25,7 +24,7 @@ export interface Situation {
 
 export interface Sweep {
   /** The next pins, or none if no sweep is due. */
-  next(situation: Situation): Promise<readonly CidText[]>;
+  next(situation: Situation): Procedure<readonly CidText[]>;
   isRunning(): boolean;
   /** Whether a sweep of every pin is needed and has not ended since the last restart. */
   isOwed(): boolean;
@@ -36,28 +35,26 @@ export interface Sweep {
 }
 
 interface Pass {
+  /** Every sweep begins with the first pins, whatever their state. */
   readonly kind: 'first' | 'urgent' | 'rest';
   readonly after: CidText | null;
 }
 
-export function createSweep(deps: {
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
-  readonly nowMs: () => Ms;
-}): Sweep {
+export function createSweep({ query, runtime, limits }: LeaderContext): Sweep {
   let pass: Pass | null = null;
   let begunMs: Ms = 0;
   let dueMs: Ms = -Infinity;
   let isRepeated = false;
   let owed = true;
 
-  async function read(at: Pass, { holders, survey, needsAll }: Situation): Promise<CidPage> {
+  function* read(at: Pass, { holders, survey, needsAll }: Situation): Procedure<CidPage> {
     const isFiltered = at.kind === 'urgent' || (at.kind === 'rest' && !needsAll);
-    return (await deps.query('placements.unsettled', {
+    return yield* query('placements.unsettled', {
       after: at.after,
-      limit: at.kind === 'first' ? firstPins : pageLimit,
+      limit: at.kind === 'first' ? limits.firstPins : limits.page,
       holders: isFiltered ? holders : null,
       standingMax: at.kind === 'urgent' ? survey.leastStanding : null,
-    })) as CidPage;
+    });
   }
 
   function following({ kind }: Pass, next: CidText | null, situation: Situation): Pass | null {
@@ -71,20 +68,21 @@ export function createSweep(deps: {
   }
 
   return {
-    next: async (situation) => {
-      const isDue = isRepeated || deps.nowMs() >= dueMs || situation.survey.pins <= firstPins;
+    *next(situation) {
+      const isDue =
+        isRepeated || runtime.nowMs() >= dueMs || situation.survey.pins <= limits.firstPins;
       if (pass === null && isDue) {
         pass = { kind: 'first', after: null };
-        begunMs = deps.nowMs();
+        begunMs = runtime.nowMs();
         isRepeated = false;
       }
       owed &&= situation.needsAll;
       if (pass === null) return [];
-      const { cids, next } = await read(pass, situation);
+      const { cids, next } = yield* read(pass, situation);
       pass = following(pass, next, situation);
       if (pass === null) {
         owed = false;
-        dueMs = deps.nowMs() + Math.max(everyMs, (deps.nowMs() - begunMs) / shareMax);
+        dueMs = runtime.nowMs() + Math.max(everyMs, (runtime.nowMs() - begunMs) / shareMax);
       }
       return cids;
     },

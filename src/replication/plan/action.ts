@@ -1,7 +1,7 @@
 /**
  * The planner's actions, as data with reason codes; the callers render the text. Every catalog
  * change is a compare-and-set on the version that it was computed from, so a stale plan has no
- * effect. `hurry` and `challenge` are only messages to a node and delete nothing.
+ * effect. `hurry` is only a message to a node and deletes nothing.
  */
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
@@ -12,6 +12,7 @@ export type ExclusionCode =
   | 'failed'
   | 'draining'
   | 'flapping' // chosen only if the minimum cannot be reached otherwise
+  | 'not-vouching' // a copy there would not count; chosen only for a new pin's minimum
   | 'no-room'
   | 'holds-already'
   | 'copy-failed'; // it is allocated this pin and cannot fetch or store it
@@ -29,6 +30,7 @@ export type LostCode =
   | 'not-a-member'
   | 'role'
   | 'gone' // for longer than the grace
+  | 'not-vouching' // likewise
   | 'copy-failed'
   | 'draining';
 
@@ -67,7 +69,7 @@ export type Action =
       readonly cid: CidText;
       readonly peers: readonly PeerId[];
       readonly remove: readonly PeerId[];
-      /** The remaining peers that have proved possession in this term. */
+      /** The remaining verified copies. The entry is proposed only once all are proved. */
       readonly reliesOn: readonly PeerId[];
       readonly expectedVersion: LogIndex;
       readonly reason: {
@@ -98,12 +100,6 @@ export type Action =
       readonly peer: PeerId;
       readonly cid: CidText;
       readonly reason: { readonly code: 'not-reported' | 'copy-failed' };
-    }
-  | {
-      readonly type: 'challenge';
-      readonly peer: PeerId;
-      readonly cid: CidText;
-      readonly reason: { readonly code: 'unverified' | 'due-again' };
     };
 
 /** A pin that gets fewer copies than it should, with each node's reason. */
@@ -138,7 +134,6 @@ export function commandOf(action: Action, term: Term): SimpleCommand | null {
         automatic: true,
       };
     case 'hurry':
-    case 'challenge':
       return null;
   }
 }

@@ -1,128 +1,100 @@
 /**
- * Classifies each allocated copy of a pin for the planner:
- * - `verified`: its node is alive and vouches for it. A trim may rely on it after a fresh proof.
- * - `promised`: counted but not proved. It is queued or fetching, or its node has been gone for
- *   less than the grace period.
- * - `lost`: not counted, and replaced by a repair. It stays in the allocation until others are
- *   verified, so a node that returns finds its copies still wanted.
+ * The one definition of a copy's state. The planner, the counts in the status, the listings of pins
+ * and the answers on stopping a node all use it, and nothing else decides whether a copy counts.
  */
-import type { Ms, PeerId } from '../../base/brand.ts';
-import type { ReplicationState } from '../../catalog/placements.ts';
+import type { Ms } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { LostCode, LostCopy } from './action.ts';
-import type { CopyView, NodeView, PlanRules } from './observed.ts';
+import type { CopyStatus } from '../../wire/node-message.ts';
+import type { Check, Claim, Moment, NodeCause, NodeEvidence } from './observed.ts';
 
-export interface CopyStates {
-  readonly pin: PinRecord;
-  /** The reports about the pin's copies, allocated or not. */
-  readonly reports: readonly CopyView[];
-  readonly copies: readonly {
-    readonly peer: PeerId;
-    readonly node: NodeView | null;
-    readonly report: CopyView | null;
-    readonly worth: 'verified' | 'promised' | 'lost';
-  }[];
-  readonly verified: readonly PeerId[];
-  /** Promised copies that this leader has yet to get a report from, or to challenge. */
-  readonly unasked: readonly PeerId[];
-  /** Verified and promised ones. */
-  readonly counted: readonly PeerId[];
-  readonly lost: readonly LostCopy[];
-  /** Storing members that report the pin whole without being allocated. */
-  readonly strays: readonly PeerId[];
+export type UnknownCause =
+  | NodeCause
+  | 'behind' // its node has not reported on the pin's newest allocation
+  | 'doubted'; // it has failed a challenge
+
+export type CopyState =
+  /** The leader had every block re-hashed a moment ago. Only this permits deleting another copy. */
+  | { readonly type: 'proved' }
+  /** Its node has hashed every block since its last known damage, and says that it is complete. */
+  | { readonly type: 'vouched' }
+  /** It is never shown as a copy, but is not replaced before the grace time has passed. */
+  | { readonly type: 'unknown'; readonly cause: UnknownCause; readonly sinceMs: Ms }
+  | { readonly type: 'incomplete'; readonly status: CopyStatus; readonly sinceMs: Ms }
+  /** With a cause, it has been unknown for the whole grace time. */
+  | { readonly type: 'absent'; readonly cause: UnknownCause | null };
+
+type Pin = Pick<PinRecord, 'cid' | 'allocation'>;
+
+const vouched: CopyState = { type: 'vouched' };
+const absent: CopyState = { type: 'absent', cause: null };
+
+/** Whether the copy counts towards the pin's minimum. */
+export const isVerified = ({ type }: CopyState): boolean => type === 'proved' || type === 'vouched';
+
+/** Whether the node's store is sound, so that its list and its re-hashes can be believed. */
+export const isSound = (claim: Claim): boolean =>
+  claim.type !== 'none' || claim.cause === 'starting' || claim.cause === 'overflow';
+
+/** Whether the node is reporting. */
+export const isHeard = (claim: Claim): boolean =>
+  claim.type !== 'none' || (claim.cause !== 'silent' && claim.cause !== 'not-reported');
+
+function unknown(cause: UnknownCause, sinceMs: Ms, { nowMs, graceMs }: Moment): CopyState {
+  if (nowMs - sinceMs >= graceMs) return { type: 'absent', cause };
+  return { type: 'unknown', cause, sinceMs };
 }
 
-export function replicationStateOf({ pin, verified, unasked }: CopyStates): ReplicationState {
-  if (verified.length >= pin.min) return 'placed';
-  return verified.length + unasked.length >= pin.min ? 'checking' : 'short';
+/** After any other change of the allocation, the node may have dropped the copy in between. */
+function proves(check: Check, { allocation }: Pin, node: NodeEvidence, nowMs: Ms): boolean {
+  if (check.type !== 'passed' || nowMs >= check.untilMs) return false;
+  return check.version === allocation.version || allocation.reliesOn.includes(node.peer);
 }
 
-interface Seen {
-  readonly nodes: ReadonlyMap<PeerId, NodeView>;
-  readonly reports: readonly CopyView[];
-  readonly rules: PlanRules;
+/** The state of a copy that was allocated long ago, and that its node has nothing to say about. */
+export function restingStateOf(claim: Claim, moment: Moment): CopyState {
+  return claim.type === 'none' ? unknown(claim.cause, claim.sinceMs, moment) : vouched;
 }
 
-export const isFailing = (report: CopyView | null): boolean =>
-  report?.state === 'failed' || report?.state === 'unavailable';
+export function copyStateOf(pin: Pin, node: NodeEvidence, moment: Moment): CopyState {
+  const { claim } = node;
+  const listed = node.listed.get(pin.cid);
+  if (listed === undefined && !pin.allocation.peers.includes(node.peer)) return absent;
+  const resting = restingStateOf(claim, moment);
+  if (!isHeard(claim) || (!isSound(claim) && resting.type === 'absent')) return resting;
+  if (listed !== undefined && listed.status.state !== 'pinned')
+    return { type: 'incomplete', status: listed.status, sinceMs: listed.sinceMs };
+  if (!isSound(claim)) return resting;
+  if (listed === undefined && claim.type === 'listing') return absent;
+  const check = node.checks.get(pin.cid);
+  if (check?.type === 'doubted') return unknown('doubted', check.sinceMs, moment);
+  if (check !== undefined && proves(check, pin, node, moment.nowMs)) return { type: 'proved' };
+  if (listed !== undefined) return vouched;
+  if (claim.type === 'vouching' && claim.through < pin.allocation.version)
+    return unknown('behind', claim.behindSinceMs ?? moment.nowMs, moment);
+  return resting;
+}
 
-/** Whether this leader currently accepts any node's proof. */
-const isAnyProved = ({ nodes, reports }: Seen): boolean =>
-  reports.some(
-    ({ peer, verifiedForMs }) => verifiedForMs !== null && nodes.get(peer)?.state === 'alive',
-  );
+/** A copy with one of these causes will probably count again without a repair. */
+const passing: ReadonlySet<UnknownCause> = new Set([
+  'not-reported',
+  'starting',
+  'rehashing',
+  'overflow',
+  'unstated',
+]);
+
+/** These allocations are made for a pin that lacks copies. */
+const lacking: ReadonlySet<string> = new Set(['new-pin', 'below-min']);
 
 /**
- * Whether a verified copy has been available for the whole grace period. A node that still cannot
- * fetch is then cut off from it, and another node may not be. After a partition heals, every node
- * gets a full grace period to fetch.
+ * Whether the copy is unknown only because a check or a report has yet to end. `reason` is that of
+ * the pin's allocation.
  */
-function wasToBeHad({ nodes, reports, rules }: Seen): boolean {
-  return reports.some(({ peer, state, verifiedForMs }) => {
-    const node = nodes.get(peer);
-    const isHeard = node?.state === 'alive' && node.steadyForMs >= rules.repairGraceMs;
-    return isHeard && state === 'pinned' && verifiedForMs !== null;
-  });
+export function isChecking(state: CopyState, reason: string): boolean {
+  if (state.type !== 'unknown') return false;
+  return state.cause === 'behind' ? !lacking.has(reason) : passing.has(state.cause);
 }
 
-/** Whether the slot of such a copy is refilled immediately. */
-export const freesSlot = (code: LostCode): boolean => code !== 'gone' && code !== 'copy-failed';
-
-/** Why none of this node's copies counts, or null. */
-export function nodeLostCode(node: NodeView | null, repairGraceMs: Ms): LostCode | null {
-  if (node === null) return 'not-a-member';
-  if (node.role === 'leecher' || node.role === 'witness') return 'role';
-  if (node.draining) return 'draining';
-  return node.state === 'failed' && (node.goneForMs ?? 0) >= repairGraceMs ? 'gone' : null;
-}
-
-function lostCode(node: NodeView | null, report: CopyView | null, seen: Seen): LostCode | null {
-  const { repairGraceMs } = seen.rules;
-  const ofNode = nodeLostCode(node, repairGraceMs);
-  if (ofNode !== null || report === null) return ofNode;
-  // If no node's proof is accepted, the fault may be the leader's.
-  if ((report.doubtedForMs ?? 0) >= repairGraceMs && isAnyProved(seen)) return 'copy-failed';
-  if (!isFailing(report) || report.stateForMs < repairGraceMs) return null;
-  // If no node has the content, another node would not find it either.
-  return report.state === 'failed' || wasToBeHad(seen) ? 'copy-failed' : null;
-}
-
-/** A new leader has no report of a copy yet, which is no evidence against it. */
-function isUnasked(node: NodeView | null, report: CopyView | null): boolean {
-  if (report === null) return node?.state === 'suspect';
-  return node?.state === 'alive' && report.state === 'pinned' && report.doubtedForMs === null;
-}
-
-export function copyStatesOf(pin: PinRecord, input: Seen): CopyStates {
-  const lost: LostCopy[] = [];
-  const copies = pin.allocation.peers.map((peer) => {
-    const node = input.nodes.get(peer) ?? null;
-    const report = input.reports.find((one) => one.peer === peer) ?? null;
-    const code = lostCode(node, report, input);
-    if (code !== null) lost.push({ peer, code, goneForMs: node?.goneForMs ?? null });
-    const proved =
-      node?.state === 'alive' && report?.state === 'pinned' && report.verifiedForMs !== null;
-    const worth = code !== null ? 'lost' : proved ? 'verified' : 'promised';
-    return { peer, node, report, worth } as const;
-  });
-  const strays = input.reports
-    .filter(({ peer, state }) => {
-      const role = input.nodes.get(peer)?.role;
-      const stores = role === 'master' || role === 'worker';
-      return state === 'pinned' && stores && !pin.allocation.peers.includes(peer);
-    })
-    .map(({ peer }) => peer)
-    .sort();
-  return {
-    pin,
-    reports: input.reports,
-    copies,
-    strays,
-    lost,
-    unasked: copies
-      .filter(({ worth, node, report }) => worth === 'promised' && isUnasked(node, report))
-      .map(({ peer }) => peer),
-    verified: copies.filter(({ worth }) => worth === 'verified').map(({ peer }) => peer),
-    counted: copies.filter(({ worth }) => worth !== 'lost').map(({ peer }) => peer),
-  };
-}
+/** Why the copy does not count, for people: a cause of `unknown`, or null. */
+export const causeOf = (state: CopyState): UnknownCause | null =>
+  state.type === 'unknown' || state.type === 'absent' ? state.cause : null;

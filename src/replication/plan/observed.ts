@@ -1,14 +1,65 @@
 /**
- * The leader's observed state: nodes and the copies that they report. It never enters the log, and
- * each leader gathers it anew. A new leader therefore does little at first: no node has been gone
- * for long.
+ * The leader's observed state: nodes and what they report about their copies. It never enters the
+ * log, and each leader gathers it anew. All times are on the leader's monotonic clock.
  */
-import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { Role } from '../../wire/member.ts';
+import type { CopyStatus } from '../../wire/node-message.ts';
 
-export interface NodeView {
+/** Why nothing is known about a node's unlisted copies. */
+export type NodeCause =
+  | 'not-reported' // this leader has had no full report from it yet
+  | 'silent' // its reports have stopped, or it lets challenges time out
+  | 'starting' // it is comparing its store with its allocations
+  | 'rehashing' // it has found damage, and is re-hashing all its copies
+  | 'store-down'
+  | 'overflow' // it has more exceptions than a report may list
+  | 'unstated'; // a node of release 0.2.0 vouches for nothing, and does not say why
+
+/** What a node says about the copies that it does not list. */
+export type Claim =
+  | {
+      /** It holds those that were allocated to it up to `through`. */
+      readonly type: 'vouching';
+      readonly through: LogIndex;
+      /** Since when `through` has stood still behind the leader's catalog, or null. */
+      readonly behindSinceMs: Ms | null;
+    }
+  /** It lists every copy that it has. */
+  | { readonly type: 'listing' }
+  | { readonly type: 'none'; readonly cause: NodeCause; readonly sinceMs: Ms };
+
+export interface ListedCopy {
+  readonly status: CopyStatus;
+  /**
+   * Since when this leader has seen this state. For a failed or unavailable copy, since when it has
+   * made no progress, however often it was retried.
+   */
+  readonly sinceMs: Ms;
+}
+
+/** The result of the leader's last check of a copy. */
+export type Check =
+  | {
+      /** Its node re-hashed every block. */
+      readonly type: 'passed';
+      /** When the proof expires. */
+      readonly untilMs: Ms;
+      /** The version of the pin's allocation when the re-hash was ordered. */
+      readonly version: LogIndex;
+    }
+  /** It failed a challenge or a re-hash, and has passed no re-hash since. */
+  | { readonly type: 'doubted'; readonly sinceMs: Ms };
+
+/** All that decides the state of a node's copies. */
+export interface NodeEvidence {
   readonly peer: PeerId;
+  readonly claim: Claim;
+  readonly listed: ReadonlyMap<CidText, ListedCopy>;
+  readonly checks: ReadonlyMap<CidText, Check>;
+}
+
+export interface NodeView extends NodeEvidence {
   readonly role: Role;
   readonly zone: string;
   readonly state: 'alive' | 'suspect' | 'failed';
@@ -27,39 +78,12 @@ export interface NodeView {
   readonly bytesQueued: number;
 }
 
-/** One node's report on one pin. */
-export interface CopyView {
-  readonly peer: PeerId;
-  readonly state: 'queued' | 'fetching' | 'pinned' | 'failed' | 'unavailable';
-  readonly stateForMs: Ms;
-  /** How long ago it was verified: 0 while its node vouches for it, null if it is not verified. */
-  readonly verifiedForMs: Ms | null;
-  /** How long it has been failing challenges; null if it is not. */
-  readonly doubtedForMs: Ms | null;
-  /** Its node checks it and reports any trouble, so it needs no hint. */
-  readonly isAssumed?: boolean;
+/** The time at which copies are judged. */
+export interface Moment {
+  readonly nowMs: Ms;
+  /** A copy that has been unknown or failing for this long is replaced. */
+  readonly graceMs: Ms;
 }
 
-/** The copies reported of a pin, in no special order; at most one per peer. */
-export type CopiesOf = (cid: CidText, pin: PinRecord) => readonly CopyView[];
-
-export interface PlanRules {
-  /** A node gone (or a copy failing) for less than this is still counted on. */
-  readonly repairGraceMs: Ms;
-  /** A copy proved longer ago than this is challenged again. */
-  readonly challengeAgeMs: Ms;
-  /** The same for a copy with no other to compare it with: it has to be read from end to end. */
-  readonly rereadAgeMs: Ms;
-  /** At most so many actions of each type in one round; the next round does the rest. */
-  readonly actionsMax: number;
-}
-
-export const planRules: PlanRules = {
-  repairGraceMs: 600_000,
-  challengeAgeMs: 3_600_000,
-  rereadAgeMs: 7 * 86_400_000,
-  actionsMax: 1000,
-};
-
-/** The assumed size of a pin of unknown size, for budgets and free space. */
-export const bytesUnknown = 1024 * 1024;
+/** Whether nodes of this role hold copies. */
+export const isStoring = (role: Role): boolean => role === 'master' || role === 'worker';

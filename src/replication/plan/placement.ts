@@ -8,7 +8,8 @@
 import { hash } from 'node:crypto';
 import type { CidText, PeerId } from '../../base/brand.ts';
 import type { Exclusion } from './action.ts';
-import type { NodeView } from './observed.ts';
+import { restingStateOf } from './copy-state.ts';
+import { isStoring, type Moment, type NodeView } from './observed.ts';
 
 /** Uniform in (0, 1) from CID and peer. */
 function draw(cid: CidText, peer: PeerId): number {
@@ -48,6 +49,7 @@ export interface PlacementRequest {
   /** How many of them the minimum requires; flapping nodes are acceptable for these. */
   readonly needed: number;
   readonly nodes: readonly NodeView[];
+  readonly moment: Moment;
   /** Peers in the allocation already, whatever became of them. */
   readonly holders: ReadonlySet<PeerId>;
   /** Holders whose copy is failing; they get their own exclusion code. */
@@ -67,7 +69,7 @@ export interface Placement {
 
 function exclusionOf(request: PlacementRequest, node: NodeView): Exclusion | null {
   const { peer } = node;
-  if (node.role === 'leecher' || node.role === 'witness') return { peer, code: 'role' };
+  if (!isStoring(node.role)) return { peer, code: 'role' };
   if (request.failing.has(peer)) return { peer, code: 'copy-failed' };
   if (request.holders.has(peer)) return { peer, code: 'holds-already' };
   if (node.state !== 'alive') return { peer, code: node.state };
@@ -77,15 +79,29 @@ function exclusionOf(request: PlacementRequest, node: NodeView): Exclusion | nul
     const bytesFree = node.bytesFree - node.bytesQueued - (request.bytesPlanned.get(peer) ?? 0);
     if (bytesFree < bytesNeeded) return { peer, code: 'no-room', bytesFree, bytesNeeded };
   }
-  // Checked last: a node that is excluded only for flapping is the last resort.
+  // Checked last: a node that is excluded only for one of these may be the last resort.
+  if (restingStateOf(node.claim, request.moment).type === 'absent' || isStoreDown(node))
+    return { peer, code: 'not-vouching' };
   return node.flapping ? { peer, code: 'flapping' } : null;
+}
+
+const isStoreDown = ({ claim }: NodeView): boolean =>
+  claim.type === 'none' && claim.cause === 'store-down';
+
+/**
+ * A repair gains nothing from a node whose copies count as absent. A new pin takes one, because
+ * otherwise a cluster in which no node vouches would copy nothing.
+ */
+function isLastResort(request: PlacementRequest, node: NodeView, { code }: Exclusion): boolean {
+  if (code === 'not-vouching') return request.holders.size === 0 && !isStoreDown(node);
+  return code === 'flapping';
 }
 
 /** Whether any node could take a copy; cheaper than placing one. */
 export function hasCandidate(request: PlacementRequest): boolean {
   return request.nodes.some((node) => {
     const exclusion = exclusionOf(request, node);
-    return exclusion === null || (exclusion.code === 'flapping' && request.needed > 0);
+    return exclusion === null || (request.needed > 0 && isLastResort(request, node, exclusion));
   });
 }
 
@@ -98,12 +114,12 @@ interface Candidate {
 export function placeCopies(request: PlacementRequest): Placement {
   const excluded: Exclusion[] = [];
   const steady: Candidate[] = [];
-  const flapping: Candidate[] = [];
+  const lastResorts: (Candidate & { readonly exclusion: Exclusion })[] = [];
   for (const node of request.nodes) {
     const exclusion = exclusionOf(request, node);
     if (exclusion === null) steady.push({ node, score: scoreOf(request.cid, node) });
-    else if (exclusion.code !== 'flapping') excluded.push(exclusion);
-    else flapping.push({ node, score: scoreOf(request.cid, node) });
+    else if (!isLastResort(request, node, exclusion)) excluded.push(exclusion);
+    else lastResorts.push({ node, exclusion, score: scoreOf(request.cid, node) });
   }
   const stray = (candidate: Candidate | undefined): boolean =>
     candidate !== undefined && request.strays.has(candidate.node.peer);
@@ -127,7 +143,7 @@ export function placeCopies(request: PlacementRequest): Placement {
     }
   };
   choose(steady, request.count);
-  choose(flapping, request.needed);
-  for (const { node } of flapping) excluded.push({ peer: node.peer, code: 'flapping' });
+  choose(lastResorts, request.needed);
+  for (const { exclusion } of lastResorts) excluded.push(exclusion);
   return { chosen, excluded };
 }

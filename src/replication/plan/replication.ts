@@ -11,38 +11,37 @@ import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Action, Shortfall } from './action.ts';
+import { causeOf } from './copy-state.ts';
+import { type Hint, hintsOf } from './hints.ts';
+import type { Moment, NodeView } from './observed.ts';
 import {
-  type CopyStates,
-  copyStatesOf,
+  clusterOf,
   freesSlot,
   isFailing,
+  type PinCopies,
+  pinCopiesOf,
   replicationStateOf,
-} from './copy-state.ts';
-import { type Hint, hintsOf } from './hints.ts';
-import {
-  bytesUnknown,
-  type CopiesOf,
-  type NodeView,
-  type PlanRules,
-  planRules,
-} from './observed.ts';
+} from './pin-copies.ts';
 import { hasCandidate, type PlacementRequest, placeCopies } from './placement.ts';
 import { createSample } from './sample.ts';
+import { storedBytesOf } from './stored-size.ts';
 import { planRelease, planTrim } from './trim.ts';
 import { outside, wantsZone } from './zones.ts';
 
-export interface PlanInput {
+export interface PlanInput extends Moment {
   readonly nodes: readonly NodeView[];
   /** The term in which this is planned. */
   readonly term: Term;
-  readonly copiesOf: CopiesOf;
+  /** The stored bytes of some pins, as their holders have measured them. */
+  readonly sizes?: ReadonlyMap<CidText, number>;
   /** Wall time, ms, for expiry only. */
   readonly wallMs: Ms;
   /** Bytes that repairs may start to copy now; a repair is begun while any is left. */
   readonly repairBytes: number;
   /** Picks among hints when there are more than fit into a round. */
   readonly prng: Prng;
-  readonly rules?: PlanRules;
+  /** The most actions of each type in one round; the next round does the rest. */
+  readonly actionsMax: number;
 }
 
 /** What the planner counted on its way, over all pages. */
@@ -50,7 +49,7 @@ export interface PlanTotals {
   pins: number;
   /** Pins with at least `min` verified copies. */
   placed: number;
-  /** Pins that reach `min` too, unless a copy that is yet to be challenged fails. */
+  /** Pins that reach `min` too, if the copies that are being checked pass. */
   checking: number;
   belowMin: number;
   unallocated: number;
@@ -73,7 +72,7 @@ export interface Plan {
 
 export interface PlanRound {
   /** Plans one page of pins, and returns their copy states. */
-  page(pins: readonly PinRecord[]): readonly CopyStates[];
+  page(pins: readonly PinRecord[]): readonly PinCopies[];
   finish(): Plan;
 }
 
@@ -86,25 +85,22 @@ export const planReplication = (
 };
 
 interface DesiredCopies {
-  readonly states: CopyStates;
+  readonly states: PinCopies;
   readonly code: 'below-min' | 'below-max' | 'zone';
   readonly count: number;
   readonly bytes: number;
 }
 
 export function createPlanRound(input: PlanInput): PlanRound {
-  const rules = input.rules ?? planRules;
-  const nodes = new Map(input.nodes.map((node) => [node.peer, node]));
+  const { actionsMax } = input;
+  const cluster = clusterOf(input.nodes, input);
   const zoneCount = new Set(input.nodes.map(({ zone }) => zone)).size;
   const bytesPlanned = new Map<PeerId, number>();
   const actions: Action[] = [];
   const shortfalls: Shortfall[] = [];
   const made = new Map<Action['type'], number>();
   const repairs: DesiredCopies[] = [];
-  const hints = {
-    hurry: createSample<Hint>(rules.actionsMax, input.prng),
-    challenge: createSample<Hint>(rules.actionsMax, input.prng),
-  };
+  const hints = createSample<Hint>(actionsMax, input.prng);
   const totals: PlanTotals = {
     pins: 0,
     placed: 0,
@@ -118,7 +114,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
 
   const act = (action: Action): void => {
     const count = made.get(action.type) ?? 0;
-    if (count >= rules.actionsMax) {
+    if (count >= actionsMax) {
       refused = true;
       return;
     }
@@ -133,12 +129,14 @@ export function createPlanRound(input: PlanInput): PlanRound {
     needed: states.pin.min - states.counted.length,
     nodes: code === 'zone' ? outside(states, input.nodes) : input.nodes,
     holders: new Set(states.pin.allocation.peers),
-    failing: new Set([
-      ...states.copies.filter(({ report }) => isFailing(report)).map(({ peer }) => peer),
-      ...states.reports.filter((copy) => copy.doubtedForMs !== null).map(({ peer }) => peer),
-    ]),
+    moment: cluster,
+    failing: new Set(
+      states.copies
+        .filter(({ state }) => isFailing(state) || causeOf(state) === 'doubted')
+        .map(({ peer }) => peer),
+    ),
     strays: new Set(states.strays),
-    zones: states.counted.map((peer) => nodes.get(peer)?.zone ?? ''),
+    zones: states.counted.map((peer) => cluster.nodes.get(peer)?.zone ?? ''),
     bytesPlanned,
   });
 
@@ -146,7 +144,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
     const { states, count, bytes } = repair;
     const { chosen, excluded } = placeCopies(request(repair));
     const isShort = chosen.length < count && repair.code !== 'zone';
-    if (isShort && shortfalls.length < rules.actionsMax)
+    if (isShort && shortfalls.length < actionsMax)
       shortfalls.push({ cid: states.pin.cid, wanted: count, found: chosen.length, excluded });
     for (const peer of chosen) {
       if (states.strays.includes(peer)) continue;
@@ -155,7 +153,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
     return chosen;
   };
 
-  const consider = (states: CopyStates): void => {
+  const consider = (states: PinCopies): void => {
     const { pin } = states;
     if (pin.expiresAtMs !== null && pin.expiresAtMs <= input.wallMs) {
       act({
@@ -166,8 +164,8 @@ export function createPlanRound(input: PlanInput): PlanRound {
       });
       return;
     }
-    const bytes = pin.bytes ?? bytesUnknown;
-    for (const hint of hintsOf(states, rules)) hints[hint.type].offer(hint);
+    const bytes = storedBytesOf(states, input.sizes?.get(pin.cid));
+    for (const hint of hintsOf(states)) hints.offer(hint);
     if (pin.allocation.peers.length === 0) {
       const peers = place({ states, code: 'below-min', count: pin.max, bytes });
       if (peers.length > 0) act(allocation(pin, peers));
@@ -177,7 +175,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
       desiredCopiesOf(states, bytes) ?? desiredZonesOf(states, bytes, input.term, zoneCount);
     if (repair !== null && hasCandidate(request(repair))) {
       repairs.push(repair);
-      if (repairs.length > rules.actionsMax * 4) repairsDeferred += dropLeastUrgent(repairs, rules);
+      if (repairs.length > actionsMax * 4) repairsDeferred += dropLeastUrgent(repairs, actionsMax);
       return;
     }
     if (repair !== null && repair.code !== 'zone') place(repair); // records the shortfall
@@ -188,7 +186,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
   return {
     page: (pins) =>
       pins.map((pin) => {
-        const states = copyStatesOf(pin, { nodes, reports: input.copiesOf(pin.cid, pin), rules });
+        const states = pinCopiesOf(pin, cluster);
         countPin(totals, states);
         consider(states);
         return states;
@@ -198,7 +196,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
       const deferred: CidText[] = [];
       repairs.sort(byUrgency);
       for (const repair of repairs) {
-        if (spent >= input.repairBytes || (made.get('reallocate') ?? 0) >= rules.actionsMax) {
+        if (spent >= input.repairBytes || (made.get('reallocate') ?? 0) >= actionsMax) {
           repairsDeferred++;
           deferred.push(repair.states.pin.cid);
           continue;
@@ -209,17 +207,16 @@ export function createPlanRound(input: PlanInput): PlanRound {
         spent += action.bytes;
         act(action);
       }
-      const challenges = hints.challenge.items();
-      actions.push(...hints.hurry.items(), ...challenges);
+      actions.push(...hints.items());
       // Dropped `hurry` hints need no extra round: the node retries by itself.
-      const more = refused || repairsDeferred > 0 || challenges.length === rules.actionsMax;
+      const more = refused || repairsDeferred > 0;
       return { actions, shortfalls, repairBytes: spent, repairsDeferred, deferred, more, totals };
     },
   };
 }
 
 /** Copies to add: up to `min` if fewer are counted on; up to `max` if fewer were ever allocated. */
-function desiredCopiesOf(states: CopyStates, bytes: number): DesiredCopies | null {
+function desiredCopiesOf(states: PinCopies, bytes: number): DesiredCopies | null {
   const { pin, counted, lost } = states;
   if (counted.length < pin.min)
     return { states, code: 'below-min', count: pin.min - counted.length, bytes };
@@ -232,7 +229,7 @@ function desiredCopiesOf(states: CopyStates, bytes: number): DesiredCopies | nul
 
 /** Adds one copy in a zone that has none; a trim then removes one from a shared zone. */
 function desiredZonesOf(
-  states: CopyStates,
+  states: PinCopies,
   bytes: number,
   term: Term,
   zones: number,
@@ -254,9 +251,9 @@ function byUrgency(a: DesiredCopies, b: DesiredCopies): number {
 }
 
 /** Bounds memory with a million pins: the least urgent repairs wait for another round. */
-function dropLeastUrgent(repairs: DesiredCopies[], rules: PlanRules): number {
+function dropLeastUrgent(repairs: DesiredCopies[], actionsMax: number): number {
   repairs.sort(byUrgency);
-  return repairs.splice(rules.actionsMax).length;
+  return repairs.splice(actionsMax).length;
 }
 
 function allocation(pin: PinRecord, peers: readonly PeerId[]): Action {
@@ -285,7 +282,7 @@ function reallocation(
   };
 }
 
-function countPin(totals: PlanTotals, states: CopyStates): void {
+function countPin(totals: PlanTotals, states: PinCopies): void {
   const { pin, verified, counted } = states;
   const state = replicationStateOf(states);
   totals.pins++;

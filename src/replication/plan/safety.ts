@@ -12,6 +12,7 @@ export interface SafetyReason {
     | 'quorum' // too few voters would be responsive and caught up
     | 'no-heir' // it leads, and nobody else could
     | 'not-reported' // it has not yet reported its pins to the leader
+    | 'rehashing' // the copies that would stay are still being re-hashed
     | 'pins'; // pins would fall below their minimum
   readonly detail: string;
 }
@@ -21,7 +22,7 @@ export interface HeldPin {
   /** Copies that it needs elsewhere: its minimum, as far as there are nodes for them. */
   readonly min: number;
   /** Verified copies on other living nodes. */
-  readonly provedElsewhere: number;
+  readonly verifiedElsewhere: number;
 }
 
 export interface SafetyInput {
@@ -38,6 +39,10 @@ export interface SafetyInput {
   readonly held: readonly HeldPin[] | null;
   /** Further pins that would fall below their minimum. */
   readonly moreAtRisk?: number | undefined;
+  /** Pins whose other copies are still being re-hashed. */
+  readonly unproved?: number | undefined;
+  /** Why `held` is null, if the member has said so. */
+  readonly cause?: string | undefined;
 }
 
 /** Pins that are named in a reason; the rest are counted. */
@@ -45,7 +50,7 @@ const namedMax = 5;
 
 /** Pins that would fall below their minimum. */
 export const atRisk = (held: readonly HeldPin[]): HeldPin[] =>
-  held.filter(({ min, provedElsewhere }) => provedElsewhere < min);
+  held.filter(({ min, verifiedElsewhere }) => verifiedElsewhere < min);
 
 export function whyUnsafe(input: SafetyInput): SafetyReason[] {
   const { peer, voters, outgoing, sound, held } = input;
@@ -64,8 +69,11 @@ export function whyUnsafe(input: SafetyInput): SafetyReason[] {
   }
   if (input.leads && input.heirs === 0)
     reasons.push({ code: 'no-heir', detail: 'it is the leader and no other node can lead' });
-  if (held === null)
-    reasons.push({ code: 'not-reported', detail: 'it has not reported its pins to the leader' });
+  if (held === null) {
+    const cause = input.cause === undefined ? '' : ` (${input.cause})`;
+    const detail = `it has not reported its pins to the leader${cause}`;
+    reasons.push({ code: 'not-reported', detail });
+  }
   const risky = atRisk(held ?? []);
   const count = risky.length + (input.moreAtRisk ?? 0);
   if (count > 0) {
@@ -76,6 +84,11 @@ export function whyUnsafe(input: SafetyInput): SafetyReason[] {
       code: 'pins',
       detail: `${pins} would fall below the minimum: ${named.join(', ')}`,
     });
+  }
+  if (count === 0 && input.unproved) {
+    const pins = input.unproved === 1 ? '1 pin' : `${input.unproved} pins`;
+    const detail = `the other copies of ${pins} are still being re-hashed; ask again`;
+    reasons.push({ code: 'rehashing', detail });
   }
   return reasons;
 }

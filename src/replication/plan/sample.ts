@@ -1,6 +1,6 @@
 /**
  * A bounded uniform sample of a stream of unknown length (reservoir sampling). It picks the
- * challenges of a round when there are too many; a fixed order would let copies that never answer
+ * hints of a round when there are too many; a fixed order would let copies that never answer
  * starve the others.
  */
 import type { Prng } from '../../base/prng.ts';

@@ -5,15 +5,15 @@
  */
 import type { PeerId } from '../../base/brand.ts';
 import type { Action } from './action.ts';
-import type { CopyStates } from './copy-state.ts';
+import type { Copy, PinCopies } from './pin-copies.ts';
 import { scoreOf } from './placement.ts';
-import { type Copy, hasFailedZone, isAwaited, zoneSize } from './zones.ts';
+import { hasFailedZone, isAwaited, zoneSize } from './zones.ts';
 
 /**
  * Copies outside the allocation (the node that added the content, or one that was trimmed while it
  * was away) may go once enough others are verified; asked once, until the allocation changes.
  */
-export function planRelease(states: CopyStates): Extract<Action, { type: 'release' }> | null {
+export function planRelease(states: PinCopies): Extract<Action, { type: 'release' }> | null {
   const { pin, strays, verified } = states;
   const needed = Math.max(1, pin.min);
   if (strays.length === 0 || verified.length < needed) return null;
@@ -29,14 +29,14 @@ export function planRelease(states: CopyStates): Extract<Action, { type: 'releas
   };
 }
 
-/** Removal order, lowest first: non-members, failed nodes, other lost copies, unproved, proved. */
+/** Removal order: non-members, failed nodes, other lost copies, promised, verified. */
 function keepRank(copy: Copy): number {
   if (copy.node === null) return 0;
   if (copy.worth === 'lost') return copy.node.state === 'failed' ? 1 : 2;
   return copy.worth === 'promised' ? 3 : 4;
 }
 
-export function planTrim(states: CopyStates): Extract<Action, { type: 'trim' }> | null {
+export function planTrim(states: PinCopies): Extract<Action, { type: 'trim' }> | null {
   const { pin, copies } = states;
   const excess = copies.length - pin.max;
   if (excess <= 0) return null;

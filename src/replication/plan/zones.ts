@@ -3,10 +3,8 @@
  * The planner first adds a copy in an empty zone, then trims one from a shared zone.
  */
 import type { Term } from '../../base/brand.ts';
-import { type CopyStates, isFailing } from './copy-state.ts';
 import type { NodeView } from './observed.ts';
-
-export type Copy = CopyStates['copies'][number];
+import { type Copy, isFailing, type PinCopies } from './pin-copies.ts';
 
 /** Copies in the same zone as this one, itself among them. */
 export function zoneSize(copy: Copy, copies: readonly Copy[]): number {
@@ -18,7 +16,7 @@ export function zoneSize(copy: Copy, copies: readonly Copy[]): number {
  * attempt the pin is left alone for the rest of the term, since a retry would fail the same way.
  */
 export function wantsZone(
-  { pin, copies, verified }: CopyStates,
+  { pin, copies, verified }: PinCopies,
   term: Term,
   zones: number,
 ): boolean {
@@ -29,7 +27,7 @@ export function wantsZone(
 }
 
 /** Nodes in zones that have no copy. */
-export function outside({ copies }: CopyStates, nodes: readonly NodeView[]): NodeView[] {
+export function outside({ copies }: PinCopies, nodes: readonly NodeView[]): NodeView[] {
   const taken = new Set(copies.map(({ node }) => node?.zone));
   return nodes.filter(({ zone }) => !taken.has(zone));
 }
@@ -42,4 +40,4 @@ export function isAwaited(copy: Copy, copies: readonly Copy[]): boolean {
 
 /** Whether this copy was meant for an empty zone and could not be fetched. */
 export const hasFailedZone = (copy: Copy, copies: readonly Copy[]): boolean =>
-  isFailing(copy.report) && copy.node !== null && zoneSize(copy, copies) === 1;
+  isFailing(copy.state) && copy.node !== null && zoneSize(copy, copies) === 1;

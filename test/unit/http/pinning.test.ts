@@ -25,7 +25,11 @@ const c = nobodysCid(3);
 const v0 = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG';
 
 function reportOf(pin: Partial<PinRecord>, states: PinState[]): PinReport {
-  const copies = states.map((state, i) => ({ node: `node-${i}`, status: { state } }));
+  const copies = states.map((state, i) => ({
+    node: `node-${i}`,
+    status: { state },
+    verified: state === 'pinned',
+  }));
   const verified = states.filter((state) => state === 'pinned').length;
   return {
     min: 2,

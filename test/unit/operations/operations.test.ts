@@ -107,7 +107,7 @@ test('what relies on a draining node is unknown without a leader or a report', a
   expect(await drainState('w1')).toMatchObject({ ...unknown, allocated: null });
   acting = true;
   expect(await drainState('w1')).toMatchObject({ ...unknown, allocated: 4 });
-  held = [{ cid: 'a', min: 2, provedElsewhere: 1 }];
+  held = [{ cid: 'a', min: 2, verifiedElsewhere: 1 }];
   expect(await drainState('w1')).toMatchObject({ drained: false, pinsAtRisk: 1, allocated: 4 });
   held = [];
   expect(await drainState('w1')).toMatchObject({ drained: true, pinsAtRisk: 0, allocated: 4 });
@@ -146,7 +146,7 @@ function leaderOfThree() {
     maintenanceState: { read: async () => ({ drains: [], stopping: null }) },
     replication: () => ({
       holding: async (peer: string) => ({
-        held: [{ cid: 'a', min: 2, provedElsewhere: copies(peer) }],
+        held: [{ cid: 'a', min: 2, verifiedElsewhere: copies(peer) }],
         allocated: 1,
       }),
     }),

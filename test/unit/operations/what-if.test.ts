@@ -12,6 +12,8 @@ interface Setting {
   readonly down?: string;
   readonly draining?: string;
   readonly full?: string;
+  readonly unknown?: readonly { node: string; peerId: string; cause: string }[];
+  readonly gaps?: readonly { cid: string; peers: string[] }[];
 }
 
 /** m1 leads. A node's zone is its number. */
@@ -43,7 +45,8 @@ function whatIf(lose: string, setting: Setting = {}, signal = new AbortControlle
     votes: (peer: string) => peer !== down,
     isDraining: (peer: string) => peer === draining,
     isPaused: () => false,
-    replication: () => null,
+    replication: () => ({ unknown: setting.unknown ?? [] }),
+    gaps: async () => ({ pins: setting.gaps ?? [], next: null }),
   } as unknown as WhatIfDeps;
   const isZone = /^\d$/.test(lose);
   const loss = { names: isZone ? [] : lose.split(','), zones: isZone ? [lose] : [] };
@@ -89,4 +92,16 @@ test('an unknown name or zone is refused, and a client that is gone ends the wor
   await expect(whatIf('m1,m9')).rejects.toThrow('no member has the name m9; there are l3, m1');
   await expect(whatIf('7')).rejects.toThrow('no member has the zone 7; there are 1, 2, 3');
   await expect(whatIf('m1', { pins }, AbortSignal.abort())).rejects.toThrow('cancelled');
+});
+
+test.each<[string, Setting]>([
+  ['is incomplete', { gaps: [{ cid: 'a', peers: ['w2'] }] }],
+  [
+    'is on a node whose store is down',
+    { unknown: [{ node: 'w2', peerId: 'w2', cause: 'store-down' }] },
+  ],
+])('a pin is lost if its remaining copy %s', async (_, setting) => {
+  const pins = [pinRecord('a', ['w1', 'w2'], { max: 2 })];
+  expect(await whatIf('w1', { pins })).toMatchObject({ pinsLost: 0, pinsBelowMin: 0 });
+  expect(await whatIf('w1', { pins, ...setting })).toMatchObject({ pinsLost: 1, pinsBelowMin: 1 });
 });

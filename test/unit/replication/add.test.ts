@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { type AddingDeps, createAdding } from '../../../src/replication/add.ts';
+import type { AddEvent } from '../../../src/replication/holder/api.ts';
 import { createTasks } from '../../../src/replication/tasks.ts';
 import type { Command, Envelope } from '../../../src/wire/command.ts';
 import { createFakeEngine } from './fake-engine.ts';
@@ -21,6 +22,7 @@ const addingWith = (change: Partial<AddingDeps>) =>
     appliedIndex: () => 1,
     isPinned: async () => true,
     metadataOf: async () => null,
+    onAdd: () => undefined,
     propose: async () => ({ ok: true, index: 6, version: null, value: null }),
     ...change,
   });
@@ -45,53 +47,42 @@ test('a repeat at another time is the same request, for another pin it is not', 
   expect(none).toBeNull();
 });
 
-test('a refused pin leaves nothing behind that only it wanted', async () => {
-  const adding = addingWith({
-    propose: async () => ({ ok: false, index: 7, code: 'conflict', detail: 'the key came before' }),
-  });
-  const options = { name: 'a', bytesTotal: null, min: 1, max: 2, labels: {}, idempotencyKey: 'k' };
-  const { item } = await adding.add(noEntries(), options);
-  expect(item).not.toHaveProperty('isNew');
-  expect([6, 7].map((index) => adding.added.isRefused(item.cid, index))).toEqual([false, true]);
-  await adding.add(noEntries(), options);
-  expect(adding.added.isRefused(item.cid, 7)).toBe(true);
-  adding.added.forget(item.cid);
-  await adding.add(noEntries(), options); // it is here already, for another reason
-  expect(adding.added.isRefused(item.cid, 7)).toBe(false);
+/** What the holder is told about one add. */
+async function eventsOf(change: Partial<AddingDeps>): Promise<AddEvent[]> {
+  const events: AddEvent[] = [];
+  const adding = addingWith({ ...change, onAdd: (event) => events.push(event) });
+  const options = { name: 'a', bytesTotal: null, idempotencyKey: null };
+  await Promise.allSettled([adding.add(noEntries(), options)]);
+  return events;
+}
+
+test('the holder learns of an add before its pin is proposed, and of the entry', async () => {
+  expect(await eventsOf({})).toMatchObject([
+    { type: 'add-stored', roots: [{ cid: 'bafyadded', isNew: true }] },
+    { type: 'add-ended', cids: ['bafyadded'], end: { type: 'committed', index: 6 } },
+  ]);
+  const refusal = { ok: false, index: 7, code: 'conflict', detail: 'the key came before' } as const;
+  const [, ended] = await eventsOf({ propose: async () => refusal });
+  expect(ended).toMatchObject({ end: { type: 'refused', index: 7 } });
 });
 
 test.each([
-  ['no-quorum', true],
-  ['overloaded', true],
-  ['unauthorized', true],
-  ['outcome-unknown', false],
-  ['session-expired', false],
-  ['stopped', false],
-] as const)('after %s the copy is needless: %s', async (code, needless) => {
-  const adding = addingWith({
-    appliedIndex: () => 5,
-    propose: async () => {
-      throw new AgentError(code, 'no pin was made');
-    },
+  ['no-quorum', 'refused'],
+  ['overloaded', 'refused'],
+  ['unauthorized', 'refused'],
+  ['outcome-unknown', 'unknown'],
+  ['session-expired', 'unknown'],
+  ['stopped', 'unknown'],
+] as const)('an add that fails with %s ends as %s', async (code, type) => {
+  const [, ended] = await eventsOf({
+    propose: () => Promise.reject(new AgentError(code, 'no pin')),
   });
-  const options = { name: 'a', bytesTotal: null, idempotencyKey: null };
-  await expect(adding.add(noEntries(), options)).rejects.toMatchObject({ code });
-  expect(adding.added.isRefused('bafyadded', 5)).toBe(needless);
-  adding.added.forget('bafyadded');
-  await expect(adding.add(noEntries(), options)).rejects.toMatchObject({ code });
-  expect(adding.added.isRefused('bafyadded', 5)).toBe(false); // it was here before
+  expect(ended).toMatchObject({ end: { type } });
 });
 
-test('where the catalog can not be asked nobody wants the copy', async () => {
-  const adding = addingWith({
-    appliedIndex: () => 5,
-    metadataOf: async () => {
-      throw new AgentError('overloaded', 'too many readers');
-    },
-  });
-  const options = { name: 'a', bytesTotal: null, idempotencyKey: null };
-  await expect(adding.add(noEntries(), options)).rejects.toMatchObject({ code: 'overloaded' });
-  expect(adding.added.isRefused('bafyadded', 5)).toBe(true);
+test('an add that cannot read the catalog ends as refused', async () => {
+  const metadataOf = () => Promise.reject(new AgentError('overloaded', 'too many readers'));
+  expect((await eventsOf({ metadataOf }))[1]).toMatchObject({ end: { type: 'refused' } });
 });
 
 test('an old Idempotency-Key makes no pin anew, and does not say so', async () => {

@@ -7,7 +7,6 @@ import {
   type Order,
   orderAnswerSchema,
 } from '../../../src/wire/node-message.ts';
-import { createFakeEngine } from './fake-engine.ts';
 
 const epoch = 'e'.repeat(32);
 const cid = 'bafkreiabcdefgh';
@@ -17,52 +16,51 @@ afterEach(() => metrics?.stop());
 
 /** A node whose fence stands at `fence`; `broken` says yes to everything. */
 function setUp(fence: number, broken = false, acts: number | null = null) {
-  const engine = createFakeEngine();
-  engine.set('bafkreiabcdefgh', 'pinned');
+  const holder = { asked: [] as string[], hangs: false };
   const refused: number[] = [];
   const executed: number[] = [];
   const own = createMetrics();
   metrics = own;
   const orders = createOrders({
     self: 'me',
-    engine,
     metrics: own,
     order: ({ term }) => Promise.resolve({ execute: broken || term >= fence, fence }),
     mayAct: () => (acts === null ? null : { epoch, term: acts }),
     request: () => Promise.reject(new Error('nobody is asked')),
-    onHurry: () => undefined,
-    onMissing: () => undefined,
-    onDamaged: () => undefined,
+    execute: async ({ type }) => {
+      holder.asked.push(type);
+      return holder.hangs ? new Promise(() => undefined) : { proof: 'the proof', blocks: null };
+    },
     onRefused: (_from, order) => refused.push(order.term),
     onExecuted: (_from, order) => executed.push(order.term),
   });
   const take = (term: number, order: Order['order'] = challenge) =>
     orders.take('leader', encodeNodeMessage({ epoch, term, order }));
-  return { engine, orders, refused, executed, take };
+  return { holder, orders, refused, executed, take };
 }
 
 test('an order below the fence is refused, told, and does nothing', async () => {
-  const { engine, refused, executed, take } = setUp(5);
+  const { holder, refused, executed, take } = setUp(5);
   const answer = decodeNodeMessage('answer', orderAnswerSchema, await take(4));
   expect(answer).toMatchObject({ executed: false, fence: 5, proof: null });
-  expect(engine.asked).toEqual([]);
+  expect(holder.asked).toEqual([]);
   expect(refused).toEqual([4]);
   expect(executed).toEqual([]);
 });
 
 test('an order at the fence is executed', async () => {
-  const { engine, executed, take } = setUp(5);
+  const { holder, executed, take } = setUp(5);
   const answer = decodeNodeMessage('answer', orderAnswerSchema, await take(5));
   expect(answer.executed).toBe(true);
   expect(executed).toEqual([5]);
-  expect(answer.proof).toMatch(/^[0-9a-f]{64}$/);
-  expect(engine.asked).toEqual(['prove bafkreiabcdefgh']);
+  expect(answer.proof).toBe('the proof');
+  expect(holder.asked).toEqual(['challenge']);
 });
 
 test('the place that executes doesn’t trust a fence that says yes to everything', async () => {
-  const { engine, take } = setUp(5, true);
+  const { holder, take } = setUp(5, true);
   await expect(take(4)).rejects.toThrow('below the fence');
-  expect(engine.asked).toEqual([]);
+  expect(holder.asked).toEqual([]);
 });
 
 test('whoever may not act gives no orders', async () => {
@@ -73,8 +71,8 @@ test('whoever may not act gives no orders', async () => {
 });
 
 test('a proof that the leader’s own disk never gives is waited for no longer than another’s', async () => {
-  const { engine, orders } = setUp(5, false, 5);
-  engine.prove = () => new Promise(() => undefined);
+  const { holder, orders } = setUp(5, false, 5);
+  holder.hangs = true;
   const order = { type: 'challenge', cid: 'a', blockIndex: 0, nonce: 'n' } as const;
   await expect(orders.give('me', order, 20)).rejects.toMatchObject({ code: 'timeout' });
 });
@@ -82,9 +80,8 @@ test('a proof that the leader’s own disk never gives is waited for no longer t
 test.each([challenge, { type: 'verify', cid } as const])(
   'an order that the disk holds up ($type) is answered when its giver has given up',
   async (order) => {
-    const { engine, take } = setUp(5);
-    engine.prove = () => new Promise(() => undefined);
-    engine.verify = () => new Promise(() => undefined);
+    const { holder, take } = setUp(5);
+    holder.hangs = true;
     vi.useFakeTimers();
     try {
       const answered = expect(take(5, order)).rejects.toMatchObject({ code: 'timeout' });

@@ -65,6 +65,7 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
   pins.forEach(put);
   return {
     appliedIndex: () => index,
+    ask,
     query: async (name: string, args: unknown) => ask(name, args),
     get: (cid: string) => present(ask('pins.get', { cid }) as PinRecord | null, cid),
     /** Each of these is a log entry. */

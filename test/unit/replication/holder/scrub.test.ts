@@ -1,59 +1,77 @@
 /** The scrub reads every copy once per period, and everything at once after damage. */
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { AgentError } from '../../../../src/base/error.ts';
-import {
-  createScrub,
-  type Scrub,
-  type ScrubState,
-} from '../../../../src/replication/holder/scrub.ts';
-import { createFakeEngine } from '../fake-engine.ts';
+import { pinRecord } from '../pin-catalog.ts';
+import { scrubPeriodMs, startHolder } from './test-holder.ts';
 
-vi.mock('node:timers/promises', () => ({ setTimeout: async () => undefined }));
+const held = Array.from({ length: 100 }, (_, i) => `pin${100 + i}`);
+const pins = held.map((cid) => pinRecord(cid, ['me']));
 
-const periodMs = 1_000_000;
-let scrub: Scrub;
-beforeEach(() => void vi.useFakeTimers());
-afterEach(async () => {
-  await scrub.stop();
-  vi.useRealTimers();
-});
-
-function setUp(stored: { state: ScrubState | null } = { state: null }) {
-  const engine = createFakeEngine();
-  for (let i = 0; i < 100; i++) engine.set(`pin${String(i).padStart(3, '0')}`, 'pinned');
-  const urgency: boolean[] = [];
-  scrub = createScrub({
-    engine,
-    periodMs,
-    wallMs: Date.now,
-    total: async () => 100,
-    load: () => stored.state,
-    save: async (state) => {
-      stored.state = { ...state };
-    },
-    onUrgency: () => urgency.push(scrub.isUrgent()),
-    onFailure: (_, error) => expect.fail(String(error)),
-  });
-  scrub.start();
-  return { engine, urgency, stored };
+/** A node that has found damage, and whose urgent pass waits for its first reads. */
+function rehashing() {
+  const holder = startHolder({ pins, held });
+  holder.pass(1000);
+  holder.hold('store.verify');
+  holder.post({ type: 'damage' });
+  holder.pass(1000);
+  return holder;
 }
 
-test('it spreads one pass over the period, and goes on after a restart', async () => {
-  const first = setUp();
-  await vi.advanceTimersByTimeAsync(periodMs / 2 + 1);
-  expect(scrub.progress()).toMatchObject({ checked: 50, total: 100, finishedAt: null });
-  await scrub.stop();
-  const second = setUp(first.stored);
-  await vi.advanceTimersByTimeAsync(periodMs / 2 + 5000);
-  expect(scrub.progress().finishedAt).not.toBeNull();
-  expect(new Set([...first.engine.asked, ...second.engine.asked]).size).toBe(100);
-  expect(second.engine.asked.length).toBeLessThan(60);
+test('it spreads one pass over the period, and goes on after a restart', () => {
+  const first = startHolder({ pins, held });
+  first.pass(scrubPeriodMs / 2 + 1);
+  expect(first.machine.scrub()).toMatchObject({ checked: 50, total: 100, finishedAtMs: null });
+  const { scrubState } = first.seen;
+  const second = startHolder({ pins, held, scrubState, startMs: first.clock.monoMs });
+  second.pass(scrubPeriodMs / 2 + 5000);
+  expect(second.machine.scrub().finishedAtMs).not.toBeNull();
+  expect(new Set([...first.seen.verified, ...second.seen.verified]).size).toBe(100);
+  expect(second.seen.verified.length).toBeLessThan(60);
 });
 
-test('damage makes it read all copies at once', async () => {
-  const { engine, urgency } = setUp();
-  vi.spyOn(engine, 'verify').mockRejectedValueOnce(new AgentError('damaged', 'a flipped bit'));
-  await vi.advanceTimersByTimeAsync(periodMs / 100 + 1000);
-  expect(urgency).toEqual([true, false]);
-  expect(new Set(engine.asked).size).toBe(100);
+test('damage that the scrub finds makes it read all copies at once', () => {
+  const holder = startHolder({ pins, held });
+  const verify = holder.handlers['store.verify'];
+  holder.handlers['store.verify'] = () => {
+    holder.handlers['store.verify'] = verify;
+    throw new AgentError('damaged', 'a flipped bit');
+  };
+  holder.pass(scrubPeriodMs / 100 + 1000);
+  expect(new Set(holder.seen.verified).size).toBe(100);
+});
+
+test('after damage that a read finds, the node vouches for nothing until all is re-hashed', () => {
+  const holder = rehashing();
+  expect(holder.seen.reports.at(-1)).toMatchObject({ state: { type: 'rehashing' }, through: null });
+  holder.release();
+  holder.pass(1000);
+  expect([holder.seen.verified.length, holder.state()?.type]).toEqual([100, 'vouching']);
+});
+
+test('damage during an urgent pass is followed by another whole pass', () => {
+  const holder = rehashing();
+  holder.post({ type: 'damage' });
+  holder.release();
+  holder.pass(1000);
+  expect(holder.seen.verified).toHaveLength(200);
+});
+
+test('an urgent pass survives a restart', () => {
+  const next = startHolder({ pins, held, scrubState: rehashing().seen.scrubState });
+  next.hold('store.verify');
+  next.pass(3000);
+  expect(next.state()?.type).toBe('rehashing');
+});
+
+test('an urgent pass skips no copy while the store is down', () => {
+  const holder = rehashing();
+  holder.post({ type: 'store-link', isUp: false });
+  for (const cid of held) holder.set(cid, 'unavailable');
+  holder.release();
+  holder.pass(60_000);
+  holder.seen.verified.length = 0;
+  for (const cid of held) holder.set(cid, 'pinned');
+  holder.post({ type: 'store-link', isUp: true });
+  holder.pass(6000);
+  expect(new Set(holder.seen.verified).size).toBe(100);
 });

@@ -1,151 +1,56 @@
+/** Random challenges find nodes that do not hold what they vouch for. */
 import { expect, test } from 'vitest';
-import { AgentError } from '../../../../src/base/error.ts';
-import { createMetrics } from '../../../../src/node/telemetry/metrics.ts';
-import { createChallenges } from '../../../../src/replication/leader/challenges.ts';
-import { createObserved } from '../../../../src/replication/leader/observed.ts';
-import type { Orders } from '../../../../src/replication/orders.ts';
-import { createFakeEngine, type FakeEngine, pinStatus } from '../fake-engine.ts';
+import { pinStatus } from '../fake-engine.ts';
+import { cidAt, graceMs, pairs, startLeader } from './test-leader.ts';
 
-/** A leader `l` and holders, each with what it really has on its disk. */
-function setUp(holders: Record<string, FakeEngine>, alive = Object.keys(holders)) {
-  const observed = createObserved();
-  const metrics = createMetrics();
-  const verified: string[] = [];
-  const failed: string[] = [];
-  let term: number | null = 5;
-  for (const [peer, engine] of Object.entries(holders)) {
-    engine.set('x', 'pinned');
-    observed.accept(
-      peer,
-      {
-        epoch: '0'.repeat(32),
-        incarnation: 1,
-        seq: 1,
-        full: true,
-        more: false,
-        pins: [{ ...pinStatus('x') }],
-        gone: [],
-        usage: { bytesStored: 1, bytesFree: 1, blocks: 1 },
-        holdsContent: true,
-      },
-      0,
-    );
-  }
-  const give: Orders['give'] = async (to, order) => {
-    const engine = holders[to];
-    if (engine === undefined) throw new Error(`no ${to}`);
-    const answer = { executed: true, fence: 5, proof: null, blocks: null };
-    if (order.type === 'challenge')
-      return { ...answer, proof: await engine.prove(order.cid, order.blockIndex, order.nonce) };
-    if (order.type === 'verify') return { ...answer, blocks: (await engine.verify('x')).blocks };
-    return answer;
-  };
-  const challenges = createChallenges({
-    self: 'l',
-    observed,
-    orders: { give, take: () => Promise.reject(new Error('not asked')) },
-    metrics,
-    nowMs: () => 1,
-    alive: () => new Set(alive),
-    actingTerm: () => term,
-    onVerified: (cid, peer) => verified.push(`${cid} ${peer}`),
-    onUnproved: () => undefined,
-    onFailed: (cid, peer) => failed.push(`${cid} ${peer}`),
-  });
-  const end = async () => {
-    await challenges.idle();
-    metrics.stop();
-  };
-  return { challenges, observed, verified, failed, end, lose: () => (term = null) };
-}
+const accused = ({ events }: ReturnType<typeof startLeader>) =>
+  events.flatMap((event) => (event.type === 'possession-failed' ? event.data.node : []));
 
-test('two equal copies are verified by one block of them', async () => {
-  const [a, b] = [createFakeEngine(), createFakeEngine()];
-  const { challenges, verified, end } = setUp({ a, b });
-  challenges.ask('x', 'a');
-  await end();
-  expect(verified).toEqual(['x a']);
-  expect(a.asked).toEqual(['prove x']);
-  expect(b.asked).toEqual(['prove x']);
+test('equal answers cause no re-hash', () => {
+  const { settle, node } = startLeader(pairs(20));
+  expect(settle(30_000)).toEqual({ short: 0, checking: 0 });
+  expect([...node('a').rehashed, ...node('b').rehashed]).toEqual([]);
 });
 
-test('a copy is compared with one of a node that is there, if there is one', async () => {
-  const [a, dead, b] = [createFakeEngine(), createFakeEngine(), createFakeEngine()];
-  const { challenges, verified, end } = setUp({ a, dead, b }, ['a', 'b']);
-  challenges.ask('x', 'a');
-  await end();
-  expect(verified).toEqual(['x a']);
-  expect([dead.asked, b.asked]).toEqual([[], ['prove x']]);
-});
-
-test('a lone copy is read and hashed again', async () => {
-  const a = createFakeEngine();
-  const { challenges, verified, end } = setUp({ a });
-  challenges.ask('x', 'a');
-  await end();
-  expect(verified).toEqual(['x a']);
-  expect(a.asked).toEqual(['verify x']);
-});
-
-test('where two copies differ the rotten one is found and the good one stays', async () => {
-  const { observed, challenges, verified, failed, end } = setUp({
-    a: createFakeEngine('rotten'),
-    b: createFakeEngine(),
-  });
-  challenges.ask('x', 'a');
-  challenges.ask('x', 'b');
-  await end();
-  expect(verified).toEqual(['x b']);
-  expect(failed).toEqual(['x a']);
-  expect(['a', 'b'].map((peer) => observed.copy('x', peer)?.doubtedSinceMs !== null)).toEqual([
-    true,
-    false,
+test('where two copies differ the rotten one is found and the good one stays', () => {
+  const leader = startLeader(pairs(20));
+  leader.node('b').isRotten = true;
+  expect(leader.settle().short).toBeGreaterThan(0);
+  expect(new Set(accused(leader))).toEqual(new Set(['b']));
+  const [cid = ''] = leader.node('a').rehashed;
+  expect(leader.ask('copies', { cids: [cid] })()?.pins[0]?.states).toMatchObject([
+    { peerId: 'a', state: 'proved' },
+    { peerId: 'b', state: 'unknown', cause: 'doubted' },
   ]);
 });
 
-test('a copy that lacks the block asked for is read again, so that its node fetches it', async () => {
-  const a = createFakeEngine('rotten');
-  a.prove = () => Promise.reject(new AgentError('not-found', 'block 2 has no file'));
-  const { challenges, failed, end } = setUp({ a, b: createFakeEngine() });
-  challenges.ask('x', 'a');
-  await end();
-  expect([a.asked, failed]).toEqual([['verify x'], ['x a']]);
+test('a node of release 0.1.0 is challenged too', () => {
+  const leader = startLeader(pairs(20));
+  const listed = pairs(20).map(({ cid }) => pinStatus(cid));
+  Object.assign(leader.node('b'), { says: '0.1.0', listed, isRotten: true });
+  leader.settle();
+  expect(accused(leader)).toContain('b');
 });
 
-test.each(['unavailable', 'overloaded', 'stopped'] as const)(
-  'a node that answers %s says nothing of its copy, which is not read again',
-  async (code) => {
-    const a = createFakeEngine();
-    a.prove = () => Promise.reject(new AgentError(code, 'not now'));
-    const { challenges, verified, end } = setUp({ a, b: createFakeEngine() });
-    challenges.ask('x', 'a');
-    await end();
-    expect([a.asked, verified]).toEqual([[], []]);
-  },
-);
-
-test('a copy whose disk hangs is in doubt until it answers, and no event accuses it', async () => {
-  const hanging = createFakeEngine();
-  const { prove } = hanging;
-  hanging.prove = () => Promise.reject(new AgentError('timeout', 'no answer'));
-  const { observed, challenges, failed, end } = setUp({ a: hanging, b: createFakeEngine() });
-  challenges.ask('x', 'a');
-  await challenges.idle();
-  expect([observed.copy('x', 'a')?.doubtedSinceMs === null, failed]).toEqual([false, []]);
-  expect(hanging.asked).toEqual([]);
-  hanging.prove = prove;
-  challenges.ask('x', 'a');
-  await end();
-  expect(observed.copy('x', 'a')?.doubtedSinceMs).toBe(null);
+test('a copy that keeps failing is recorded once, and replaced after the grace time', () => {
+  const leader = startLeader(pairs(1));
+  leader.node('b').isRotten = true;
+  leader.settle(3 * graceMs);
+  expect(accused(leader)).toEqual(['b']);
+  expect(leader.catalog.get(cidAt(0)).allocation.peers).toEqual(['a', 'c']);
 });
 
-test('nothing is verified once the lead is lost', async () => {
-  const { challenges, verified, lose, end } = setUp({
-    a: createFakeEngine(),
-    b: createFakeEngine(),
-  });
-  challenges.ask('x', 'a');
-  lose();
-  await end();
-  expect(verified).toEqual([]);
+test.each(['unavailable', 'overloaded', 'stopped'] as const)('%s puts no copy in doubt', (code) => {
+  const leader = startLeader(pairs(20));
+  leader.node('b').fails = code;
+  expect(leader.settle(15_000)).toEqual({ short: 0, checking: 0 });
+});
+
+test('a node that reports but lets challenges time out counts as gone until it answers', () => {
+  const leader = startLeader(pairs(10));
+  leader.node('b').fails = 'timeout';
+  expect(leader.settle(15_000).short).toBe(10);
+  expect(accused(leader)).toEqual([]);
+  leader.node('b').fails = null;
+  expect(leader.settle(8000).short).toBe(0);
 });

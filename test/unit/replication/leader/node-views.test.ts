@@ -13,7 +13,7 @@ test.each([
   'a leader of %i ms takes a member that all call %s as gone for %i ms',
   (leadMs, state, goneForMs) => {
     const [view] = nodeViews({
-      members: [certificateOf('w1', 'worker')],
+      members: () => [certificateOf('w1', 'worker')],
       observed: createObserved(),
       nowMs: 10 * hourMs,
       leadsSinceMs: 10 * hourMs - leadMs,

@@ -1,10 +1,19 @@
 /** Builders for planner tests: nodes, pins and copies with plain defaults. */
 import { createPrng } from '../../../../src/base/prng.ts';
 import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
-import type { CopyView, NodeView, PlanRules } from '../../../../src/replication/plan/observed.ts';
-import { planRules } from '../../../../src/replication/plan/observed.ts';
+import type {
+  Check,
+  Claim,
+  ListedCopy,
+  NodeView,
+} from '../../../../src/replication/plan/observed.ts';
 import { type PlanInput, planReplication } from '../../../../src/replication/plan/replication.ts';
+import type { CopyStatus } from '../../../../src/wire/node-message.ts';
+import { pinStatus } from '../fake-engine.ts';
 
+export const grace = 600_000;
+/** All times in the past are negative. */
+export const moment = { nowMs: 0, graceMs: grace };
 export const gigabyte = 2 ** 30;
 
 export function node(peer: string, extra: Partial<NodeView> = {}): NodeView {
@@ -13,6 +22,9 @@ export function node(peer: string, extra: Partial<NodeView> = {}): NodeView {
     role: 'worker',
     zone: '',
     state: 'alive',
+    claim: { type: 'listing' },
+    listed: new Map(),
+    checks: new Map(),
     goneForMs: null,
     steadyForMs: 86_400_000,
     draining: false,
@@ -48,11 +60,19 @@ export function pin(cid: string, peers: string[], extra: Partial<PinRecord> = {}
   };
 }
 
+/** What is known about one copy. */
+export interface CopyView {
+  readonly peer: string;
+  readonly state: CopyStatus['state'];
+  readonly stateForMs: number;
+  /** How long it has been in doubt; null if it is not. */
+  readonly doubtedForMs: number | null;
+}
+
 export const copy = (peer: string, extra: Partial<CopyView> = {}): CopyView => ({
   peer,
   state: 'pinned',
   stateForMs: 1000,
-  verifiedForMs: 1000,
   doubtedForMs: null,
   ...extra,
 });
@@ -63,20 +83,42 @@ export const allVerified = (pins: readonly PinRecord[]) => {
   return (cid: string): CopyView[] => byCid.get(cid) ?? [];
 };
 
-export function planOf(
-  input: Partial<Omit<PlanInput, 'rules'>> & {
-    pins: readonly PinRecord[];
-    rules?: Partial<PlanRules>;
-  },
-) {
-  return planReplication({
-    nodes: nodes(5),
-    term: 1,
-    copiesOf: allVerified(input.pins),
-    wallMs: 0,
-    repairBytes: Number.MAX_SAFE_INTEGER,
-    prng: createPrng(1),
-    ...input,
-    rules: { ...planRules, ...input.rules },
+/** The nodes, each with a list of its copies of these pins. */
+export function withCopies(
+  views: readonly NodeView[],
+  pins: readonly Pick<PinRecord, 'cid'>[],
+  copiesOf: (cid: string) => readonly CopyView[],
+): NodeView[] {
+  const made = views.map((view) => {
+    const silent: Claim = { type: 'none', cause: 'silent', sinceMs: -(view.goneForMs ?? 0) };
+    const isSilent = view.state !== 'alive' && view.claim.type !== 'none';
+    const evidence = { listed: new Map<string, ListedCopy>(), checks: new Map<string, Check>() };
+    return { ...view, ...evidence, claim: isSilent ? silent : view.claim };
   });
+  for (const { cid } of pins)
+    for (const { peer, state, stateForMs, doubtedForMs } of copiesOf(cid)) {
+      const view = made.find((one) => one.peer === peer);
+      const status = { ...pinStatus(cid, state), bytesTotal: null };
+      view?.listed.set(cid, { status, sinceMs: -stateForMs });
+      if (doubtedForMs !== null) view?.checks.set(cid, { type: 'doubted', sinceMs: -doubtedForMs });
+    }
+  return made;
 }
+
+interface Given extends Partial<PlanInput> {
+  readonly pins: readonly PinRecord[];
+  readonly copiesOf?: (cid: string) => readonly CopyView[];
+}
+
+export const inputOf = ({ copiesOf, ...given }: Given) => ({
+  ...moment,
+  term: 1,
+  wallMs: 0,
+  repairBytes: Number.MAX_SAFE_INTEGER,
+  prng: createPrng(1),
+  actionsMax: 1000,
+  ...given,
+  nodes: withCopies(given.nodes ?? nodes(5), given.pins, copiesOf ?? allVerified(given.pins)),
+});
+
+export const planOf = (given: Given) => planReplication(inputOf(given));

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { NodeView } from '../../../../src/replication/plan/observed.ts';
 import { placeCopies, weightOf } from '../../../../src/replication/plan/placement.ts';
-import { gigabyte, node, nodes } from './cluster.ts';
+import { gigabyte, moment, node, nodes } from './cluster.ts';
 
 const place = (cid: string, among: ReturnType<typeof nodes>, count = 3) =>
   placeCopies({
@@ -10,6 +10,7 @@ const place = (cid: string, among: ReturnType<typeof nodes>, count = 3) =>
     count,
     needed: count,
     nodes: among,
+    moment,
     holders: new Set(),
     failing: new Set(),
     strays: new Set(),

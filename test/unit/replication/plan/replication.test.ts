@@ -1,17 +1,22 @@
 import { describe, expect, test } from 'vitest';
-import { createPrng } from '../../../../src/base/prng.ts';
 import { commandOf } from '../../../../src/replication/plan/action.ts';
-import {
-  type CopyView,
-  type NodeView,
-  planRules,
-} from '../../../../src/replication/plan/observed.ts';
+import type { NodeView } from '../../../../src/replication/plan/observed.ts';
 import { createPlanRound } from '../../../../src/replication/plan/replication.ts';
-import { allVerified, copy, gone, node, nodes, pin, planOf } from './cluster.ts';
+import {
+  allVerified,
+  type CopyView,
+  copy,
+  gone,
+  grace,
+  inputOf,
+  node,
+  nodes,
+  pin,
+  planOf,
+} from './cluster.ts';
 
-const grace = planRules.repairGraceMs;
 const changes = (plan: ReturnType<typeof planOf>) =>
-  plan.actions.filter(({ type }) => type !== 'hurry' && type !== 'challenge');
+  plan.actions.filter(({ type }) => type !== 'hurry');
 
 describe('new pins', () => {
   test('get max copies where there is room', () => {
@@ -108,36 +113,25 @@ test('copies that share a zone move to one that has none, added before one is tr
   expect(moved).toMatchObject([{ added: ['far'], reason: { code: 'zone' } }]);
   const during = pin('c1', [...before.allocation.peers, 'far']);
   const atHome = allVerified([before]);
-  const plan = (state: CopyView['state'], verifiedForMs: number | null, stateForMs = 1000) => {
-    const there = copy('far', { state, verifiedForMs, stateForMs });
+  const plan = (state: CopyView['state'], doubtedForMs: number | null, stateForMs = 1000) => {
+    const there = copy('far', { state, doubtedForMs, stateForMs });
     const copiesOf = (cid: string) => [...atHome(cid), there];
     return changes(planOf({ pins: [during], nodes: [...home, far], copiesOf }));
   };
   for (const state of ['queued', 'pinned', 'unavailable'] as const)
-    expect(plan(state, null)).toEqual([]);
-  // A short outage there, or a new leader that has not proved all at home, ends nothing.
+    expect(plan(state, 5)).toEqual([]);
+  // A short outage there, or a doubt about a copy at home, ends nothing.
   const restless = [...home, { ...far, state: 'suspect' as const, goneForMs: 5000 }];
   const unproved = (cid: string) =>
-    atHome(cid).map((one, i) => (i === 2 ? { ...one, verifiedForMs: null } : one));
+    atHome(cid).map((one, i) => (i === 2 ? { ...one, doubtedForMs: 5 } : one));
   expect(changes(planOf({ pins: [during], nodes: restless, copiesOf: unproved }))).toEqual([]);
   expect(plan('failed', null, grace)).toMatchObject([
     { type: 'trim', remove: ['far'], reason: { code: 'zone-failed' } },
   ]);
-  const [trim] = plan('pinned', 5);
+  const [trim] = plan('pinned', null);
   expect(trim).toMatchObject({ type: 'trim', remove: [expect.stringMatching(/^node-/)] });
   const after = pin('c1', trim?.type === 'trim' ? [...trim.peers] : []);
   expect(changes(planOf({ pins: [after], nodes: [...home, far] }))).toEqual([]);
-});
-
-test('a copy without another one to compare it with is read again after a week, not each hour', () => {
-  const asked = (peers: string[], verifiedForMs: number) =>
-    planOf({
-      pins: [pin('c1', peers, { min: 1, max: peers.length })],
-      copiesOf: () => peers.map((peer) => copy(peer, { verifiedForMs })),
-    }).actions.length;
-  const [hours, week] = [2 * 3_600_000, 7 * 86_400_000];
-  expect([asked(['node-0'], hours), asked(['node-0'], week)]).toEqual([0, 1]);
-  expect(asked(['node-0', 'node-1'], hours)).toBe(2);
 });
 
 describe('repair', () => {
@@ -180,24 +174,25 @@ describe('repair', () => {
     expect(changes(planOf({ pins: [short], nodes: [restless, ...nodes(3).slice(1)] }))).toEqual([]);
   });
 
-  test('a copy that proves nothing for the grace is no copy, unless nobody proves anything', () => {
-    const two = pin('c1', ['node-0', 'node-1']);
-    const plan = (forMs: number, verifiedForMs: number | null, there = nodes(5)) =>
+  test('a copy that has been in doubt for the grace time is replaced', () => {
+    const plan = (doubtedForMs: number) =>
       planOf({
-        nodes: there,
-        pins: [two],
-        copiesOf: () => [
-          copy('node-0', { verifiedForMs }),
-          copy('node-1', { verifiedForMs: null, doubtedForMs: forMs }),
-        ],
+        pins: [pin('c1', ['node-0', 'node-1'])],
+        copiesOf: () => [copy('node-0'), copy('node-1', { doubtedForMs })],
       });
-    const repaired = changes(plan(grace, 5));
-    expect(repaired).toMatchObject([
+    expect(changes(plan(grace))).toMatchObject([
       { reason: { code: 'below-min', lost: [{ peer: 'node-1', code: 'copy-failed' }] } },
     ]);
-    const dead = [gone('node-0', 5000), ...nodes(5).slice(1)];
-    for (const calm of [plan(grace - 1, 5), plan(grace, null), plan(grace, 5, dead)])
-      expect(changes(calm)).not.toMatchObject([{ reason: { code: 'below-min' } }]);
+    expect(changes(plan(grace - 1))).not.toMatchObject([{ reason: { code: 'below-min' } }]);
+  });
+
+  test('a node that has long vouched for nothing gets new pins as a last resort, and no repairs', () => {
+    const claim = { type: 'none', cause: 'overflow', sinceMs: -grace } as const;
+    const all = [gone('node-0', grace), node('node-1'), node('node-2', { claim })];
+    const pins = [pin('new', []), pin('short', ['node-0', 'node-1'])];
+    expect(changes(planOf({ pins, nodes: all }))).toMatchObject([
+      { cid: 'new', peers: ['node-1', 'node-2'] },
+    ]);
   });
 
   test('one lost copy of three moves nothing while two are counted on', () => {
@@ -212,9 +207,9 @@ describe('repair', () => {
     const pins = Array.from({ length: 10_000 }, (_, i) =>
       pin(`c${i}`, [`node-${i % 5}`, `node-${(i + 1) % 5}`], { max: 2 }),
     );
-    const rules = { actionsMax: 100_000 };
+    const actionsMax = 100_000;
     const movesAfter = (ms: number) =>
-      changes(planOf({ pins, rules, nodes: [gone('node-0', ms), ...nodes(5).slice(1)] }));
+      changes(planOf({ pins, actionsMax, nodes: [gone('node-0', ms), ...nodes(5).slice(1)] }));
     expect(movesAfter(grace / 2)).toEqual([]);
     const moves = movesAfter(grace * 1.5);
     expect(moves).toHaveLength(4000);
@@ -240,7 +235,7 @@ describe('repair', () => {
   describe('of a copy that fails, or finds no source,', () => {
     const pins = [pin('c1', ['node-0', 'node-1'], { max: 2 })];
     const without = (state: 'failed' | 'unavailable', stateForMs = grace): CopyView =>
-      copy('node-0', { state, stateForMs, verifiedForMs: null });
+      copy('node-0', { state, stateForMs });
 
     test.each(['failed', 'unavailable'] as const)('%s: comes after the grace', (state) => {
       const planAfter = (ms: number) =>
@@ -252,7 +247,7 @@ describe('repair', () => {
     });
 
     test('does not come where nobody has proved to have it: others would not find it either', () => {
-      const unproved = copy('node-1', { verifiedForMs: null });
+      const unproved = copy('node-1', { doubtedForMs: 5 });
       for (const other of [unproved, { ...without('unavailable'), peer: 'node-1' }])
         expect(changes(planOf({ pins, copiesOf: () => [without('unavailable'), other] }))).toEqual(
           [],
@@ -322,7 +317,7 @@ describe('repair', () => {
 
   test('a repair nobody can take is named and does not hold up the others', () => {
     const pins = [
-      pin('huge', ['node-0', 'node-1'], { bytes: 1e15 }),
+      pin('huge', ['node-0', 'node-1'], { bytes: 1e15, blocks: 1e9 }),
       pin('small', ['node-0', 'node-1']),
     ];
     const dead = [gone('node-0', grace), gone('node-1', grace), ...others];
@@ -346,11 +341,9 @@ describe('trim', () => {
     expect(changes(planOf({ pins: [pin('c1', ['node-0', 'node-1', 'node-2'])] }))).toEqual([]);
   });
 
-  test('not while fewer than min are verified in this term', () => {
+  test('not while fewer than min are verified', () => {
     const reports = (verified: number) => () =>
-      four.allocation.peers.map((peer, i) =>
-        copy(peer, { verifiedForMs: i < verified ? 1000 : null }),
-      );
+      four.allocation.peers.map((peer, i) => copy(peer, { doubtedForMs: i < verified ? null : 5 }));
     expect(changes(planOf({ pins: [four], copiesOf: reports(1) }))).toEqual([]);
     const [action] = changes(planOf({ pins: [four], copiesOf: reports(2) }));
     expect(action).toMatchObject({ type: 'trim', reliesOn: ['node-0', 'node-1'] });
@@ -363,7 +356,7 @@ describe('trim', () => {
     ]);
     const reports = () =>
       four.allocation.peers.map((peer) =>
-        copy(peer, { verifiedForMs: peer === 'node-2' ? null : 0 }),
+        copy(peer, { doubtedForMs: peer === 'node-2' ? 5 : null }),
       );
     expect(changes(planOf({ pins: [four], copiesOf: reports }))).toMatchObject([
       { type: 'trim', remove: ['node-2'] },
@@ -391,19 +384,14 @@ describe('the rest', () => {
     });
   });
 
-  test('unproved copies are challenged, silent and failing nodes hurried, bounded by chance', () => {
+  test('nodes that lack an allocated copy are hurried, bounded by chance', () => {
     const pins = Array.from({ length: 100 }, (_, i) =>
       pin(`c${i}`, ['node-0', 'node-1', 'node-2']),
     );
-    const copiesOf = () => [copy('node-0', { verifiedForMs: null }), copy('node-1')];
-    const plan = planOf({ pins, copiesOf, rules: { actionsMax: 10 } });
-    const count = (type: string) => plan.actions.filter((one) => one.type === type).length;
-    expect(count('challenge')).toBe(10);
-    expect(count('hurry')).toBe(10);
-    const due = planOf({ pins, rules: { challengeAgeMs: 1000, actionsMax: 1000 } });
-    expect(due.actions.filter((one) => one.type === 'challenge')).toHaveLength(300);
-    const far = plan.actions.filter((one) => Number(one.cid.slice(1)) >= 10);
-    expect(far.length).toBeGreaterThan(0);
+    const copiesOf = () => [copy('node-0'), copy('node-1')];
+    const { actions } = planOf({ pins, copiesOf, actionsMax: 10 });
+    expect(actions.filter(({ type }) => type === 'hurry')).toHaveLength(10);
+    expect(actions.filter(({ cid }) => Number(cid.slice(1)) >= 10).length).toBeGreaterThan(0);
   });
 
   test('pages add up to the same plan as one list', () => {
@@ -411,14 +399,7 @@ describe('the rest', () => {
       pin(`c${i}`, i % 3 === 0 ? [] : ['node-0', 'node-1', 'node-2', 'node-3'].slice(i % 2)),
     );
     const dead = [gone('node-0', grace), gone('node-1', grace), ...nodes(5).slice(2)];
-    const round = createPlanRound({
-      term: 1,
-      nodes: dead,
-      copiesOf: allVerified(pins),
-      wallMs: 0,
-      repairBytes: 1e9,
-      prng: createPrng(1),
-    });
+    const round = createPlanRound(inputOf({ pins, nodes: dead, repairBytes: 1e9 }));
     for (let at = 0; at < 30; at += 7) round.page(pins.slice(at, at + 7));
     expect(round.finish()).toEqual(planOf({ pins, nodes: dead, repairBytes: 1e9 }));
   });
@@ -437,26 +418,23 @@ describe('the rest', () => {
 });
 
 test.each([
-  ['nobody was heard yet', 'suspect', [], 1],
-  ['no copy was asked yet', 'alive', [{}, {}], 1],
-  ['one failed its proof', 'alive', [{ doubtedForMs: 5 }, {}], 0],
-  ['one is still fetched', 'alive', [{ state: 'fetching' }, {}], 0],
-  ['one node is there and has not got it', 'alive', [{}], 0],
-] as const)(
-  'a new leader calls no pin short before it has asked: %s',
-  (_, state, held, expected) => {
-    const plan = planOf({
-      pins: [pin('c1', ['node-0', 'node-1'])],
-      nodes: nodes(3, { state, goneForMs: state === 'alive' ? null : 0 }),
-      copiesOf: () => held.map((one, i) => copy(`node-${i}`, { verifiedForMs: null, ...one })),
-    });
-    expect(plan.totals).toMatchObject({ pins: 1, placed: 0, checking: expected });
-  },
-);
+  ['nobody was heard yet', 'not-reported', [], 1],
+  ['the nodes are starting', 'starting', [], 1],
+  ['one is in doubt', 'starting', [{ doubtedForMs: 5 }], 0],
+  ['one is still fetched', 'starting', [{ state: 'fetching' }], 0],
+  ['the stores are down', 'store-down', [], 0],
+] as const)('a pin is checking only while its copies may all pass: %s', (_, cause, held, count) => {
+  const plan = planOf({
+    pins: [pin('c1', ['node-0', 'node-1'])],
+    nodes: nodes(3, { claim: { type: 'none', cause, sinceMs: 0 } }),
+    copiesOf: () => held.map((one, i) => copy(`node-${i}`, one)),
+  });
+  expect(plan.totals).toMatchObject({ pins: 1, placed: 0, checking: count });
+});
 
 describe('copies outside the allocation', () => {
   const holds = (peer: string, ...allocated: string[]) => [
-    copy(peer, { verifiedForMs: null }),
+    copy(peer),
     ...allocated.map((one) => copy(one)),
   ];
 
@@ -486,9 +464,9 @@ describe('copies outside the allocation', () => {
   test('it is released once min others are verified, and only once', () => {
     const placed = pin('c1', ['node-0', 'node-1', 'node-2']);
     const reports = (verified: number) => () => [
-      copy('node-4', { verifiedForMs: null }),
+      copy('node-4'),
       ...placed.allocation.peers.map((peer, i) =>
-        copy(peer, { verifiedForMs: i < verified ? 5 : null }),
+        copy(peer, { doubtedForMs: i < verified ? null : 5 }),
       ),
     ];
     expect(changes(planOf({ pins: [placed], copiesOf: reports(1) }))).toEqual([]);

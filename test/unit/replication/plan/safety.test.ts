@@ -10,7 +10,7 @@ const safe: SafetyInput = {
   sound: new Set(['a', 'b', 'c']),
   leads: false,
   heirs: 0,
-  held: [{ cid: 'c1', min: 2, provedElsewhere: 2 }],
+  held: [{ cid: 'c1', min: 2, verifiedElsewhere: 2 }],
 };
 const codes = (change: Partial<SafetyInput>): string[] =>
   whyUnsafe({ ...safe, ...change }).map(({ code }) => code);
@@ -32,14 +32,14 @@ describe('a member may stop', () => {
     ['quorum', { voters: ['a'], sound: new Set(['a']) }],
     ['no-heir', { leads: true }],
     ['not-reported', { held: null }],
-    ['pins', { held: [{ cid: 'c1', min: 2, provedElsewhere: 1 }] }],
+    ['pins', { held: [{ cid: 'c1', min: 2, verifiedElsewhere: 1 }] }],
   ])('not, for %s', (code, change) => expect(codes(change)).toEqual([code]));
 
   test('pins are counted and some of them named', () => {
     const held = Array.from({ length: 9 }, (_, i) => ({
       cid: `c${i}`,
       min: 1,
-      provedElsewhere: 0,
+      verifiedElsewhere: 0,
     }));
     const [reason] = whyUnsafe({ ...safe, held });
     expect(reason?.detail).toBe('9 pins would fall below the minimum: c0, c1, c2, c3, c4, ...');

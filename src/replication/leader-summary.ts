@@ -2,9 +2,9 @@
  * Caches the pin totals that the leader returns with every report. They expire after as many missed
  * reports as make a node count as failed.
  */
-import type { Ms } from '../../base/brand.ts';
-import { reportLastsMs } from '../leader/node-views.ts';
-import type { Summary } from '../leader/reconciler.ts';
+import type { Ms } from '../base/brand.ts';
+import type { Summary } from '../wire/node-message.ts';
+import { reportLastsMs } from './machine/report-timing.ts';
 
 export interface LeaderSummary {
   /** null clears the cache, after a change of leader. */

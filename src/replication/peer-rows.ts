@@ -3,16 +3,16 @@
  * material change becomes an entry, so a quiet cluster writes nothing. Rows that users wrote under
  * their own keys are left alone.
  */
-import type { Ms, PeerId } from '../../base/brand.ts';
-import type { Node } from '../../node/node.ts';
-import type { Directory } from '../../node/replica/peer-directory.ts';
-import type { Command, CommandResult } from '../../wire/command.ts';
+import type { Ms, PeerId } from '../base/brand.ts';
+import type { Node } from '../node/node.ts';
+import type { Directory } from '../node/replica/peer-directory.ts';
+import type { Command, CommandResult } from '../wire/command.ts';
 import {
   isWrittenByLeader,
   type PeerDetails,
   type PeerRow,
   planPeerLists,
-} from '../plan/peer-lists.ts';
+} from './plan/peer-lists.ts';
 
 const pageLimit = 1000;
 /** The prefix of an Ed25519 peer id, which every member has. Users may keep other rows here. */

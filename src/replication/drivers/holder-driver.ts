@@ -1,0 +1,145 @@
+/** Connects the holder's step machine to this node's catalog, content engine and disk. */
+import { randomInt } from 'node:crypto';
+import { join } from 'node:path';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError, asAgentError, errorText } from '../../base/error.ts';
+import { createPrng } from '../../base/prng.ts';
+import { isVoteless } from '../../consensus/voter-liveness.ts';
+import type { ContentEngine } from '../../content/api.ts';
+import { writeDurably } from '../../system/durable-file.ts';
+import { readStoredJson } from '../../system/stored-file.ts';
+import type { Order, OrderResult, Report } from '../../wire/node-message.ts';
+import type { ReplicationDeps, ScrubProgress } from '../api.ts';
+import {
+  type HolderCalls,
+  type HolderEvent,
+  type ScrubState,
+  scrubStateSchema,
+} from '../holder/api.ts';
+import { createHolder } from '../holder/holder.ts';
+import { limits } from '../machine/limits.ts';
+import { isStoring } from '../plan/observed.ts';
+import { type Handlers, noticesTo, startDriver } from './driver.ts';
+
+const readIndexTimeoutMs: Ms = 5000;
+
+export interface HolderPorts {
+  readonly engine: ContentEngine;
+  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly report: Handlers<HolderCalls>['report'];
+}
+
+export interface HolderDriver {
+  start(): void;
+  stop(): Promise<void>;
+  /** Events that come before the start wait for it. */
+  post(event: HolderEvent): void;
+  execute(order: Order['order']): Promise<OrderResult>;
+  usage(): Report['usage'] | null;
+  scrub(): ScrubProgress;
+}
+
+function pinAll(engine: ContentEngine, cids: readonly CidText[]) {
+  return cids.flatMap((cid) => {
+    try {
+      engine.pin(cid);
+      return [];
+    } catch (thrown) {
+      return { cid, error: errorText(thrown) };
+    }
+  });
+}
+
+export function createHolderDriver(deps: ReplicationDeps, ports: HolderPorts): HolderDriver {
+  const { node, clock } = deps;
+  const { replica, directory, leadership } = node;
+  const { engine } = ports;
+  const scrubFile = join(deps.folder.contentDir, 'scrub.json');
+  const periodMs = deps.config.content.scrubPeriodMs;
+  const early: HolderEvent[] = [];
+  let saving: Promise<void> = Promise.resolve();
+
+  /** The file holds only a position, so the scrub starts again without it. */
+  function loadScrub(): ScrubState | null {
+    try {
+      return readStoredJson(scrubFile, scrubStateSchema);
+    } catch (thrown) {
+      deps.onFailure("the scrub's position was not read", asAgentError(thrown));
+      return null;
+    }
+  }
+
+  const holder = createHolder(
+    {
+      self: node.self,
+      incarnation: deps.incarnation,
+      epoch: () => node.member.epoch,
+      appliedIndex: node.stores.catalog.appliedIndex,
+      // A node that takes no more entries misses new pins. It stops reporting, so that it is
+      // replaced.
+      leader: () =>
+        isVoteless(replica.status().cannotLeadReason) ? null : leadership.view().leader,
+      members: () => directory.configuration().members.length,
+      holdsContent: () => isStoring(node.certificate().role),
+      paused: deps.paused,
+      wallMs: () => clock.wallMs(),
+    },
+    {
+      limits,
+      prng: createPrng(randomInt(2 ** 48 - 1)),
+      scrubPeriodMs: periodMs,
+      scrubState: loadScrub(),
+    },
+  );
+  const handlers: Handlers<HolderCalls> = {
+    query: ({ name, args }) => ports.query(name, args),
+    report: ports.report,
+    'catalog.catchUp': () => replica.read(readIndexTimeoutMs),
+    'store.pins': ({ after, limit }) => engine.pins(after, limit),
+    'store.pinsOf': ({ cids }) => engine.pinsOf(cids),
+    'store.pin': async ({ cids }) => pinAll(engine, cids),
+    'store.unpin': ({ cid }) => engine.unpin(cid),
+    'store.verify': ({ cid }) => engine.verify(cid),
+    'store.prove': ({ cid, blockIndex, nonce }) => engine.prove(cid, blockIndex, nonce),
+    'store.usage': () => engine.usage(),
+    'store.looseRoots': ({ after }) => engine.looseRoots(after),
+    'store.abandoned': ({ cids }) => engine.abandoned(cids),
+    'store.collect': ({ spared }) => engine.collectGarbage(spared),
+    'scrub.save': (state) => {
+      saving = writeDurably(scrubFile, JSON.stringify(state));
+      return saving;
+    },
+  };
+  const launch = () => startDriver(holder, { clock, handlers, onNotice: noticesTo(deps) });
+  let driver: ReturnType<typeof launch> | null = null;
+  let isStopped = false;
+
+  return {
+    start: () => {
+      if (isStopped) return;
+      driver = launch();
+      engine.onPinChange((status) => driver?.post({ type: 'copy-changed', status }));
+      for (const event of early.splice(0)) driver.post(event);
+    },
+    stop: async () => {
+      isStopped = true;
+      driver?.stop(new AgentError('stopped', 'the agent is stopping'));
+      await Promise.allSettled([saving]);
+    },
+    post: (event) => {
+      if (driver !== null) driver.post(event);
+      // The first round reads the catalog anyway.
+      else if (event.type !== 'applied') early.push(event);
+    },
+    execute: async (order) => {
+      if (driver === null) throw new AgentError('unavailable', 'content is starting');
+      return driver.request('order', order);
+    },
+    usage: holder.usage,
+    scrub: () => {
+      const { urgent, checked, total, damaged, finishedAtMs } = holder.scrub();
+      const finishedAt = finishedAtMs === null ? null : new Date(finishedAtMs).toISOString();
+      return { periodMs, urgent, checked, total, damaged, finishedAt };
+    },
+  };
+}

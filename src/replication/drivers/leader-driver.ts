@@ -1,0 +1,91 @@
+/**
+ * Connects the leader's step machine to this node's catalog, log and mesh. It starts a machine when
+ * this node is elected, and throws it away when the term ends.
+ */
+import { randomBytes, randomInt } from 'node:crypto';
+import type { Ms, Term } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { createPrng } from '../../base/prng.ts';
+import { createClusterClock } from '../../node/replica/cluster-clock.ts';
+import type { ReplicationDeps } from '../api.ts';
+import type { Leader, LeaderCalls, LeaderEvent, LeaderServices } from '../leader/api.ts';
+import { createLeader } from '../leader/leader.ts';
+import { limits } from '../machine/limits.ts';
+import { type Driver, type Handlers, noticesTo, startDriver } from './driver.ts';
+
+const proposeTimeoutMs: Ms = 5000;
+
+export interface LeaderPorts extends Pick<Handlers<LeaderCalls>, 'order' | 'holdings'> {
+  readonly query: (name: string, args: unknown) => Promise<unknown>;
+}
+
+export interface LeaderDriver {
+  /** Starts or ends a machine, as the node's leadership requires. */
+  follow(): void;
+  stop(): void;
+  onApplied(): void;
+  /** Fails with `not-leader` if this node does not lead, or stops leading before the answer. */
+  readonly request: Driver<LeaderServices, LeaderEvent>['request'];
+  readonly summary: Leader['summary'];
+}
+
+const notLeader = (): AgentError => new AgentError('not-leader', 'this node does not lead');
+
+export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): LeaderDriver {
+  const { node, config, clock } = deps;
+  const { replica, directory, leadership, mesh } = node;
+  const wallMs = createClusterClock({ clock, directory, event: deps.event });
+  const handlers: Handlers<LeaderCalls> = {
+    ...ports,
+    query: ({ name, args }) => ports.query(name, args),
+    propose: (command) =>
+      replica.proposer.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs }),
+  };
+  let current: ReturnType<typeof launch> | null = null;
+  let isStopped = false;
+
+  function launch(term: Term) {
+    const leader = createLeader(
+      {
+        term,
+        mayAct: () => replica.mayAct()?.term === term,
+        paused: deps.paused,
+        appliedIndex: node.stores.catalog.appliedIndex,
+        members: () => directory.configuration().members,
+        nameOf: directory.nameOf,
+        healthOf: deps.health.of,
+        isDraining: deps.isDraining,
+        disconnected: () => mesh.links().flatMap((link) => (link.connected ? [] : link.peerId)),
+        graceMs: () => config.timing.repairGraceMs,
+        repairBytesPerSecond: () => config.replication.repairBytesPerSecond,
+        wallMs,
+      },
+      {
+        limits,
+        prng: createPrng(randomInt(2 ** 48 - 1)),
+        nonce: () => randomBytes(16).toString('hex'),
+      },
+    );
+    const driver = startDriver(leader, { clock, handlers, onNotice: noticesTo(deps) });
+    return { term, leader, driver };
+  }
+
+  function follow(): void {
+    const { state, term } = leadership.view();
+    const leads = state === 'leader' && !isStopped;
+    if (leads && current?.term === term) return;
+    current?.driver.stop(notLeader());
+    current = leads ? launch(term) : null;
+  }
+
+  return {
+    follow,
+    stop: () => {
+      isStopped = true;
+      follow();
+    },
+    onApplied: () => current?.driver.post({ type: 'applied' }),
+    request: (name, args) => current?.driver.request(name, args) ?? Promise.reject(notLeader()),
+    summary: () => current?.leader.summary() ?? null,
+  };
+}

@@ -1,0 +1,124 @@
+/**
+ * Replication's requests between nodes, both as they are sent and as they are served. A request to
+ * this node itself skips the mesh.
+ */
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import { asAgentError } from '../../base/error.ts';
+import type { ContentEngine } from '../../content/api.ts';
+import { within } from '../../system/deadline.ts';
+import {
+  type CopiesAnswer,
+  copiesAnswerSchema,
+  copiesSchema,
+  decodeNodeMessage,
+  encodeNodeMessage,
+  type GapsAnswer,
+  gapsAnswerSchema,
+  gapsSchema,
+  holdingsAnswerSchema,
+  type Report,
+  type ReportAnswer,
+  reportAnswerSchema,
+  reportSchema,
+} from '../../wire/node-message.ts';
+import type { ReplicationDeps } from '../api.ts';
+import type { Orders } from '../orders.ts';
+import type { LeaderDriver, LeaderPorts } from './leader-driver.ts';
+
+const reportTimeoutMs: Ms = 3000;
+const askTimeoutMs: Ms = 2000;
+
+export interface PeerRequests {
+  /** Begins to answer peers. */
+  serve(): void;
+  report(leader: PeerId, report: Report): Promise<ReportAnswer>;
+  readonly holdings: LeaderPorts['holdings'];
+  /** Asks the leader; null if none answers. */
+  copies(cids: readonly CidText[]): Promise<CopiesAnswer | null>;
+  /** Likewise. A leader of an older release does not know this request. */
+  gaps(after: CidText | null): Promise<GapsAnswer | null>;
+}
+
+type Message = Parameters<typeof encodeNodeMessage>[0];
+
+interface Servers {
+  readonly engine: Pick<ContentEngine, 'pinsOf'>;
+  readonly orders: Orders;
+  readonly leader: LeaderDriver['request'];
+}
+
+/** The answer, or `instead` if this node does not lead. */
+async function ifLeading<T>(answer: Promise<T>, instead: T): Promise<T> {
+  try {
+    return await answer;
+  } catch (thrown) {
+    if (asAgentError(thrown).code === 'not-leader') return instead;
+    throw thrown;
+  }
+}
+
+export function createPeerRequests(
+  { self, mesh, peers, leadership }: ReplicationDeps['node'],
+  { engine, orders, leader }: Servers,
+): PeerRequests {
+  const send = (to: PeerId, name: string, body: Message, timeoutMs: Ms): Promise<Uint8Array> =>
+    mesh.request(to, name, encodeNodeMessage(body), { timeoutMs });
+
+  const onReport = (from: PeerId, report: Report): Promise<ReportAnswer> =>
+    ifLeading(leader('report', { from, report }), {
+      leads: false,
+      resend: false,
+      released: [],
+      summary: null,
+      flapsForMs: 0,
+    });
+
+  const onCopies = (cids: readonly CidText[]): Promise<CopiesAnswer> =>
+    ifLeading(leader('copies', { cids }), { leads: false, gathering: false, pins: [] });
+
+  async function askLeader<T>(ask: (to: PeerId) => Promise<T>): Promise<T | null> {
+    const to = leadership.view().leader;
+    return to === null ? null : ask(to).catch(() => null);
+  }
+
+  return {
+    serve: () => {
+      peers.serve('report', 'member', async (from, body) =>
+        encodeNodeMessage(await onReport(from, decodeNodeMessage('report', reportSchema, body))),
+      );
+      peers.serve('order', 'leads', orders.take);
+      peers.serve('copies', 'member', async (_from, body) =>
+        encodeNodeMessage(await onCopies(decodeNodeMessage('copies', copiesSchema, body).cids)),
+      );
+      peers.serve('gaps', 'member', async (_from, body) =>
+        encodeNodeMessage(await leader('gaps', decodeNodeMessage('gaps', gapsSchema, body))),
+      );
+      peers.serve('holdings', 'member', async (_from, body) => {
+        const { cids } = decodeNodeMessage('holdings', copiesSchema, body);
+        return encodeNodeMessage({ pins: await engine.pinsOf(cids) });
+      });
+    },
+    report: async (to, report) => {
+      if (to === self) return onReport(self, report);
+      const answer = await send(to, 'report', report, reportTimeoutMs);
+      return decodeNodeMessage('report answer', reportAnswerSchema, answer);
+    },
+    holdings: async ({ to, cids, timeoutMs }) => {
+      if (to === self) return within(timeoutMs, 'holdings', engine.pinsOf(cids));
+      const answer = await send(to, 'holdings', { cids: [...cids] }, timeoutMs);
+      return decodeNodeMessage('holdings answer', holdingsAnswerSchema, answer).pins;
+    },
+    copies: (cids) =>
+      askLeader(async (to) => {
+        if (to === self) return onCopies(cids);
+        const answer = await send(to, 'copies', { cids: [...cids] }, askTimeoutMs);
+        return decodeNodeMessage('copies answer', copiesAnswerSchema, answer);
+      }),
+    gaps: (after) =>
+      askLeader(async (to) => {
+        if (to === self) return leader('gaps', { after });
+        const answer = await send(to, 'gaps', { after }, askTimeoutMs);
+        return decodeNodeMessage('gaps answer', gapsAnswerSchema, answer);
+      }),
+  };
+}

@@ -1,0 +1,115 @@
+/** The interface of the holder: the step machine that keeps a node's store as the catalog wants. */
+import { z } from 'zod';
+import type { CidText, EpochId, LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import type { Prng } from '../../base/prng.ts';
+import type {
+  CopyStatus,
+  Order,
+  OrderResult,
+  Report,
+  ReportAnswer,
+} from '../../wire/node-message.ts';
+import type { Machine } from '../machine/api.ts';
+import type { CatalogCalls, Query } from '../machine/catalog-calls.ts';
+import type { Limits } from '../machine/limits.ts';
+import type { Runtime } from '../machine/runtime.ts';
+
+/** The position of the scrub, which survives a restart. */
+export const scrubStateSchema = z.object({
+  after: z.string().nullable(),
+  checked: z.int().min(0),
+  damaged: z.int().min(0),
+  urgent: z.boolean(),
+  /** Damage was found after this urgent pass had begun, so another one follows. */
+  again: z.boolean().optional(),
+  /** Wall times: when this pass began, and when the one before it ended. */
+  begunAtMs: z.number(),
+  finishedAtMs: z.number().nullable(),
+});
+export type ScrubState = z.infer<typeof scrubStateSchema>;
+
+type Cids = { readonly cids: readonly CidText[] };
+
+/** The `store.` calls are those of the content engine (content/api.ts). */
+export interface HolderCalls extends CatalogCalls {
+  /** Ends when the local catalog has all that was committed before. Fails without a leader. */
+  'catalog.catchUp'(args: null): unknown;
+  'store.pins'(args: { after: CidText | null; limit: number }): readonly CopyStatus[];
+  'store.pinsOf'(args: Cids): readonly CopyStatus[];
+  /** Returns the CIDs that the store refuses. */
+  'store.pin'(args: Cids): readonly { cid: CidText; error: string }[];
+  /** Fails with `conflict` if an add has stored the copy and has not announced it yet. */
+  'store.unpin'(args: { cid: CidText }): unknown;
+  'store.verify'(args: { cid: CidText }): { blocks: number };
+  'store.prove'(args: { cid: CidText; blockIndex: number; nonce: string }): string;
+  'store.usage'(args: null): Report['usage'];
+  'store.looseRoots'(args: { after: number }): Cids & { readonly next: number | null };
+  'store.abandoned'(args: Cids): readonly CidText[];
+  'store.collect'(args: { spared: readonly CidText[] }): unknown;
+  'scrub.save'(args: ScrubState): unknown;
+  /** Sends to the leader, which may be this node. */
+  report(args: { leader: PeerId; report: Report }): ReportAnswer;
+}
+
+export interface HolderServices {
+  /** Executes an order that has passed the fence. */
+  order(args: Order['order']): OrderResult;
+}
+
+/** How the proposal of an add's pins ended. A refusal without an entry has index 0. */
+export type AddEnd =
+  | { readonly type: 'committed' | 'refused'; readonly index: LogIndex }
+  | { readonly type: 'unknown' };
+
+export type AddEvent =
+  /** An add has stored these roots, and is about to propose their pins. */
+  | { readonly type: 'add-stored'; readonly roots: readonly { cid: CidText; isNew: boolean }[] }
+  | { readonly type: 'add-ended'; readonly cids: readonly CidText[]; readonly end: AddEnd };
+
+export type HolderEvent =
+  | AddEvent
+  | { readonly type: 'applied' | 'leader-changed' }
+  | { readonly type: 'copy-changed'; readonly status: CopyStatus }
+  /** A read has found a corrupt or missing block. */
+  | { readonly type: 'damage' }
+  /** The store was opened again. It may have lost calls, or everything. */
+  | { readonly type: 'store-restarted' }
+  /** The daemon that keeps the blocks has come or gone. */
+  | { readonly type: 'store-link'; readonly isUp: boolean };
+
+/** What the holder reads from its node. The functions do no I/O and change nothing. */
+export interface HolderView {
+  readonly self: PeerId;
+  /** Of this process. */
+  readonly incarnation: number;
+  readonly epoch: () => EpochId;
+  readonly appliedIndex: () => LogIndex;
+  /** The leader to report to; null if there is none, or if this node has stopped taking part. */
+  readonly leader: () => PeerId | null;
+  /** The number of members. The more there are, the rarer the reports. */
+  readonly members: () => number;
+  /** Whether copies may be placed here (a leecher holds content only for itself). */
+  readonly holdsContent: () => boolean;
+  /** While the cluster is paused, no copy is dropped and no garbage is collected. */
+  readonly paused: () => boolean;
+  readonly wallMs: () => Ms;
+}
+
+export interface HolderOptions {
+  readonly limits: Limits;
+  readonly prng: Prng;
+  readonly scrubPeriodMs: Ms;
+  readonly scrubState: ScrubState | null;
+}
+
+/** What all parts of the holder share. */
+export interface HolderContext extends HolderView, HolderOptions {
+  readonly runtime: Runtime<HolderCalls>;
+  readonly query: Query;
+}
+
+export interface Holder extends Machine<HolderCalls, HolderServices, HolderEvent> {
+  /** The store's last known usage. */
+  usage(): Report['usage'] | null;
+  scrub(): Readonly<ScrubState> & { readonly total: number };
+}

@@ -1,0 +1,113 @@
+/**
+ * The interface of the leader: the step machine that decides where copies go. One machine serves
+ * one term of leadership, and is thrown away with all that it has observed when the term ends.
+ */
+import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { Command, CommandResult } from '../../wire/command.ts';
+import type { Certificate } from '../../wire/member.ts';
+import type {
+  CopiesAnswer,
+  CopyStatus,
+  GapsAnswer,
+  Order,
+  OrderResult,
+  Report,
+  ReportAnswer,
+  Summary,
+} from '../../wire/node-message.ts';
+import type { Machine } from '../machine/api.ts';
+import type { CatalogCalls, Query } from '../machine/catalog-calls.ts';
+import type { Limits } from '../machine/limits.ts';
+import type { Runtime } from '../machine/runtime.ts';
+import type { NodeView } from '../plan/observed.ts';
+import type { Cluster } from '../plan/pin-copies.ts';
+import type { HeldPin } from '../plan/safety.ts';
+import type { Observed } from './observed.ts';
+
+/** The timeout of a challenge, for both sender and executor. */
+export const challengeMsMax: Ms = 10_000;
+/** The same for a re-hash. A repeated order joins the read that is under way. */
+export const rehashMsMax: Ms = 600_000;
+
+export interface LeaderCalls extends CatalogCalls {
+  propose(args: Command): CommandResult;
+  /** Fails with `not-leader` if this node may not act, or the receiver's fence is higher. */
+  order(args: { to: PeerId; order: Order['order']; timeoutMs: Ms }): OrderResult;
+  /** Asks a node for its own states of these pins. */
+  holdings(args: { to: PeerId; cids: readonly CidText[]; timeoutMs: Ms }): readonly CopyStatus[];
+}
+
+export interface StopImpact {
+  /** The pins that were judged one by one; null if the leader has no full report yet. */
+  readonly held: readonly HeldPin[] | null;
+  /** Why `held` is null, if the member has said so. */
+  readonly cause?: string;
+  /** How many of its other pins would fall below their minimum. */
+  readonly moreAtRisk?: number;
+  /** Pins whose other copies are still being re-hashed. */
+  readonly unproved?: number;
+  /** Pins whose allocation names it. */
+  readonly allocated: number;
+}
+
+export interface LeaderServices {
+  report(args: { from: PeerId; report: Report }): ReportAnswer;
+  /** Where the copies of these pins are. */
+  copies(args: { cids: readonly CidText[] }): CopiesAnswer;
+  /** The next pins with allocated copies that do not count although their nodes do. */
+  gaps(args: { after: CidText | null }): GapsAnswer;
+  /** What the cluster would lack without this member. Waits up to `waitMs` for copies in flight. */
+  stopImpact(args: { peer: PeerId; waitMs: Ms }): StopImpact;
+}
+
+export type LeaderEvent = { readonly type: 'applied' };
+
+/** What of a member's health bears on its copies. */
+export interface MemberCondition {
+  readonly health: NodeView['health'];
+  readonly flapsForMs: Ms;
+  /** The failure detector's view. */
+  readonly state: string;
+  readonly lastSeenMs: Ms | null;
+}
+
+/** What the leader reads from its node. The functions do no I/O and change nothing. */
+export interface LeaderView {
+  readonly term: Term;
+  /** Whether this node holds the lease of that term at this instant. */
+  readonly mayAct: () => boolean;
+  readonly paused: () => boolean;
+  readonly appliedIndex: () => LogIndex;
+  readonly members: () => readonly Certificate[];
+  readonly nameOf: (peer: PeerId) => string;
+  readonly healthOf: (peer: PeerId) => MemberCondition;
+  readonly isDraining: (peer: PeerId) => boolean;
+  /** The members whose link to this node is closed. */
+  readonly disconnected: () => readonly PeerId[];
+  readonly graceMs: () => Ms;
+  readonly repairBytesPerSecond: () => number;
+  /** The cluster's wall time, for expiry only. */
+  readonly wallMs: () => Ms;
+}
+
+export interface LeaderOptions {
+  readonly limits: Limits;
+  readonly prng: Prng;
+  /** 32 hex digits that no holder can predict. */
+  readonly nonce: () => string;
+}
+
+/** What all parts of the leader share. */
+export interface LeaderContext extends LeaderView, LeaderOptions {
+  readonly runtime: Runtime<LeaderCalls>;
+  readonly query: Query;
+  readonly observed: Observed;
+  /** The members as of this step. */
+  readonly cluster: () => Cluster;
+}
+
+export interface Leader extends Machine<LeaderCalls, LeaderServices, LeaderEvent> {
+  /** null before the first round. `checking` pins are neither verified nor known to be short. */
+  summary(): (Summary & { readonly checking: number }) | null;
+}

@@ -1,0 +1,106 @@
+/** The leader of one term, as a step machine. This file wires its parts and answers reports. */
+import type { CidText, Ms } from '../../base/brand.ts';
+import { queryOf } from '../machine/catalog-calls.ts';
+import { createRounds } from '../machine/rounds.ts';
+import { createRuntime, type Procedure } from '../machine/runtime.ts';
+import { clusterOf } from '../plan/pin-copies.ts';
+import type {
+  Leader,
+  LeaderCalls,
+  LeaderContext,
+  LeaderEvent,
+  LeaderOptions,
+  LeaderServices,
+  LeaderView,
+} from './api.ts';
+import { knownCopies, knownGaps } from './known-copies.ts';
+import { nodeViews } from './node-views.ts';
+import { createObserved } from './observed.ts';
+import { createProofs } from './proofs.ts';
+import { createReconciler } from './reconciler.ts';
+import { takeReport } from './report-intake.ts';
+import { sampleCopies } from './samples.ts';
+import { stopImpactOf } from './stop-impact.ts';
+
+const periodMs: Ms = 5000;
+/** In a burst, a round rests as after this much work, so that its groups grow. */
+const burstWorkMs: Ms = 50;
+
+export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
+  const { runtime, machineOf } = createRuntime<LeaderCalls>();
+  const observed = createObserved();
+  let leadsSinceMs: Ms = 0;
+  const context: LeaderContext = {
+    ...view,
+    ...options,
+    runtime,
+    observed,
+    query: queryOf(runtime),
+    cluster: () => {
+      const nowMs = runtime.nowMs();
+      const nodes = nodeViews({ ...view, observed, nowMs, leadsSinceMs });
+      return clusterOf(nodes, { nowMs, graceMs: view.graceMs() });
+    },
+  };
+  const proofs = createProofs(context, onCopies);
+  // An answer on stopping a node must not wait behind the re-hashes of a large trim.
+  const stopProofs = createProofs(context, onCopies);
+  const reconciler = createReconciler(context, proofs);
+  const rounds = createRounds(runtime, {
+    periodMs,
+    run: plan,
+    failureText: 'a round of the plan failed',
+  });
+
+  function* plan(): Procedure<Ms> {
+    // Elected, but an earlier promise has not expired. Check again soon.
+    if (!view.mayAct()) {
+      rounds.trigger();
+      return 0;
+    }
+    const { plannedMs, isBurst } = yield* reconciler.round();
+    if (reconciler.isBusy()) rounds.trigger();
+    // Most of a round is spent waiting for the catalog's thread.
+    return Math.max(plannedMs / 4, isBurst ? burstWorkMs : 0);
+  }
+
+  function onCopies(cids: readonly CidText[]): void {
+    reconciler.touch(cids);
+    rounds.trigger();
+  }
+
+  const machine = machineOf<LeaderServices, LeaderEvent>({
+    start: () => {
+      leadsSinceMs = runtime.nowMs();
+      rounds.start();
+      runtime.spawn('the challenges have ended', sampleCopies(context, onCopies));
+    },
+    onEvent: rounds.trigger,
+    onSuspended: () => observed.forgetProofs(Infinity),
+    services: {
+      *report({ from, report }) {
+        const resend = yield* takeReport(context, { from, report }, onCopies);
+        const counts = reconciler.counts();
+        return {
+          leads: true,
+          resend,
+          // A node whose report was not taken may have changed in ways that this leader has missed.
+          released: resend ? [] : reconciler.releasable(from),
+          summary: counts?.summary ?? null,
+          flapsForMs: view.healthOf(from).flapsForMs,
+          byException: true,
+        };
+      },
+      copies: ({ cids }) => knownCopies(context, cids),
+      gaps: ({ after }) => knownGaps(context, after),
+      stopImpact: (question) => stopImpactOf(context, question, stopProofs),
+    },
+  });
+  return {
+    ...machine,
+    summary: () => {
+      const counts = reconciler.counts();
+      return counts && { ...counts.summary, checking: counts.checking };
+    },
+  };
+}

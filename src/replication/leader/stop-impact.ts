@@ -1,0 +1,209 @@
+/**
+ * Computes what the cluster would lack if a node stopped. Pins that some node has listed, or has
+ * yet to report on, are judged one by one. All others are counted by their placements. Only
+ * verified copies count, and an incomplete report gives no answer.
+ *
+ * The answer covers the pins that existed when it was asked for, and waits for those whose copies
+ * are still being made. Later pins are left out, or no node could stop while adds go on. Within a
+ * budget, the copies that would stay are re-hashed first, the pins with the fewest of them before
+ * the others.
+ */
+import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
+import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
+import { createPinChanges } from '../machine/pin-changes.ts';
+import type { Procedure } from '../machine/runtime.ts';
+import { type CopyState, causeOf, copyStateOf, isVerified } from '../plan/copy-state.ts';
+import { type Claim, isStoring, type NodeView } from '../plan/observed.ts';
+import { type Cluster, isFailing, pinCopiesOf } from '../plan/pin-copies.ts';
+import { storedBytesOf } from '../plan/stored-size.ts';
+import type { LeaderContext, StopImpact } from './api.ts';
+import type { Proofs } from './proofs.ts';
+
+const changePagesMax = 10;
+const pollMs: Ms = 100;
+/** The bytes of the pins whose other copies are re-hashed for one answer. */
+const rehashedBytesMax = 256 * 1024 * 1024;
+
+interface Question {
+  readonly peer: PeerId;
+  /** Pins that were created after this entry are left out. */
+  readonly index: LogIndex;
+}
+
+interface Assessment extends StopImpact {
+  /** The answer may change in a moment without anyone's help. */
+  readonly isPending: boolean;
+}
+
+interface JudgedPin {
+  readonly pin: PinRecord;
+  readonly min: number;
+  /** Its copies on the nodes that would stay. */
+  readonly others: readonly { readonly peer: PeerId; readonly state: CopyState }[];
+}
+
+/**
+ * The other members that can hold copies, including dead ones, which may return. A draining node
+ * does not rely on other draining nodes.
+ */
+function othersOf(own: NodeView, { nodes }: Cluster): NodeView[] {
+  return [...nodes.values()].filter(
+    ({ peer, role, draining }) =>
+      peer !== own.peer && isStoring(role) && !(own.draining && draining),
+  );
+}
+
+/** Those of the others whose link is not closed. A death shows there before a report is missed. */
+function reachable(context: LeaderContext, own: NodeView, cluster: Cluster): NodeView[] {
+  const disconnected = context.disconnected();
+  return othersOf(own, cluster).filter(({ peer }) => !disconnected.includes(peer));
+}
+
+/** The pins that their placement may not describe, or null if too many are not reported on yet. */
+function* exceptionalPins(context: LeaderContext, own: NodeView): Procedure<CidText[] | null> {
+  const { query, limits } = context;
+  if (own.claim.type === 'listing') return [...own.listed.keys()];
+  // The first allocations are included so that an answer can name and re-hash some pins.
+  const range = { peer: own.peer, after: null, limit: limits.page };
+  const cids = new Set((yield* query('allocations.forPeer', range)).cids);
+  const nodes = [own, ...othersOf(own, context.cluster()).filter(({ state }) => state === 'alive')];
+  const changes = createPinChanges({ query, appliedIndex: () => Infinity });
+  for (const { claim } of nodes) if (claim.type === 'vouching') changes.rewind(claim.through);
+  for (let pages = 0; pages === 0 || changes.more(); pages++) {
+    if (pages === changePagesMax) return null;
+    for (const cid of yield* changes.next(limits.page)) cids.add(cid);
+  }
+  for (const { listed, checks } of nodes) {
+    for (const cid of listed.keys()) cids.add(cid);
+    for (const [cid, { type }] of checks) if (type === 'doubted') cids.add(cid);
+  }
+  return [...cids];
+}
+
+/** Whether the node may hold a complete copy. It may have added content and not reported it yet. */
+function mayHold(pin: PinRecord, own: NodeView, { nowMs }: Cluster): boolean {
+  if (!isStoring(own.role) && mayDrop(pin, own.peer)) return false;
+  const { type } = copyStateOf(pin, own, { nowMs, graceMs: Infinity });
+  if (type !== 'absent') return type !== 'incomplete';
+  return own.claim.type === 'vouching' && pin.version > own.claim.through && pin.bytes !== null;
+}
+
+const verifiedOf = ({ others }: JudgedPin) => others.filter(({ state }) => isVerified(state));
+
+/** Whether the copies that the pin lacks are being made or re-hashed. */
+function isInFlight({ pin, min, others }: JudgedPin): boolean {
+  if (pin.allocation.version === 0) return true;
+  const isComing = (state: CopyState): boolean =>
+    state.type === 'incomplete'
+      ? !isFailing(state)
+      : state.type === 'unknown' && ['behind', 'doubted'].includes(causeOf(state) ?? '');
+  return others.filter(({ state }) => isVerified(state) || isComing(state)).length >= min;
+}
+
+/** Asks for the re-hashes that fit into the budget. Returns how many pins wait for theirs. */
+function proveOthers(context: LeaderContext, pins: readonly JudgedPin[], proofs: Proofs): number {
+  const cluster = context.cluster();
+  const byRisk = pins.toSorted((a, b) => verifiedOf(a).length - verifiedOf(b).length);
+  let pinsLeft = context.limits.stopProofs;
+  let bytesLeft = rehashedBytesMax;
+  let unproved = 0;
+  for (const judged of byRisk) {
+    if (pinsLeft === 0) break;
+    const { pin } = judged;
+    const bytes = storedBytesOf(pinCopiesOf(pin, cluster));
+    if (bytes > bytesLeft) continue;
+    pinsLeft -= 1;
+    bytesLeft -= bytes;
+    const peers = verifiedOf(judged)
+      .filter(({ peer, state }) => state.type !== 'proved' && pin.allocation.peers.includes(peer))
+      .map(({ peer }) => peer);
+    const proved = judged.others.filter(({ state }) => state.type === 'proved').length;
+    if (peers.length === 0 || proved >= judged.min) continue;
+    unproved += 1;
+    proofs.ask(pin, peers);
+  }
+  return unproved;
+}
+
+/** The member as of its last report, even if it has been silent since. */
+function lastKnown(context: LeaderContext, peer: PeerId): NodeView | null {
+  const node = context.cluster().nodes.get(peer);
+  const reported = context.observed.node(peer);
+  const unreported: Claim = { type: 'none', cause: 'not-reported', sinceMs: 0 };
+  return node ? { ...node, claim: reported?.isComplete ? reported.claim : unreported } : null;
+}
+
+function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Procedure<Assessment> {
+  const { query, limits } = context;
+  const { count: allocated } = yield* query('allocations.count', { peer: asked.peer });
+  const settled = { allocated, isPending: false };
+  const own = lastKnown(context, asked.peer);
+  // A leecher or witness may hold copies from an earlier role. They count until others have them.
+  if (own === null || (!isStoring(own.role) && allocated === 0 && own.listed.size === 0))
+    return { ...settled, held: [] };
+  if (own.claim.type === 'none') {
+    const { cause } = own.claim;
+    return { ...settled, held: null, ...(cause !== 'not-reported' && { cause }) };
+  }
+  const vouching = (): PeerId[] =>
+    reachable(context, own, context.cluster())
+      .filter(({ claim }) => claim.type === 'vouching')
+      .map(({ peer }) => peer);
+  const others = vouching();
+  const cids = yield* exceptionalPins(context, own);
+  if (cids === null) return { allocated, held: null, isPending: true };
+  const pins: PinRecord[] = [];
+  for (let at = 0; at < cids.length; at += limits.page) {
+    const page = yield* query('pins.getMany', { cids: cids.slice(at, at + limits.page) });
+    for (const pin of page.pins)
+      if (pin !== null && pin.createdIndex <= asked.index) pins.push(pin);
+  }
+  // Cap `min` at the number of other nodes, but always require one copy.
+  const neededMax = Math.max(1, othersOf(own, context.cluster()).length);
+  const rest = { peer: own.peer, others, neededMax, except: cids };
+  const moreAtRisk =
+    own.claim.type === 'listing' ? 0 : (yield* query('placements.atRisk', rest)).count;
+  // The rest runs in one step, so a node that stopped meanwhile is not included.
+  if (vouching().join() !== others.join()) return { allocated, held: null, isPending: true };
+  const cluster = context.cluster();
+  const staying = reachable(context, own, cluster);
+  const judged = pins
+    .filter((pin) => mayHold(pin, own, cluster))
+    .map((pin) => ({
+      pin,
+      min: Math.min(pin.min, neededMax),
+      others: staying
+        .map((node) => ({ peer: node.peer, state: copyStateOf(pin, node, cluster) }))
+        .filter(({ state }) => state.type !== 'absent'),
+    }));
+  const short = judged.filter((one) => verifiedOf(one).length < one.min);
+  const isHopeless = moreAtRisk > 0 || !short.every(isInFlight);
+  const unproved = isHopeless ? 0 : proveOthers(context, judged, proofs);
+  return {
+    allocated,
+    moreAtRisk,
+    unproved,
+    isPending: !isHopeless && short.length + unproved > 0,
+    held: judged.map((one) => {
+      return { cid: one.pin.cid, min: one.min, verifiedElsewhere: verifiedOf(one).length };
+    }),
+  };
+}
+
+export function* stopImpactOf(
+  context: LeaderContext,
+  { peer, waitMs }: { peer: PeerId; waitMs: Ms },
+  proofs: Proofs,
+): Procedure<StopImpact> {
+  const { runtime } = context;
+  const question = { peer, index: context.appliedIndex() };
+  const endMs = runtime.nowMs() + waitMs;
+  for (;;) {
+    const begunMs = runtime.nowMs();
+    const { isPending, ...impact } = yield* assess(context, question, proofs);
+    const tookMs = runtime.nowMs() - begunMs;
+    const restMs = Math.max(pollMs, tookMs);
+    if (!isPending || runtime.nowMs() + restMs + tookMs > endMs) return impact;
+    yield* runtime.sleep(restMs);
+  }
+}

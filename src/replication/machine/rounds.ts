@@ -1,0 +1,49 @@
+/**
+ * Schedules the rounds of a level-triggered task in a step machine: soon after a trigger, and
+ * periodically without one. Rounds never overlap, and their share of the time is bounded however
+ * often they are triggered.
+ */
+import type { Ms } from '../../base/brand.ts';
+import { attempt, type Procedure, type Scheduler } from './runtime.ts';
+
+/** Triggers within this time cause one round. */
+const gatherMs: Ms = 20;
+/** The minimum time between the starts of two rounds. */
+const apartMs: Ms = 100;
+/** Short rounds take at most a tenth of the time, long ones at most a half. */
+const restShare = 9;
+const restMsMax: Ms = 1500;
+
+export interface Rounds {
+  start(): void;
+  /** Something may have changed. */
+  trigger(): void;
+}
+
+export interface RoundsOptions {
+  readonly periodMs: Ms;
+  /** Returns how long it worked, without the time it spent waiting. */
+  readonly run: () => Procedure<Ms>;
+  /** How a failed round is reported. */
+  readonly failureText: string;
+}
+
+export function createRounds(scheduler: Scheduler, options: RoundsOptions): Rounds {
+  const triggered = scheduler.signal();
+
+  function* loop(): Procedure {
+    for (;;) {
+      triggered.clear();
+      const begunMs = scheduler.nowMs();
+      const outcome = yield* attempt(options.run());
+      if (!outcome.ok) scheduler.failure(options.failureText, outcome.error);
+      const workedMs = outcome.ok ? outcome.value : 0;
+      const restMs = Math.max(Math.min(workedMs * restShare, restMsMax), workedMs);
+      const earliestMs = begunMs + Math.max(apartMs, workedMs + restMs);
+      yield* triggered.wait(options.periodMs);
+      yield* scheduler.sleep(Math.max(gatherMs, earliestMs - scheduler.nowMs()));
+    }
+  }
+
+  return { start: () => scheduler.spawn(options.failureText, loop()), trigger: triggered.raise };
+}

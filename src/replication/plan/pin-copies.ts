@@ -1,0 +1,156 @@
+/**
+ * Sorts the copies of a pin by their states (copy-state.ts), for the planner:
+ * - `verified`: it counts. A trim may rely on it once it is proved.
+ * - `promised`: it does not count yet, and is not replaced. It is being fetched, or has been
+ *   unknown for less than the grace time.
+ * - `lost`: it is replaced by a repair. It stays in the allocation until others are proved, so a
+ *   node that returns finds its copies still wanted.
+ */
+import type { PeerId } from '../../base/brand.ts';
+import type { Holder, ReplicationState } from '../../catalog/placements.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { LostCode, LostCopy } from './action.ts';
+import {
+  type CopyState,
+  copyStateOf,
+  isChecking,
+  isVerified,
+  restingStateOf,
+  type UnknownCause,
+} from './copy-state.ts';
+import { isStoring, type Moment, type NodeView } from './observed.ts';
+
+export interface Copy {
+  readonly peer: PeerId;
+  /** null if it is no longer a member. */
+  readonly node: NodeView | null;
+  readonly state: CopyState;
+  readonly worth: 'verified' | 'promised' | 'lost';
+}
+
+export interface PinCopies {
+  readonly pin: PinRecord;
+  /** The allocated copies. */
+  readonly copies: readonly Copy[];
+  readonly verified: readonly PeerId[];
+  /** Promised copies that wait only for a check or a report. */
+  readonly checking: readonly PeerId[];
+  /** Verified and promised ones. */
+  readonly counted: readonly PeerId[];
+  readonly lost: readonly LostCopy[];
+  /** Members that list a copy, complete or not, without being allocated. */
+  readonly surplus: readonly NodeView[];
+  /** The storing members among those whose copy counts. */
+  readonly strays: readonly PeerId[];
+}
+
+/** The members at one moment. */
+export interface Cluster extends Moment {
+  readonly nodes: ReadonlyMap<PeerId, NodeView>;
+}
+
+export const clusterOf = (nodes: readonly NodeView[], { nowMs, graceMs }: Moment): Cluster => ({
+  nodes: new Map(nodes.map((node) => [node.peer, node])),
+  nowMs,
+  graceMs,
+});
+
+export function replicationStateOf({ pin, verified, checking }: PinCopies): ReplicationState {
+  if (verified.length >= pin.min) return 'placed';
+  return verified.length + checking.length >= pin.min ? 'checking' : 'short';
+}
+
+export const isFailing = (state: CopyState): boolean =>
+  state.type === 'incomplete' && ['failed', 'unavailable'].includes(state.status.state);
+
+/** Whether the slot of such a copy is refilled immediately. */
+export const freesSlot = (code: LostCode): boolean =>
+  code === 'not-a-member' || code === 'role' || code === 'draining';
+
+function lostCodeOf(cause: UnknownCause): LostCode {
+  if (cause === 'silent' || cause === 'not-reported') return 'gone';
+  return cause === 'doubted' ? 'copy-failed' : 'not-vouching';
+}
+
+/** Why the cluster does not rely on this copy, apart from a fetch that fails; or null. */
+function nodeLostCode(node: NodeView | null, state: CopyState): LostCode | null {
+  if (node === null) return 'not-a-member';
+  if (!isStoring(node.role)) return 'role';
+  if (node.draining) return 'draining';
+  return state.type === 'absent' && state.cause !== null ? lostCodeOf(state.cause) : null;
+}
+
+/**
+ * Whether a verified copy has been available for the whole grace time. A node that still cannot
+ * fetch is then cut off from it, and another node may not be. After a partition heals, every node
+ * gets a full grace time to fetch.
+ */
+const wasAvailable = (pin: PinRecord, cluster: Cluster): boolean =>
+  [...cluster.nodes.values()].some(
+    (node) => node.steadyForMs >= cluster.graceMs && isVerified(copyStateOf(pin, node, cluster)),
+  );
+
+function hasFailedForGood(state: CopyState, pin: PinRecord, cluster: Cluster): boolean {
+  if (state.type !== 'incomplete' || !isFailing(state)) return false;
+  if (cluster.nowMs - state.sinceMs < cluster.graceMs) return false;
+  // If no node has the content, another node would not find it either.
+  return state.status.state === 'failed' || wasAvailable(pin, cluster);
+}
+
+/** The allocated copies that the cluster relies on and that were re-hashed a moment ago. */
+export const provedPeersOf = (pin: PinRecord, cluster: Cluster): PeerId[] =>
+  pin.allocation.peers.filter((peer) => {
+    const node = cluster.nodes.get(peer);
+    if (node === undefined) return false;
+    const state = copyStateOf(pin, node, cluster);
+    return state.type === 'proved' && nodeLostCode(node, state) === null;
+  });
+
+export function pinCopiesOf(pin: PinRecord, cluster: Cluster): PinCopies {
+  const { peers, reason } = pin.allocation;
+  const lost: LostCopy[] = [];
+  const copies = peers.map((peer): Copy => {
+    const node = cluster.nodes.get(peer) ?? null;
+    const state: CopyState =
+      node === null ? { type: 'absent', cause: null } : copyStateOf(pin, node, cluster);
+    const failed = hasFailedForGood(state, pin, cluster) ? 'copy-failed' : null;
+    const code = nodeLostCode(node, state) ?? failed;
+    if (code === null)
+      return { peer, node, state, worth: isVerified(state) ? 'verified' : 'promised' };
+    lost.push({ peer, code, goneForMs: node?.goneForMs ?? null });
+    return { peer, node, state, worth: 'lost' };
+  });
+  const surplus: NodeView[] = [];
+  for (const node of cluster.nodes.values())
+    if (node.listed.has(pin.cid) && !peers.includes(node.peer)) surplus.push(node);
+  const peersOf = (isWanted: (copy: Copy) => boolean): PeerId[] =>
+    copies.filter(isWanted).map(({ peer }) => peer);
+  return {
+    pin,
+    copies,
+    lost,
+    surplus,
+    strays: surplus
+      .filter((node) => isStoring(node.role) && isVerified(copyStateOf(pin, node, cluster)))
+      .map(({ peer }) => peer)
+      .sort(),
+    verified: peersOf(({ worth }) => worth === 'verified'),
+    checking: peersOf(({ worth, state }) => worth === 'promised' && isChecking(state, reason)),
+    counted: peersOf(({ worth }) => worth !== 'lost'),
+  };
+}
+
+/** What a node's state means for its resting copies, so that the catalog can count them. */
+export function holderOf(node: NodeView, moment: Moment): Holder {
+  const state = restingStateOf(node.claim, moment);
+  const lost = nodeLostCode(node, state);
+  const unverified = isChecking(state, '') ? 'checking' : 'away';
+  const copies = isVerified(state) ? 'verified' : unverified;
+  return {
+    peer: node.peer,
+    zone: node.zone,
+    copies: lost === null ? copies : 'lost',
+    keepsSlot: lost === null || !freesSlot(lost),
+    takesCopies: lost === null && node.state === 'alive' && node.bytesFree !== 0,
+  };
+}

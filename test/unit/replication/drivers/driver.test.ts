@@ -1,0 +1,47 @@
+/** The agent's driver carries out a machine's calls, and ends its open requests when it stops. */
+import { expect, test } from 'vitest';
+import { AgentError } from '../../../../src/base/error.ts';
+import { startDriver } from '../../../../src/replication/drivers/driver.ts';
+import { createRuntime } from '../../../../src/replication/machine/runtime.ts';
+
+interface Doubling {
+  double(value: number): number;
+}
+
+/** A machine that sleeps a moment and passes each request on as a call. */
+function start(double: (value: number) => Promise<number>) {
+  const { runtime, machineOf } = createRuntime<Doubling>();
+  const machine = machineOf<Doubling, never>({
+    start: () => undefined,
+    onEvent: () => undefined,
+    onSuspended: () => undefined,
+    services: {
+      *double(value) {
+        yield* runtime.sleep(value);
+        return yield* runtime.call('double', value);
+      },
+    },
+  });
+  const clock = { now: () => ({ monoMs: performance.now(), skippedMs: 0 }), wallMs: Date.now };
+  return startDriver(machine, { clock, handlers: { double }, onNotice: () => undefined });
+}
+
+test('each request gets the answer to its own call', async () => {
+  const driver = start(async (value) => 2 * value);
+  expect(await Promise.all([5, 1, 0].map((one) => driver.request('double', one)))).toEqual([
+    10, 2, 0,
+  ]);
+});
+
+test('any failure of a call reaches the machine as an AgentError', async () => {
+  const driver = start(() => Promise.reject(new TypeError('broken')));
+  await expect(driver.request('double', 0)).rejects.toMatchObject({ code: 'internal' });
+});
+
+test('a stop fails the open requests and all later ones', async () => {
+  const driver = start(() => new Promise(() => undefined));
+  const open = driver.request('double', 0);
+  driver.stop(new AgentError('not-leader', 'the term has ended'));
+  for (const request of [open, driver.request('double', 0)])
+    await expect(request).rejects.toMatchObject({ code: 'not-leader' });
+});

@@ -1,0 +1,118 @@
+/** The real holder on the node `me`, with a real catalog, a store in memory and a scripted leader. */
+import { AgentError } from '../../../../src/base/error.ts';
+import { createPrng } from '../../../../src/base/prng.ts';
+import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
+import type { HolderCalls, ScrubState } from '../../../../src/replication/holder/api.ts';
+import { createHolder } from '../../../../src/replication/holder/holder.ts';
+import { type Limits, limits } from '../../../../src/replication/machine/limits.ts';
+import type { CopyStatus, Report } from '../../../../src/wire/node-message.ts';
+import { pinStatus } from '../fake-engine.ts';
+import { createPinCatalog } from '../pin-catalog.ts';
+import { type Handlers, runMachine } from '../test-machine.ts';
+
+export const scrubPeriodMs = 1_000_000;
+
+interface Setting {
+  readonly pins?: readonly PinRecord[];
+  /** Complete copies in the store. */
+  readonly held?: readonly string[];
+  readonly limits?: Partial<Limits>;
+  readonly scrubState?: ScrubState | null;
+  readonly startMs?: number;
+  readonly seed?: number;
+}
+
+export function startHolder(setting: Setting = {}) {
+  const catalog = createPinCatalog(setting.pins);
+  const copies = new Map(setting.held?.map((cid) => [cid, pinStatus(cid)]));
+  const clock = { monoMs: setting.startMs ?? 0, skippedMs: 0 };
+  const node = { leader: 'leader' as string | null, paused: false, members: 3 };
+  const leader = { released: [] as string[], byException: true, listed: new Map<string, string>() };
+  const seen = {
+    reports: [] as Report[],
+    verified: [] as string[],
+    spared: [] as (readonly string[])[],
+    scrubState: null as ScrubState | null,
+  };
+  const loose = new Set<string>();
+  const handlers: Handlers<HolderCalls> = {
+    query: ({ name, args }) => catalog.ask(name, args),
+    'catalog.catchUp': () => {
+      if (node.leader === null) throw new AgentError('no-quorum', 'no leader is known');
+    },
+    'store.pins': ({ after, limit }) =>
+      [...copies.values()]
+        .filter(({ cid }) => cid > (after ?? ''))
+        .sort((a, b) => (a.cid < b.cid ? -1 : 1))
+        .slice(0, limit),
+    'store.pinsOf': ({ cids }) => cids.flatMap((cid) => copies.get(cid) ?? []),
+    'store.pin': ({ cids }) => {
+      for (const cid of cids) copies.set(cid, copies.get(cid) ?? pinStatus(cid, 'queued'));
+      return [];
+    },
+    'store.unpin': ({ cid }) => copies.delete(cid),
+    'store.verify': ({ cid }) => ({ blocks: seen.verified.push(cid) }),
+    'store.prove': ({ cid, blockIndex, nonce }) => `${nonce} ${cid} ${blockIndex}`,
+    'store.usage': () => ({ bytesStored: 0, bytesFree: 1000, blocks: 0 }),
+    'store.looseRoots': () => ({ cids: [...loose], next: null }),
+    'store.abandoned': ({ cids }) => cids.filter((cid) => loose.has(cid)),
+    'store.collect': ({ spared }) => seen.spared.push(spared),
+    'scrub.save': (state) => {
+      seen.scrubState = state;
+    },
+    report: ({ report }) => {
+      seen.reports.push(report);
+      if (report.full) leader.listed.clear();
+      for (const { cid, state } of report.pins) leader.listed.set(cid, state);
+      for (const cid of report.gone) leader.listed.delete(cid);
+      const { released, byException } = leader;
+      return { leads: true, resend: false, released, summary: null, flapsForMs: 0, byException };
+    },
+  };
+  const machine = createHolder(
+    {
+      self: 'me',
+      incarnation: 1,
+      epoch: () => 'e',
+      appliedIndex: catalog.appliedIndex,
+      leader: () => node.leader,
+      members: () => node.members,
+      holdsContent: () => true,
+      paused: () => node.paused,
+      wallMs: () => clock.monoMs,
+    },
+    {
+      limits: { ...limits, ...setting.limits },
+      prng: createPrng(setting.seed ?? 1),
+      scrubPeriodMs,
+      scrubState: setting.scrubState ?? null,
+    },
+  );
+  const run = runMachine(machine, handlers, clock);
+  return {
+    ...run,
+    machine,
+    catalog,
+    copies,
+    node,
+    leader,
+    seen,
+    loose,
+    handlers,
+    /** The store has changed a copy. */
+    set: (cid: string, state: CopyStatus['state']) => {
+      copies.set(cid, pinStatus(cid, state));
+      run.post({ type: 'copy-changed', status: pinStatus(cid, state) });
+    },
+    /** Tells the holder of new entries, and lets it work. */
+    applied: () => {
+      run.post({ type: 'applied' });
+      run.pass(1000);
+    },
+    state: () => seen.reports.at(-1)?.state,
+    dropped: () =>
+      run.events.flatMap((event) =>
+        event.type === 'copy-forgotten' ? `${event.data.cid} ${event.data.reason}` : [],
+      ),
+  };
+}

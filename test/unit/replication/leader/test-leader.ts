@@ -1,0 +1,156 @@
+/** The real leader with a real catalog, and scripted nodes that report every second. */
+import { present } from '../../../../src/base/assert.ts';
+import { AgentError, type ErrorCode } from '../../../../src/base/error.ts';
+import { createPrng } from '../../../../src/base/prng.ts';
+import type { PinRecord } from '../../../../src/catalog/query-pins.ts';
+import type { LeaderCalls } from '../../../../src/replication/leader/api.ts';
+import { createLeader } from '../../../../src/replication/leader/leader.ts';
+import { type Limits, limits } from '../../../../src/replication/machine/limits.ts';
+import type { Command } from '../../../../src/wire/command.ts';
+import type { Role } from '../../../../src/wire/member.ts';
+import type { CopyStatus, Report } from '../../../../src/wire/node-message.ts';
+import { certificateOf } from '../../../scenario/cluster.ts';
+import { createPinCatalog, pinRecord } from '../pin-catalog.ts';
+import { type Handlers, runMachine } from '../test-machine.ts';
+
+export const graceMs = 20_000;
+export const cidAt = (i: number): string => `pin${String(i).padStart(5, '0')}`;
+
+/** Pins that need two copies, on `a` and `b`. */
+export const pairs = (count: number): PinRecord[] =>
+  Array.from({ length: count }, (_, i) => pinRecord(cidAt(i), ['a', 'b'], { min: 2, max: 2 }));
+
+export class ScriptedNode {
+  /** What it says about its unlisted copies. The last two are the forms of older releases. */
+  says: 'vouching' | 'starting' | 'rehashing' | 'store-down' | 'overflow' | '0.2.0' | '0.1.0' =
+    'vouching';
+  /** It stops vouching for newer entries at this index. */
+  through: number | null = null;
+  listed: CopyStatus[] = [];
+  /** Its answer to the leader's question for its own states; null: it does not answer. */
+  holdings: CopyStatus[] | null = null;
+  isSilent = false;
+  isDraining = false;
+  bytesFree = 1e12;
+  /** How its orders fail. */
+  fails: ErrorCode | null = null;
+  /** Copies that a full re-hash finds damaged, although the challenged block is whole. */
+  readonly damaged = new Set<string>();
+  /** All its blocks differ from those of the others. */
+  isRotten = false;
+  readonly rehashed: string[] = [];
+  released: readonly string[] = [];
+}
+
+interface Setting {
+  readonly roles?: Readonly<Record<string, Role>>;
+  readonly limits?: Partial<Limits>;
+}
+
+export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
+  const { roles = { a: 'master', b: 'master', c: 'master' } } = setting;
+  const catalog = createPinCatalog(pins);
+  const members = Object.entries(roles).map(([peer, role]) => certificateOf(peer, role));
+  const nodes = new Map(members.map(({ peerId }) => [peerId, new ScriptedNode()]));
+  const node = (peer: string) => present(nodes.get(peer), peer);
+  const own = { mayAct: true, paused: false, disconnected: [] as string[] };
+  const seen = { examined: 0, entries: [] as Command[] };
+  const prng = createPrng(1);
+  const clock = { monoMs: 0, skippedMs: 0 };
+  let seq = 0;
+
+  const handlers: Handlers<LeaderCalls> = {
+    query: ({ name, args }) => {
+      if (name === 'pins.getMany') seen.examined += (args as { cids: [] }).cids.length;
+      return catalog.ask(name, args);
+    },
+    propose: (command) => {
+      seen.entries.push(command);
+      for (const one of command.type === 'batch' ? command.commands : [command]) {
+        if (one.type === 'pin.rm') catalog.remove(one.cid);
+        if (one.type !== 'allocation.set') continue;
+        catalog.allocate(one.cid, { peers: one.peers, reliesOn: one.reliesOn, reason: one.reason });
+      }
+      return { ok: true, index: catalog.appliedIndex(), version: 1, value: null };
+    },
+    order: ({ to, order }) => {
+      const { fails, damaged, isRotten, rehashed } = node(to);
+      if (fails !== null) throw new AgentError(fails, 'scripted');
+      const proof = isRotten ? 'rotten' : 'whole';
+      if (order.type === 'challenges') return { proof: null, blocks: null, proofs: [{ proof }] };
+      if (order.type !== 'verify') return { proof, blocks: null };
+      rehashed.push(order.cid);
+      if (isRotten || damaged.has(order.cid)) throw new AgentError('damaged', 'a block is missing');
+      return { proof: null, blocks: 1 };
+    },
+    holdings: ({ to }) => {
+      const { holdings } = node(to);
+      if (holdings === null) throw new AgentError('timeout', 'no answer');
+      return holdings;
+    },
+  };
+  const machine = createLeader(
+    {
+      term: 3,
+      mayAct: () => own.mayAct,
+      paused: () => own.paused,
+      appliedIndex: catalog.appliedIndex,
+      members: () => members,
+      nameOf: (peer) => peer,
+      healthOf: () => ({ health: 'healthy', flapsForMs: 0, state: 'alive', lastSeenMs: 0 }),
+      isDraining: (peer) => node(peer).isDraining,
+      disconnected: () => own.disconnected,
+      graceMs: () => graceMs,
+      repairBytesPerSecond: () => 1e9,
+      wallMs: () => clock.monoMs,
+    },
+    { limits: { ...limits, ...setting.limits }, prng, nonce: () => prng.hex(16) },
+  );
+  const run = runMachine(machine, handlers, clock);
+  const reported = new Map<string, { seq: number; listed: CopyStatus[] }>();
+
+  function claimOf({ says, through: stuck }: ScriptedNode): Pick<Report, 'state' | 'through'> {
+    const through = stuck ?? catalog.appliedIndex();
+    if (says === '0.1.0') return {};
+    if (says === '0.2.0') return { through: null };
+    if (says !== 'vouching') return { through: null, state: { type: says, forMs: 0 } };
+    return { through, state: { type: says, through, appliedIndex: through } };
+  }
+
+  function report(from: string, change: Partial<Report> = {}) {
+    const scripted = node(from);
+    const last = reported.get(from);
+    const { listed } = scripted;
+    const kept = new Set(listed.map(({ cid }) => cid));
+    reported.set(from, { seq: last ? last.seq + 1 : ++seq, listed });
+    const sent: Report = {
+      epoch: '0'.repeat(32),
+      incarnation: 1,
+      seq: present(reported.get(from), from).seq,
+      full: last === undefined,
+      more: false,
+      pins: listed === last?.listed ? [] : listed,
+      gone: last?.listed.flatMap(({ cid }) => (kept.has(cid) ? [] : cid)) ?? [],
+      usage: { bytesStored: 0, bytesFree: scripted.bytesFree, blocks: 0 },
+      holdsContent: true,
+      ...claimOf(scripted),
+      ...change,
+    };
+    const answer = run.ask('report', { from, report: sent })();
+    scripted.released = answer?.released ?? [];
+    return answer;
+  }
+
+  /** Lets whole seconds pass, and returns the counts. */
+  function settle(forMs = 6000) {
+    for (let passedMs = 0; passedMs < forMs; passedMs += 1000) {
+      for (const [peer, { isSilent }] of nodes) if (!isSilent) report(peer);
+      run.post({ type: 'applied' });
+      run.pass(1000);
+    }
+    const { underReplicated, checking } = machine.summary() ?? {};
+    return { short: underReplicated, checking };
+  }
+
+  return { ...run, machine, catalog, handlers, node, own, seen, report, settle };
+}
