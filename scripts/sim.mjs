@@ -11,6 +11,8 @@ import { planting } from './planting.mjs';
 const root = join(fileURLToPath(new URL('.', import.meta.url)), '..');
 const cache = join(root, 'node_modules/.cache/bellwether-sim');
 const seedsPerBug = 500;
+/** Each bug of replication has a scenario, and its seeds are slow. */
+const seedsPerReplicationBug = 0;
 const fine = 0;
 const usage = 2;
 
@@ -69,25 +71,28 @@ const lastJson = (text) => JSON.parse(text.trim().split('\n').at(-1) || 'null');
  * Every bug alone: caught, by what, after how many seeds. What catches it must pass without it, or
  * the sources are broken anyway and nothing is proven.
  */
-async function checkBugs(jobs, json) {
-  const waiting = [...plantedBugs];
+async function checkBugs(bugs, jobs, json) {
+  const waiting = [...bugs];
   const results = [];
   const sound = await bundle(null);
   // The scenarios catch most bugs, and take seconds: the sound program runs them once.
   const runs = new Map();
-  const passesAlone = async ({ seed }) => {
-    const args = seed === null ? ['--scenarios'] : ['--seed', String(seed)];
-    if (!runs.has(seed)) runs.set(seed, run(sound, [...args, '--json'], true));
-    return (await runs.get(seed)).code === fine;
+  const passesAlone = async ({ seed }, kind) => {
+    const args = [...(seed === null ? ['--scenarios'] : ['--seed', String(seed)]), ...kind];
+    const key = args.join(' ');
+    if (!runs.has(key)) runs.set(key, run(sound, [...args, '--json'], true));
+    return (await runs.get(key)).code === fine;
   };
   const work = async () => {
     for (let bug = waiting.shift(); bug !== undefined; bug = waiting.shift()) {
       const outfile = await bundle(bug);
-      const { text } = await run(outfile, ['--seeds', String(seedsPerBug), '--json'], true);
+      const kind = bug.isReplication ? ['--replication', '--only', bug.directed] : [];
+      const count = bug.isReplication ? seedsPerReplicationBug : seedsPerBug;
+      const { text } = await run(outfile, ['--seeds', `${count}`, '--json', ...kind], true);
       rmSync(outfile);
       const { failed, totals } = lastJson(text);
       const first = failed[0] ?? null;
-      const caught = first !== null && (await passesAlone(first));
+      const caught = first !== null && (await passesAlone(first, kind));
       const by = first === null ? 'nothing' : (first.scenario ?? `seed ${first.seed}`);
       const { seeds } = totals;
       results.push({ name: bug.name, caught, by, seeds, check: first?.check ?? null });
@@ -131,19 +136,22 @@ async function runParallel(outfile, args, jobs) {
   const found = parts.map(({ text }) => lastJson(text));
   if (json)
     console.log(JSON.stringify({ ok: parts.every(({ code }) => code === 0), parts: found }));
-  else for (const line of cuts ? cutLines(found) : seedLines(found)) console.log(line);
+  else for (const line of cuts ? cutLines(found) : seedLines(found, args)) console.log(line);
   return parts.find(({ code }) => code !== 0)?.code ?? fine;
 }
 
 const freshSeed = () => 1_000_000 + (Date.now() % 1_000_000_000);
 const sumOf = (found, pick) => found.reduce((sum, part) => sum + pick(part), 0);
 
-function seedLines(found) {
+function seedLines(found, args) {
+  const flags = args.includes('--replication') ? ' --replication' : '';
   const lines = [];
   for (const { scenario, seed, kind, detail } of found.flatMap((part) => part.failed)) {
     lines.push(`${scenario === null ? `seed ${seed}` : `scenario ${scenario}`} failed (${kind})`);
     lines.push(`  ${detail}`);
-    lines.push(`  repeat: npm run sim -- ${seed === null ? '--scenarios' : `--seed ${seed}`}`);
+    lines.push(
+      `  repeat: npm run sim -- ${seed === null ? '--scenarios' : `--seed ${seed}`}${flags}`,
+    );
   }
   const ms = Math.max(...found.map((part) => part.elapsedMs));
   const seeds = sumOf(found, ({ totals }) => totals.seeds);
@@ -179,7 +187,10 @@ async function main(args) {
     else for (const { name, what } of plantedBugs) console.log(`${name.padEnd(32)} ${what}`);
     return fine;
   }
-  if (flag(args, '--check-bugs')) return checkBugs(jobs, args.includes('--json'));
+  if (flag(args, '--check-bugs')) {
+    const bugs = plantedBugs.filter((bug) => bug.isReplication || !args.includes('--replication'));
+    return checkBugs(bugs, jobs, args.includes('--json'));
+  }
   const at = args.indexOf('--bug');
   const name = at < 0 ? null : args[at + 1];
   const bug = name === null ? null : plantedBugs.find((known) => known.name === name);

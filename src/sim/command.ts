@@ -9,8 +9,10 @@ import { createPrng } from '../base/prng.ts';
 import { runCutTable } from './cut-table.ts';
 import { asSimFailure, exitCodes, type SimFailure } from './failure.ts';
 import { type FaultKind, faultKinds } from './faults.ts';
+import { runReplicationSeed } from './replication/run-replication.ts';
+import { replicationScenarios } from './replication/scenarios.ts';
 import { runSeed, type SeedReport } from './run-seed.ts';
-import { runScenarios } from './scenarios/scenarios.ts';
+import { runScenarios, type Scenario, scenarios } from './scenarios/scenarios.ts';
 
 export interface SimulatorDeps {
   readonly print: (line: string) => void;
@@ -29,10 +31,12 @@ what (default: --seeds 20):
   --scenarios          only the directed scenarios, which every run of seeds begins with
   --list-bugs          the planted bugs; --bug NAME plants one; --check-bugs tries them all
 options:
+  --replication        the seeds, scenarios or bugs of the holders and the leader, on model stores
   --from S             first seed (default: 1 for --seeds, a fresh one for --minutes)
   --jobs N             processes (default 1)
   --trace N            with --seed: print the last N lines of what happened
   --faults A,B         with --seed: no other kinds of trouble than these
+  --only NAME          of the directed scenarios, only this one
   --keep-going         do not stop at the first failure
   --json               one JSON object at the end`;
 
@@ -44,6 +48,8 @@ const optionTypes = {
   cuts: { type: 'string' },
   sample: { type: 'string' },
   scenarios: { type: 'boolean' },
+  only: { type: 'string' },
+  replication: { type: 'boolean' },
   trace: { type: 'string' },
   stride: { type: 'string' },
   part: { type: 'string' },
@@ -92,6 +98,7 @@ interface Totals {
   damaged: number;
   newEpochs: number;
   restored: number;
+  drops: number;
 }
 
 function add(totals: Totals, report: SeedReport): void {
@@ -109,6 +116,7 @@ function add(totals: Totals, report: SeedReport): void {
   totals.damaged += report.damaged;
   totals.newEpochs += report.newEpochs;
   totals.restored += report.restored;
+  totals.drops += report.copies?.drops ?? 0;
 }
 
 export function describeFailure(what: string, failure: SimFailure, repeat: string): string {
@@ -116,9 +124,20 @@ export function describeFailure(what: string, failure: SimFailure, repeat: strin
   return `${what} failed (${at})\n  ${failure.message}\n  repeat: ${repeat}`;
 }
 
+const runnerOf = (values: Values): typeof runSeed =>
+  values.replication ? runReplicationSeed : runSeed;
+
+const scenariosOf = (values: Values): readonly Scenario[] =>
+  (values.replication ? replicationScenarios : scenarios).filter(
+    ({ name }) => (values.only ?? name) === name,
+  );
+
+const repeatScenarios = (values: Values): string =>
+  `npm run sim -- --scenarios${values.replication ? ' --replication' : ''}`;
+
 function runOne(seed: number, values: Values, { print }: SimulatorDeps): number {
   const lines = numberOf(values, 'trace') ?? 0;
-  const report = runSeed(seed, { keepTrace: lines > 0, faults: faultsOf(values) });
+  const report = runnerOf(values)(seed, { keepTrace: lines > 0, faults: faultsOf(values) });
   if (lines > 0) for (const line of report.trace.slice(-lines)) print(line);
   const { trace: _, failure, ...rest } = report;
   if (values.json) {
@@ -132,7 +151,7 @@ function runOne(seed: number, values: Values, { print }: SimulatorDeps): number 
 
 function repeatOf(seed: number, values: Values): string {
   const bug = values.bug === undefined ? '' : ` --bug ${values.bug}`;
-  return `npm run sim -- --seed ${seed}${bug}`;
+  return `npm run sim -- --seed ${seed}${values.replication ? ' --replication' : ''}${bug}`;
 }
 
 interface Failed {
@@ -165,19 +184,19 @@ function runMany(values: Values, deps: SimulatorDeps): number {
     damaged: 0,
     newEpochs: 0,
     restored: 0,
+    drops: 0,
   };
   const failed: Failed[] = [];
   const keepGoing = values['keep-going'] === true;
-  for (const { name, failure } of runScenarios()) {
+  for (const { name, failure } of runScenarios(scenariosOf(values))) {
     if (failure === null) continue;
     failed.push({ seed: null, scenario: name, failure });
-    if (!values.json)
-      print(describeFailure(`scenario ${name}`, failure, 'npm run sim -- --scenarios'));
+    if (!values.json) print(describeFailure(`scenario ${name}`, failure, repeatScenarios(values)));
   }
   let seed = from;
   for (let i = 0; i < count && (i === 0 || workedMs() < workMsMax); i++, seed += stride) {
     if (failed.length > 0 && !keepGoing) break;
-    const report = runSeed(seed);
+    const report = runnerOf(values)(seed);
     add(totals, report);
     if (!values.json && totals.seeds % 250 === 0) print(`  ${totals.seeds} seeds, at ${seed}`);
     if (report.failure === null) continue;
@@ -233,20 +252,20 @@ function summarise(summary: Summary, values: Values, print: SimulatorDeps['print
       `${totals.terms} terms, ${totals.handOvers} hand-overs, ${totals.orders} orders, ` +
       `${totals.snapshots} snapshots, ${totals.jointChanges} joint changes, ` +
       `${totals.damaged} damaged disks, ${totals.newEpochs} new epochs, ` +
-      `${totals.restored} restored clusters`,
+      `${totals.restored} restored clusters, ${totals.drops} dropped copies`,
   );
 }
 
 function runOnlyScenarios(values: Values, { print }: SimulatorDeps): number {
   let code: number = exitCodes.fine;
-  const results = runScenarios();
+  const results = runScenarios(scenariosOf(values));
   for (const { name, failure } of results) {
     if (failure !== null && code === exitCodes.fine) code = exitCodes[failure.kind];
     if (!values.json)
       print(
         failure === null
           ? `scenario ${name}: fine`
-          : describeFailure(`scenario ${name}`, failure, 'npm run sim -- --scenarios'),
+          : describeFailure(`scenario ${name}`, failure, repeatScenarios(values)),
       );
   }
   if (values.json) {

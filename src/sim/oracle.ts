@@ -39,6 +39,12 @@ export interface Oracle {
   readonly credentials: LoggedCertificates;
 }
 
+/** Pins with this prefix have content. The checks of replication judge them, not the oracle. */
+export const contentPrefix = 'bafycontent';
+
+const isAboutContent = (command: Command): boolean =>
+  command.type === 'batch' || ('cid' in command && String(command.cid).startsWith(contentPrefix));
+
 export const keyOf = (type: string, key: string): string => `${type}/${key}`;
 
 /** What holds from entry `index` on. */
@@ -53,8 +59,8 @@ function note<T>(histories: Map<string, Since<T>[]>, key: string, since: Since<T
   else history.push(since);
 }
 
-/** `refused` matches every refusal, whatever its text. */
-type Opinion = CommandResult | 'refused';
+/** `refused` matches every refusal, whatever its text, and `unjudged` every result. */
+type Opinion = CommandResult | 'refused' | 'unjudged';
 type Of<T extends Command['type']> = Extract<Command, { type: T }>;
 
 interface Pin {
@@ -95,8 +101,8 @@ export function createOracle(): Oracle {
   const maintaining = new Set<LogIndex>();
   const credentials = createLoggedCertificates();
   let members = new Map<PeerId, Role>();
-  /** Keeps the refusal that a real catalog is asked for. */
-  let keepRefusal: ((answer: Uint8Array) => void) | null = null;
+  /** The result that a real catalog is asked for. */
+  let asked: { keep(answer: Uint8Array): void; isRefusal: boolean } | null = null;
 
   const versionOf = (key: string): number => rows.get(key)?.at(-1)?.value ?? 0;
   const pinOf = (cid: string): Pin | null => pins.get(cid)?.at(-1)?.value ?? null;
@@ -133,6 +139,7 @@ export function createOracle(): Oracle {
   function run(index: LogIndex, command: Command, atMs: Ms): Opinion {
     const { pausedUntilMs } = inForce();
     const paused = pausedUntilMs !== null && atMs < pausedUntilMs;
+    if (isAboutContent(command)) return 'unjudged';
     switch (command.type) {
       case 'index.put':
         return put(index, command);
@@ -214,18 +221,19 @@ export function createOracle(): Oracle {
     const keep = (answer: Uint8Array): void => {
       known?.set(seq, answer);
     };
-    keepRefusal = opinion === 'refused' ? keep : null;
-    if (opinion === 'refused') return null;
+    asked = typeof opinion === 'string' ? { keep, isRefusal: opinion === 'refused' } : null;
+    if (typeof opinion === 'string') return null;
     const answer = encodeResult(opinion);
     keep(answer);
     return answer;
   }
 
   function compare(answer: Uint8Array): string | null {
-    if (keepRefusal === null) return 'nobody asked';
-    keepRefusal(answer);
-    keepRefusal = null;
-    return decodeResult(answer).ok ? 'it should have been refused' : null;
+    if (asked === null) return 'nobody asked';
+    const { keep, isRefusal } = asked;
+    keep(answer);
+    asked = null;
+    return isRefusal && decodeResult(answer).ok ? 'it should have been refused' : null;
   }
 
   return {

@@ -46,7 +46,7 @@ export interface RealCatalogDeps {
   readonly replicas: number;
 }
 
-interface Replica {
+export interface Replica {
   readonly db: DatabaseSync;
   readonly catalog: Catalog;
   index: LogIndex;
@@ -61,7 +61,7 @@ function openNew(): Replica {
 
 /** Making the tables costs more than emptying them: what one seed leaves, another one takes. */
 const idle: Replica[] = [];
-const idleMax = 8;
+const idleMax = 12;
 let blankChunks: readonly Uint8Array[] | null = null;
 
 /** The dump of a catalog that nothing was applied to. */
@@ -74,7 +74,7 @@ function blank(): readonly Uint8Array[] {
   return blankChunks;
 }
 
-function openEmpty(): Replica {
+export function openEmpty(): Replica {
   const replica = idle.shift();
   if (replica === undefined) return openNew();
   replica.catalog.restore(blank());
@@ -83,7 +83,7 @@ function openEmpty(): Replica {
   return replica;
 }
 
-function giveBack(replica: Replica): void {
+export function giveBack(replica: Replica): void {
   if (idle.length < idleMax) idle.push(replica);
   else replica.db.close();
 }

@@ -38,6 +38,8 @@ export interface SeedReport {
   readonly damaged: number;
   readonly newEpochs: number;
   readonly restored: number;
+  /** In a seed of replication: acknowledged adds, and the checked deletions and copies. */
+  readonly copies?: Readonly<Record<'adds' | 'drops' | 'releases' | 'shown', number>>;
   readonly trace: readonly string[];
 }
 
@@ -56,7 +58,7 @@ const proposalsMin = 200;
 const restMsMax: Ms = 700_000;
 const stepMs: Ms = 100;
 
-function runWhile(world: World, limitMs: Ms, going: () => boolean): boolean {
+export function runWhile(world: World, limitMs: Ms, going: () => boolean): boolean {
   const untilMs = world.queue.nowMs() + limitMs;
   while (going()) {
     if (world.queue.nowMs() >= untilMs) return false;
@@ -65,7 +67,7 @@ function runWhile(world: World, limitMs: Ms, going: () => boolean): boolean {
   return true;
 }
 
-function unrest(world: World, what: string): SimFailure {
+export function unrest(world: World, what: string): SimFailure {
   const states = world.nodes.map((node) => {
     const status = node.core()?.status(node.now());
     const old = node.epoch === world.epoch() ? '' : ' in the old epoch';
@@ -83,7 +85,7 @@ function unrest(world: World, what: string): SimFailure {
 }
 
 /** Something that happens again and again until `over`. */
-function repeat(world: World, nextMs: () => Ms, over: () => boolean, run: () => void): void {
+export function repeat(world: World, nextMs: () => Ms, over: () => boolean, run: () => void): void {
   const { queue } = world;
   queue.in(nextMs(), () => {
     if (over()) return;
@@ -92,7 +94,7 @@ function repeat(world: World, nextMs: () => Ms, over: () => boolean, run: () => 
   });
 }
 
-function form(world: World, plan: SeedPlan, roster: Roster): void {
+export function form(world: World, plan: SeedPlan, roster: Roster): void {
   const first = present(world.nodes[0], 'the first node');
   first.bootstrap = true;
   first.admitted = true;
@@ -244,6 +246,32 @@ function playLastAct(
   rest(world, { faults, clients, people: act }, limitMs);
 }
 
+export function reportOf(
+  world: World,
+  run: Pick<SeedReport, 'seed' | 'failure' | 'episodes'>,
+): SeedReport {
+  const { queue, clients: checks } = world;
+  return {
+    ...run,
+    hash: world.trace.hash(),
+    nodes: world.nodes.length,
+    simulatedMs: queue.nowMs(),
+    proposals: checks.proposals(),
+    reads: checks.reads(),
+    acknowledged: checks.acknowledged(),
+    terms: world.leadership.leaderTerms(),
+    handOvers: world.leadership.handOvers(),
+    ordersExecuted: world.orders.executed,
+    ordersRefused: world.orders.refused,
+    snapshots: world.tally.snapshots,
+    damaged: world.tally.damaged.size,
+    newEpochs: world.tally.newEpochs,
+    restored: world.tally.restored,
+    jointChanges: world.configurations.changes(),
+    trace: world.trace.lines(),
+  };
+}
+
 export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
   const planned = createPrng(seed).fork();
   const plan = createSeedPlan(planned);
@@ -254,7 +282,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
     limits: plan.limits,
     keepTrace: options.keepTrace ?? false,
   });
-  const { queue, prng, clients: checks } = world;
+  const { queue, prng } = world;
   const operator = createOperator(world, prng.fork());
   const roster = createRoster({ world, operator, prng: prng.fork(), spare: plan.spare });
   const faults = createFaults({
@@ -281,27 +309,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
   } catch (thrown) {
     failure = asSimFailure(thrown, queue.nowMs());
   }
-  const report: SeedReport = {
-    seed,
-    failure,
-    episodes,
-    hash: world.trace.hash(),
-    nodes: world.nodes.length,
-    simulatedMs: queue.nowMs(),
-    proposals: checks.proposals(),
-    reads: checks.reads(),
-    acknowledged: checks.acknowledged(),
-    terms: world.leadership.leaderTerms(),
-    handOvers: world.leadership.handOvers(),
-    ordersExecuted: world.orders.executed,
-    ordersRefused: world.orders.refused,
-    snapshots: world.tally.snapshots,
-    damaged: world.tally.damaged.size,
-    newEpochs: world.tally.newEpochs,
-    restored: world.tally.restored,
-    jointChanges: world.configurations.changes(),
-    trace: world.trace.lines(),
-  };
+  const report = reportOf(world, { seed, failure, episodes });
   world.close();
   return report;
 }

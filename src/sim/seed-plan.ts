@@ -81,8 +81,9 @@ function roleOf(prng: Prng, number: number, witness: boolean): Role {
   return prng.chance(0.45) ? 'master' : 'worker';
 }
 
-export function createSeedPlan(prng: Prng): SeedPlan {
-  const voting = prng.pick(votingCounts);
+/** `counts`: the numbers of voting nodes to choose from. */
+export function createSeedPlan(prng: Prng, counts: readonly number[] = votingCounts): SeedPlan {
+  const voting = prng.pick(counts);
   const witnessAt = voting >= 2 && prng.chance(0.2) ? 1 + prng.int(voting - 1) : -1;
   const leechers = prng.pick([0, 0, 1, 1, 2]);
   const spares = prng.pick([0, 0, 1, 2]);

@@ -27,7 +27,7 @@ import { createSnapshots } from './snapshots.ts';
 import { createTrace, type Trace } from './trace.ts';
 import type { Tally, WorldObserver } from './world-observer.ts';
 
-/** What travels between machines: messages of the protocol, and orders of an acting leader. */
+/** What travels between machines: messages of the protocol, orders of a leader, and other calls. */
 export type Packet =
   | {
       readonly type: 'message';
@@ -35,7 +35,8 @@ export type Packet =
       readonly to: PeerId;
       readonly message: Message;
     }
-  | { readonly type: 'order'; readonly right: ActingRight };
+  | { readonly type: 'order'; readonly right: ActingRight }
+  | { readonly type: 'call'; readonly arrive: () => void };
 
 /**
  * One seed in this many has a second real catalog for comparison. The number is prime, so that
@@ -155,6 +156,10 @@ export function createWorld(options: WorldOptions): World {
 
   function receive(to: number, from: number, packet: Packet): void {
     const node = present(nodes[to], 'a node');
+    if (packet.type === 'call') {
+      packet.arrive();
+      return;
+    }
     if (packet.type === 'order') {
       const ref = ++orders.given;
       checksOf(node).observer.expectOrder(ref, packet.right);
@@ -268,7 +273,8 @@ export function createWorld(options: WorldOptions): World {
       return node;
     },
     checkCertificatesBy: (next, greet) => {
-      [checkCertificate, onLinked] = [next, greet];
+      checkCertificate = next;
+      onLinked = greet;
     },
     forceEpoch: (number) => {
       const old = present(nodes[number], 'a node');

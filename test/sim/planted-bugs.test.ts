@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { plant, plantedBugs } from '../../src/sim/bugs/bugs.ts';
+import { replicationScenarios } from '../../src/sim/replication/scenarios.ts';
 import { scenarios } from '../../src/sim/scenarios/scenarios.ts';
 
 const source = (file: string): string =>
@@ -17,7 +18,7 @@ describe('planted bugs', () => {
     const names = plantedBugs.map(({ name }) => name);
     expect(new Set(names).size).toBe(names.length);
     expect(names.length).toBeGreaterThanOrEqual(16);
-    const told = new Set(scenarios.map(({ name }) => name));
+    const told = new Set([...scenarios, ...replicationScenarios].map(({ name }) => name));
     for (const { directed } of plantedBugs)
       if (directed !== undefined) expect(told).toContain(directed);
   });

@@ -8,6 +8,7 @@ import { atomicityBugs } from './durability.ts';
 import { identityBugs } from './identity.ts';
 import { leadershipBugs } from './leadership.ts';
 import { operationBugs } from './operations.ts';
+import { replicationBugs } from './replication.ts';
 
 export interface Edit {
   /** Below `src/`. */
@@ -23,6 +24,8 @@ export interface PlantedBug {
   readonly edits: readonly Edit[];
   /** Scenario that catches it where chance is too rare. */
   readonly directed?: string;
+  /** Its scenario and seeds are those of replication. */
+  readonly isReplication?: boolean;
 }
 
 export const plantedBugs: readonly PlantedBug[] = [
@@ -30,6 +33,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...atomicityBugs,
   ...operationBugs,
   ...identityBugs,
+  ...replicationBugs,
 ];
 
 /** `text` with the edits of `bug` for `file`; throws when one does not match exactly once. */

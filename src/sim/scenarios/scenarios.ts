@@ -269,6 +269,6 @@ function runScenario({ name, play }: Scenario): ScenarioResult {
   }
 }
 
-export function runScenarios(): ScenarioResult[] {
-  return scenarios.map(runScenario);
+export function runScenarios(list: readonly Scenario[] = scenarios): ScenarioResult[] {
+  return list.map(runScenario);
 }

@@ -1,0 +1,49 @@
+/**
+ * Answers the real queries at any index of the committed history. Most nodes are at its end, so
+ * they share one real catalog and its answers. A node that lags gets one of its own.
+ */
+import { present } from '../../base/assert.ts';
+import type { LogIndex } from '../../base/brand.ts';
+import { queries } from '../../catalog/queries.ts';
+import type { LogChecks } from '../log-checks.ts';
+import { giveBack, openEmpty, type Replica } from '../real-catalogs.ts';
+
+const replicasMax = 4;
+
+export interface CatalogView {
+  /** The result may be shared, and must not be changed. */
+  query(index: LogIndex, name: string, args: unknown): unknown;
+  close(): void;
+}
+
+export function openCatalogView(log: LogChecks): CatalogView {
+  /** The least recently used comes first. */
+  const replicas: Replica[] = [];
+  const answers = new Map<string, unknown>();
+
+  function replicaAt(index: LogIndex): Replica {
+    const [nearest] = replicas
+      .filter((one) => one.index <= index)
+      .sort((a, b) => b.index - a.index);
+    if (nearest !== undefined) replicas.splice(replicas.indexOf(nearest), 1);
+    else if (replicas.length >= replicasMax) giveBack(present(replicas.shift(), 'a catalog'));
+    const replica = nearest ?? openEmpty();
+    replicas.push(replica);
+    const due = log.history().slice(replica.index, index);
+    replica.catalog.apply(due.map(({ entry }) => entry));
+    replica.index = index;
+    return replica;
+  }
+
+  return {
+    query: (index, name, args) => {
+      const key = `${index} ${name} ${JSON.stringify(args)}`;
+      if (!answers.has(key))
+        answers.set(key, present(queries[name], `the query ${name}`)(replicaAt(index).db, args));
+      return answers.get(key);
+    },
+    close: () => {
+      for (const replica of replicas.splice(0)) giveBack(replica);
+    },
+  };
+}

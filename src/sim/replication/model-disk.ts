@@ -1,0 +1,62 @@
+/**
+ * What a node's store keeps across restarts, and what faults do to it: blocks that are whole or
+ * corrupt, and a table of copies. The checks read the truth here, and never from a report.
+ */
+import type { CidText, Ms } from '../../base/brand.ts';
+import type { ScrubState } from '../../replication/holder/api.ts';
+import type { CopyStatus } from '../../wire/node-message.ts';
+
+/** The blocks of some content, its root first. A block is named by its CID. */
+export type BlocksOf = (cid: CidText) => readonly CidText[];
+
+export interface Row {
+  state: CopyStatus['state'];
+  attempts: number;
+  /** When the read began that last hashed all its blocks. */
+  hashedMs: Ms;
+}
+
+export interface ModelDisk {
+  readonly blocks: Map<CidText, 'whole' | 'corrupt'>;
+  readonly rows: Map<CidText, Row>;
+  /** The last time at which the table called each copy complete, unless it does now. */
+  readonly heldMs: Map<CidText, Ms>;
+  /** When a fault last spoilt each whole copy. */
+  readonly spoiltMs: Map<CidText, Ms>;
+  scrub: ScrubState | null;
+  isFull: boolean;
+  /** The daemon that keeps the blocks is gone. */
+  isDown: boolean;
+  isStuck: boolean;
+  /** How long a call takes at most. */
+  callMs: Ms;
+  hasBlocks(cid: CidText): boolean;
+  /** Whether the table has the copy, and every block of it is whole. */
+  isWhole(cid: CidText): boolean;
+  /** Runs a fault, and records the copies that it spoils. */
+  spoil(nowMs: Ms, fault: () => void): void;
+}
+
+export const usualCallMs: Ms = 0.5;
+
+export function createModelDisk(blocksOf: BlocksOf): ModelDisk {
+  const disk: ModelDisk = {
+    blocks: new Map(),
+    rows: new Map(),
+    heldMs: new Map(),
+    spoiltMs: new Map(),
+    scrub: null,
+    isFull: false,
+    isDown: false,
+    isStuck: false,
+    callMs: usualCallMs,
+    hasBlocks: (cid) => blocksOf(cid).every((block) => disk.blocks.get(block) === 'whole'),
+    isWhole: (cid) => disk.rows.has(cid) && disk.hasBlocks(cid),
+    spoil: (nowMs, fault) => {
+      const whole = [...disk.rows.keys()].filter(disk.isWhole);
+      fault();
+      for (const cid of whole) if (!disk.isWhole(cid)) disk.spoiltMs.set(cid, nowMs);
+    },
+  };
+  return disk;
+}

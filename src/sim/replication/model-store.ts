@@ -1,0 +1,240 @@
+/**
+ * The content engine of one simulated process, on a model disk. It keeps the engine's contract: a
+ * copy is complete only once every block was hashed here, a read that finds a bad block queues the
+ * copies that need it again, and an add's root can't be unpinned until the add is announced. Calls
+ * run in order, and answers and events arrive in order, as through the port of a thread.
+ */
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { HolderCalls, HolderEvent } from '../../replication/holder/api.ts';
+import type { CopyStatus } from '../../wire/node-message.ts';
+import type { EventQueue } from '../event-queue.ts';
+import type { BlocksOf, ModelDisk, Row } from './model-disk.ts';
+import type { Done, Handlers } from './sim-driver.ts';
+
+const blockBytes = 1000;
+const retryMsMax: Ms = 1500;
+
+export interface ModelStoreDeps {
+  readonly queue: EventQueue;
+  readonly prng: Prng;
+  readonly disk: ModelDisk;
+  readonly blocksOf: BlocksOf;
+  /** `absent` once this store's process has ended. */
+  readonly process: () => 'running' | 'stopped' | 'absent';
+  /** The stores that this one can fetch from now. */
+  readonly sources: () => readonly ModelStore[];
+  /** `atMs`: when it happened in the store. */
+  readonly onEvent: (event: HolderEvent, atMs: Ms) => void;
+  /** A collection is about to delete these blocks. */
+  readonly onCollect: (blocks: readonly CidText[]) => void;
+}
+
+type StoreCalls = Pick<HolderCalls, Extract<keyof HolderCalls, `store.${string}` | 'scrub.save'>>;
+
+export interface ModelStore {
+  readonly handlers: Handlers<StoreCalls>;
+  /** Stores the content, and claims it. The answer tells whether the copy is new. */
+  add(cid: CidText, done: Done<boolean>): void;
+  releaseAdded(cid: CidText): void;
+  /** Reads a block for a peer or a user. */
+  serve(block: CidText): boolean;
+  /** The disk was wiped, and the store has noticed. */
+  reopen(): void;
+}
+
+export function createModelStore(deps: ModelStoreDeps): ModelStore {
+  const { queue, prng, disk, blocksOf } = deps;
+  const { rows, blocks } = disk;
+  const claims = new Map<CidText, number>();
+  const fetching = new Set<Row>();
+  const toStore = createPort();
+  const fromStore = createPort();
+
+  /** Runs jobs in order, each after a delay, and none while the disk or process stands still. */
+  function createPort(): (job: () => void) => void {
+    const jobs: (() => void)[] = [];
+    const next = (): void => {
+      if (deps.process() === 'absent') return;
+      const isHeld = disk.isStuck || deps.process() === 'stopped';
+      if (!isHeld) for (let count = jobs.length; count > 0; count--) jobs.shift()?.();
+      isScheduled = jobs.length > 0;
+      if (isScheduled) queue.in(isHeld ? 20 : prng.range(0, disk.callMs), next);
+    };
+    let isScheduled = false;
+    return (job) => {
+      jobs.push(job);
+      if (!isScheduled) queue.in(prng.range(0, disk.callMs), next);
+      isScheduled = true;
+    };
+  }
+
+  function emit(event: HolderEvent): void {
+    const atMs = queue.nowMs();
+    fromStore(() => deps.onEvent(event, atMs));
+  }
+
+  function statusOf(cid: CidText, { state, attempts }: Row): CopyStatus {
+    const count = blocksOf(cid).length;
+    const bytesDone = state === 'pinned' ? count * blockBytes : 0;
+    const shown = state === 'pinned' && disk.isDown ? 'unavailable' : state;
+    const sizes = { bytesDone, bytesTotal: bytesDone || null, blocks: count };
+    return { cid, state: shown, sinceMs: 0, attempts, ...sizes, lastError: null };
+  }
+
+  function setState(cid: CidText, row: Row, state: Row['state']): void {
+    if (row.state === 'pinned') disk.heldMs.set(cid, queue.nowMs());
+    row.state = state;
+    if (state === 'pinned') row.hashedMs = queue.nowMs();
+    emit({ type: 'copy-changed', status: statusOf(cid, row) });
+    if (state !== 'pinned') fetchLater(cid, row);
+  }
+
+  /** Returns whether the block is whole. */
+  function read(block: CidText): boolean {
+    if (blocks.get(block) === 'whole') return true;
+    blocks.delete(block);
+    const lost = [...rows].filter(([cid, row]) => {
+      return row.state === 'pinned' && blocksOf(cid).includes(block);
+    });
+    for (const [cid, row] of lost) setState(cid, row, 'queued');
+    if (lost.length > 0) emit({ type: 'damage' });
+    return false;
+  }
+
+  function fetch(cid: CidText): Row['state'] {
+    if (disk.isDown) return 'unavailable';
+    for (const block of blocksOf(cid)) {
+      if (read(block)) continue;
+      if (disk.isFull) return 'failed';
+      if (!prng.shuffle(deps.sources()).some((source) => source.serve(block))) return 'unavailable';
+      blocks.set(block, 'whole');
+    }
+    return 'pinned';
+  }
+
+  function fetchLater(cid: CidText, row: Row): void {
+    if (fetching.has(row)) return;
+    fetching.add(row);
+    const delayMs = prng.range(1, Math.min(retryMsMax, 30 * 2 ** row.attempts));
+    queue.in(delayMs, () =>
+      toStore(() => {
+        fetching.delete(row);
+        if (rows.get(cid) !== row || row.state === 'pinned') return;
+        const state = fetch(cid);
+        row.attempts = state === 'pinned' ? 0 : row.attempts + 1;
+        setState(cid, row, state);
+      }),
+    );
+  }
+
+  function ensure(cid: CidText): Row {
+    const row = rows.get(cid) ?? { state: 'queued', attempts: 0, hashedMs: 0 };
+    rows.set(cid, row);
+    return row;
+  }
+
+  function requireUp(): void {
+    if (disk.isDown) throw new AgentError('unavailable', 'the store is down');
+  }
+
+  function pinnedRow(cid: CidText): Row {
+    requireUp();
+    const row = rows.get(cid);
+    if (row?.state !== 'pinned') throw new AgentError('not-found', `${cid} is not pinned here`);
+    return row;
+  }
+
+  function loose(): CidText[] {
+    const needed = new Set([...rows.keys()].flatMap(blocksOf));
+    return [...blocks.keys()].filter((block) => !needed.has(block));
+  }
+
+  const call =
+    <Args, Result>(run: (args: Args) => Result) =>
+    (args: Args, done: Done<Result>): void =>
+      toStore(() => {
+        try {
+          const value = run(args);
+          fromStore(() => done({ ok: true, value }));
+        } catch (error) {
+          if (!(error instanceof AgentError)) throw error;
+          fromStore(() => done({ ok: false, error }));
+        }
+      });
+
+  const handlers: Handlers<StoreCalls> = {
+    'store.pins': call(({ after, limit }) =>
+      [...rows]
+        .filter(([cid]) => cid > (after ?? ''))
+        .sort(([a], [b]) => (a < b ? -1 : 1))
+        .slice(0, limit)
+        .map(([cid, row]) => statusOf(cid, row)),
+    ),
+    'store.pinsOf': call(({ cids }) =>
+      cids.flatMap((cid) => {
+        const row = rows.get(cid);
+        return row === undefined ? [] : statusOf(cid, row);
+      }),
+    ),
+    'store.pin': call(({ cids }) => {
+      for (const cid of cids) if (!rows.has(cid)) setState(cid, ensure(cid), 'queued');
+      return [];
+    }),
+    'store.unpin': call(({ cid }) => {
+      requireUp();
+      if (claims.get(cid)) throw new AgentError('conflict', `an add claims ${cid}`);
+      if (rows.get(cid)?.state === 'pinned') disk.heldMs.set(cid, queue.nowMs());
+      rows.delete(cid);
+    }),
+    'store.verify': (args, done) => {
+      const answer = call(({ cid }: typeof args) => {
+        const row = pinnedRow(cid);
+        if (blocksOf(cid).map(read).includes(false)) throw new AgentError('damaged', cid);
+        row.hashedMs = queue.nowMs();
+        return { blocks: blocksOf(cid).length };
+      });
+      // Later calls overtake the answer of a long read.
+      answer(args, (outcome) => queue.in(prng.range(0, 5 * disk.callMs), () => done(outcome)));
+    },
+    'store.prove': call(({ cid, blockIndex, nonce }) => {
+      pinnedRow(cid);
+      const block = blocksOf(cid)[blockIndex] ?? '';
+      if (!read(block)) throw new AgentError('damaged', `block ${blockIndex} of ${cid}`);
+      return `${nonce} ${block}`;
+    }),
+    'store.usage': call(() => {
+      const bytesFree = disk.isFull ? 0 : 1e9;
+      return { bytesStored: blocks.size * blockBytes, bytesFree, blocks: blocks.size };
+    }),
+    'store.looseRoots': call(() => ({ cids: loose(), next: null })),
+    'store.abandoned': call(({ cids }) => loose().filter((block) => cids.includes(block))),
+    'store.collect': call(({ spared }) => {
+      const kept = new Set(spared.flatMap(blocksOf));
+      const garbage = disk.isDown ? [] : loose().filter((block) => !kept.has(block));
+      deps.onCollect(garbage);
+      for (const block of garbage) blocks.delete(block);
+    }),
+    'scrub.save': call((state) => {
+      disk.scrub = state;
+    }),
+  };
+
+  for (const [cid, row] of rows) if (row.state !== 'pinned') fetchLater(cid, row);
+  return {
+    handlers,
+    add: call((cid: CidText) => {
+      requireUp();
+      if (disk.isFull) throw new AgentError('disk-full', 'the disk is full');
+      const isNew = !rows.has(cid);
+      for (const block of blocksOf(cid)) blocks.set(block, 'whole');
+      claims.set(cid, (claims.get(cid) ?? 0) + 1);
+      setState(cid, ensure(cid), 'pinned');
+      return isNew;
+    }),
+    releaseAdded: (cid) => toStore(() => claims.set(cid, (claims.get(cid) ?? 1) - 1)),
+    serve: (block) => !disk.isDown && !disk.isStuck && blocks.has(block) && read(block),
+    reopen: () => toStore(() => emit({ type: 'store-restarted' })),
+  };
+}

@@ -1,0 +1,278 @@
+/**
+ * Replication in one simulated process: the real holder, and the real leader while the node leads,
+ * on the node's consensus core, catalog and model store.
+ */
+import { present } from '../../base/assert.ts';
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { Status } from '../../consensus/api.ts';
+import { isVoteless } from '../../consensus/voter-liveness.ts';
+import type { HolderCalls, HolderEvent, HolderServices } from '../../replication/holder/api.ts';
+import { createHolder } from '../../replication/holder/holder.ts';
+import type {
+  Leader,
+  LeaderCalls,
+  LeaderEvent,
+  LeaderServices,
+} from '../../replication/leader/api.ts';
+import { createLeader } from '../../replication/leader/leader.ts';
+import type { Limits } from '../../replication/machine/limits.ts';
+import { isStoring } from '../../replication/plan/observed.ts';
+import type { Command, CommandResult } from '../../wire/command.ts';
+import type { OrderResult, Report, ReportAnswer } from '../../wire/node-message.ts';
+import { requestMs } from '../client-checks.ts';
+import { createProposer, epochStartMs } from '../proposer.ts';
+import type { SimNode } from '../sim-node.ts';
+import type { World } from '../world.ts';
+import type { CatalogView } from './catalog-view.ts';
+import type { CopyChecks } from './copy-checks.ts';
+import type { BlocksOf, ModelDisk } from './model-disk.ts';
+import { createModelStore, type ModelStore } from './model-store.ts';
+import { remoteCall } from './remote-call.ts';
+import { graceMs, scrubPeriodMs, speedUp } from './settings.ts';
+import { type Done, type Handlers, type SimDriver, startSimDriver } from './sim-driver.ts';
+
+const reportTimeoutMs: Ms = 3000;
+
+export interface ReplicaProcessDeps {
+  readonly world: World;
+  readonly prng: Prng;
+  readonly node: SimNode;
+  readonly disk: ModelDisk;
+  readonly catalog: CatalogView;
+  readonly blocksOf: BlocksOf;
+  readonly limits: Limits;
+  readonly checks: CopyChecks;
+  /** Its reports have the form of this release. */
+  readonly release: '0.1.0' | '0.2.0' | 'current';
+  readonly processOf: (peer: PeerId) => ReplicaProcess | null;
+  /** Begins a call of the holder, now or later. */
+  readonly onCall: (name: keyof HolderCalls, begin: () => void) => void;
+}
+
+export interface Leading {
+  readonly term: number;
+  readonly sinceMs: Ms;
+  readonly machine: Leader;
+  readonly driver: SimDriver<LeaderServices, LeaderEvent>;
+  readonly mayAct: () => boolean;
+}
+
+export interface ReplicaProcess {
+  readonly node: SimNode;
+  readonly store: ModelStore;
+  readonly holder: SimDriver<HolderServices, HolderEvent>;
+  isEnded(): boolean;
+  leading(): Leading | null;
+  /** Passes on what has changed in the node's consensus, catalog and store link. */
+  sync(): void;
+  /** `done` gets null if the outcome is unknown. */
+  propose(command: Command, done: (result: CommandResult | null) => void): void;
+  takeReport(from: PeerId, report: Report, done: Done<ReportAnswer>): void;
+}
+
+const failure = (code: AgentError['code']) =>
+  ({ ok: false, error: new AgentError(code, 'simulated') }) as const;
+
+export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
+  const { world, prng, node, disk, limits, checks } = deps;
+  const { queue, network } = world;
+  const core = present(node.core(), 'a running core');
+  const isEnded = (): boolean => node.core() !== core;
+  const proposer = createProposer({
+    queue,
+    prng: prng.fork(),
+    checks: world.clients,
+    nodes: () => (isEnded() ? [] : [node]),
+    acknowledged: world.log.acknowledged,
+  });
+  let status: Status = core.status(node.now());
+  let seenIndex = -1;
+  let isLinked = true;
+  /** When the store found the last damage that the holder has heard of. */
+  let damageMs: Ms = -Infinity;
+  let leading: Leading | null = null;
+
+  const shared = {
+    appliedIndex: node.catalog.appliedIndex,
+    paused: () => node.maintenance().paused,
+    wallMs: () => epochStartMs + queue.nowMs() * speedUp,
+  };
+  const isLinkedTo = (other: SimNode): boolean =>
+    network.connected(node.number, other.number) && network.connected(other.number, node.number);
+
+  /** The answer is read at once and may arrive late, so it can be stale on arrival. */
+  function query({ name, args }: { name: string; args: unknown }, done: Done<unknown>): void {
+    const value = deps.catalog.query(node.catalog.appliedIndex(), name, args);
+    queue.in(prng.range(0, node.applyMs), () => done({ ok: true, value }));
+  }
+
+  /** Calls the process that the peer runs when the request arrives. */
+  function callPeer<T>(
+    { to, timeoutMs }: { to: PeerId; timeoutMs: Ms },
+    serve: (peer: ReplicaProcess, answer: Done<T>) => void,
+    done: Done<T>,
+  ): void {
+    const onArrival = (answer: Done<T>): void => {
+      const peer = deps.processOf(to);
+      if (peer === null) answer(failure('unavailable'));
+      else serve(peer, answer);
+    };
+    remoteCall(world, { from: node, to: world.node(to), timeoutMs, serve: onArrival }, done);
+  }
+
+  const store = createModelStore({
+    ...deps,
+    queue,
+    prng: prng.fork(),
+    process: () => (isEnded() ? 'absent' : node.state()),
+    sources: () =>
+      world.nodes
+        .filter((other) => other !== node && other.state() === 'running' && isLinkedTo(other))
+        .flatMap((other) => deps.processOf(other.id)?.store ?? []),
+    onEvent: (event, atMs) => {
+      if (event.type === 'damage') damageMs = atMs;
+      holder.post(event);
+    },
+    onCollect: (blocks) => checks.onCollect(node, blocks),
+  });
+
+  const holderHandlers: Handlers<HolderCalls> = {
+    ...store.handlers,
+    query,
+    'store.unpin': (args, done) => {
+      checks.onDrop(node, args.cid);
+      store.handlers['store.unpin'](args, done);
+    },
+    'catalog.catchUp': (_, done) => {
+      const ended = proposer.once(({ type }) => {
+        done(type === 'ready' ? { ok: true, value: null } : failure('no-quorum'));
+      });
+      const read = { kind: 'read', node, sentMs: queue.nowMs(), row: null, done: ended } as const;
+      const ref = world.clients.open({ ...read, floor: world.log.acknowledged() });
+      node.post({ type: 'read', ref, deadlineMs: node.now().monoMs + requestMs });
+    },
+    report: ({ leader, report }, done) => {
+      if (report.state?.type === 'vouching') checks.onVouch(node, { damageMs, isLinked });
+      const sent = deps.release === 'current' ? report : { ...report, state: undefined };
+      callPeer<ReportAnswer>(
+        { to: leader, timeoutMs: reportTimeoutMs },
+        (peer, answer) => peer.takeReport(node.id, sent, answer),
+        (outcome) => {
+          const listsAll = outcome.ok && deps.release === '0.1.0';
+          done(listsAll ? { ok: true, value: { ...outcome.value, byException: false } } : outcome);
+        },
+      );
+    },
+  };
+  const holder = startSimDriver(
+    createHolder(
+      {
+        ...shared,
+        self: node.id,
+        incarnation: Math.floor(node.startedMs() * 1000),
+        epoch: () => node.epoch,
+        leader: () => (isVoteless(status.cannotLeadReason) ? null : status.leader),
+        members: () => status.configuration.members.length,
+        holdsContent: () => isStoring(node.certificate.role),
+      },
+      { limits, prng: prng.fork(), scrubPeriodMs, scrubState: disk.scrub && { ...disk.scrub } },
+    ),
+    { world, node, name: 'holder', isEnded, handlers: holderHandlers, onCall: deps.onCall },
+  );
+
+  function lead(term: number): Leading {
+    const mayAct = (): boolean => core.mayAct(node.now())?.term === term;
+    const handlers: Handlers<LeaderCalls> = {
+      query,
+      propose: (command, done) =>
+        proposer.run(command, 1, (value) => {
+          done(value === null ? failure('outcome-unknown') : { ok: true, value });
+        }),
+      order: (args, done) => {
+        if (!mayAct()) return queue.in(0, () => done(failure('not-leader')));
+        const { order } = args;
+        const ended = order.type === 'verify' ? checks.onRehash(order.cid) : null;
+        callPeer<OrderResult>(
+          args,
+          (peer, answer) => peer.holder.request('order', order, answer),
+          (outcome) => {
+            ended?.();
+            done(outcome);
+          },
+        );
+      },
+      holdings: (args, done) => {
+        // Without an answer the leader must go by the reports, which is the harder case.
+        if (prng.chance(0.7)) queue.in(0, () => done(failure('timeout')));
+        else
+          callPeer(args, (peer, answer) => peer.store.handlers['store.pinsOf'](args, answer), done);
+      },
+    };
+    const machine = createLeader(
+      {
+        ...shared,
+        term,
+        mayAct,
+        members: () => status.configuration.members,
+        nameOf: (peer) => peer,
+        healthOf: () => ({ health: 'healthy', flapsForMs: 0, state: 'alive', lastSeenMs: null }),
+        isDraining: (peer) => node.catalog.maintenance().drained.includes(peer),
+        disconnected: () =>
+          world.nodes.filter((other) => other !== node && !isLinkedTo(other)).map(({ id }) => id),
+        graceMs: () => graceMs,
+        repairBytesPerSecond: () => 200_000,
+      },
+      { limits, prng: prng.fork(), nonce: () => prng.hex(16) },
+    );
+    const driver = startSimDriver(machine, { world, node, name: 'leader', isEnded, handlers });
+    return { term, sinceMs: queue.nowMs(), machine, driver, mayAct };
+  }
+
+  function sync(): void {
+    const before = status;
+    status = core.status(node.now());
+    const leads = status.state === 'leader';
+    if (!leads || leading?.term !== status.term) {
+      leading?.driver.stop();
+      leading = leads ? lead(status.term) : null;
+    }
+    if (status.leader !== before.leader || status.term !== before.term)
+      holder.post({ type: 'leader-changed' });
+    if (isLinked === disk.isDown) {
+      isLinked = !disk.isDown;
+      holder.post({ type: 'store-link', isUp: isLinked });
+    }
+    if (seenIndex === node.catalog.appliedIndex()) return;
+    seenIndex = node.catalog.appliedIndex();
+    holder.post({ type: 'applied' });
+    leading?.driver.post({ type: 'applied' });
+  }
+
+  function takeReport(from: PeerId, report: Report, done: Done<ReportAnswer>): void {
+    const current = leading;
+    if (current === null) {
+      const nothing = { resend: false, released: [] as CidText[], summary: null, flapsForMs: 0 };
+      done({ ok: true, value: { leads: false, ...nothing } });
+    } else if (node.state() === 'stopped') queue.in(20, () => takeReport(from, report, done));
+    else {
+      checks.onReport(current, from, report);
+      current.driver.request('report', { from, report }, (outcome) => {
+        if (outcome.ok) checks.onReleased(current, from, outcome.value.released);
+        done(outcome);
+      });
+    }
+  }
+
+  return {
+    node,
+    store,
+    holder,
+    isEnded,
+    sync,
+    takeReport,
+    leading: () => (isEnded() ? null : leading),
+    propose: (command, done) => proposer.run(command, 1, done),
+  };
+}

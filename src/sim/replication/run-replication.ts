@@ -1,0 +1,140 @@
+/**
+ * Runs one seed of replication. A cluster forms, and users add and remove content under the faults
+ * of the consensus simulation and those of the stores. Then the faults stop, except that one store
+ * may stay down, and the copies must come to rest.
+ */
+import type { Ms } from '../../base/brand.ts';
+import { createPrng, type Prng } from '../../base/prng.ts';
+import { explainUnrest } from '../convergence.ts';
+import { asSimFailure, type SimFailure } from '../failure.ts';
+import { createFaults } from '../faults.ts';
+import { createMaintenance } from '../maintenance.ts';
+import { createOperator } from '../operator.ts';
+import { createRoster, type Roster } from '../roster.ts';
+import {
+  form,
+  repeat,
+  reportOf,
+  runWhile,
+  type SeedOptions,
+  type SeedReport,
+  unrest,
+} from '../run-seed.ts';
+import { createSeedPlan, type SeedPlan } from '../seed-plan.ts';
+import { createWorld } from '../world.ts';
+import { explainCopies, isRecoverable, workingNodes } from './convergence.ts';
+import { type Fleet, startFleet } from './fleet.ts';
+import { lowLimits } from './settings.ts';
+import { createStoreFaults } from './store-faults.ts';
+import { createUsers, type Users } from './users.ts';
+import { askAboutStop, watchLeaders } from './watch-leaders.ts';
+
+const votingCounts = [2, 3, 3, 3, 4, 4, 5];
+const chaosMs: readonly Ms[] = [10_000, 15_000, 15_000, 30_000];
+const consensusRestMsMax: Ms = 700_000;
+const copiesRestMsMax: Ms = 90_000;
+
+interface Run {
+  readonly fleet: Fleet;
+  readonly plan: SeedPlan;
+  readonly roster: Roster;
+  readonly users: Users;
+  readonly prng: Prng;
+}
+
+/** Returns the number of fault episodes. */
+function burn({ fleet, plan, roster, users, prng }: Run, options: SeedOptions): number {
+  const { world } = fleet;
+  const only = options.faults ?? [];
+  const { weather } = plan;
+  const faults = createFaults({ world, prng: prng.fork(), weather, only, slots: roster.active });
+  const storeFaults = createStoreFaults(fleet, prng.fork());
+  const maintenance = createMaintenance(world, prng.fork());
+  let isOver = false;
+  let episodes = 0;
+  const every = (meanMs: Ms, run: () => void): void =>
+    repeat(
+      world,
+      () => prng.range(0.1, 1.9) * meanMs,
+      () => isOver,
+      run,
+    );
+  for (const { strike } of [faults, storeFaults])
+    every(plan.chaosMs / prng.pick([2, 5, 12]), () => {
+      episodes += 1;
+      strike();
+    });
+  every(prng.pick([250, 600, 600]), users.act);
+  every(2000, () => {
+    for (const leader of fleet.leaders()) askAboutStop(fleet, leader, prng.pick(world.nodes).id);
+  });
+  every(9000, roster.change);
+  every(plan.checkpointMs, () => prng.pick(world.nodes).checkpoint(plan.keepEntries));
+  if (plan.maintained) every(7000, maintenance.act);
+  world.network.setWeather(weather);
+  world.queue.runUntil(world.queue.nowMs() + plan.chaosMs);
+  isOver = true;
+  for (const { id, number } of world.nodes)
+    if (fleet.releases.delete(id)) world.end(number, 'kill');
+  faults.stopAll();
+  storeFaults.stopAll();
+  maintenance.finish();
+  const why = (): string | null => maintenance.unrest() ?? explainUnrest(world, null);
+  if (!runWhile(world, consensusRestMsMax, () => why() !== null)) throw unrest(world, `${why()}`);
+  return episodes;
+}
+
+function rest({ fleet, users, prng }: Run): void {
+  const { world } = fleet;
+  const working = workingNodes(fleet);
+  if (working.length > 1 && prng.chance(0.4)) {
+    const node = prng.pick(working);
+    world.trace.line(world.queue.nowMs(), () => `--- the store of ${node.id} stays down`);
+    fleet.diskOf(node).isDown = true;
+  }
+  // Every pin without content is an exception for good, and the lists have room for three.
+  const removeLost = (): void => {
+    const lost = [...fleet.pins.all().keys()].filter((cid) => !isRecoverable(fleet, cid));
+    for (const cid of lost.slice(1)) users.remove(cid);
+  };
+  repeat(
+    world,
+    () => 3000,
+    () => false,
+    removeLost,
+  );
+  const why = (): string | null => explainCopies(fleet, users.unsettled);
+  // A cluster that the faults have left without a possible leader repairs nothing.
+  if (fleet.acting() === null) return;
+  if (!runWhile(world, copiesRestMsMax, () => why() !== null)) throw unrest(world, `${why()}`);
+}
+
+export function runReplicationSeed(seed: number, options: SeedOptions = {}): SeedReport {
+  const prng = createPrng(seed).fork();
+  const plan = { ...createSeedPlan(prng, votingCounts), chaosMs: prng.pick(chaosMs) };
+  const world = createWorld({ ...plan, seed, keepTrace: options.keepTrace ?? false });
+  const operator = createOperator(world, prng.fork());
+  const roster = createRoster({ world, operator, prng: prng.fork(), spare: plan.spare });
+  const limits = lowLimits(() => 3 + prng.int(5));
+  const fleet = startFleet(world, prng.fork(), limits);
+  const users = createUsers(fleet, prng.fork());
+  const run = { fleet, plan, roster, users, prng };
+  if (prng.chance(0.2))
+    fleet.releases.set(prng.pick(world.nodes).id, prng.pick(['0.1.0', '0.2.0'] as const));
+  let failure: SimFailure | null = null;
+  let episodes = 0;
+  try {
+    form(world, plan, roster);
+    watchLeaders(fleet, prng.fork(), 200);
+    episodes = burn(run, options);
+    rest(run);
+    world.settle();
+  } catch (thrown) {
+    failure = asSimFailure(thrown, world.queue.nowMs());
+  }
+  const copies = { adds: users.adds(), ...fleet.checks.tally };
+  const report = { ...reportOf(world, { seed, failure, episodes }), copies };
+  fleet.close();
+  world.close();
+  return report;
+}

@@ -1,0 +1,123 @@
+/**
+ * Simulated users. They add files and folders that share blocks, add removed content again, pin the
+ * parts of a folder before they remove it, pin content that nobody has, and change the numbers of
+ * copies.
+ */
+import type { CidText } from '../../base/brand.ts';
+import type { Prng } from '../../base/prng.ts';
+import { isStoring } from '../../replication/plan/observed.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
+import { contentPrefix } from '../oracle.ts';
+import type { Fleet } from './fleet.ts';
+import type { ReplicaProcess } from './replica-process.ts';
+
+const pinsMax = 14;
+
+export interface Users {
+  /** One random action. */
+  act(): void;
+  remove(cid: CidText): void;
+  /** Content whose copy may stay without a pin, because an add of it had no known outcome. */
+  readonly unsettled: ReadonlySet<CidText>;
+  adds(): number;
+}
+
+export function createUsers(fleet: Fleet, prng: Prng): Users {
+  const { world, contents, checks } = fleet;
+  const unsettled = new Set<CidText>();
+  const removed: CidText[] = [];
+  let made = 0;
+  let adds = 0;
+
+  const pinned = (): CidText[] => [...fleet.pins.all().keys()];
+  const newCid = (): CidText => `${contentPrefix}${prng.hex(1)}n${made++}`;
+
+  function anyProcess(): ReplicaProcess | null {
+    const nodes = world.nodes.filter(
+      (node) => node.admitted && node.state() === 'running' && isStoring(node.certificate.role),
+    );
+    return nodes.length === 0 ? null : fleet.processOf(prng.pick(nodes).id);
+  }
+
+  function newContent(parts: readonly CidText[]): CidText {
+    const cid = newCid();
+    const own = Array.from({ length: prng.int(3) }, newCid);
+    contents.set(cid, [...new Set([cid, ...own, ...parts.flatMap((p) => contents.get(p) ?? [])])]);
+    return cid;
+  }
+
+  function pinPut(cid: CidText, isAdd: boolean): SimpleCommand {
+    const min = prng.pick([1, 1, 2, 2, 3]);
+    const blocks = isAdd ? (contents.get(cid)?.length ?? 1) : null;
+    const policy = { name: '', min, max: min + prng.int(2), labels: {}, expiresAtMs: null };
+    const bytes = blocks === null ? null : blocks * 1000;
+    return { type: 'pin.put', cid, bytes, blocks, ...policy, expectedVersion: null };
+  }
+
+  function propose(command: SimpleCommand): void {
+    anyProcess()?.propose(command, () => undefined);
+  }
+
+  /** As the agent does it: store, announce to the holder, release the claim, propose. */
+  function add(cid: CidText): void {
+    const at = anyProcess();
+    if (at === null) return;
+    const begunMs = world.queue.nowMs();
+    const wasSettled = !unsettled.has(cid);
+    unsettled.add(cid);
+    at.store.add(cid, (stored) => {
+      if (!stored.ok) return;
+      at.holder.post({ type: 'add-stored', roots: [{ cid, isNew: stored.value }] });
+      at.store.releaseAdded(cid);
+      // An old version makes the catalog refuse the pin.
+      const command = { ...pinPut(cid, true), ...(prng.chance(0.05) && { expectedVersion: 1 }) };
+      const proposeAdd = (): void =>
+        at.propose(command, (result) => {
+          const type = result?.ok ? 'committed' : 'refused';
+          const end = result
+            ? ({ type, index: result.index } as const)
+            : ({ type: 'unknown' } as const);
+          at.holder.post({ type: 'add-ended', cids: [cid], end });
+          if (!result?.ok) return;
+          adds += 1;
+          checks.onAcknowledged(at.node, cid, { index: result.index, begunMs });
+          if (wasSettled) unsettled.delete(cid);
+        });
+      world.queue.in(prng.chance(0.3) ? prng.range(0, 600) : 0, proposeAdd);
+    });
+  }
+
+  function remove(cid: CidText): void {
+    if (contents.has(cid)) removed.push(cid);
+    propose({ type: 'pin.rm', cid, expectedVersion: null });
+  }
+
+  function splitFolder(): void {
+    const part = newContent([]);
+    const folder = newContent([part]);
+    add(folder);
+    world.queue.in(prng.range(200, 2000), () => {
+      propose(pinPut(part, false));
+      world.queue.in(prng.range(50, 300), () => remove(folder));
+    });
+  }
+
+  function act(): void {
+    const present = pinned();
+    const known = present.filter((cid) => contents.has(cid));
+    const kind = prng.int(20);
+    if (present.length >= pinsMax || (kind < 3 && present.length > 0)) {
+      const cid = prng.pick(present);
+      remove(cid);
+      if (contents.has(cid) && prng.chance(0.3)) world.queue.in(prng.range(0, 100), () => add(cid));
+    } else if (kind < 9 && known.length > 0) propose(pinPut(prng.pick(known), false));
+    else if (kind < 11 && removed.length > 0) add(prng.pick(removed));
+    else if (kind < 12 && known.length > 0) add(prng.pick(known));
+    else if (kind < 14 && known.length > 0) add(newContent([prng.pick(known)]));
+    else if (kind < 15) splitFolder();
+    else if (kind < 16) propose(pinPut(newCid(), false));
+    else for (let burst = prng.pick([1, 1, 1, 6]); burst > 0; burst--) add(newContent([]));
+  }
+
+  return { act, remove, unsettled, adds: () => adds };
+}

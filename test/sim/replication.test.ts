@@ -1,0 +1,31 @@
+/** The holders and the leader in the simulator: the scenarios, fixed seeds and planted bugs. */
+import { execa } from 'execa';
+import { expect, test } from 'vitest';
+import { replicationBugs } from '../../src/sim/bugs/replication.ts';
+import { runReplicationSeed } from '../../src/sim/replication/run-replication.ts';
+import { replicationScenarios } from '../../src/sim/replication/scenarios.ts';
+import { runScenarios } from '../../src/sim/scenarios/scenarios.ts';
+
+test('every directed scenario passes', () => {
+  expect(runScenarios(replicationScenarios).filter(({ failure }) => failure !== null)).toEqual([]);
+});
+
+test('20 fixed seeds find nothing, although they add, show and delete copies', () => {
+  const reports = Array.from({ length: 20 }, (_, i) => runReplicationSeed(1 + i));
+  const failed = reports.flatMap(({ seed, failure }) => (failure ? `${seed}: ${failure}` : []));
+  expect(failed, 'repeat: npm run sim -- --replication --seed N').toEqual([]);
+  for (const key of ['adds', 'drops', 'releases', 'shown'] as const)
+    expect(reports.reduce((sum, { copies }) => sum + (copies?.[key] ?? 0), 0)).toBeGreaterThan(200);
+});
+
+test('a seed takes the same course twice', () => {
+  expect(runReplicationSeed(7, { keepTrace: true }).hash).toBe(runReplicationSeed(7).hash);
+});
+
+test('every planted bug is caught', { timeout: 300_000 }, async () => {
+  const args = ['scripts/sim.mjs', '--check-bugs', '--replication', '--json'];
+  const { stdout } = await execa(process.execPath, args, { reject: false });
+  const { bugs } = JSON.parse(stdout) as { bugs: { name: string; caught: boolean }[] };
+  expect(bugs.filter(({ caught }) => !caught)).toEqual([]);
+  expect(bugs).toHaveLength(replicationBugs.length);
+});
