@@ -19,6 +19,7 @@ const hangSeconds = 420;
 
 const profiles: Readonly<Record<string, Round['lossy']>> = {
   fire: null,
+  content: null,
   // What a bad radio link does: five in a hundred lost, 50 ms late, give or take 50.
   lossy: { loss: 0.05, ms: 50, jitterMs: 50 },
   awful: { loss: 0.2, ms: 200, jitterMs: 100 },
@@ -92,7 +93,7 @@ async function play(round: Round, program: string | null): Promise<RoundResult |
       '--kill-child',
       '--mount-proc',
       process.execPath,
-      join(import.meta.dirname, 'round.ts'),
+      join(import.meta.dirname, round.isContent ? 'content-round.ts' : 'round.ts'),
       JSON.stringify(round),
     ],
     {
@@ -118,7 +119,7 @@ function tidyUp(dir: string, keep: boolean): void {
   if (kept.length === 0) rmSync(dir, { recursive: true, force: true });
 }
 
-type Kind = Pick<Round, 'plant' | 'directed' | 'lossy'>;
+type Kind = Pick<Round, 'plant' | 'directed' | 'lossy' | 'isContent'>;
 
 interface Wanted {
   readonly seed: number;
@@ -196,7 +197,8 @@ async function playAll(options: Wanted): Promise<Tally> {
 /** A bug must be found in a few rounds, and the same faults without it must find nothing. */
 async function checkBug(bug: ProductBug, options: Wanted): Promise<number> {
   const bundle = mkdtempSync(join(tmpdir(), 'bellwether-bug-'));
-  const kind: Kind = { plant: null, lossy: null, directed: { faults: bug.faults, at: bug.at } };
+  const directed = { faults: bug.faults, at: bug.at };
+  const kind: Kind = { plant: null, lossy: null, directed, isContent: bug.isContent ?? false };
   const asked = { ...options, kind, rounds: Math.min(options.rounds, bugRoundsMax) };
   try {
     const program = build(bug, bundle);
@@ -222,15 +224,16 @@ async function main(): Promise<number> {
   if (!isPlant(plant)) return usage(`nothing called ${plant} can be planted`);
   const bug = bugOf(given.bug);
   if (process.getuid?.() !== 0) return usage('network namespaces need root');
+  const minutes = numberOf('minutes', given.minutes, 5);
   const seed = numberOf('seed', given.seed, Date.now() % 1_000_000_000);
   const wanted: Wanted = {
     seed,
     profile,
     rounds: numberOf('rounds', given.rounds, Infinity),
-    endMs: performance.now() + numberOf('minutes', given.minutes, 5) * 60_000,
-    fireSeconds: numberOf('seconds', given.seconds, 45),
+    endMs: performance.now() + minutes * 60_000,
+    fireSeconds: numberOf('seconds', given.seconds, profile === 'content' ? minutes * 60 : 45),
     keep: given.keep,
-    kind: { plant: plant ?? null, directed: null, lossy },
+    kind: { plant: plant ?? null, directed: null, lossy, isContent: profile === 'content' },
     program: null,
     wanted: null,
   };

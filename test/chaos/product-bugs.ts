@@ -9,6 +9,8 @@ import type { Directed } from './faults.ts';
 export interface ProductBug extends PlantedBug, Directed {
   /** A finding of a round with this bug. */
   readonly finding: RegExp;
+  /** The content profile finds it, with its own faults. */
+  readonly isContent?: boolean;
 }
 
 export const productBugs: readonly ProductBug[] = [
@@ -80,5 +82,22 @@ export const productBugs: readonly ProductBug[] = [
     at: 'leader',
     // The agent notices by itself: its hard state knows of batches that the log has lost.
     finding: /but batch \d+ was durable|"type":"violation"|has every acknowledged write/,
+  },
+  {
+    name: 'walk-by-hash',
+    what: 'a DAG walk skips a block whose hash it has seen under another codec',
+    edits: [
+      {
+        file: 'content/embedded/dag-walk.ts',
+        find: '      if (visited.has(key)) continue;\n      if (visited.size',
+        replace:
+          '      if ([...visited].some((one) => one.slice(2) === key.slice(2))) continue;\n' +
+          '      if (visited.size',
+      },
+    ],
+    faults: [],
+    at: 'leader',
+    isContent: true,
+    finding: /lost: |short: /,
   },
 ];

@@ -23,6 +23,8 @@ export interface Round {
   readonly seed: number;
   readonly seconds: number;
   readonly plant: Plant;
+  /** The round of content-round.ts runs instead of this one. */
+  readonly isContent: boolean;
   /** The faults to try, and where; null: by the seed. */
   readonly directed: Directed | null;
   /** A network that is bad all the time instead of faults that come and go. */

@@ -30,6 +30,8 @@ export interface DaemonClusterOptions extends Pick<ClusterOptions, 'bare' | 'env
   readonly workersMayLead: boolean;
   /** With `kubo`, no ipfs-cluster daemon runs. @default embedded */
   readonly engine?: string;
+  /** The `content` section of a node's configuration, instead of just the engine. */
+  readonly contentOf?: (name: string) => Readonly<Record<string, unknown>>;
   /** Added to what every kubo is set to. */
   readonly kubo?: Readonly<Record<string, unknown>>;
   /** Added to every node's configuration. */
@@ -65,7 +67,8 @@ export async function createDaemonCluster(options: DaemonClusterOptions): Promis
       const ipfs = { ...daemons.ipfs, ...options.kubo };
       const peers = engine === 'kubo' ? { ipfs_cluster_service: {}, ipfs_cluster_follow: {} } : {};
       const all = { ...daemons, ipfs, ...peers, ...options.daemonsOf?.(name) };
-      return { workersMayLead, content: { engine }, daemons: all, ...options.more };
+      const content = options.contentOf?.(name) ?? { engine };
+      return { workersMayLead, content, daemons: all, ...options.more };
     },
   });
   const pids = new Set<number>();

@@ -1,0 +1,228 @@
+/**
+ * One round of the content profile. Folders that share blocks are added, added again and removed on
+ * mixed engines, while agents and kubos are killed and stores are damaged. The judge reads the block
+ * files of every store, and never the status.
+ *
+ * Damage is dealt only where every affected pin has two whole allocated copies. A trim leaves two
+ * re-hashed ones, so a sound cluster loses nothing.
+ */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
+import type { CID } from 'multiformats/cid';
+import { createPrng } from '../../src/base/prng.ts';
+import { createDaemonCluster } from '../daemons/daemon-cluster.ts';
+import { getJson, until } from '../e2e/ask.ts';
+import { blocksOf, storedBlocks } from '../e2e/stored-blocks.ts';
+import { createFolders, type Folder } from './content-folders.ts';
+import type { Round, RoundResult } from './round.ts';
+import { sh } from './shell.ts';
+
+const engines = {
+  'master-1': 'embedded',
+  'master-2': 'kubo',
+  'worker-1': 'embedded',
+  'worker-2': 'kubo',
+} as const;
+type Name = keyof typeof engines;
+const names = Object.keys(engines) as Name[];
+const keptMax = 8;
+const min = 2;
+const settleMsMax = 150_000;
+
+interface Kept {
+  readonly folder: Folder;
+  readonly blocks: readonly CID[];
+}
+
+interface Allocated {
+  readonly allocations: readonly string[];
+  readonly copies: readonly { peerId: string; node: Name }[];
+}
+
+const round = JSON.parse(process.argv[2] ?? '{}') as Round;
+const prng = createPrng(round.seed);
+await sh('ip', 'link', 'set', 'lo', 'up');
+process.env.TMPDIR = round.dir;
+const cluster = await createDaemonCluster({
+  names,
+  workersMayLead: true,
+  engine: 'kubo',
+  daemonsOf: (name) => (engines[name as Name] === 'kubo' ? {} : { ipfs: { mode: 'off' } }),
+  contentOf: (name) => ({ engine: engines[name as Name], scrubPeriodMs: 30_000 }),
+  more: { index: { embedder: 'none' } },
+});
+const storeOf = (name: Name) => stores[names.indexOf(name)] as (typeof stores)[number];
+const stores = names.map((name) => storedBlocks(cluster.node(name).data, engines[name]));
+const folders = createFolders(prng.fork());
+/** Acknowledged adds that nobody has tried to remove since. */
+const kept = new Map<string, Kept>();
+/** Acknowledged removals that nobody has tried to add since. */
+const removed = new Map<string, Kept>();
+const findings: string[] = [];
+const faults: Record<string, number> = {};
+const answers: Record<string, number> = {};
+let acknowledged = 0;
+
+const say = (text: string) => process.stderr.write(`  ${new Date().toISOString()} ${text}\n`);
+const isWhole = (name: Name, { blocks }: Kept): boolean => blocks.every(storeOf(name).has);
+const anyRunning = (): Name => prng.pick(names.filter((name) => cluster.node(name).running()));
+
+function count(counts: Record<string, number>, key: string): void {
+  counts[key] = (counts[key] ?? 0) + 1;
+}
+
+/** The answer's body, or null if the request failed. */
+async function call(method: string, path: string, body?: { type: string; data: Buffer | string }) {
+  const name = anyRunning();
+  const answer = await fetch(`${cluster.node(name).url}${path}`, {
+    method,
+    headers: {
+      authorization: `Bearer ${cluster.token(name)}`,
+      ...(body && { 'content-type': body.type }),
+    },
+    body: body?.data ?? null,
+    signal: AbortSignal.timeout(60_000),
+  })
+    .then(async (response) => ({ status: response.status, text: await response.text() }))
+    .catch(() => ({ status: 0, text: '' }));
+  count(answers, `${method} ${answer.status}`);
+  if (answer.status === 500) findings.push(`${method} ${path} on ${name}: ${answer.text}`);
+  return answer.status >= 200 && answer.status < 300 ? answer.text : null;
+}
+
+async function add(folder: Folder): Promise<void> {
+  for (const [cid, one] of removed) if (one.folder === folder) removed.delete(cid);
+  const query = `name=folder&min=${min}&max=${min + prng.int(3)}`;
+  const data = await folder.tar();
+  const text = await call('POST', `/v1/content?${query}`, { type: 'application/x-tar', data });
+  if (text === null) return;
+  acknowledged += 1;
+  const { cid } = JSON.parse(text) as { cid: string };
+  const blocks = blocksOf(cid, stores);
+  if (blocks === null) findings.push(`lost: the add of ${cid} was acknowledged without its blocks`);
+  else kept.set(cid, { folder, blocks });
+}
+
+async function remove([cid, one]: [string, Kept]): Promise<void> {
+  kept.delete(cid);
+  if ((await call('DELETE', `/v1/pins/${cid}?confirmMany=true`)) !== null) removed.set(cid, one);
+}
+
+/** The kept pins that have fewer than two whole copies on the nodes that they are allocated to. */
+async function fragilePins(): Promise<Kept[]> {
+  const fragile: Kept[] = [];
+  for (const [cid, one] of kept) {
+    const pin = await getJson<Allocated>(`${cluster.node(anyRunning()).url}/v1/pins/${cid}`);
+    const allocated = pin?.copies.filter(({ peerId }) => pin.allocations.includes(peerId)) ?? [];
+    if (allocated.filter(({ node }) => isWhole(node, one)).length < 2) fragile.push(one);
+  }
+  return fragile;
+}
+
+async function damage(): Promise<void> {
+  const fragile = await fragilePins();
+  const name = prng.pick(names);
+  if (fragile.length === 0 && engines[name] === 'embedded' && prng.chance(0.2)) {
+    say(`the store of ${name} is wiped`);
+    count(faults, 'store wiped');
+    const folder = join(cluster.node(name).data, 'content', prng.pick(['', 'blocks']));
+    return rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
+  }
+  const spared = new Set(fragile.flatMap(({ blocks }) => blocks.map(storeOf(name).pathOf)));
+  const paths = [...kept.values()]
+    .flatMap(({ blocks }) => blocks.filter(storeOf(name).has).map(storeOf(name).pathOf))
+    .filter((path) => !spared.has(path));
+  if (paths.length === 0) return;
+  const path = prng.pick(paths);
+  const kind = prng.pick(['block corrupted', 'block deleted']);
+  say(`${kind} on ${name}`);
+  count(faults, kind);
+  if (kind === 'block deleted') rmSync(path, { force: true });
+  else writeFileSync(path, prng.hex(32));
+}
+
+async function act(): Promise<void> {
+  const kind = prng.int(10);
+  if (kept.size >= keptMax || (kind < 2 && kept.size > 2)) await remove(prng.pick([...kept]));
+  else if (kind < 3 && removed.size > 0) await add(prng.pick([...removed.values()]).folder);
+  else if (kind < 4 && kept.size > 0) await add(prng.pick([...kept.values()]).folder);
+  else if (kind < 7) await damage();
+  else await add(await folders.next());
+}
+
+async function kill(): Promise<void> {
+  const name = prng.pick(names);
+  const kubo = engines[name] === 'kubo' && prng.chance(0.5) && (await cluster.daemon(name, 'ipfs'));
+  say(`${kubo ? 'the kubo of ' : ''}${name} is killed`);
+  count(faults, kubo ? 'kubo killed' : 'agent killed');
+  if (kubo) return void (kubo.pid !== null && process.kill(kubo.pid, 'SIGKILL'));
+  await cluster.signal(name, 'SIGKILL');
+  await wait(prng.range(500, 12_000));
+  cluster.start(name);
+}
+
+/** A block may move between two stores while they are read, so a loss must be seen twice. */
+function checkNothingIsLost(): void {
+  const isNowhere = (block: CID): boolean => !stores.some((store) => store.has(block));
+  for (const [cid, { blocks }] of kept) {
+    const lost = blocks.filter(isNowhere).filter(isNowhere);
+    if (lost.length === 0) continue;
+    findings.push(`lost: no store has block ${lost[0]} of ${cid}`);
+    kept.delete(cid);
+  }
+}
+
+/** Why the stores are not as they should be at rest, or null. */
+function unrest(): string | null {
+  for (const [cid, one] of kept) {
+    const holders = names.filter((name) => isWhole(name, one));
+    if (holders.length < min) return `short: ${cid} is whole only on [${holders}]`;
+  }
+  for (const [cid, { blocks }] of removed) {
+    const holder = names.find((name) => blocks.slice(0, 1).some(storeOf(name).has));
+    if (holder && engines[holder] === 'embedded') return `not collected: ${cid} on ${holder}`;
+  }
+  return null;
+}
+
+async function play(): Promise<number> {
+  cluster.startAll();
+  await cluster.leader();
+  for (const name of names) if (engines[name] === 'kubo') await cluster.runs(name, 'ipfs');
+  const endMs = performance.now() + round.seconds * 1000;
+  const goesOn = (): boolean => performance.now() < endMs && findings.length === 0;
+  const killing = (async () => {
+    for (await wait(8000); goesOn(); await wait(prng.range(4000, 16_000))) await kill();
+  })();
+  let operations = 0;
+  for (; goesOn(); await wait(prng.range(200, 1500))) {
+    await act();
+    checkNothingIsLost();
+    operations += 1;
+  }
+  await killing;
+  const isAtRest = (): true | null => {
+    checkNothingIsLost();
+    return findings.length > 0 || unrest() === null || null;
+  };
+  const seen = async () => unrest();
+  await until('the stores come to rest', isAtRest, { deadlineMs: settleMsMax, everyMs: 500, seen });
+  return operations;
+}
+
+const operations = await play().catch((thrown: Error) => {
+  findings.push(thrown.message);
+  return 0;
+});
+for (const { name, logFile } of cluster.nodes) {
+  const log = readFileSync(logFile, 'utf8');
+  if (/^--- ended: (?!SIGKILL)/m.test(log)) findings.push(`${name} ended unexpectedly`);
+  writeFileSync(join(round.dir, `${name}.log`), log);
+}
+const unjudged = { elections: 0, electionsLate: 0, actingIntervals: 0, orders: 0 };
+const counts = { faults, answers, operations, acknowledged, ...unjudged };
+const result: RoundResult = { seed: round.seed, findings, nodes: names, ...counts };
+// The round has a process namespace of its own, so its agents and kubos end with it.
+process.stdout.write(`${JSON.stringify(result)}\n`);
+process.exit(0);
