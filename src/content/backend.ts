@@ -18,8 +18,9 @@ import { openStorage, type StorageDeps } from './embedded/content-storage.ts';
 import { collectGarbage } from './embedded/gc.ts';
 import type { PinRunner } from './embedded/pin-runner.ts';
 import type { VerifiedBlocks } from './embedded/verified-blocks.ts';
-import type { EmbeddedOptions } from './embedded/worker-protocol.ts';
+import type { Damage, EmbeddedOptions } from './embedded/worker-protocol.ts';
 import { createKuboApi, type KuboApi } from './kubo/kubo-api.ts';
+import type { KuboReports } from './kubo/kubo-damage.ts';
 import { type KuboLink, kuboFolder } from './kubo/kubo-link.ts';
 import { withKubo } from './kubo/kubo-service.ts';
 import { openKuboStorage } from './kubo/kubo-storage.ts';
@@ -30,14 +31,24 @@ import { createSources, type OldBlocks } from './sources/sources.ts';
 export type BackendEvent =
   | { readonly type: 'content-pin-lost'; readonly cid: CidText }
   | { readonly type: 'content-engine-changed'; readonly copies: number }
+  | { readonly type: 'damage-repaired'; readonly what: 'block'; readonly detail: string }
   | { readonly type: 'content-failure'; readonly error: string };
 
 export interface BackendDeps extends StorageDeps {
   readonly onPinChange: (status: PinStatus) => void;
+  readonly onDamage: (damage: Damage) => void;
   readonly onBackend?: (event: BackendEvent) => void;
 }
 
 type Stored = Pick<BlockStore, 'bytesOf' | 'get'>;
+
+/** The copies of the previous engine are only read and freed. The new engine reports on them. */
+const noReports: KuboReports = {
+  onPinChange: () => undefined,
+  onDamage: () => undefined,
+  onBackend: () => undefined,
+  onRequeued: () => undefined,
+};
 
 const hasTable = (dir: string): boolean => existsSync(join(dir, 'content.sqlite'));
 
@@ -47,7 +58,9 @@ function openOld(deps: StorageDeps, options: EmbeddedOptions, kubo: KuboApi | nu
   const inKubo = options.kubo.engine === 'embedded';
   const dir = inKubo ? join(options.dir, kuboFolder) : options.dir;
   if (!hasTable(dir)) return null;
-  const ofKubo = inKubo ? openKuboStorage({ ...deps, kubo }, options, options.kubo) : null;
+  const ofKubo = inKubo
+    ? openKuboStorage({ ...deps, ...noReports, kubo }, options, options.kubo)
+    : null;
   const storage = ofKubo ?? openStorage(deps, options);
   const { table, store, db } = storage;
   let isOpen = true;
@@ -66,7 +79,7 @@ function openOld(deps: StorageDeps, options: EmbeddedOptions, kubo: KuboApi | nu
     },
     collect: async () => {
       await collectGarbage(storage);
-      await ofKubo?.sweep();
+      await ofKubo?.reclaim(0);
     },
     close: async (isEmpty) => {
       isOpen = false;
@@ -80,12 +93,14 @@ function openOld(deps: StorageDeps, options: EmbeddedOptions, kubo: KuboApi | nu
 export function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
   const { onBackend = () => undefined } = deps;
   const kubo = options.kubo === undefined ? null : createKuboApi(options.kubo.link);
+  let started: PinRunner | null = null;
+  const onRequeued = (): void => started?.kick();
   const inKubo =
     kubo !== null && options.kubo !== undefined && options.kubo.engine !== 'embedded'
       ? {
           kubo,
           how: options.kubo,
-          storage: openKuboStorage({ ...deps, kubo }, options, options.kubo),
+          storage: openKuboStorage({ ...deps, onBackend, onRequeued, kubo }, options, options.kubo),
         }
       : null;
   const storage = inKubo?.storage ?? openStorage(deps, options);
@@ -99,6 +114,9 @@ export function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
 
   return {
     storage,
+    /** Reports a stored block that is corrupt or gone. A store in kubo reports its repair later. */
+    onDamage: (detail: string): void =>
+      deps.onDamage({ what: 'block', detail, ...(inKubo !== null && { awaitsRepair: true }) }),
     /** The blocks that members may fetch from this node. */
     served: {
       bytesOf: (key) => (isDown() ? null : holderOf(key).bytesOf(key)),
@@ -121,12 +139,12 @@ export function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
       await sources.close();
     },
     complete: (plain: ContentService, runner: PinRunner): ContentService => {
-      const onPinLost = (cid: CidText): void => onBackend({ type: 'content-pin-lost', cid });
+      started = runner;
       const { onPinChange } = deps;
       const service =
         inKubo === null
           ? plain
-          : withKubo(plain, { ...inKubo, runner, onPinChange, onPinLost, onFailure }, inKubo.how);
+          : withKubo(plain, { ...inKubo, runner, onPinChange, onFailure }, inKubo.how);
       if (old === null) return service;
       return withMove(service, {
         old,

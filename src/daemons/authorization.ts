@@ -1,4 +1,4 @@
-/** Reads a daemon's API credentials, and reports a managed daemon that refuses them. */
+/** Reads a daemon's API credentials, and reports a daemon that refuses them. */
 import { readFileSync } from 'node:fs';
 import { AgentError, errorText } from '../base/error.ts';
 import type { DaemonType, Endpoint, Finding } from './api.ts';
@@ -31,11 +31,10 @@ export function managedEndpoint(url: string, options: DaemonOptions): Endpoint {
 
 /**
  * Turns a 401 or 403 into a finding, because the daemon answers and a restart would not help.
- * Rethrows any other error, and any error of an external daemon (`peerId` is null).
+ * Rethrows any other error. `peerId` is null for an external daemon.
  */
 export function refusalFinding(thrown: unknown, type: DaemonType, peerId: string | null): Finding {
-  if (peerId === null || !(thrown instanceof AgentError) || thrown.code !== 'unauthorized')
-    throw thrown;
+  if (!(thrown instanceof AgentError) || thrown.code !== 'unauthorized') throw thrown;
   const text = `it refuses the agent's credentials; check daemons.${type}.auth (${thrown.message})`;
   return {
     ready: true,

@@ -155,7 +155,9 @@ async function documentOf<T>(
 ): Promise<T> {
   if (opened.statusCode !== 200) throw await refusalOf(opened, where);
   const text = await textOf(opened, ask.bytesMax ?? bytesMaxDefault, where);
-  return readAnswer(schema, text, where);
+  const trailer = trailerOf(opened);
+  if (trailer === '') return readAnswer(schema, text, where);
+  throw new AgentError('unavailable', `${where}: the answer was interrupted: ${trailer}`);
 }
 
 async function openHttp({ tls }: Endpoint, connections: number) {

@@ -15,6 +15,9 @@ const roundMs: Ms = 250;
 const claimEveryMs: Ms = 5000;
 const claimMsMax: Ms = 10_000;
 
+/** Older ones do not tell the name of a single pin, so ours could not be told from a user's. */
+const minorVersionMin = 38;
+
 export const kuboStarting: KuboLink = { state: 'starting', why: 'kubo is starting' };
 
 export interface KuboWatchDeps {
@@ -35,6 +38,12 @@ async function refusalOf(endpoint: Endpoint, claim: Claim): Promise<string | nul
   return `the kubo at ${endpoint.url} already stores the copies of ${owner}`;
 }
 
+function whyTooOld(version: string | null): string | null {
+  const minor = /^0\.(\d+)\./.exec(version ?? '')?.[1];
+  if (minor === undefined || Number(minor) >= minorVersionMin) return null;
+  return `kubo ${version} is too old to store copies; upgrade it to 0.${minorVersionMin} or newer`;
+}
+
 export function createKuboWatch(deps: KuboWatchDeps) {
   let link = kuboStarting;
   let claimed: { readonly refusal: string | null; readonly atMs: Ms } | null = null;
@@ -51,8 +60,8 @@ export function createKuboWatch(deps: KuboWatchDeps) {
     return claimed.refusal;
   }
 
-  async function look(): Promise<KuboLink> {
-    const { state, finding, checkError, lastFailure } = deps.daemon.view();
+  async function currentLink(): Promise<KuboLink> {
+    const { state, finding, checkError, lastFailure, folder } = deps.daemon.view();
     const endpoint = deps.daemon.endpoint();
     if (state !== 'running' || endpoint === null) {
       claimed = null;
@@ -61,12 +70,18 @@ export function createKuboWatch(deps: KuboWatchDeps) {
       const why = `kubo is ${state}${detail === undefined ? '' : `: ${detail.slice(0, 400)}`}`;
       return { state: 'down', why };
     }
+    const denied = finding?.problems.find(({ code }) => code === 'unauthorized');
+    if (denied !== undefined)
+      return { state: 'down', why: `kubo can't be used: ${denied.text}`.slice(0, 500) };
+    const tooOld = deps.claim === null ? null : whyTooOld(finding?.version ?? null);
+    if (tooOld !== null) return { state: 'down', why: tooOld };
     // A node that has not applied its own admission may not know the member that has the kubo.
     if (claimed === null && deps.claim?.isMember(deps.claim.node) === false) return link;
     const why = await refusal(endpoint);
     if (why !== null) return { state: 'down', why };
     const { peer_count: peers, agents_repo: ownsRepo } = finding?.facts ?? {};
-    return { state: 'up', endpoint, hasPeers: Number(peers) > 0, ownsRepo: ownsRepo === true };
+    const repo = { ownsRepo: ownsRepo === true, ...(folder !== null && { folder }) };
+    return { state: 'up', endpoint, hasPeers: Number(peers) > 0, ...repo };
   }
 
   const rounds = createReconcileLoop({
@@ -74,7 +89,7 @@ export function createKuboWatch(deps: KuboWatchDeps) {
     gatherMs: 0,
     apartMs: 0,
     run: async () => {
-      const next = await look();
+      const next = await currentLink();
       if (JSON.stringify(next) !== JSON.stringify(link)) deps.onChange(next);
       link = next;
       return 0;

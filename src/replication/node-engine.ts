@@ -2,8 +2,8 @@
 import type { ContentEngine } from '../content/api.ts';
 import { createEmbeddedEngine, type EngineDeps } from '../content/embedded/embedded-engine.ts';
 import type { KuboOptions } from '../content/kubo/kubo-link.ts';
+import { pinNamePrefix } from '../daemons/kubo/agent-pins.ts';
 import type { Claim } from '../daemons/kubo/kubo-claim.ts';
-import { pinNamePrefix } from '../daemons/kubo/kubo-pins.ts';
 import type { Config } from '../node/config/config.ts';
 import { contentWarnings } from '../node/config/warnings.ts';
 import { listenOf } from '../node/membership/membership.ts';

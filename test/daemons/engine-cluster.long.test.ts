@@ -65,10 +65,11 @@ describe('agents', () => {
     for (const cid of [...cids, added]) await user.unpin('master-2', cid);
     for (const cid of [...cids.map(v1), added])
       await poll(() => ctlStates(api, cid)).toEqual(['unpinned', 'unpinned', 'unpinned']);
+    // The holds of the removed copies stay for up to a minute.
     for (const name of names)
-      await poll(async () => (await user.kuboPins(name)).sort()).toEqual(
-        name === 'master-1' ? [...cids].sort() : [],
-      );
+      await expect
+        .poll(async () => (await user.kuboPins(name)).sort(), { timeout: 120_000, interval: 250 })
+        .toEqual(name === 'master-1' ? [...cids].sort() : []);
   });
 
   test("a follower's copies are shown", async () => {

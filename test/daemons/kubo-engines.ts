@@ -14,7 +14,7 @@ import { type ForeignKubo, startKubo } from './foreign-daemons.ts';
 
 export const pinName = 'bellwether:test';
 
-export const linkTo = (url: string, hasPeers = false): KuboLink => ({
+export const linkTo = (url: string, hasPeers = false): KuboLink & { state: 'up' } => ({
   state: 'up',
   endpoint: { url, authorization: null, tls: null },
   hasPeers,

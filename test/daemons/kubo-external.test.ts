@@ -136,11 +136,12 @@ test.each(['basic', 'bearer'] as const)('%s auth out of a file lets us look', as
   expect(view.finding).toMatchObject({ version: '0.43.0' });
 });
 
-test('the wrong secret, or none, is told as such and is no running daemon', async () => {
+test('the wrong secret, or none, is told as such', async () => {
+  for (const auth of [{ auth: { type: 'basic', file: file('wrong') } } as const, {}])
+    expect((await watch({ url, ...auth }, runs)).finding?.problems).toEqual([
+      { code: 'unauthorized', text: expect.stringMatching(/daemons.ipfs.auth.*HTTP 403/) },
+    ]);
   const refused = ({ state }: DaemonView): boolean => state === 'unresponsive';
-  const wrong = await watch({ url, auth: { type: 'basic', file: file('wrong') } }, refused);
-  expect(wrong.checkError).toContain('HTTP 403');
-  expect((await watch({ url }, refused)).checkError).toContain('HTTP 403');
   const missing = await watch({ url, auth: { type: 'bearer', file: file('none') } }, refused);
   expect(missing.checkError).toContain(`${file('none')} can't be read`);
 });

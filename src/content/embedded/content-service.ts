@@ -47,7 +47,7 @@ import {
   readFile,
 } from './unixfs-read.ts';
 import { createVerifiedBlocks } from './verified-blocks.ts';
-import type { Damage, EmbeddedOptions } from './worker-protocol.ts';
+import type { EmbeddedOptions } from './worker-protocol.ts';
 
 /** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
 const stallMsDefault = 120_000;
@@ -99,7 +99,6 @@ export interface ServiceDeps extends BackendDeps {
   readonly onRefused: (refused: RefusedPeer) => void;
   /** Reports how many block files a new or outdated table did not list. */
   readonly onFound: (blocks: number) => void;
-  readonly onDamage: (damage: Damage) => void;
   /** Reports that this host's addresses changed. */
   readonly onMoved: (provider: Provider) => void;
 }
@@ -127,7 +126,7 @@ export async function openContentService(
     collector.arrived([status.cid]); // its list may be what is damaged
     runner.kick(); // it is due again
   };
-  const onDamage = (detail: string): void => deps.onDamage({ what: 'block', detail });
+  const { onDamage } = backend;
   const sound = createVerifiedBlocks({ table, store, onLost, onDamage });
   const checking = { table, store, sound, onLost, onDamage, signal };
   const listAudit = createListAudit(checking);

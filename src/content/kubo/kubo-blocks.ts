@@ -2,45 +2,60 @@
  * Keeps the bytes of the block store in kubo instead of in files. kubo stores blocks by multihash,
  * so each is addressed as a raw block. Writes are sent in batches.
  *
- * Removing a block only marks kubo as having garbage. Other pins in kubo may need the block, and
- * only kubo's own collection knows.
+ * Invariant: a write succeeds only after kubo has returned the same bytes. kubo accepts a block
+ * that it believes it has without writing it, even if its own copy is corrupt or gone.
+ *
+ * Removing a block does nothing here. Other pins may need it, and only kubo's collection knows.
  */
 import { base32upper } from 'multiformats/bases/base32';
 import { CID } from 'multiformats/cid';
 import { decode } from 'multiformats/hashes/digest';
 import { AgentError } from '../../base/error.ts';
-import { type BlockKey, matchesKey, rawCode } from '../cid-text.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
+import { type BlockKey, rawCode } from '../cid-text.ts';
 import type { BlockFiles } from '../embedded/block-files.ts';
 import type { ContentDb } from '../embedded/content-db.ts';
 import type { Block, KuboApi } from './kubo-api.ts';
 
 const batchesMax = 2;
+const readsMax = 16;
 const pageLimit = 1000;
-/** A codec that no pin uses: the one for CAR files. */
-const unusedCode = 0x0202;
 
-const cidOf = (key: BlockKey, code = rawCode): CID =>
+export const cidOfKey = (key: BlockKey, code = rawCode): CID =>
   CID.createV1(code, decode(base32upper.decode(key)));
 
+/** Blocks of an add or a fetch left kubo before they were pinned. That is no damage. */
+export const collectedError = (what: string): AgentError =>
+  new AgentError(
+    'unavailable',
+    `kubo deleted blocks before they were pinned, as \`ipfs repo gc\` does; try again (${what})`,
+  );
+
 export interface KuboBlocks extends BlockFiles {
-  /** Runs `work` while `found` reports this block, which was just read from kubo. */
+  /** Runs `work` while `found` reports this block, which was just read from kubo and hashed. */
   whileFound<T>(key: BlockKey, bytes: number, work: () => T): T;
-  /** Deletes the block from kubo if it is corrupt there. kubo never overwrites a block. */
-  evictCorrupt(key: BlockKey): Promise<void>;
-  /** Runs kubo's garbage collection if blocks were removed. Writes wait until it ends. */
-  sweep(): Promise<void>;
 }
 
-export function createKuboBlocks(kubo: KuboApi, { sql }: ContentDb): KuboBlocks {
-  const page = sql.prepare('SELECT key FROM blocks WHERE key > ? ORDER BY key LIMIT ?');
+export interface KuboBlocksDeps {
+  readonly kubo: KuboApi;
+  readonly db: ContentDb;
+  /** kubo has other bytes for a block that was just written. Resolves once they are replaced. */
+  readonly onCorrupt: (key: BlockKey, bytes: Uint8Array) => Promise<void>;
+  /** A block was written and read back. */
+  readonly onWritten: (key: BlockKey) => void;
+  /** kubo lacks a block that the table has. */
+  readonly onMissing: (key: BlockKey) => Promise<void>;
+}
+
+export function createKuboBlocks({ kubo, db, ...deps }: KuboBlocksDeps): KuboBlocks {
+  const page = db.sql.prepare('SELECT key FROM blocks WHERE key > ? ORDER BY key LIMIT ?');
+  const reads = createSemaphore(readsMax);
   let next: { blocks: Block[]; sent: PromiseWithResolvers<unknown> } | null = null;
   let underWay = 0;
   let found: { readonly key: BlockKey; readonly bytes: number } | null = null;
-  let hasGarbage = false;
-  let sweeping: Promise<void> | null = null;
 
   function send(): void {
-    if (next === null || underWay >= batchesMax || sweeping !== null) return;
+    if (next === null || underWay >= batchesMax) return;
     const { blocks, sent } = next;
     next = null;
     underWay += 1;
@@ -53,11 +68,21 @@ export function createKuboBlocks(kubo: KuboApi, { sql }: ContentDb): KuboBlocks 
       });
   }
 
-  async function write(key: BlockKey, bytes: Uint8Array): Promise<void> {
+  async function putAndRead(block: Block): Promise<Uint8Array | null> {
     if (next === null) setImmediate(send);
     next ??= { blocks: [], sent: Promise.withResolvers() };
-    next.blocks.push({ cid: cidOf(key), bytes });
+    next.blocks.push(block);
     await next.sent.promise;
+    return reads.run(() => kubo.block(block.cid));
+  }
+
+  async function write(key: BlockKey, bytes: Uint8Array): Promise<void> {
+    const block = { cid: cidOfKey(key), bytes };
+    // A failed read corrects kubo's cache of the blocks that it has, so the second write is real.
+    const stored = (await putAndRead(block)) ?? (await putAndRead(block));
+    if (stored === null) throw collectedError(`block ${key}`);
+    if (Buffer.compare(stored, bytes) !== 0) await deps.onCorrupt(key, bytes);
+    deps.onWritten(key);
   }
 
   async function* keys(): AsyncGenerator<BlockKey> {
@@ -72,13 +97,12 @@ export function createKuboBlocks(kubo: KuboApi, { sql }: ContentDb): KuboBlocks 
   return {
     write,
     read: async (key) => {
-      const bytes = await kubo.block(cidOf(key));
-      if (bytes === null) throw new AgentError('not-found', `block ${key} is not in kubo`);
-      return bytes;
+      const bytes = await kubo.block(cidOfKey(key));
+      if (bytes !== null) return bytes;
+      await deps.onMissing(key);
+      throw new AgentError('not-found', `block ${key} is not in kubo`);
     },
-    remove: async () => {
-      hasGarbage = true;
-    },
+    remove: async () => undefined,
     found: (key) => (found?.key === key ? found.bytes : null),
     syncFolders: async () => undefined,
     keys,
@@ -89,22 +113,6 @@ export function createKuboBlocks(kubo: KuboApi, { sql }: ContentDb): KuboBlocks 
       } finally {
         found = null;
       }
-    },
-    evictCorrupt: async (key) => {
-      const bytes = await kubo.block(cidOf(key));
-      if (bytes === null || (await matchesKey(key, bytes))) return;
-      // kubo refuses to delete a block under a CID that a pin links to.
-      await kubo.removeBlock(cidOf(key, unusedCode));
-    },
-    sweep: async () => {
-      if (hasGarbage && sweeping === null) {
-        hasGarbage = false;
-        sweeping = kubo.collectGarbage().finally(() => {
-          sweeping = null;
-          send();
-        });
-      }
-      await sweeping;
     },
   };
 }

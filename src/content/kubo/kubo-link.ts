@@ -11,6 +11,8 @@ export type KuboLink =
       readonly hasPeers: boolean;
       /** Whether the agent created its repo. Only then may the agent collect its garbage. */
       readonly ownsRepo: boolean;
+      /** Its repo, if the agent manages it. */
+      readonly folder?: string;
     }
   | { readonly state: 'starting' | 'down'; readonly why: string };
 
@@ -23,6 +25,8 @@ export interface KuboOptions {
   /** The least time between two comparisons of kubo's pins with the pin table. @default 10_000 */
   readonly auditMs?: number;
 }
+
+export const auditMsDefault = 10_000;
 
 /** The folder of the pin table of the kubo engines, inside the content folder. */
 export const kuboFolder = 'kubo';

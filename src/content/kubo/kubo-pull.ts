@@ -1,18 +1,21 @@
 /**
- * The fast way into kubo: kubo pins the DAG itself, with blocks from its repo and its peers, whose
- * hashes it checks. The agent then reads only the inner nodes and enters all blocks in its table.
- * Reading every block over the RPC API would take several times longer.
+ * The fast way into kubo: kubo pins the DAG itself, with blocks from its repo and its peers. It
+ * does not hash what it had before, so the agent then reads and hashes every block, and enters it
+ * in its table.
  *
- * If kubo gets no further, or its count of blocks differs, the agent fetches the DAG as usual.
+ * If kubo gets no further, a block is corrupt or the counts of blocks differ, the agent fetches the
+ * DAG as usual.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { type BlockKey, blockKey, matchesKey, rawCode } from '../cid-text.ts';
-import { type DagLink, linksOf } from '../embedded/dag.ts';
+import { rootOf } from '../../daemons/kubo/agent-pins.ts';
+import { type BlockKey, blockKey, dagPbCode, matchesKey } from '../cid-text.ts';
+import { linksOf } from '../embedded/dag.ts';
 import type { Pull } from '../embedded/dag-fetch.ts';
+import { createDagWalk, type DagLink } from '../embedded/dag-walk.ts';
 import type { KuboApi } from './kubo-api.ts';
-import { type PinKeeper, rootOf } from './pin-keeper.ts';
+import type { PinKeeper } from './pin-keeper.ts';
 
 /** Smaller DAGs gain nothing. */
 const bytesMin = 1024 * 1024;
@@ -31,40 +34,35 @@ export interface PullDeps {
 }
 
 export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: PullDeps) {
-  /** For each holder, the blocks other than raw ones that are known to have no links. */
+  /** For each holder, the dag-pb blocks that are known to have no links. */
   const leaves = new Map<number, Set<BlockKey>>();
   let bytesUnderWay = 0;
   let restEndsMs = 0;
 
-  /** A block that is as large as its parent says its whole subtree is has no links. */
-  async function inspect({ cid, bytes: claimed }: DagLink) {
-    const size = await kubo.blockSize(cid);
-    if (cid.code === rawCode || size === claimed) return { cid, size, links: [] };
+  async function inspect({ cid }: DagLink) {
     const bytes = await kubo.block(cid);
     if (bytes === null || !(await matchesKey(blockKey(cid), bytes)))
       throw new AgentError('damaged', `block ${cid} is missing or corrupt in kubo`);
-    return { cid, size, links: linksOf(cid, bytes) };
+    return { cid, size: bytes.length, links: linksOf(cid, bytes) };
   }
 
   /** Enters the DAG's blocks and returns their number. */
   async function enter(root: CID, { holder, signal, onProgress }: Parameters<Pull>[1]) {
     const own = new Set<BlockKey>();
     leaves.set(holder, own);
-    const seen = new Set([blockKey(root)]);
-    const stack: DagLink[] = [{ cid: root, bytes: null }];
-    while (stack.length > 0) {
+    const walk = createDagWalk(root);
+    const nextGroup = (): DagLink[] =>
+      Array.from({ length: askedMax }).flatMap(() => walk.next() ?? []);
+    for (let group = nextGroup(); group.length > 0; group = nextGroup()) {
       signal.throwIfAborted();
-      for (const { cid, size, links } of await Promise.all(stack.splice(-askedMax).map(inspect))) {
+      for (const { cid, size, links } of await Promise.all(group.map(inspect))) {
         await adopt(holder, blockKey(cid), size);
-        if (links.length === 0 && cid.code !== rawCode) own.add(blockKey(cid));
-        for (const link of links) {
-          if (!seen.has(blockKey(link.cid))) stack.push(link);
-          seen.add(blockKey(link.cid));
-        }
+        if (links.length === 0 && cid.code === dagPbCode) own.add(blockKey(cid));
+        walk.descend(links);
       }
       onProgress(null);
     }
-    return seen.size;
+    return walk.visited.size;
   }
 
   async function pinAndEnter(root: CID, how: Parameters<Pull>[1]): Promise<boolean> {

@@ -10,39 +10,36 @@ import { type PinStatus, pinPageMax } from '../api.ts';
 import { cidText, parseCid } from '../cid-text.ts';
 import type { ContentService } from '../embedded/content-service.ts';
 import type { PinRunner } from '../embedded/pin-runner.ts';
-import { statusOf } from '../embedded/pin-table.ts';
 import type { KuboApi } from './kubo-api.ts';
-import type { KuboLink, KuboOptions } from './kubo-link.ts';
+import { collectedError } from './kubo-blocks.ts';
+import { auditMsDefault, type KuboLink, type KuboOptions } from './kubo-link.ts';
 import type { KuboStorage } from './kubo-storage.ts';
-import { auditPins } from './pin-audit.ts';
 
-const auditMsDefault: Ms = 10_000;
 /** The pause after an audit is at least this multiple of its duration. */
 const restShare = 20;
 const roundMs: Ms = 2000;
-/** The blocks of a removed copy stay at least this long, in case it is pinned again. */
-const sparedMs: Ms = 60_000;
+/** Collections are this many audits apart, so that each covers many removals. */
+const auditsPerSweep = 6;
 
 export interface KuboServiceDeps {
   readonly kubo: KuboApi;
   readonly storage: KuboStorage;
-  readonly runner: Pick<PinRunner, 'exclusively' | 'hurry' | 'kick' | 'pin'>;
+  readonly runner: Pick<PinRunner, 'exclusively' | 'hurry' | 'pin'>;
   readonly onPinChange: (status: PinStatus) => void;
-  readonly onPinLost: (cid: CidText) => void;
   readonly onFailure: (error: unknown) => void;
 }
 
 export function withKubo(
   service: ContentService,
   deps: KuboServiceDeps,
-  { pinName, auditMs = auditMsDefault }: KuboOptions,
+  { auditMs = auditMsDefault }: KuboOptions,
 ): ContentService {
   const { kubo, storage, runner } = deps;
-  const { table, keeper } = storage;
+  const { table, keeper, onVanished, onFailure } = storage;
   let changedMs = Date.now();
   let changes = 0;
   let auditAtMs = 0;
-  let sweepAtMs = 0;
+  const sweepsApartMs = auditsPerSweep * auditMs;
 
   function shown(status: PinStatus): PinStatus {
     const link = kubo.link();
@@ -63,16 +60,6 @@ export function withKubo(
     }
   }
 
-  function onVanished(cid: CidText): void {
-    const row = table.find(cid);
-    const why = 'its pin vanished from kubo';
-    for (const queued of row === null ? [] : table.requeue(row.id, Date.now(), why)) {
-      deps.onPinChange(statusOf(queued));
-      deps.onPinLost(cid);
-    }
-    runner.kick();
-  }
-
   const onStray = (cid: CidText): Promise<void> =>
     runner.exclusively(cid, async () => {
       if (await keeper.isKept(parseCid(cid, 'cid'))) runner.pin([cid]);
@@ -82,13 +69,18 @@ export function withKubo(
   async function whileKept<T>(cid: CidText, work: () => Promise<T>): Promise<T> {
     const root = parseCid(cid, 'cid');
     const result = await work();
-    if (await keeper.isKept(root)) return result;
-    onVanished(cidText(root));
-    throw new AgentError('not-found', `the pin of ${cid} vanished from kubo`);
+    if (!(await keeper.isKept(root))) {
+      onVanished(cidText(root));
+      throw new AgentError('not-found', `the pin of ${cid} vanished from kubo`);
+    }
+    if (table.find(cidText(root))?.state === 'pinned') return result;
+    throw new AgentError('not-found', `${cid} was removed or found damaged while it was read`);
   }
 
-  function onFailure(error: unknown): void {
-    if (kubo.link().state === 'up') deps.onFailure(error);
+  /** An add has written every block that it reads, so one that is not found was collected. */
+  function explainLoss(thrown: unknown): never {
+    const isLoss = thrown instanceof AgentError && thrown.code === 'not-found';
+    throw isLoss ? collectedError(thrown.message) : thrown;
   }
 
   const rounds = createReconcileLoop({
@@ -101,32 +93,21 @@ export function withKubo(
       const begunMs = performance.now();
       if (begunMs < auditAtMs) return 0;
       auditAtMs = begunMs + auditMs;
-      await auditPins({ kubo, keeper, table, pinName, onVanished, onStray });
+      await storage.audit(onStray);
       auditAtMs = Math.max(auditAtMs, begunMs + restShare * (performance.now() - begunMs));
-      if (begunMs >= sweepAtMs) await storage.sweep();
       return 0;
     },
     onFailure,
   });
-  // Hashing what kubo already had comes a little later, so that the other copies are made first.
-  const hashing = createReconcileLoop({
+  const sweeps = createReconcileLoop({
     periodMs: auditMs,
     gatherMs: 0,
     apartMs: 0,
-    run: async () => {
-      for (const cid of [...storage.unhashed]) {
-        const row = table.find(cid);
-        if (kubo.link().state !== 'up') break;
-        if (row?.state === 'fetching' || Date.now() - (row?.sinceMs ?? 0) < auditMs / 2) continue;
-        storage.unhashed.delete(cid);
-        if (row?.state === 'pinned') await service.verify(cid).catch(onFailure);
-      }
-      return 0;
-    },
+    run: () => storage.sweep(sweepsApartMs).then(() => 0),
     onFailure,
   });
   rounds.start();
-  hashing.start();
+  sweeps.start();
 
   function setKubo(link: KuboLink): void {
     const wasUp = kubo.link().state === 'up';
@@ -143,10 +124,12 @@ export function withKubo(
   return {
     ...service,
     setKubo,
+    add: (...how) => service.add(...how).catch(explainLoss),
+    addSmall: (...how) => service.addSmall(...how).catch(explainLoss),
+    addCar: (...how) => service.addCar(...how).catch(explainLoss),
     unpin: async (cid) => {
       const root = parseCid(cid, 'cid');
       kubo.assertUp();
-      sweepAtMs = performance.now() + sparedMs;
       // After a crash between the two steps, the audit enters the pin again.
       await service.unpin(cid);
       await runner.exclusively(cidText(root), async () => {
@@ -161,13 +144,13 @@ export function withKubo(
       // Without kubo, the blocks of unfinished and spared pins can't be listed.
       if (kubo.link().state !== 'up') return { blocks: 0, bytes: 0 };
       const collected = await service.collectGarbage(spared);
-      if (spared.length === 0) await storage.sweep();
+      await storage.reclaim(spared.length === 0 ? 0 : sweepsApartMs);
       return collected;
     },
     stop: async () => {
       changes += 1;
       kubo.setLink({ state: 'down', why: 'content is stopping' });
-      await Promise.all([rounds.stop(), hashing.stop()]);
+      await Promise.all([rounds.stop(), sweeps.stop()]);
       await service.stop();
     },
   };

@@ -2,120 +2,173 @@
  * Opens the storage of the kubo and ipfs-cluster engines. It is the embedded engine's block table
  * and pin table, with the bytes in kubo, so everything above it is the same for all engines.
  *
- * Invariant: a pin becomes `pinned` in the table only after kubo has pinned it.
+ * Invariant: a pin becomes `pinned` in the table only after each of its blocks was read from kubo
+ * and checked, and kubo has pinned it.
  */
 import { join } from 'node:path';
 import { present } from '../../base/assert.ts';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { type BlockKey, cidText, parseCid } from '../cid-text.ts';
+import { type BlockKey, parseCid } from '../cid-text.ts';
 import { createClusterKeeper } from '../cluster/cluster-keeper.ts';
 import type { BlockStore } from '../embedded/block-store.ts';
-import { openStorage, reserveOf, type StorageDeps } from '../embedded/content-storage.ts';
+import { openStorage, type StorageDeps } from '../embedded/content-storage.ts';
 import type { Shortcuts } from '../embedded/dag-fetch.ts';
 import type { PinTable } from '../embedded/pin-table.ts';
 import type { EmbeddedOptions } from '../embedded/worker-protocol.ts';
 import { isInStore } from '../sources/block-source.ts';
+import { createBlockRepair } from './block-repair.ts';
+import { keepStored } from './keep-stored.ts';
 import type { KuboApi } from './kubo-api.ts';
-import { createKuboBlocks, type KuboBlocks } from './kubo-blocks.ts';
-import { type KuboOptions, kuboFolder } from './kubo-link.ts';
+import { collectedError, createKuboBlocks, type KuboBlocks } from './kubo-blocks.ts';
+import { createKuboDamage, type KuboReports } from './kubo-damage.ts';
+import { createKuboHolds } from './kubo-holds.ts';
+import { auditMsDefault, type KuboOptions, kuboFolder } from './kubo-link.ts';
 import { createKuboPull } from './kubo-pull.ts';
+import { createKuboSpace } from './kubo-space.ts';
+import { createKuboSweeper } from './kubo-sweeper.ts';
+import { auditPins } from './pin-audit.ts';
 import { createPinKeeper } from './pin-keeper.ts';
+import { createTableQueries } from './table-queries.ts';
+import { wantedKeys } from './wanted-keys.ts';
 
-/** kubo's garbage is not collected this soon after a write. Its pin may still be incomplete. */
-const quietMs = 10_000;
 const endedMax = 1024;
-/** Further ones wait for the scrub. */
-const unhashedMax = 100_000;
 const adoptedMax = 1024;
 
 export type KuboStorage = ReturnType<typeof openKuboStorage>;
 
 export function openKuboStorage(
-  { kubo, ...deps }: StorageDeps & { readonly kubo: KuboApi },
+  { kubo, ...deps }: StorageDeps & KuboReports & { readonly kubo: KuboApi },
   options: EmbeddedOptions,
-  { engine, pinName }: KuboOptions,
+  { engine, pinName, auditMs = auditMsDefault }: KuboOptions,
 ) {
   const keeper = (engine === 'ipfs-cluster' ? createClusterKeeper : createPinKeeper)(kubo, pinName);
-  /** Free bytes at the last measurement, less what was written since; null: not measured. */
-  let freeBytes: number | null = null;
+  const space = createKuboSpace(kubo);
   let made: KuboBlocks | undefined;
   const inner = openStorage(
     {
-      diskFree: deps.diskFree ?? (() => freeBytes ?? 0),
+      diskFree: deps.diskFree ?? space.diskFree,
       files: (db) => {
-        made = createKuboBlocks(kubo, db);
+        made = createKuboBlocks({
+          kubo,
+          db,
+          onCorrupt: (key, bytes): Promise<void> => {
+            damage.onCorrupt(key);
+            return repair(key, bytes);
+          },
+          onWritten: (key): void => damage.onSound(key),
+          onMissing: (key): Promise<void> => damage.onMissing(key),
+        });
         return made;
       },
     },
     { ...options, dir: join(options.dir, kuboFolder) },
   );
   const blocks = present(made, "kubo's blocks");
-  const cidOf = inner.db.sql.prepare('SELECT cid FROM pins WHERE id = ?');
-  const exported = inner.db.sql.prepare('SELECT 1 FROM holds WHERE holder < 0 LIMIT 1');
-  /** The holders that have blocks in kubo but no pin yet, and when each last wrote. */
-  const writers = new Map<number, number>();
+  const queries = createTableQueries(inner.db);
   /** Recent adds that have ended. The last writes of a failed one may still arrive. */
   const ended = new Set<number>();
-  /** Pins whose leaves were in kubo before, and have not been hashed since. */
-  const unhashed = new Set<CidText>();
   let adopted = 0;
 
-  async function measure(): Promise<void> {
-    const { diskFree, belowLimit } = await kubo.space();
-    freeBytes = Math.min(diskFree, belowLimit + reserveOf(options));
+  function onFailure(error: unknown): void {
+    if (kubo.link().state === 'up') deps.onBackend({ type: 'content-failure', error: `${error}` });
+  }
+
+  const settle = (): Promise<void> => inner.store.settle(0);
+  const bytesFree = (): number =>
+    kubo.link().state === 'up' && space.isMeasured()
+      ? Math.min(inner.store.bytesFree(), space.belowLimit())
+      : 0;
+  const audit = (onStray: (cid: CidText) => Promise<void>): Promise<void> =>
+    auditPins({ kubo, keeper, table, pinName, onVanished: damage.onVanished, onStray });
+  const holds = createKuboHolds({ kubo, pinName, queries, settle, onFailure });
+  const sweeper = createKuboSweeper({
+    kubo,
+    holds,
+    space,
+    bytesFree,
+    settle,
+    wantedKeys: (signal) => wantedKeys(kubo, inner.table, signal),
+    audit: () => audit(async () => undefined),
+    quietMs: auditMs,
+  });
+  const damage = createKuboDamage({
+    ...deps,
+    store: inner.store,
+    table: inner.table,
+    queries,
+    keeper,
+    onRequeued: () => {
+      sweeper.cancel();
+      deps.onRequeued();
+    },
+  });
+  const { requeue } = damage;
+  const repair = createBlockRepair({ ...inner, kubo, keeper, pinName, holds, queries, requeue });
+
+  function hold(holder: number, key: BlockKey): void {
+    if (ended.has(holder)) return;
+    inner.store.hold(holder, key);
+    sweeper.used(key);
   }
 
   async function adopt(holder: number, key: BlockKey, bytes: number): Promise<void> {
-    inner.store.hold(holder, key);
+    hold(holder, key);
     if (!blocks.whileFound(key, bytes, () => inner.store.adopt(holder, key))) return;
+    damage.onSound(key);
     adopted += 1;
     if (adopted % adoptedMax === 0) await inner.store.flush(holder);
   }
 
-  const bytesFree = (): number =>
-    kubo.link().state === 'up' && freeBytes !== null ? inner.store.bytesFree() : 0;
   const pulls = createKuboPull({ kubo, keeper, pinName, bytesFree, adopt });
 
-  const put: BlockStore['put'] = async (holder, key, bytes) => {
-    kubo.assertUp();
-    if (freeBytes === null) await measure();
-    if (ended.has(holder)) return;
-    writers.set(holder, performance.now());
-    const { storeBytesMax = null } = options;
-    const fits = inner.store.totals().bytes + bytes.length <= (storeBytesMax ?? Infinity);
-    if (fits && isInStore(bytes)) return adopt(holder, key, bytes.length);
-    const isNew = !inner.store.has(key);
-    await inner.store.put(holder, key, bytes);
-    if (isNew && freeBytes !== null) freeBytes -= bytes.length;
-  };
+  const put: BlockStore['put'] = (holder, key, bytes) =>
+    sweeper.writing(async (hasWaited) => {
+      kubo.assertUp();
+      if (!space.isMeasured()) await space.measure();
+      if (ended.has(holder)) return;
+      // Adds have negative holders. Unlike a pin, an add can't fetch its blocks again.
+      if (holder < 0) holds.noteAdded(holder, key);
+      const { storeBytesMax = null } = options;
+      const fits = inner.store.totals().bytes + bytes.length <= (storeBytesMax ?? Infinity);
+      if (fits && isInStore(bytes) && !hasWaited) return adopt(holder, key, bytes.length);
+      const newBytes = inner.store.has(key) ? 0 : bytes.length;
+      space.assertBelowLimit(newBytes);
+      sweeper.used(key);
+      await inner.store.put(holder, key, bytes);
+      space.wrote(newBytes);
+    });
 
   const store: BlockStore & Shortcuts = {
     ...inner.store,
     isLeaf: pulls.isLeaf,
     pull: async (root, how) => {
+      await sweeper.writing(async () => undefined);
       const isWhole = await pulls.pull(root, how);
-      if (isWhole && !how.isLocal && freeBytes !== null) freeBytes -= how.bytesTotal;
-      if (isWhole && how.isLocal && unhashed.size < unhashedMax) unhashed.add(cidText(root));
+      if (isWhole && !how.isLocal) space.wrote(how.bytesTotal);
       return isWhole;
     },
     put,
-    hold: (holder, key) => {
-      if (!ended.has(holder)) inner.store.hold(holder, key);
-    },
+    hold,
     ensureSpace: (bytes) => {
       kubo.assertUp();
-      if (freeBytes !== null) inner.store.ensureSpace(bytes);
+      if (!space.isMeasured()) return;
+      space.assertBelowLimit(bytes);
+      inner.store.ensureSpace(bytes);
     },
     bytesFree,
-    forget: async (key) => {
-      await blocks.evictCorrupt(key);
-      await inner.store.forget(key);
+    forget: (key) => {
+      if (inner.store.has(key)) damage.expectRepair(key);
+      return inner.store.forget(key);
+    },
+    remove: (keys) => {
+      for (const key of keys) sweeper.dropped(inner.store.bytesOf(key) ?? 0);
+      return inner.store.remove(keys);
     },
     release: (holder) => {
       if (ended.size >= endedMax) ended.clear();
       if (holder < 0) ended.add(holder);
-      writers.delete(holder);
+      holds.endAdd(holder);
       pulls.forget(holder);
       inner.store.release(holder);
     },
@@ -123,24 +176,54 @@ export function openKuboStorage(
 
   const table: PinTable = {
     ...inner.table,
-    complete: async (id, ...rest) => {
-      const row = cidOf.get(id) as { cid: string } | undefined;
-      if (row === undefined) throw new AgentError('not-found', 'the pin was removed meanwhile');
-      writers.set(id, Infinity);
-      await keeper.keep(parseCid(row.cid, 'cid')).finally(() => writers.delete(id));
-      await inner.table.complete(id, ...rest);
+    remove,
+    complete: async (id, list, ...rest) => {
+      const cid = queries.cidOf(id);
+      if (cid === null) throw new AgentError('not-found', 'the pin was removed meanwhile');
+      const stored = { root: parseCid(cid, 'cid'), keys: list };
+      await sweeper.writing(() => keepStored({ kubo, keeper }, stored));
+      const lostKey = (): BlockKey | undefined => list.find((key) => !inner.store.has(key));
+      const lostBefore = lostKey();
+      if (lostBefore !== undefined) throw collectedError(`block ${lostBefore}`);
+      await inner.table.complete(id, list, ...rest);
+      // Damage that was found during the commit did not requeue this pin.
+      const lost = lostKey();
+      const row = lost === undefined ? null : table.find(cid);
+      if (row !== null) requeue(row, `damaged: block ${lost} was lost while the pin was recorded`);
     },
   };
 
-  /** Frees the space of removed copies, unless that could take the blocks of unfinished work. */
-  async function sweep(): Promise<void> {
-    const link = kubo.link();
-    if (link.state !== 'up' || !link.ownsRepo || exported.get() !== undefined) return;
-    const sinceMs = performance.now() - quietMs;
-    // Adds have negative holders. Unlike a pin, an add can't fetch its blocks again.
-    if ([...writers].some(([holder, atMs]) => holder < 0 || atMs > sinceMs)) return;
-    await blocks.sweep();
+  /** Removes a pin. Its blocks stay in kubo for as long as they stay in the table. */
+  async function remove(id: number): Promise<void> {
+    let isHeld = false;
+    try {
+      await holds.during(queries.listedKeys(id), () => {
+        isHeld = true;
+        return inner.table.remove(id);
+      });
+    } catch (thrown) {
+      if (isHeld) throw thrown;
+      // A full disk takes no hold, and only a removal makes room. Our own collection holds anew.
+      onFailure(thrown);
+      await inner.table.remove(id).finally(sweeper.cancel);
+    }
   }
 
-  return { ...inner, store, table, keeper, unhashed, measure, sweep };
+  /** Lets kubo delete the blocks that the table has dropped, and has it do so if that is due. */
+  async function reclaim(apartMs: number): Promise<void> {
+    if (!(await sweeper.sweep(apartMs))) await holds.rebuild();
+  }
+
+  return {
+    ...inner,
+    store,
+    table,
+    keeper,
+    audit,
+    reclaim,
+    onFailure,
+    onVanished: damage.onVanished,
+    measure: space.measure,
+    sweep: sweeper.sweep,
+  };
 }

@@ -5,11 +5,12 @@
  */
 import { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
+import { rootOf } from '../../daemons/kubo/agent-pins.ts';
 import { pinPageMax } from '../api.ts';
 import { cidText, parseCid, wantedCid } from '../cid-text.ts';
 import type { PinTable } from '../embedded/pin-table.ts';
 import type { KuboApi } from './kubo-api.ts';
-import { type PinKeeper, rootOf } from './pin-keeper.ts';
+import type { PinKeeper } from './pin-keeper.ts';
 
 /** The most pins that one audit enters or tidies. */
 const changesMax = 10_000;

@@ -4,39 +4,13 @@
  * under another name is never replaced or removed. If the CID is taken, ours goes on its other
  * version, or on a wrapper: an inline dag-cbor list with one link to the root.
  */
-import { CID } from 'multiformats/cid';
-import { identity } from 'multiformats/hashes/identity';
+import type { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { AgentError } from '../../base/error.ts';
-import { dagCborCode, dagPbCode } from '../cid-text.ts';
+import { wrapperOf } from '../../daemons/kubo/agent-pins.ts';
+import { dagPbCode } from '../cid-text.ts';
 import { isVersion0Block } from '../embedded/cid-version.ts';
-import type { KuboApi } from './kubo-api.ts';
-
-/** A list of one, tag 42, and a byte string whose length follows in one byte. */
-const wrapperHead = [0x81, 0xd8, 0x2a, 0x58];
-/** CBOR puts a shorter length into the type byte. */
-const shortMax = 23;
-
-export function wrapperOf(root: CID): CID {
-  const link = [0, ...root.bytes];
-  const head =
-    link.length > shortMax
-      ? [...wrapperHead, link.length]
-      : [...wrapperHead.slice(0, -1), 0x40 + link.length];
-  return CID.createV1(dagCborCode, identity.digest(Uint8Array.from([...head, ...link])));
-}
-
-/** The root that one of our pins protects. */
-export function rootOf(pinned: CID): CID {
-  if (pinned.code !== dagCborCode || pinned.multihash.code !== identity.code) return pinned.toV1();
-  const { digest } = pinned.multihash;
-  try {
-    const root = CID.decode(digest.subarray(digest[3] === wrapperHead[3] ? 6 : 5));
-    return wrapperOf(root).equals(pinned) ? root : pinned;
-  } catch {
-    return pinned;
-  }
-}
+import type { KuboApi, Pinning } from './kubo-api.ts';
 
 const hasVersion0 = ({ code, multihash }: CID): boolean =>
   code === dagPbCode && multihash.code === sha256.code && multihash.size === 32;
@@ -55,7 +29,7 @@ export interface PinKeeper {
   /** The CID to put our pin on; null if we have one. */
   target(root: CID): Promise<CID | null>;
   /** Pins the root, whose blocks must be in kubo, unless it is kept already. */
-  keep(root: CID): Promise<void>;
+  keep(root: CID, how: Pinning): Promise<void>;
   /** Removes our pins of the root. */
   release(root: CID): Promise<void>;
   /** Called for each of our pins that an audit finds. */
@@ -86,9 +60,9 @@ export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
     counts: (_pinned, name) => name === pinName,
     isKept: async (root) => (await pinsOf(root)).some(({ pin }) => pin?.name === pinName),
     target,
-    keep: async (root) => {
+    keep: async (root, how) => {
       const cid = await target(root);
-      if (cid !== null) await kubo.addPin(cid, pinName);
+      if (cid !== null) await kubo.addPin(cid, pinName, how);
     },
     release: async (root) => {
       for (const { cid, pin } of await pinsOf(root))

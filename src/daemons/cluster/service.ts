@@ -129,9 +129,12 @@ export function createClusterServiceAdapter(deps: ClusterServiceDeps): DaemonAda
     prepare,
     endpoint: apiOf,
     check: (client, signal, context) =>
-      check(client, signal, context).catch((thrown: unknown) =>
-        refusalFinding(thrown, 'ipfs_cluster_service', context && identityIn(context.folder)),
-      ),
+      check(client, signal, context).catch((thrown: unknown) => {
+        // The federation needs the peer id of a service that runs.
+        const peerId = context && identityIn(context.folder);
+        if (peerId === null) throw thrown;
+        return refusalFinding(thrown, 'ipfs_cluster_service', peerId);
+      }),
     shutdown: null,
     classify: classifyCluster,
     sockets: ({ folder }) => [socketIn(folder)],

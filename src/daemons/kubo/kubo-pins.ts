@@ -10,12 +10,6 @@ export interface KuboPin {
   readonly direct: boolean;
 }
 
-/** The names of the agents' own pins start with this, and end with the cluster's id. */
-export const pinNamePrefix = 'bellwether:';
-
-export const isAgents = ({ name }: Pick<KuboPin, 'name'>): boolean =>
-  name.startsWith(pinNamePrefix);
-
 const types = ['recursive', 'direct'] as const;
 const lineSchema = z.object({ Cid: z.string(), Name: z.string().default('') });
 const listBytesMax = 256 * 1024 * 1024;

@@ -237,8 +237,10 @@ export function createKubo({ role, kuboIsStore = false, networkKey }: KuboDeps):
       if (key !== null) await setSwarmKey(folder, key, isPrivate);
       else if (isPrivate)
         throw new CauseError('dependency-down', 'privateNetwork: this node has no network key yet');
+      // kubo's own schedule would delete blocks that the engine has not pinned yet.
+      const collects = ours && !kuboIsStore;
       return {
-        args: ['daemon', ...(ours ? ['--enable-gc'] : []), `--migrate=${ours}`],
+        args: ['daemon', ...(collects ? ['--enable-gc'] : []), `--migrate=${ours}`],
         env: {
           IPFS_PATH: folder,
           IPFS_TELEMETRY: 'off',

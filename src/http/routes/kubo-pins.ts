@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import { createDaemonClient } from '../../daemons/daemon-client.ts';
-import { isAgents } from '../../daemons/kubo/kubo-pins.ts';
+import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { rpc } from '../../daemons/kubo/kubo-rpc.ts';
 import { type Route, route } from '../route.ts';
 
@@ -32,7 +32,7 @@ async function recursivePins(agent: Agent, left: AbortSignal): Promise<Line[]> {
       bytesMax: listBytesMax,
     });
     // The kubo engine's own pins are copies, not the user's.
-    return pins.filter(({ Name }) => !isAgents({ name: Name }));
+    return pins.filter(({ Cid, Name }) => !isAgentsPin(Cid, Name));
   } finally {
     await client.close();
   }

@@ -74,7 +74,7 @@ export function engineEvents(
       return;
     }
     if (engineEvent.type === 'content-damage') {
-      event('damage-repaired', engineEvent.damage);
+      if (!engineEvent.damage.awaitsRepair) event('damage-repaired', engineEvent.damage);
       return;
     }
     const { type, ...data } = engineEvent;

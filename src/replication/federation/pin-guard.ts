@@ -9,14 +9,8 @@ import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Endpoint } from '../../daemons/api.ts';
 import { ownState } from '../../daemons/cluster/rest.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
-import {
-  addPin,
-  findPin,
-  isAgents,
-  listPins,
-  shield,
-  unshield,
-} from '../../daemons/kubo/kubo-pins.ts';
+import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
+import { addPin, findPin, listPins, shield, unshield } from '../../daemons/kubo/kubo-pins.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
 import { withDeadline } from '../../system/deadline.ts';
@@ -81,12 +75,12 @@ export function createPinGuard(deps: PinGuardDeps) {
         (...how) => listPins(client, ...how),
         stop,
       );
-      for (const [cid, pin] of pins) if (isAgents(pin)) pins.delete(cid);
+      for (const [cid, pin] of pins) if (isAgentsPin(cid, pin.name)) pins.delete(cid);
       return pins;
     },
     find: async (cid) => {
       const pin = await ask((signal) => findPin(client, cid, signal));
-      return pin === null || isAgents(pin) ? null : pin;
+      return pin === null || isAgentsPin(cid, pin.name) ? null : pin;
     },
     // No deadline, because kubo reads the whole DAG.
     add: (cid, pin) => addPin(client, cid, pin, stop),

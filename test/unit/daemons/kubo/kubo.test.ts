@@ -103,6 +103,11 @@ test('kubo is given no key that it keeps itself, or it would take no change', as
   expect(given.Pinning).toEqual({ RemoteServices: { pins: { Policies: {} } } });
 });
 
+test('a kubo that stores the copies does not collect on its own schedule', async () => {
+  const store = createKubo({ role: 'worker', kuboIsStore: true, networkKey: async () => null });
+  expect((await store.prepare(placeWith(), soon())).args).toEqual(['daemon', '--migrate=true']);
+});
+
 test("data whose config is gone is a person's, and gets a new one", async () => {
   mkdirSync(folder);
   writeFileSync(join(folder, 'datastore_spec'), 'theirs');
@@ -310,7 +315,7 @@ test('a managed kubo gets its credentials, and refusing them is no silence', asy
   const client = await clientOf(createServer((_, response) => response.writeHead(403).end()));
   const found = await kubo().check(client, soon(), place);
   expect(found).toMatchObject({ ready: true, problems: [{ code: 'unauthorized' }] });
-  await expect(kubo().check(client, soon(), null)).rejects.toThrow('HTTP 403');
+  expect((await kubo().check(client, soon(), null)).problems).toEqual(found.problems);
 });
 
 test.each([

@@ -1,59 +1,28 @@
-/** The engine kubo on a real kubo: other people's pins, outages, damage and a change of engine. */
-import { globSync, readFileSync, writeFileSync } from 'node:fs';
+/** The engine kubo on a real kubo: other people's pins, outages, limits and a change of engine. */
+import { globSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ContentEngine } from '../../src/content/api.ts';
-import { blockKey, cidText, parseCid } from '../../src/content/cid-text.ts';
-import {
-  bytesOf,
-  entriesOf,
-  nobodysCid,
-  pinHere,
-  pinStatus,
-  readAll,
-} from '../conformance/content.ts';
+import { blockKey, parseCid } from '../../src/content/cid-text.ts';
+import { bytesOf, nobodysCid, pinHere, pinStatus, readAll } from '../conformance/content.ts';
 import { serve } from '../http-server.ts';
 import { createFaultProxy } from './fault-proxy.ts';
 import type { ForeignKubo } from './foreign-daemons.ts';
-import { introduce, type Lab, linkTo, openLab, pinName } from './kubo-engines.ts';
+import { type Lab, linkTo, pinName } from './kubo-engines.ts';
+import { add, type KuboStore, openKuboStore, poll, stateOf, v1 } from './kubo-store.ts';
 
 let lab: Lab;
 let kubo: ForeignKubo;
 let engine: Awaited<ReturnType<Lab['engine']>>;
 /** An embedded engine without a kubo. */
 let plain: ContentEngine;
+let ipfsAdd: KuboStore['ipfsAdd'];
 
 const soon = { timeoutMs: 30_000 };
-const poll = <T>(ask: () => Promise<T> | T) => expect.poll(ask, { timeout: 30_000 });
-const v1 = (cid: string): string => cidText(parseCid(cid, 'cid'));
 const pins = () => kubo.ipfs('pin', 'ls', '--type', 'recursive', '--names');
-const stateOf = async (on: ContentEngine, cid: string) => (await on.pinsOf([cid]))[0]?.state;
-
-async function add(to: ContentEngine, seed: number, bytes = 1000): Promise<string> {
-  const { cid } = await to.add(entriesOf({ f: bytesOf(seed, bytes) }), () => undefined);
-  to.releaseAdded([cid]);
-  return cid;
-}
-
-function fileOf(cid: string): string {
-  const name = blockKey(parseCid(cid, 'cid')).slice(1);
-  return globSync(join(kubo.folder, 'blocks', '*', `${name}.data`))[0] ?? '';
-}
-
-function ipfsAdd(seed: number, bytes: number, ...flags: string[]): Promise<string> {
-  const file = join(lab.base, `file-${seed}`);
-  writeFileSync(file, bytesOf(seed, bytes));
-  return kubo.ipfs('add', '-Q', ...flags, file);
-}
 
 beforeAll(async () => {
-  lab = await openLab();
-  kubo = await lab.kubo('a');
-  [engine, plain] = await Promise.all([
-    lab.engine('a', 'kubo', linkTo(kubo.url)),
-    lab.engine('plain', 'embedded', null),
-  ]);
-  introduce(engine, plain);
+  ({ lab, kubo, engine, plain, ipfsAdd } = await openKuboStore('kubo'));
 });
 afterAll(() => lab.close());
 
@@ -84,27 +53,6 @@ test('a pin that vanished is restored, with its blocks from another member', asy
   engine.setKubo(linkTo(kubo.url));
   await poll(pins).toContain(`${cid} recursive ${pinName}`);
   expect(lab.events).toContainEqual({ type: 'content-pin-lost', cid });
-});
-
-test('a block that is corrupt in kubo is replaced', async () => {
-  const cid = await add(plain, 6);
-  await pinHere(engine, cid);
-  const file = fileOf(cid);
-  writeFileSync(file, 'rot');
-  await expect(engine.verify(cid)).rejects.toMatchObject({ code: 'damaged' });
-  await poll(() => stateOf(engine, cid)).toBe('pinned');
-  expect(readFileSync(file)).toEqual(bytesOf(6, 1000));
-});
-
-test('content that was corrupt in kubo before it was pinned does not stay a copy', async () => {
-  const cid = await ipfsAdd(17, 1_500_000, '--cid-version=1');
-  const [leaf = ''] = (await kubo.ipfs('refs', cid)).split('\n');
-  writeFileSync(fileOf(leaf), Buffer.alloc(readFileSync(fileOf(leaf)).length));
-  const lacking = pinStatus(engine, cid, ({ state }) => state === 'unavailable');
-  engine.pin(cid);
-  expect((await lacking).lastError).toContain(`no provider has block ${leaf}`);
-  await engine.unpin(cid);
-  await kubo.ipfs('pin', 'rm', cid);
 });
 
 test('while kubo is down its copies are unavailable and stay; reads use other members', async () => {
@@ -176,13 +124,14 @@ test('kubo fetches a large DAG from its peers itself, and the proofs agree', asy
   engine.setKubo(linkTo(proxy.url, true));
   const status = await pinHere(engine, cid);
   expect(status.blocks).toBe(8);
-  // Only the folder and the file's node are read, a few times each, and none of the six leaves.
+  // Every block is read from kubo and hashed, and the agent writes none but the root.
+  expect(proxy.asked.filter(({ path }) => path.includes('dag/import')).length).toBeLessThan(2);
   const read = proxy.asked.filter(({ path }) => path.includes('block/get'));
   expect(
     new Set(
       read.map(({ path }) => parseCid(/arg=(\w+)/.exec(path)?.[1] ?? '', 'cid')).map(blockKey),
     ).size,
-  ).toBe(2);
+  ).toBe(8);
   engine.setKubo(linkTo(kubo.url));
   await Promise.all([proxy.close(), peer.end()]);
   expect(await pinHere(plain, cid)).toMatchObject({ blocks: 8, bytesDone: status.bytesDone });
@@ -205,8 +154,11 @@ test("content beyond kubo's StorageMax is refused, unless kubo has it already", 
   await poll(async () => (await engine.usage()).bytesFree).toBeLessThan(2_000_000);
   const failed = pinStatus(engine, large, ({ state }) => state === 'failed');
   engine.pin(large);
-  expect((await failed).lastError).toMatch(/^disk-full: 30\d{5} bytes do not fit/);
+  expect((await failed).lastError).toMatch(
+    new RegExp(`^disk-full: 30\\d{5} bytes do not fit: .*StorageMax is ${size + 1_000_000}$`),
+  );
   await engine.unpin(large);
+  await expect(add(engine, 18, 3_000_000)).rejects.toThrow('Datastore.StorageMax');
   await pinHere(engine, there);
   await kubo.ipfs('config', 'Datastore.StorageMax', '10GB');
 });

@@ -1,0 +1,124 @@
+/** Corrupt and missing blocks in a real kubo. Repairs are judged by reading its files. */
+import { readFileSync, rmSync } from 'node:fs';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { bytesOf, pinHere, pinStatus } from '../conformance/content.ts';
+import {
+  add,
+  type KuboStore,
+  kuboEngines,
+  openKuboStore,
+  poll,
+  stateOf,
+  statusOf,
+} from './kubo-store.ts';
+
+describe.each(kuboEngines)('the engine %s', (name) => {
+  let store: KuboStore;
+
+  beforeAll(async () => {
+    store = await openKuboStore(name);
+  });
+  beforeEach(() => void store.lab.events.splice(0));
+  afterAll(() => store.lab.close());
+
+  const reports = () => ({
+    found: store.eventsOf('content-damage').length,
+    repaired: store.eventsOf('damage-repaired').length,
+  });
+
+  /** Copies a file of one block from the other member, corrupts it, and has the engine find that. */
+  async function corruptCopy(seed: number): Promise<string> {
+    const cid = await add(store.plain, seed);
+    await pinHere(store.engine, cid);
+    store.corrupt(cid);
+    await expect(store.engine.verify(cid)).rejects.toMatchObject({ code: 'damaged' });
+    return cid;
+  }
+
+  async function expectRepair(cid: string, seed: number): Promise<void> {
+    await poll(() => stateOf(store.engine, cid)).toBe('pinned');
+    expect(readFileSync(store.fileOf(cid))).toEqual(bytesOf(seed, 1000));
+    expect(reports()).toEqual({ found: 1, repaired: 1 });
+  }
+
+  test('replaces a corrupt block, and reports the finding and the repair once', async () => {
+    await expectRepair(await corruptCopy(1), 1);
+  });
+
+  test.each([
+    ['corrupt', 2, (cid: string) => store.corrupt(cid)],
+    ['missing', 3, (cid: string) => rmSync(store.fileOf(cid))],
+  ])("fails a repair with the remedy while a user's root is %s", async (_, seed, damage) => {
+    const { engine } = store;
+    const theirs = await store.ipfsAdd(seed + 100, 600_000);
+    damage(theirs);
+    const cid = await corruptCopy(seed);
+    await poll(() => statusOf(engine, cid)).toMatchObject({
+      state: 'failed',
+      attempts: expect.toSatisfy((attempts: number) => attempts >= 2),
+      lastError: expect.stringContaining(`run \`ipfs pin rm ${theirs}\``),
+    });
+    await expect(engine.verify(cid)).rejects.toMatchObject({ code: 'damaged' });
+    expect(reports()).toEqual({ found: 1, repaired: 0 });
+    await store.rpc(`pin/rm?arg=${theirs}`);
+    await expectRepair(cid, seed);
+  });
+
+  test.each([
+    ['an error in the stream', 4, '{"Hash":"x","Error":"it is in use"}\n', 'it is in use'],
+    ['a deletion that did not happen', 5, '{"Hash":"x"}\n', 'corrupt again'],
+  ])('does not take %s for a repair', async (_, seed, answer, cause) => {
+    const restore = await store.intercept(async (url) =>
+      url.includes('block/rm') ? answer : undefined,
+    );
+    const cid = await corruptCopy(seed);
+    await poll(async () => (await statusOf(store.engine, cid))?.lastError).toContain(cause);
+    expect(reports()).toEqual({ found: 1, repaired: 0 });
+    await restore();
+    await expectRepair(cid, seed);
+  });
+
+  test('replaces a corrupt root, and protects the copy again', async () => {
+    const { engine, plain, rpc, fileOf } = store;
+    const cid = await add(plain, 6, 2_200_000);
+    await pinHere(engine, cid);
+    // The cluster's peer pins the root, and the agent then removes its own pin.
+    if (name === 'ipfs-cluster') await rpc(`pin/add?arg=${cid}`);
+    const blocks = await store.blocksOf(cid);
+    const before = blocks.map((block) => readFileSync(fileOf(block), 'base64'));
+    store.corrupt(cid);
+    await expect(engine.verify(cid)).rejects.toMatchObject({ code: 'damaged' });
+    await poll(() => stateOf(engine, cid)).toBe('pinned');
+    await engine.collectGarbage();
+    await rpc('repo/gc');
+    expect(blocks.every((block, i) => readFileSync(fileOf(block), 'base64') === before[i])).toBe(
+      true,
+    );
+    expect(await engine.verify(cid)).toMatchObject({ blocks: 4 });
+    expect(reports()).toEqual({ found: 1, repaired: 1 });
+  });
+
+  test('never shows content as pinned that was corrupt in kubo before', async () => {
+    const { engine } = store;
+    const cid = await store.ipfsAdd(7, 1_500_000, '--cid-version=1');
+    onTestFinished(() => engine.unpin(cid));
+    const [, leaf = ''] = await store.blocksOf(cid);
+    store.corrupt(leaf);
+    const ended = pinStatus(engine, cid, ({ state }) => !['queued', 'fetching'].includes(state));
+    engine.pin(cid);
+    expect(await ended).toMatchObject({
+      state: 'unavailable',
+      lastError: expect.stringContaining(`no provider has block ${leaf}`),
+    });
+  });
+
+  test.each([
+    ['corrupt', 8, (cid: string) => store.corrupt(cid)],
+    ['gone', 9, (cid: string) => rmSync(store.fileOf(cid))],
+  ])('writes an added block that kubo believes it has, but that is %s', async (_, seed, damage) => {
+    const cid = await store.ipfsAdd(seed, 1000, '--cid-version=1');
+    damage(cid);
+    expect(await add(store.engine, seed)).toBe(cid);
+    expect(readFileSync(store.fileOf(cid))).toEqual(bytesOf(seed, 1000));
+  });
+});

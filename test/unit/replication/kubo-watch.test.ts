@@ -1,0 +1,54 @@
+/** When the content engine may use this machine's kubo, and the reason when it may not. */
+import { expect, onTestFinished, test } from 'vitest';
+import { AgentError } from '../../../src/base/error.ts';
+import type { DaemonView, Finding } from '../../../src/daemons/api.ts';
+import { refusalFinding } from '../../../src/daemons/authorization.ts';
+import { createKuboWatch } from '../../../src/replication/kubo-watch.ts';
+import { serve } from '../../http-server.ts';
+
+/** The link to a running kubo with this finding, and the calls that it got. */
+async function linkWith(finding: Partial<Finding>, isStore = true) {
+  const calls: string[] = [];
+  const kubo = await serve(async ({ url = '' }, response) => {
+    calls.push(url);
+    response.end('{"Entries":[{"Name":"n1"}]}');
+  });
+  const view = { state: 'running', folder: '/repo', finding: { problems: [], ...finding } };
+  const watch = createKuboWatch({
+    daemon: {
+      view: () => view as unknown as DaemonView,
+      endpoint: () => ({ url: kubo.url, authorization: null, tls: null }),
+    },
+    claim: isStore ? { clusterId: 'c', node: 'n1', isMember: () => true } : null,
+    onChange: () => undefined,
+    onFailure: (error) => expect.unreachable(String(error)),
+  });
+  onTestFinished(async () => {
+    await watch.stop();
+    await kubo.close();
+  });
+  watch.start();
+  await expect.poll(() => watch.link().state).not.toBe('starting');
+  return { link: watch.link(), calls };
+}
+
+test.each(['0.37.0', '0.9.1', '0.37.0-rc1'])('kubo %s is refused untouched', async (version) => {
+  const why = `kubo ${version} is too old to store copies; upgrade it to 0.38 or newer`;
+  expect(await linkWith({ version })).toEqual({ link: { state: 'down', why }, calls: [] });
+});
+
+test.each(['0.38.0', '0.100.0', '1.0.0', 'custom'])('kubo %s is used', async (version) => {
+  expect((await linkWith({ version })).link).toMatchObject({ state: 'up', folder: '/repo' });
+});
+
+test('an old kubo is still a source of blocks', async () => {
+  expect((await linkWith({ version: '0.20.0' }, false)).link.state).toBe('up');
+});
+
+test('a kubo that refuses the credentials is down for that reason', async () => {
+  const finding = refusalFinding(new AgentError('unauthorized', 'HTTP 403'), 'ipfs', null);
+  expect((await linkWith(finding)).link).toEqual({
+    state: 'down',
+    why: expect.stringMatching(/check daemons.ipfs.auth \(HTTP 403\)/),
+  });
+});
