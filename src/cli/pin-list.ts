@@ -8,6 +8,7 @@
 import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
 import type { Pin } from '../client/index.ts';
+import { isAgentsPin } from '../daemons/kubo/agent-pins.ts';
 import { cidOf } from '../http/cid-reference.ts';
 import { briefly, firstIssues } from '../wire/decode-checked.ts';
 
@@ -54,8 +55,9 @@ const kuboPin = z.object({
 const refuse = (why: string): AgentError => new AgentError('bad-request', why);
 
 function kuboLine(cid: string, type: string, name: string): PinLine {
+  // A pin of an agent protects a copy. It is no wish of a user, and its name is not the content's.
+  if (type === 'indirect' || isAgentsPin(cid, name)) return 'skipped';
   cidOf(cid);
-  if (type === 'indirect') return 'skipped';
   if (type === 'direct')
     throw refuse(`${cid} is a direct pin, but pins here are recursive; pin add pins its whole DAG`);
   if (type !== 'recursive')
@@ -77,7 +79,7 @@ function clusterLine(pin: z.infer<typeof clusterPin>, nowMs: number): PinLine {
   // Older releases write the Unix epoch for "never".
   const expiresAt = end && Date.parse(end) > 0 ? end : undefined;
   if (expiresAt !== undefined && Date.parse(expiresAt) <= nowMs) return 'skipped';
-  kuboLine(pin.cid, pin.mode || 'recursive', '');
+  if (kuboLine(pin.cid, pin.mode || 'recursive', pin.name ?? '') === 'skipped') return 'skipped';
   return {
     cid: pin.cid,
     name: pin.name || undefined,
@@ -109,6 +111,8 @@ export function readPinLine(line: string, nowMs: number): PinLine {
   } catch {
     throw refuse('it is not valid JSON; each line needs one whole object');
   }
+  if ('Keys' in value)
+    throw refuse('this is a whole list in one object; run ipfs pin ls with --stream');
   if (!('Cid' in value)) return clusterLine(checked(clusterPin, value), nowMs);
   const { Cid, Type, Name } = checked(kuboPin, value);
   return kuboLine(Cid, Type, Name);

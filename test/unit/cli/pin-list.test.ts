@@ -1,6 +1,8 @@
 /** The lines that `pin import` reads. */
+import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
 import { readPinLine } from '../../../src/cli/pin-list.ts';
+import { holdOf, wrapperOf } from '../../../src/daemons/kubo/agent-pins.ts';
 
 const cid = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG';
 const nowMs = Date.parse('2026-01-01T00:00:00Z');
@@ -30,6 +32,13 @@ test.each([
   [`${cid} recursive my  holiday`, { cid, name: 'my  holiday' }],
   [`{"Cid":"${cid}","Name":"","Type":"recursive"}`, { cid }],
   [`${cid} indirect`, 'skipped'],
+  [`${cid} recursive bellwether:c1`, 'skipped'],
+  [`{"Cid":"${cid}","Name":"bellwether:c1","Type":"recursive"}`, 'skipped'],
+  [exported({ name: 'bellwether:c1' }), 'skipped'],
+  [`${wrapperOf(CID.parse(cid).toV1())} recursive`, 'skipped'],
+  [`${holdOf('bellwether:c1', CID.parse(cid).toV1())}`, 'skipped'],
+  [`${cid} recursive my bellwether:notes`, { cid, name: 'my bellwether:notes' }],
+  ['bafyqabfbmfqqc recursive', { cid: 'bafyqabfbmfqqc' }],
   ['# pins', 'blank'],
   [exported({}), { cid, max: 100 }],
   [exported({ cid: { '/': cid }, replication_factor_max: 0 }), { cid }],
@@ -47,6 +56,7 @@ test.each([
 test.each([
   [cid.slice(0, -3), 'It takes a CID'],
   [`${cid} ${cid}`, 'after the CID comes'],
+  [`{"Keys":{"${cid}":{"Type":"recursive"}}}`, '--stream'],
   [`${cid} direct`, 'direct pin'],
   [exported({ mode: 'direct' }), 'direct pin'],
   [exported({}).slice(0, -5), 'not valid JSON'],
