@@ -19,8 +19,8 @@ export interface TurnDeps {
   readonly isAlive: (peer: PeerId) => boolean;
 }
 
-/** Reasons against a stop that waiting does not end in a cluster of one or two voters. */
-const downtime = ['quorum', 'no-heir', 'pins'];
+/** Reasons against a stop that an operator who accepts downtime has overruled. */
+const downtime = ['quorum', 'no-heir', 'pins', 'rehashing'];
 
 export function createTurn(deps: TurnDeps, store: RecordStore) {
   const { node, operations } = deps;
