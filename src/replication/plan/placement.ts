@@ -80,7 +80,9 @@ function exclusionOf(request: PlacementRequest, node: NodeView): Exclusion | nul
     if (bytesFree < bytesNeeded) return { peer, code: 'no-room', bytesFree, bytesNeeded };
   }
   // Checked last: a node that is excluded only for one of these may be the last resort.
-  if (restingStateOf(node.claim, request.moment).type === 'absent' || isStoreDown(node))
+  const isOverdue = restingStateOf(node.claim, request.moment).type === 'absent';
+  // Allocating a stray copy ends an exception, which may be what keeps its node from vouching.
+  if ((isOverdue && !request.strays.has(peer)) || isStoreDown(node))
     return { peer, code: 'not-vouching' };
   return node.flapping ? { peer, code: 'flapping' } : null;
 }

@@ -193,6 +193,11 @@ describe('repair', () => {
     expect(changes(planOf({ pins, nodes: all }))).toMatchObject([
       { cid: 'new', peers: ['node-1', 'node-2'] },
     ]);
+    // Its surplus copies are allocated, or its list could never get shorter.
+    const copiesOf = () => [copy('node-1'), copy('node-2')];
+    expect(changes(planOf({ pins: pins.slice(1), nodes: all, copiesOf }))).toMatchObject([
+      { cid: 'short', added: ['node-2'] },
+    ]);
   });
 
   test('one lost copy of three moves nothing while two are counted on', () => {
