@@ -4,9 +4,11 @@
  */
 import { Readable } from 'node:stream';
 import type { Span } from '../content/api.ts';
+import { swept } from '../system/buffer-sweeper.ts';
 import { ProblemError } from './problem.ts';
 import type { Exchange } from './route.ts';
 
+const sliceBytes = 256 * 1024;
 const oneRange = /^bytes=(?:(\d+)-(\d*)|-(\d+))$/i;
 
 /** The requested span, or undefined for the whole file. Throws 416 if it is out of range. */
@@ -32,12 +34,15 @@ export async function started(source: AsyncIterable<Uint8Array>): Promise<Readab
   let next = await iterator.next();
   async function* rest(): AsyncIterable<Uint8Array> {
     try {
-      for (; next.done !== true; next = await iterator.next()) yield next.value;
+      for (; next.done !== true; next = await iterator.next())
+        // In slices, the stream's buffer and the socket's share one block.
+        for (let at = 0; at < next.value.length; at += sliceBytes)
+          yield next.value.subarray(at, at + sliceBytes);
     } finally {
       if (next.done !== true) await iterator.return?.();
     }
   }
-  const bytes = Readable.from(rest(), { objectMode: false });
+  const bytes = Readable.from(swept(rest()), { objectMode: false });
   // A generator that never started does not run its `finally`.
   bytes.once('close', () => void iterator.return?.());
   return bytes;

@@ -8,10 +8,11 @@ import { runInNewContext } from 'node:vm';
 const sweepBytes = 8 * 1024 * 1024;
 
 let collect: ((how: { type: 'minor' }) => void) | undefined;
+/** Counts all streams of the thread, because many short ones leave garbage too. */
+let bytes = 0;
 
 /** Passes the chunks on, and collects this thread's young garbage after every few megabytes. */
 export async function* swept(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  let bytes = 0;
   for await (const chunk of source) {
     bytes += chunk.length;
     yield chunk;

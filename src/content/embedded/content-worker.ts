@@ -7,6 +7,7 @@ import { getPriority, setPriority } from 'node:os';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
+import { swept } from '../../system/buffer-sweeper.ts';
 import type { PinStatus } from '../api.ts';
 import type { RefusedPeer } from './content-host.ts';
 import { type ContentService, openContentService } from './content-service.ts';
@@ -148,7 +149,7 @@ const sendBytes = (
   open: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
 ): Promise<null> =>
   sendFrom(stream, async (send, signal) => {
-    for await (const bytes of open(signal)) await send(bytes);
+    for await (const bytes of swept(open(signal))) await send(bytes);
   });
 
 /** Runs an import on the entries that arrive at `stream`, and reports its progress there. */
