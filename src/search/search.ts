@@ -9,6 +9,7 @@ import { asAgentError, type ErrorCode } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { IndexConfig } from '../node/config/search-schema.ts';
 import type { Node } from '../node/node.ts';
+import { freeBytesOf } from '../store/disk.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
@@ -84,14 +85,17 @@ export function startSearch(deps: SearchDeps): Search {
   const isUp = (peer: PeerId): boolean => !['failed', 'left'].includes(deps.health.of(peer).state);
   const members = () => node.directory.configuration().members;
   const room = createDiskRoom({
-    disks: () =>
-      members().flatMap(({ name, peerId }): MemberDisk[] => {
+    disks: async () => {
+      // Measured now, because a job starts right after its content has been stored here.
+      const ownBytes = await freeBytesOf(deps.dataDir).catch(() => null);
+      return members().flatMap(({ name, peerId }): MemberDisk[] => {
         const { record, recordAgeMs } = deps.health.of(peerId);
-        const freeBytes = record?.resources?.diskFreeBytes ?? null;
+        const freeBytes = peerId === self ? ownBytes : (record?.resources?.diskFreeBytes ?? null);
         if (freeBytes === null || !isUp(peerId)) return [];
         const reserveBytes = record?.figures?.reserve_bytes ?? deps.reserveBytes;
         return [{ name, freeBytes, reserveBytes, ageMs: recordAgeMs ?? 0 }];
-      }),
+      });
+    },
     writers: () => members().filter(({ role }) => indexes(role)).length,
     catalogBytes: () => largestDatabaseIn(deps.catalogDir),
     nowMs: () => performance.now(),

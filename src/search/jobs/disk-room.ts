@@ -28,7 +28,7 @@ export interface MemberDisk {
 
 export interface DiskRoomDeps {
   /** The members that are up and have reported their disk. */
-  readonly disks: () => readonly MemberDisk[];
+  readonly disks: () => Promise<readonly MemberDisk[]>;
   /** How many nodes may be writing results at once. */
   readonly writers: () => number;
   /** The size of this node's catalog, which is about that of every member's. */
@@ -60,7 +60,7 @@ export function createDiskRoom(deps: DiskRoomDeps): DiskRoom {
     if (catalog === null || nowMs() - catalog.atMs > catalogLastsMs)
       catalog = { atMs: nowMs(), bytes: deps.catalogBytes().catch(() => 0) };
     const snapshotBytes = databaseRoom.leastBytes + databaseRoom.times * (await catalog.bytes);
-    return deps.disks().map((disk) => {
+    return (await deps.disks()).map((disk) => {
       const reserveBytes = Math.max(disk.reserveBytes, snapshotBytes);
       return { ...disk, reserveBytes, roomBytes: disk.freeBytes - reserveBytes - marginBytes };
     });

@@ -7,7 +7,7 @@ function open(freeMebibytes: number, catalogBytes = 0) {
   const state = { nowMs: 0, measuredMs: 0, freeBytes: freeMebibytes * mebibyte };
   const reserveBytes = 256 * mebibyte;
   const room = createDiskRoom({
-    disks: () => [
+    disks: async () => [
       { name: 'large', freeBytes: 1e12, reserveBytes, ageMs: 0 },
       {
         name: 'small',
