@@ -24,6 +24,7 @@ const benches = {
   'car-import': () => import('./car-import.mjs'),
   gossip: () => import('./gossip.mjs'),
   scale: () => import('./scale.mjs'),
+  overload: () => import('./overload.mjs'),
   limits: () => import('./limits.mjs'),
 };
 
@@ -58,6 +59,7 @@ const { values, positionals } = parseArgs({
     seconds: { type: 'string' },
     corpus: { type: 'string' },
     count: { type: 'string' },
+    only: { type: 'string' },
     json: { type: 'boolean', default: false },
   },
 });
