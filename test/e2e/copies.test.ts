@@ -115,8 +115,9 @@ test('a running upload keeps no removed content on its node', async () => {
   });
   await remove(cid);
   await eventually('the copy is dropped', async () => {
-    const { text } = await call('worker-1', 'GET', '/v1/events?type=copy-forgotten');
-    return text.includes(cid);
+    const { text } = await call('worker-1', 'GET', '/v1/events?last=100');
+    const { events } = JSON.parse(text) as { events: { type: string; data: { cid?: string } }[] };
+    return events.some(({ type, data }) => type === 'copy-forgotten' && data.cid === cid);
   }).finally(() => writer.close());
   await upload;
 });
