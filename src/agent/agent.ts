@@ -406,7 +406,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     addCar: async (car, how) => content().addCar(car, how),
     block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),
-    ls: async (cid, path, signal) => (content() as Pick<Agent, 'ls'>).ls(cid, path, signal),
+    ls: async (cid, path, signal) => content().ls(cid, path, signal),
     pin: async (cid) => {
       const pin = await content().pin(cid);
       return { ...pin, followerCopies: await daemons.followerCopies(pin) };

@@ -63,7 +63,7 @@ export interface Replication {
   block(where: BlockPlace): Promise<Uint8Array>;
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
   car(cid: CidText): AsyncIterable<Uint8Array>;
-  ls(cid: CidText, path: string): ReturnType<ContentEngine['ls']>;
+  ls(cid: CidText, path: string, signal?: AbortSignal): ReturnType<ContentEngine['ls']>;
   pin(cid: CidText): Promise<PinReport>;
   pins(after: string | null, limit: number): Promise<{ pins: PinReport[]; next: string | null }>;
   /** The blocks of these pins as a CAR, as far as they can be had; for a backup. */

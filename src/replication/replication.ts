@@ -223,9 +223,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),
     cat,
     car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }),
-    ls: async (cid, path) => {
+    ls: async (cid, path, signal) => {
       await started();
-      return engine.ls(cid, path, { timeoutMs: readTimeoutMs });
+      return engine.ls(cid, path, { timeoutMs: readTimeoutMs, signal });
     },
     pin: reports.pin,
     pins: reports.pins,

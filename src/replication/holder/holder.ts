@@ -124,7 +124,7 @@ export function createHolder(view: HolderView, options: HolderOptions): Holder {
     },
     onEvent,
     onSuspended: drops.revokeReleases,
-    services: { order: (order) => executeOrder(order, { runtime, tracker, drops, scrub }) },
+    services: { order: (order) => executeOrder(order, { runtime, tracker, drops }) },
   });
   return { ...machine, usage: store.usage, scrub: scrub.progress };
 }

@@ -6,13 +6,11 @@ import { attempt, type Procedure, type Runtime } from '../machine/runtime.ts';
 import type { HolderCalls } from './api.ts';
 import type { Drops } from './drops.ts';
 import type { PinTracker } from './pin-tracker.ts';
-import type { Scrub } from './scrub.ts';
 
 interface Parts {
   readonly runtime: Runtime<HolderCalls>;
   readonly tracker: PinTracker;
   readonly drops: Drops;
-  readonly scrub: Scrub;
 }
 
 type Challenges = Extract<Order['order'], { type: 'challenges' }>;
@@ -37,11 +35,10 @@ function* proveAll(
   });
 }
 
-function* verify(cid: CidText, { runtime, tracker, drops, scrub }: Parts): Procedure<number> {
+function* verify(cid: CidText, { runtime, tracker, drops }: Parts): Procedure<number> {
   if (drops.isDropping(cid)) throw new AgentError('unavailable', `${cid} is being dropped here`);
   const outcome = yield* attempt(runtime.call('store.verify', { cid }));
   if (outcome.ok) return outcome.value.blocks;
-  if (outcome.error.code === 'damaged') scrub.damaged();
   if (outcome.error.code === 'not-found') tracker.recheck([cid]);
   throw outcome.error;
 }

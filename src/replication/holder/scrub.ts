@@ -21,7 +21,7 @@ const notRead: ReadonlySet<ErrorCode> = new Set(['unavailable', 'stopped', 'over
 
 export interface Scrub {
   start(): void;
-  /** Damage was found. */
+  /** The store has found damage that it did not know of. */
   damaged(): void;
   isUrgent(): boolean;
   readonly progress: Holder['scrub'];
@@ -73,10 +73,8 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
     if (outcome.ok) return;
     const { error } = outcome;
     if (notRead.has(error.code)) throw error;
-    if (error.code === 'damaged') {
-      current.damaged += 1;
-      damaged();
-    }
+    // The store reports new damage as an event, as it does for every read.
+    if (error.code === 'damaged') current.damaged += 1;
     // One unreadable copy must not keep the pass from the others. `not-found`: it was dropped.
     else if (error.code !== 'not-found') runtime.failure('a copy was not read', error);
   }

@@ -29,15 +29,16 @@ test('it spreads one pass over the period, and goes on after a restart', () => {
   expect(second.seen.verified.length).toBeLessThan(60);
 });
 
-test('damage that the scrub finds makes it read all copies at once', () => {
-  const holder = startHolder({ pins, held });
+test('a copy that is known to be damaged starts no further pass', () => {
+  const holder = rehashing();
   const verify = holder.handlers['store.verify'];
-  holder.handlers['store.verify'] = () => {
-    holder.handlers['store.verify'] = verify;
-    throw new AgentError('damaged', 'a flipped bit');
+  holder.handlers['store.verify'] = (args) => {
+    if (args.cid === 'pin150') throw new AgentError('damaged', 'it waits for its repair');
+    return verify(args);
   };
-  holder.pass(scrubPeriodMs / 100 + 1000);
-  expect(new Set(holder.seen.verified).size).toBe(100);
+  holder.release();
+  holder.pass(1000);
+  expect([holder.seen.verified.length, holder.state()?.type]).toEqual([99, 'vouching']);
 });
 
 test('after damage that a read finds, the node vouches for nothing until all is re-hashed', () => {
