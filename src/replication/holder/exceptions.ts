@@ -4,6 +4,7 @@
  */
 import type { CidText } from '../../base/brand.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
+import { createSharedErrors } from '../machine/shared-errors.ts';
 
 export interface Exceptions {
   get(cid: CidText): CopyStatus | undefined;
@@ -20,6 +21,7 @@ export function createExceptions(
   sizeMax: number,
 ): Exceptions {
   const listed = new Map<CidText, CopyStatus>();
+  const shared = createSharedErrors();
   return {
     get: (cid) => listed.get(cid),
     all: () => [...listed.values()],
@@ -27,9 +29,10 @@ export function createExceptions(
       const { cid, state, attempts, bytesDone } = status;
       const old = listed.get(cid);
       if (old === undefined && listed.size >= sizeMax) return false;
-      listed.set(cid, status);
+      const kept = shared(status);
+      listed.set(cid, kept);
       const isSame = old?.state === state && old.attempts === attempts;
-      if (!isSame || old.bytesDone !== bytesDone) onChange(cid, status);
+      if (!isSame || old.bytesDone !== bytesDone) onChange(cid, kept);
       return true;
     },
     remove: (cid) => {

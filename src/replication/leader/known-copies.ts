@@ -43,7 +43,7 @@ function withAnswer(node: NodeView, answer: readonly CopyStatus[], nowMs: Ms): N
   for (const status of answer) {
     const reported = node.listed.get(status.cid);
     // A report has the progress of a running fetch, which the node's table lacks.
-    const isRunning = status.state !== 'pinned' && reported?.status.state !== 'pinned';
+    const isRunning = status.state !== 'pinned' && reported?.status.state === 'fetching';
     listed.set(status.cid, (isRunning && reported) || { status, sinceMs: nowMs });
   }
   return { ...node, listed, claim: isSound(node.claim) ? { type: 'listing' } : node.claim };

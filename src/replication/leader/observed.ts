@@ -8,6 +8,7 @@
 import { assert } from '../../base/assert.ts';
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { CopyStatus, Report } from '../../wire/node-message.ts';
+import { createSharedErrors } from '../machine/shared-errors.ts';
 import { isSound } from '../plan/copy-state.ts';
 import type { Check, Claim, ListedCopy } from '../plan/observed.ts';
 
@@ -169,6 +170,7 @@ const isStarting = (claim: Claim): boolean => claim.type === 'none' && claim.cau
 
 export function createObserved(): Observed {
   const nodes = new Map<PeerId, KeptNode>();
+  const shared = createSharedErrors();
 
   return {
     accept: (from, report, { claim, nowMs, lastsMs }) => {
@@ -197,7 +199,7 @@ export function createObserved(): Observed {
       const changed = new Set<CidText>();
       for (const status of report.pins) {
         node.unreported?.delete(status.cid);
-        if (take(node, status, nowMs)) changed.add(status.cid);
+        if (take(node, shared(status), nowMs)) changed.add(status.cid);
       }
       for (const cid of [...report.gone, ...(report.more ? [] : (node.unreported ?? []))]) {
         drop(node, cid);

@@ -10,7 +10,7 @@ export const limits = {
   /** Pins in one report, and copies that one answer releases. */
   report: reportPinsMax,
   /** A node with more exceptions cannot vouch for its other copies. */
-  exceptions: 30_000,
+  exceptions: 20_000,
   /** A holder's round stops looking for copies to check once it has this many. */
   checks: 5000,
   /** Pages that a fast scan compares in one round. */
