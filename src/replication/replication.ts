@@ -170,14 +170,16 @@ export function createReplication(deps: ReplicationDeps): Replication {
     yield* engine.cat(cid, path, { timeoutMs: readTimeoutMs, span });
   }
 
-  /** Without a machine there is no report to judge by. */
+  /** Without a machine there is no report to judge by, only the role and the allocations. */
   async function holding(peer: PeerId, waitMs: Ms): ReturnType<Replication['holding']> {
     try {
       return await leader.request('stopImpact', { peer, waitMs });
     } catch (thrown) {
       if (asAgentError(thrown).code !== 'not-leader') throw thrown;
       const { count } = (await query('allocations.count', { peer })) as { count: number };
-      return { held: null, allocated: count };
+      const member = directory.configuration().members.find(({ peerId }) => peerId === peer);
+      const mayHold = count > 0 || (member !== undefined && isStoring(member.role));
+      return { held: mayHold ? null : [], allocated: count };
     }
   }
 
