@@ -85,7 +85,8 @@ function mayHold(pin: PinRecord, own: NodeView, { nowMs }: Cluster): boolean {
   if (!isStoring(own.role) && mayDrop(pin, own.peer)) return false;
   const { type } = copyStateOf(pin, own, { nowMs, graceMs: Infinity });
   if (type !== 'absent') return type !== 'incomplete';
-  return own.claim.type === 'vouching' && pin.version > own.claim.through && pin.bytes !== null;
+  if (pin.bytes === null || own.claim.type === 'listing') return false;
+  return own.claim.type === 'none' || pin.version > own.claim.through;
 }
 
 const verifiedOf = ({ others }: JudgedPin) => others.filter(({ state }) => isVerified(state));
@@ -141,7 +142,8 @@ function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Proce
   // A leecher or witness may hold copies from an earlier role. They count until others have them.
   if (own === null || (!isStoring(own.role) && allocated === 0 && own.listed.size === 0))
     return { ...settled, held: [] };
-  if (own.claim.type === 'none') {
+  // A damaged store is taken to hold every copy that it may, so that its node can stop for repair.
+  if (own.claim.type === 'none' && !['store-down', 'rehashing'].includes(own.claim.cause)) {
     const { cause } = own.claim;
     return { ...settled, held: null, ...(cause !== 'not-reported' && { cause }) };
   }

@@ -99,6 +99,20 @@ test('all pins of a node are counted, and exceptions are believed over placement
   expect([risked(leader, 'a'), risked(leader, 'b')]).toEqual([2000, null]);
 });
 
+test.each(['store-down', 'rehashing'] as const)(
+  'a node in the state %s may stop only if the others have every pin',
+  (state) => {
+    const leader = startLeader(spare(3));
+    leader.settle();
+    leader.node('b').says = state;
+    leader.settle(1000);
+    expect([risked(leader, 'a'), risked(leader, 'b')]).toEqual([3, 0]);
+    leader.node('a').listed = [pinStatus(cidAt(1), 'unavailable')];
+    leader.settle(1000);
+    expect(risked(leader, 'b')).toBe(1);
+  },
+);
+
 test('a node whose link has closed is not relied on', () => {
   const leader = startLeader(spare(3));
   leader.settle();
