@@ -4,6 +4,7 @@
  */
 import type { Ms } from '../base/brand.ts';
 import type { Warning } from '../node/config/warnings.ts';
+import { damageFoundIn } from '../node/telemetry/damage-events.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 
 const shownMs: Ms = 24 * 3_600_000;
@@ -11,16 +12,17 @@ const shownMs: Ms = 24 * 3_600_000;
 export function incidentWarnings(events: readonly AgentEvent[], wallMs: Ms): Warning[] {
   /** By subject, so that only the newest event of each is shown. */
   const warnings = new Map<string, Warning>();
-  for (const { type, data, at } of events) {
-    if (type !== 'log-went-backwards' && type !== 'damage-repaired') continue;
+  for (const event of events) {
+    const { type, data, at } = event;
     if (wallMs - Date.parse(at) >= shownMs) continue;
-    if (type === 'damage-repaired')
-      warnings.set(data.what, {
-        code: type,
-        detail: `damaged data was found at ${at}: ${data.detail}`,
+    const damage = damageFoundIn(event);
+    if (damage !== null)
+      warnings.set(damage.what, {
+        code: 'damage-repaired',
+        detail: `damaged data was found at ${at}: ${damage.detail}`,
         remedy: "it is repaired automatically; check this machine's disk",
       });
-    else
+    if (type === 'log-went-backwards')
       warnings.set(data.peer, {
         code: type,
         detail: `at ${at}, ${data.name} had lost log entry ${data.lost}, which it had acknowledged`,

@@ -114,9 +114,12 @@ export function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
 
   return {
     storage,
-    /** Reports a stored block that is corrupt or gone. A store in kubo reports its repair later. */
-    onDamage: (detail: string): void =>
-      deps.onDamage({ what: 'block', detail, ...(inKubo !== null && { awaitsRepair: true }) }),
+    /** Reports a stored block that is corrupt or gone. */
+    onDamage: (detail: string): void => deps.onDamage({ what: 'block', detail }),
+    /** Reports that such a block was read back. A store in kubo reports that by itself. */
+    onRepair: (detail: string): void => {
+      if (inKubo === null) onBackend({ type: 'damage-repaired', what: 'block', detail });
+    },
     /** The blocks that members may fetch from this node. */
     served: {
       bytesOf: (key) => (isDown() ? null : holderOf(key).bytesOf(key)),

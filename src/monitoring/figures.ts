@@ -1,6 +1,7 @@
 /** Collects the numbers that the history keeps and that a node gossips for the alert rules. */
 import type { Ms } from '../base/brand.ts';
 import type { DaemonType, DaemonView } from '../daemons/api.ts';
+import { damageFoundIn } from '../node/telemetry/damage-events.ts';
 import type { AgentEvent } from '../node/telemetry/event-log.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
@@ -58,8 +59,9 @@ function gossipedFigures(input: GossipInput): Figures {
   const { lotus_epochs_behind, follower_connected, follower_pins_missing } = daemonFigures(
     input.daemons,
   );
-  const repairs = input.events.filter(
-    ({ type, at }) => type === 'damage-repaired' && input.wallMs - Date.parse(at) < damageCountedMs,
+  const findings = input.events.filter(
+    (event) =>
+      damageFoundIn(event) !== null && input.wallMs - Date.parse(event.at) < damageCountedMs,
   );
   return known({
     lotus_epochs_behind,
@@ -69,7 +71,7 @@ function gossipedFigures(input: GossipInput): Figures {
     bytes_free: input.replication?.bytesFree,
     reserve_bytes: input.reserveBytes,
     certificate_expires: input.certificateExpires,
-    damage_repairs: repairs.length === 0 ? null : repairs.length,
+    damage_repairs: findings.length === 0 ? null : findings.length,
   });
 }
 

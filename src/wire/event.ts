@@ -20,6 +20,8 @@ type AgentEvents = {
   failure: { what: string; code: string; detail: string };
   /** Not stored: sent first to a client that asks for events beyond the end of the history. */
   'history-restarted': { after: number };
+  /** Stored content is corrupt or gone, and is fetched again. */
+  'damage-found': { what: 'block'; detail: string };
   /** Stored data was damaged, and was restored from another copy or made anew. */
   'damage-repaired': { what: 'log' | 'block' | 'host-key'; detail: string };
   'log-note': { note: string };

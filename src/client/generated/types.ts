@@ -46,6 +46,15 @@ export type AgentEvent =
   | {
       seq: number;
       at: string;
+      type: 'damage-found';
+      data: {
+        what: 'block';
+        detail: string;
+      };
+    }
+  | {
+      seq: number;
+      at: string;
       type: 'damage-repaired';
       data: {
         what: 'log' | 'block' | 'host-key';

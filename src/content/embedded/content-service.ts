@@ -6,7 +6,7 @@
 import type { CID } from 'multiformats/cid';
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError } from '../../base/error.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../../wire/network-key.ts';
 import {
   type BlockPlace,
@@ -126,8 +126,8 @@ export async function openContentService(
     collector.arrived([status.cid]); // its list may be what is damaged
     runner.kick(); // it is due again
   };
-  const { onDamage } = backend;
-  const sound = createVerifiedBlocks({ table, store, onLost, onDamage });
+  const { onDamage, onRepair } = backend;
+  const sound = createVerifiedBlocks({ table, store, onLost, onDamage, onRepair });
   const checking = { table, store, sound, onLost, onDamage, signal };
   const listAudit = createListAudit(checking);
 
@@ -193,7 +193,14 @@ export async function openContentService(
     if (current.addresses.join() !== last.addresses.join()) deps.onMoved(current);
   }, addressCheckMs);
   // An error ends the thread, and the next thread opens what is on the disk then.
-  const storeTimer = setInterval(watch.check, storeCheckMs);
+  const storeTimer = setInterval(() => {
+    try {
+      watch.check();
+    } catch (thrown) {
+      onDamage(asAgentError(thrown).message);
+      throw thrown;
+    }
+  }, storeCheckMs);
 
   const possession = createPossession(checking);
   const reading = {

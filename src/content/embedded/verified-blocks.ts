@@ -43,6 +43,8 @@ export interface VerifiedBlocksDeps {
   readonly onLost: (status: PinStatus) => void;
   /** A stored block turned out to be corrupt, unreadable or gone. */
   readonly onDamage?: (detail: string) => void;
+  /** Such a block was read from the disk with the right hash. */
+  readonly onRepair?: (detail: string) => void;
 }
 
 interface Defect {
@@ -111,7 +113,7 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
     const mayClear = bad.has(key) && !store.isWriting(key);
     const seen = await see(key);
     if (seen instanceof Uint8Array) {
-      if (mayClear) bad.delete(key);
+      if (mayClear && bad.delete(key)) deps.onRepair?.(`block ${key} was read back intact`);
       return seen;
     }
     // Serialize per block, so that one caller does not forget a block that another just repaired.

@@ -103,8 +103,6 @@ export interface ErrorData {
 export interface Damage {
   readonly what: 'block' | 'host-key';
   readonly detail: string;
-  /** The repair may fail, so the store reports it separately once it has read it back. */
-  readonly awaitsRepair?: true;
 }
 
 export type FromWorker =

@@ -72,8 +72,7 @@ export function createKuboDamage(deps: DamageDeps) {
     /** A write has found a corrupt block. After a restart, only the table knows that it is old. */
     onCorrupt: (key: BlockKey): void => {
       const detail = `block ${key} does not match its hash`;
-      if (!unrepaired.has(key) && !queries.isLost(key))
-        deps.onDamage({ what: 'block', detail, awaitsRepair: true });
+      if (!unrepaired.has(key) && !queries.isLost(key)) deps.onDamage({ what: 'block', detail });
       expectRepair(key);
     },
     /** kubo has returned the right bytes of this block. */

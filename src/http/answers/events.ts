@@ -42,6 +42,7 @@ const dataOf = {
   stopping: of({ reason: text }),
   failure: of({ what: text, code: text, ...detail }),
   'history-restarted': of({ after: int }),
+  'damage-found': of({ what: z.literal('block'), ...detail }),
   'damage-repaired': of({ what: z.enum(['log', 'block', 'host-key']), ...detail }),
   'log-note': of({ note: text }),
   'event-store-note': of({ note: text }),

@@ -74,7 +74,10 @@ export function engineEvents(
       return;
     }
     if (engineEvent.type === 'content-damage') {
-      if (!engineEvent.damage.awaitsRepair) event('damage-repaired', engineEvent.damage);
+      // The repair of a block may fail, so the store reports it once it has read the block back.
+      const { what, detail } = engineEvent.damage;
+      if (what === 'block') event('damage-found', { what, detail });
+      else event('damage-repaired', { what, detail });
       return;
     }
     const { type, ...data } = engineEvent;

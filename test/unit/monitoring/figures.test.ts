@@ -22,7 +22,8 @@ test('only known figures of running daemons count', () => {
 });
 
 test('a node gossips what the rules need, and the damage of the last hour', () => {
-  const damageAt = (at: string) => ({ type: 'damage-repaired', at }) as AgentEvent;
+  const damageAt = (at: string) =>
+    ({ type: 'damage-found', at, data: { what: 'block' } }) as AgentEvent;
   const figures = createGossipedFigures(() => ({
     daemons,
     replication: null,

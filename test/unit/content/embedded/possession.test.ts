@@ -45,11 +45,13 @@ async function openPinned() {
     rmSync(dir, { recursive: true });
   });
   const damage: string[] = [];
+  const repairs: string[] = [];
   const deps = {
     table,
     store,
     onLost: () => undefined,
     onDamage: (one: string) => damage.push(one),
+    onRepair: (one: string) => repairs.push(one),
   };
   const sound = createVerifiedBlocks(deps);
   for (const block of [root, first, last, other])
@@ -68,7 +70,7 @@ async function openPinned() {
     await expect.poll(() => disk.reads).toEqual(keys);
     return { verifying, resume: resolve };
   }
-  return { dir, disk, table, sound, damage, complete, verify, begin };
+  return { dir, disk, table, sound, damage, repairs, complete, verify, begin };
 }
 
 test('a second verification joins the one that is running', async () => {
@@ -120,14 +122,15 @@ test('an unreadable block is reported once, and keeps its pin from being a copy'
 });
 
 test('a repair counts only if it can be read back', async () => {
-  const { dir, disk, sound, damage } = await openPinned();
+  const { dir, disk, sound, damage, repairs } = await openPinned();
   const repair = (): Promise<void> => sound.put(1, blockKey(first.cid), first.bytes);
   writeFileSync(fileOf(dir, first), 'rot');
   disk.garblesWrites = true;
   for (let i = 0; i < 2; i++) await expect(repair()).rejects.toMatchObject({ code: 'damaged' });
-  expect(damage).toHaveLength(1);
+  expect([damage.length, repairs.length]).toEqual([1, 0]);
   disk.garblesWrites = false;
   await repair();
+  expect(repairs).toHaveLength(1);
   writeFileSync(fileOf(dir, first), 'rot');
   await sound.read(blockKey(first.cid));
   expect(damage).toHaveLength(2);

@@ -41,6 +41,8 @@ test('an engine whose folder is emptied restarts, fetches again and takes adds',
   await add(node);
   remove('*')(node.dir);
   await expect.poll(() => node.events.map(({ type }) => type)).toContain('content-restarted');
+  const damage = node.events.filter(({ type }) => type === 'content-damage');
+  expect(damage).toMatchObject([{ damage: { detail: expect.stringContaining('was deleted') } }]);
   await expectWorking(node);
 });
 
