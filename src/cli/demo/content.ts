@@ -10,7 +10,9 @@ import { Readable } from 'node:stream';
 import type { Client, Pin } from '../../client/index.ts';
 import { readTar } from '../../http/tar-folder.ts';
 import { ExitError } from '../exit-code.ts';
+import type { Io } from '../io.ts';
 import { bytesOf, type Tree, treeOf } from '../local-tree.ts';
+import { clean } from '../table.ts';
 import { hasCopies, upload } from '../upload.ts';
 import type { LocalNode } from './local-cluster.ts';
 import { pinOf, until } from './wait.ts';
@@ -29,9 +31,10 @@ export interface PinnedPart extends Part {
 }
 
 /** What is to be added; refuses a PATH without a file in it. */
-export async function partsOf(path: string): Promise<Part[]> {
+export async function partsOf(path: string, io: Pick<Io, 'err'>): Promise<Part[]> {
   const tree = await treeOf(path);
   if (tree.files === 0) throw new ExitError('not found', `${path}: there is no file in it`);
+  for (const each of tree.skipped) io.err(`left out ${clean(each)}: neither a file nor a folder\n`);
   const name = basename(resolve(path));
   const skipped = new Set(tree.skipped);
   const entries = tree.isFolder ? readdirSync(path).filter((each) => !skipped.has(each)) : [];

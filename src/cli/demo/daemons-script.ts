@@ -260,7 +260,7 @@ function holds({
 }
 
 export async function runDaemonsScript(options: DemoOptions, io: Io): Promise<number> {
-  const parts = await partsOf(options.files);
+  const parts = await partsOf(options.files, io);
   const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
   const say = (text: string): void => io.err(`${text}\n`);
   const foreign = await createForeign();

@@ -100,7 +100,7 @@ export function tryText(
 }
 
 export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
-  const parts = await partsOf(options.files);
+  const parts = await partsOf(options.files, io);
   const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
   const unlock = lockDemo();
   const say = (text: string): void => io.err(`${text}\n`);

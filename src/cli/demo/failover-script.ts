@@ -173,7 +173,7 @@ export function failoverHolds(told: ScriptReport): boolean {
 }
 
 export async function runFailoverScript(options: DemoOptions, io: Io): Promise<number> {
-  const parts = await partsOf(options.files);
+  const parts = await partsOf(options.files, io);
   const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
   const say = (text: string): void => io.err(`${text}\n`);
   const { keep, engine } = options;

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -67,11 +67,15 @@ test('a folder that cannot be made is named', async () => {
 });
 
 test('a small folder becomes a pin per entry, a large one a single pin', async () => {
+  const said: string[] = [];
+  const io = { err: (text: string) => void said.push(text) };
+  symlinkSync('f0', join(folder, 'link'));
   for (let i = 0; i < 3; i++) writeFileSync(join(folder, `f${i}`), 'x');
-  expect((await partsOf(folder)).map(({ name }) => name)).toEqual(['f0', 'f1', 'f2']);
+  expect((await partsOf(folder, io)).map(({ name }) => name)).toEqual(['f0', 'f1', 'f2']);
+  expect(said).toEqual([expect.stringContaining('left out link')]);
   for (let i = 3; i < 20; i++) writeFileSync(join(folder, `f${i}`), 'x');
-  const parts = await partsOf(folder);
+  const parts = await partsOf(folder, io);
   expect(parts.map(({ tree }) => tree.files)).toEqual([20]);
-  expect((await partsOf(join(folder, 'f1'))).map(({ name }) => name)).toEqual(['f1']);
-  await expect(partsOf(join(folder, 'nowhere'))).rejects.toThrow('no such file or folder');
+  expect((await partsOf(join(folder, 'f1'), io)).map(({ name }) => name)).toEqual(['f1']);
+  await expect(partsOf(join(folder, 'nowhere'), io)).rejects.toThrow('no such file or folder');
 });
