@@ -246,16 +246,17 @@ function playLastAct(
   rest(world, { faults, clients, people: act }, limitMs);
 }
 
+/** `checks` are those of the first epoch. A new epoch replaces them in the world. */
 export function reportOf(
   world: World,
+  checks: World['clients'],
   run: Pick<SeedReport, 'seed' | 'failure' | 'episodes'>,
 ): SeedReport {
-  const { queue, clients: checks } = world;
   return {
     ...run,
     hash: world.trace.hash(),
     nodes: world.nodes.length,
-    simulatedMs: queue.nowMs(),
+    simulatedMs: world.queue.nowMs(),
     proposals: checks.proposals(),
     reads: checks.reads(),
     acknowledged: checks.acknowledged(),
@@ -282,7 +283,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
     limits: plan.limits,
     keepTrace: options.keepTrace ?? false,
   });
-  const { queue, prng } = world;
+  const { queue, prng, clients: checks } = world;
   const operator = createOperator(world, prng.fork());
   const roster = createRoster({ world, operator, prng: prng.fork(), spare: plan.spare });
   const faults = createFaults({
@@ -309,7 +310,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedReport {
   } catch (thrown) {
     failure = asSimFailure(thrown, queue.nowMs());
   }
-  const report = reportOf(world, { seed, failure, episodes });
+  const report = reportOf(world, checks, { seed, failure, episodes });
   world.close();
   return report;
 }

@@ -133,7 +133,7 @@ export function runReplicationSeed(seed: number, options: SeedOptions = {}): See
     failure = asSimFailure(thrown, world.queue.nowMs());
   }
   const copies = { adds: users.adds(), ...fleet.checks.tally };
-  const report = { ...reportOf(world, { seed, failure, episodes }), copies };
+  const report = { ...reportOf(world, world.clients, { seed, failure, episodes }), copies };
   fleet.close();
   world.close();
   return report;
