@@ -55,8 +55,9 @@ describe('agents', () => {
     const added = await addFile(cluster, 'worker-1', 'hello', { min: 2, max: 2 });
     for (const cid of [...cids.map(v1), added]) {
       const holders = await user.holders('master-2', cid, 2);
+      // The service replaces a peer that has sent no metric yet, until the mirror corrects that.
+      for (const holder of holders) await poll(() => user.kuboPins(holder)).toContain(cid);
       await poll(() => ctlStates(api, cid)).toEqual(['pinned', 'pinned', 'remote']);
-      for (const holder of holders) expect(await user.kuboPins(holder)).toContain(cid);
     }
     expect(await user.ipfs('master-1', 'cat', added)).toBe('hello'.repeat(1000));
     for (const name of names)
