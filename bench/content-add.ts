@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { AddEntry } from '../src/content/api.ts';
-import { createEmbeddedEngine } from '../src/content/embedded/embedded-engine.ts';
+import { createEmbeddedEngine } from '../src/content/thread/embedded-engine.ts';
 
 const { values } = parseArgs({
   options: {

@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import type { AddEntry, Provider } from '../src/content/api.ts';
-import { createEmbeddedEngine } from '../src/content/embedded/embedded-engine.ts';
+import { createEmbeddedEngine } from '../src/content/thread/embedded-engine.ts';
 
 const networkKey = createHash('sha256').update('bench').digest('hex');
 

@@ -14,7 +14,7 @@ import {
   folderBlock,
   rawBlock,
   stacked,
-} from '../test/unit/content/embedded/dag-blocks.ts';
+} from '../test/unit/content/dag-blocks.ts';
 import { row } from './figures.mjs';
 
 export const indexes = true;

@@ -9,7 +9,7 @@ import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { openCatalog } from '../src/catalog/catalog.ts';
 import { createTables } from '../src/catalog/tables.ts';
-import { blockKey, cidText, rawCode } from '../src/content/cid-text.ts';
+import { blockKey, cidText, rawCode } from '../src/content/formats/cid-text.ts';
 
 const blockBytes = 16;
 const fastWrites = 'PRAGMA synchronous = OFF; PRAGMA cache_size = -500000; BEGIN';

@@ -152,7 +152,7 @@ const { metafile, outputFiles } = await build({
   entryPoints: {
     bellwether: 'src/cli/main.ts',
     [`catalog-worker-${id}`]: 'src/store/catalog-worker.ts',
-    [`content-worker-${id}`]: 'src/content/embedded/content-worker.ts',
+    [`content-worker-${id}`]: 'src/content/thread/content-worker.ts',
     [`extract-process-${id}`]: 'src/search/extract/extract-process.ts',
     [`embed-process-${id}`]: 'src/search/embed/embed-process.ts',
     [`index-process-${id}`]: 'src/search/local/index-process.ts',

@@ -84,8 +84,8 @@ const bans: readonly (readonly [RegExp, string])[] = [
 
 /** Packages that only some folders may import. */
 const owners: readonly (readonly [RegExp, readonly string[]])[] = [
-  [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['mesh', 'content/embedded']],
-  [/^(@helia\/|ipfs-unixfs|blockstore-fs|@ipld\/)/, ['content/embedded']],
+  [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['mesh', 'content/transfer']],
+  [/^(@helia\/|ipfs-unixfs|blockstore-fs|@ipld\/)/, ['content']],
   [/^fastify/, ['http']],
   [/^commander/, ['cli']],
 ];

@@ -5,7 +5,7 @@
  */
 import type { CidText, Ms } from '../base/brand.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
-import type { ImportProfile } from './import-profile.ts';
+import type { ImportProfile } from './formats/import-profile.ts';
 
 export interface AddEntry {
   /** Relative path with `/`; no `..`. A single file has just its name. */

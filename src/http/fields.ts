@@ -9,7 +9,7 @@ import type { Agent, Fresh } from '../agent/api.ts';
 import type { CidText } from '../base/brand.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import { parseDuration } from '../base/units.ts';
-import { pinnableCid } from '../content/cid-text.ts';
+import { pinnableCid } from '../content/formats/cid-text.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import { cidOf } from './cid-reference.ts';
 import { ProblemError } from './problem.ts';

@@ -7,7 +7,7 @@ import type { ServerResponse } from 'node:http';
 import type { Agent } from '../agent/api.ts';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import { createReadMemory, type ReadShare } from '../content/embedded/read-memory.ts';
+import { createReadMemory, type ReadShare } from '../content/formats/read-memory.ts';
 import type { Exchange } from './route.ts';
 
 const mebibyte = 1024 * 1024;

@@ -10,7 +10,7 @@ import { pipeline } from 'node:stream/promises';
 import tar from 'tar-stream';
 import { AgentError, errorText } from '../base/error.ts';
 import type { AddEntry } from '../content/api.ts';
-import { createPace } from '../content/embedded/pace.ts';
+import { createPace } from '../content/formats/pace.ts';
 
 const pathCharactersMax = 4096;
 const nameBytesMax = 255;

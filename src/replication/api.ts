@@ -3,8 +3,8 @@
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { BlockPlace, ContentEngine, Provider, Span } from '../content/api.ts';
-import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
-import type { KuboLink } from '../content/kubo/kubo-link.ts';
+import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
+import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import type { Daemons } from '../daemons/local-daemons.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Config } from '../node/config/config.ts';

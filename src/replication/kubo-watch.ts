@@ -4,7 +4,7 @@
  */
 import type { Ms } from '../base/brand.ts';
 import { errorText } from '../base/error.ts';
-import type { KuboLink } from '../content/kubo/kubo-link.ts';
+import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
 import type { Daemon, Endpoint } from '../daemons/api.ts';
 import { createDaemonClient } from '../daemons/daemon-client.ts';
 import { type Claim, claimKubo } from '../daemons/kubo/kubo-claim.ts';

@@ -1,7 +1,7 @@
 /** Creates this node's content engine from its configuration, and links it to its kubo. */
 import type { ContentEngine } from '../content/api.ts';
-import { createEmbeddedEngine, type EngineDeps } from '../content/embedded/embedded-engine.ts';
-import type { KuboOptions } from '../content/kubo/kubo-link.ts';
+import type { KuboOptions } from '../content/stores/kubo/kubo-link.ts';
+import { createEmbeddedEngine, type EngineDeps } from '../content/thread/embedded-engine.ts';
 import { pinNamePrefix } from '../daemons/kubo/agent-pins.ts';
 import type { Claim } from '../daemons/kubo/kubo-claim.ts';
 import type { Config } from '../node/config/config.ts';

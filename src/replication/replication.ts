@@ -6,8 +6,8 @@
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import type { ContentEngine, Span } from '../content/api.ts';
-import type { EngineEvent } from '../content/embedded/embedded-engine.ts';
-import type { KuboLink } from '../content/kubo/kubo-link.ts';
+import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
+import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import { createCachedQuery } from '../node/replica/cached-query.ts';
 import { leaderKnown } from '../node/replica/leadership.ts';
 import { withFetchSpans } from '../node/telemetry/fetch-tracing.ts';

@@ -88,7 +88,7 @@ export const productBugs: readonly ProductBug[] = [
     what: 'a DAG walk skips a block whose hash it has seen under another codec',
     edits: [
       {
-        file: 'content/embedded/dag-walk.ts',
+        file: 'content/formats/dag-walk.ts',
         find: '      if (visited.has(key)) continue;\n      if (visited.size',
         replace:
           '      if ([...visited].some((one) => one.slice(2) === key.slice(2))) continue;\n' +

@@ -5,7 +5,7 @@
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
-import { cidText, parseCid } from '../../src/content/cid-text.ts';
+import { cidText, parseCid } from '../../src/content/formats/cid-text.ts';
 import { run } from '../../src/system/run.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
 import { nodeBinary } from '../e2e/program.ts';

@@ -3,7 +3,7 @@ import { globSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ContentEngine } from '../../src/content/api.ts';
-import { blockKey, parseCid } from '../../src/content/cid-text.ts';
+import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
 import { bytesOf, nobodysCid, pinHere, pinStatus, readAll } from '../conformance/content.ts';
 import { serve } from '../http-server.ts';
 import { createFaultProxy } from './fault-proxy.ts';

@@ -13,7 +13,7 @@ import {
   isStored,
   rawBlock,
   stacked,
-} from '../unit/content/embedded/dag-blocks.ts';
+} from '../unit/content/dag-blocks.ts';
 import { type Cluster, type ClusterOptions, createCluster, getJson, until } from './cluster.ts';
 import { runCommand } from './command.ts';
 import { addFile } from './pins.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { blockKey, parseCid } from '../../src/content/cid-text.ts';
+import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
 
 export const names = ['master-1', 'master-2', 'worker-1'];

@@ -7,17 +7,17 @@ import { buffer } from 'node:stream/consumers';
 import { CID } from 'multiformats/cid';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
-import { dagCborCode, parseCid } from '../../content/cid-text.ts';
-import { walkKey } from '../../content/embedded/dag-walk.ts';
-import { fileBytes, sizeOf } from '../../content/embedded/file-bytes.ts';
-import { childrenOf, type Directory, sourceOf } from '../../content/embedded/folder-entries.ts';
+import { dagCborCode, parseCid } from '../../content/formats/cid-text.ts';
+import { walkKey } from '../../content/formats/dag-walk.ts';
+import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
+import { childrenOf, type Directory, sourceOf } from '../../content/formats/folder-entries.ts';
 import {
   type Entry,
   loadEntry,
   readError,
   resolvePath,
-} from '../../content/embedded/resolve-path.ts';
-import { carStream } from '../../content/embedded/scoped-car.ts';
+} from '../../content/formats/resolve-path.ts';
+import { carStream } from '../../content/formats/scoped-car.ts';
 import { sendBytes, started } from '../byte-range.ts';
 import { cidReferenceOf } from '../cid-reference.ts';
 import { carType, rawType } from '../media-type.ts';

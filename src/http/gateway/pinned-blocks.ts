@@ -8,9 +8,9 @@ import type { CID } from 'multiformats/cid';
 import type { Agent } from '../../agent/api.ts';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import { type BlockKey, blockKey, cidText, inlineBytes } from '../../content/cid-text.ts';
-import { linksOf } from '../../content/embedded/dag.ts';
-import { createPace } from '../../content/embedded/pace.ts';
+import { type BlockKey, blockKey, cidText, inlineBytes } from '../../content/formats/cid-text.ts';
+import { linksOf } from '../../content/formats/dag.ts';
+import { createPace } from '../../content/formats/pace.ts';
 import { timeoutMsDefault } from '../fields.ts';
 
 const rememberedMax = 50_000;

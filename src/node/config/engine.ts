@@ -5,7 +5,7 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { kuboFolder } from '../../content/kubo/kubo-link.ts';
+import { kuboFolder } from '../../content/stores/kubo/kubo-link.ts';
 import type { DaemonsOptions } from '../../daemons/options.ts';
 import { writeDurablySync } from '../../system/durable-file.ts';
 import { readStored } from '../../system/stored-file.ts';

@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { createRepeatThrottle } from '../../base/repeat-throttle.ts';
-import type { EngineEvent } from '../../content/embedded/embedded-engine.ts';
+import type { EngineEvent } from '../../content/thread/embedded-engine.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 
 export type RefusalCode = 'handshake-failed' | 'not-a-member' | 'turned-away' | 'token-refused';

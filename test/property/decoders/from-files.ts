@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { AgentError } from '../../../src/base/error.ts';
-import { openHostKey } from '../../../src/content/embedded/host-key.ts';
+import { openHostKey } from '../../../src/content/transfer/host-key.ts';
 import type { DaemonView } from '../../../src/daemons/api.ts';
 import { readSource } from '../../../src/daemons/cluster/follow-source.ts';
 import { identityIn } from '../../../src/daemons/cluster/home.ts';

@@ -5,9 +5,9 @@ import { CID } from 'multiformats/cid';
 import { create as digestOf } from 'multiformats/hashes/digest';
 import { z } from 'zod';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
-import { dagPbCode } from '../../../src/content/cid-text.ts';
-import { readCar } from '../../../src/content/embedded/car-file.ts';
-import { linksOf } from '../../../src/content/embedded/dag.ts';
+import { readCar } from '../../../src/content/formats/car-file.ts';
+import { dagPbCode } from '../../../src/content/formats/cid-text.ts';
+import { linksOf } from '../../../src/content/formats/dag.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
 import {

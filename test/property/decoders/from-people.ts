@@ -4,7 +4,7 @@ import { decode as decodeCbor } from 'cborg';
 import { AgentError } from '../../../src/base/error.ts';
 import { linesOf } from '../../../src/cli/lines.ts';
 import { readPinLine } from '../../../src/cli/pin-list.ts';
-import { readNames } from '../../../src/content/entry-path.ts';
+import { readNames } from '../../../src/content/formats/entry-path.ts';
 import { contentCidOf } from '../../../src/http/fields.ts';
 import { isTooDeep, lossOf } from '../../../src/http/json-body.ts';
 import { createHttpServer } from '../../../src/http/server.ts';

@@ -6,7 +6,7 @@ import { fixedSize } from 'ipfs-unixfs-importer/chunker';
 import type { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { cidText } from '../../../src/content/cid-text.ts';
+import { cidText } from '../../../src/content/formats/cid-text.ts';
 import { createHttpServer } from '../../../src/http/server.ts';
 import { bytesOf, nobodysCid } from '../../conformance/content.ts';
 import { createFakeAgent, token } from './fake-agent.ts';

@@ -10,7 +10,7 @@ import { describe, expect, test } from 'vitest';
 import type { Agent } from '../../../../src/agent/api.ts';
 import { AgentError } from '../../../../src/base/error.ts';
 import type { AddEntry } from '../../../../src/content/api.ts';
-import { importUnixfs } from '../../../../src/content/embedded/unixfs-import.ts';
+import { importUnixfs } from '../../../../src/content/formats/unixfs-import.ts';
 import { pathInside, readTar, writeTar } from '../../../../src/http/tar-folder.ts';
 import { token } from '../fake-agent.ts';
 import { openPorts } from '../open-ports.ts';

@@ -2,8 +2,8 @@
 import { createReadStream, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { parseCid } from '../../../../src/content/cid-text.ts';
-import { carOf } from '../../../../src/content/embedded/car-file.ts';
+import { carOf } from '../../../../src/content/formats/car-file.ts';
+import { parseCid } from '../../../../src/content/formats/cid-text.ts';
 import { encodeBackup, extractBackup } from '../../../../src/store/backup-file.ts';
 
 export const sample = fileURLToPath(

@@ -1,0 +1,411 @@
+/**
+ * Wires up the content thread (store, pin table, host, block exchange and pin runner) and
+ * implements the engine's operations. The parts start in order and stop in reverse. Tests run the
+ * same service in their own thread.
+ */
+import type { CID } from 'multiformats/cid';
+import { present } from '../base/assert.ts';
+import type { CidText, Ms } from '../base/brand.ts';
+import { AgentError, asAgentError } from '../base/error.ts';
+import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
+import {
+  type BlockPlace,
+  type LooseRoots,
+  type PinStatus,
+  type Provider,
+  pinPageMax,
+  type StoredItem,
+} from './api.ts';
+import { type BackendDeps, openBackend } from './backend.ts';
+import { readWholeCar } from './formats/car-file.ts';
+import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
+import { listDag } from './formats/dag.ts';
+import type { ImportProfile } from './formats/import-profile.ts';
+import type { OnPage } from './formats/list-tree.ts';
+import { type ImportEntry, importSmallFile, importUnixfs } from './formats/unixfs-import.ts';
+import { createAddedRoots } from './pins/added-roots.ts';
+import { createCollector, discardHolder } from './pins/gc.ts';
+import { createListAudit } from './pins/list-audit.ts';
+import { adoptOrphans, releaseOrphans } from './pins/orphan-blocks.ts';
+import { createPinRunner } from './pins/pin-runner.ts';
+import { statusOf } from './pins/pin-table.ts';
+import { createPossession } from './pins/possession.ts';
+import { createVerifiedBlocks } from './pins/verified-blocks.ts';
+import {
+  createSharedByReads,
+  exportCar,
+  type FilePart,
+  listTree,
+  type ReadOptions,
+  readBlock,
+  readCar,
+  readFile,
+} from './reads.ts';
+import { watchStore } from './stores/embedded/store-watch.ts';
+import type { KuboLink } from './stores/kubo/kubo-link.ts';
+import type { SmallFile } from './thread/small-file.ts';
+import type { EmbeddedOptions } from './thread/worker-protocol.ts';
+import { createContentHost, type RefusedPeer } from './transfer/bitswap/content-host.ts';
+import { createBlockExchange } from './transfer/block-exchange.ts';
+import { openHostKey } from './transfer/host-key.ts';
+
+/** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
+const stallMsDefault = 120_000;
+const backoffMsMaxDefault = 300_000;
+const addsMax = 16;
+/** Gossip carries at most this many addresses per host. */
+const addressesMax = 16;
+/** The machine may get its address after the agent starts, and it may change at any time. */
+const addressCheckMs: Ms = 5000;
+const storeCheckMs: Ms = 1000;
+
+export interface ContentService {
+  provider(): Provider;
+  setProviders(providers: readonly Provider[]): void;
+  /** Applies to new connections. */
+  setNetworkKeys(keys: NetworkKeys): void;
+  setKubo(link: KuboLink): void;
+  addSmall(file: SmallFile, profile?: ImportProfile): Promise<StoredItem>;
+  add(
+    entries: AsyncIterable<ImportEntry>,
+    onProgress: (bytes: number) => void,
+    profile?: ImportProfile,
+  ): Promise<StoredItem>;
+  addCar(
+    car: AsyncIterable<Uint8Array>,
+    onProgress: (bytes: number) => void,
+  ): Promise<StoredItem[]>;
+  releaseAdded(cids: readonly CidText[]): void;
+  block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
+  cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
+  car(cid: CidText, options: ReadOptions): AsyncGenerator<Uint8Array>;
+  ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;
+  exportCar(cids: readonly CidText[], options: ReadOptions): AsyncGenerator<Uint8Array>;
+  pin(cids: readonly CidText[]): void;
+  unpin(cid: CidText): Promise<void>;
+  pins(after?: CidText | null, limit?: number): PinStatus[];
+  pinsOf(cids: readonly CidText[]): PinStatus[];
+  /** Returns those CIDs whose root is stored here and would go with the next collection. */
+  abandoned(cids: readonly CidText[]): CidText[];
+  looseRoots(after: number): LooseRoots;
+  prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
+  verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
+  collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
+  usage(): { bytesStored: number; bytesFree: number; blocks: number };
+  stop(): Promise<void>;
+}
+
+export interface ServiceDeps extends BackendDeps {
+  readonly onRefused: (refused: RefusedPeer) => void;
+  /** Reports how many block files a new or outdated table did not list. */
+  readonly onFound: (blocks: number) => void;
+  /** Reports that this host's addresses changed. */
+  readonly onMoved: (provider: Provider) => void;
+}
+
+export async function openContentService(
+  deps: ServiceDeps,
+  options: EmbeddedOptions,
+): Promise<ContentService> {
+  const backend = openBackend(deps, options);
+  const { db, files, store, table, generation, monoMs } = backend.storage;
+  const { hasFiles, blocksLost } = backend.storage;
+  const watch = watchStore(db, options.dir, hasFiles);
+  if (blocksLost > 0)
+    deps.onDamage({ what: 'block', detail: `the files of ${blocksLost} blocks are gone` });
+  const found = await adoptOrphans({ db, store, files, generation, nowMs: Date.now() });
+  const openedMs = monoMs();
+  if (found > 0) deps.onFound(found);
+  const { networkKey: given } = options;
+  let keys = typeof given === 'string' ? onlyNetworkKey(given) : given;
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  const collector = createCollector({ table, store, files, signal });
+  const onLost = (status: PinStatus): void => {
+    deps.onPinChange(status);
+    collector.arrived([status.cid]); // its list may be what is damaged
+    runner.kick(); // it is due again
+  };
+  const { onDamage, onRepair } = backend;
+  const sound = createVerifiedBlocks({ table, store, onLost, onDamage, onRepair });
+  const checking = { table, store, sound, onLost, onDamage, signal };
+  const listAudit = createListAudit(checking);
+
+  /** A block for a member. One of the previous engine's store is verified by that member alone. */
+  async function serve(key: BlockKey): Promise<Uint8Array> {
+    if (!store.has(key)) return backend.served.get(key);
+    const found = await sound.inspect(key);
+    if (typeof found === 'string') throw new AgentError('not-found', `block ${key} ${found}`);
+    return found;
+  }
+
+  /** Drops the holds of failed work, and deletes the blocks that nothing else needs. */
+  async function discard(holder: number): Promise<void> {
+    if (listAudit.isDone()) return discardHolder({ table, store }, holder);
+    await store.settle(holder);
+    store.release(holder);
+  }
+
+  const host = await createContentHost(
+    { store: { bytesOf: backend.served.bytesOf, get: serve }, onRefused: deps.onRefused },
+    {
+      privateKey: await openHostKey(options.dir, (detail) =>
+        deps.onDamage({ what: 'host-key', detail }),
+      ),
+      listen: options.listen,
+      announce: options.announce ?? [],
+      networkKeys: () => keys,
+    },
+  );
+  const exchange = createBlockExchange({ host, monoMs, random: Math.random });
+  const { forPins, forReads } = await backend.exchanges(exchange, host.requests);
+  const runner = createPinRunner(
+    {
+      table,
+      store,
+      sound,
+      exchange: forPins,
+      wallMs: Date.now,
+      random: Math.random,
+      onChange: deps.onPinChange,
+      discard,
+    },
+    {
+      stallMs: options.stallMs ?? stallMsDefault,
+      backoffMsMax: options.backoffMsMax ?? backoffMsMaxDefault,
+    },
+  );
+  await host.start(exchange.handlers);
+  runner.kick();
+  // It fails while the store is down. A collection reports that, and the timer tries again.
+  const auditLists = (): void => void listAudit.run().catch(() => undefined);
+  auditLists();
+
+  const provider = (): Provider => ({
+    peerId: host.peerId,
+    addresses: host.addresses().slice(0, addressesMax),
+  });
+  let current = provider();
+  const addressTimer = setInterval(() => {
+    auditLists();
+    const last = current;
+    current = provider();
+    if (current.addresses.join() !== last.addresses.join()) deps.onMoved(current);
+  }, addressCheckMs);
+  // An error ends the thread, and the next thread opens what is on the disk then.
+  const storeTimer = setInterval(() => {
+    try {
+      watch.check();
+    } catch (thrown) {
+      onDamage(asAgentError(thrown).message);
+      throw thrown;
+    }
+  }, storeCheckMs);
+
+  const possession = createPossession(checking);
+  const reading = {
+    store,
+    sound: backend.forReads(sound),
+    exchange: forReads,
+    ...createSharedByReads(),
+  };
+  const addedRoots = createAddedRoots();
+  let adds = 0;
+  let lastHolder = 0;
+  /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
+  const exporting = new Set<number>();
+  let collecting: Promise<{ blocks: number; bytes: number }> | null = null;
+
+  /** Claims and pins roots whose blocks are stored and held. If that fails, none stays claimed. */
+  async function pinStored(roots: readonly CID[]): Promise<StoredItem[]> {
+    watch.checkOpenFiles();
+    const cids = roots.map(cidText);
+    for (const cid of cids) addedRoots.claim(cid);
+    try {
+      const items: StoredItem[] = [];
+      for (const root of roots) items.push(await pinRoot(root));
+      return items;
+    } catch (thrown) {
+      addedRoots.release(cids);
+      throw thrown;
+    }
+  }
+
+  async function pinRoot(root: CID): Promise<StoredItem> {
+    const cid = cidText(root);
+    const list = await listDag(root, { store, sound }, { signal });
+    let isNew = false;
+    await runner.exclusively(cid, async () => {
+      isNew = table.find(cid) === null;
+      const [row] = table.ensure([cid], Date.now());
+      if (row === undefined || row.state === 'pinned') return;
+      await sound
+        .whileSound(list.keys, () => table.complete(row.id, list.keys, list.bytes, Date.now()))
+        .catch(async (thrown: unknown) => {
+          if (isNew) await table.remove(row.id);
+          throw thrown;
+        });
+      store.release(row.id);
+      deps.onPinChange(statusOf(present(table.find(cid), 'the pin just made')));
+    });
+    const given = root.version === 0 && { given: root.toString() };
+    return { cid, ...given, bytes: list.bytes, blocks: list.keys.length, files: 0, isNew };
+  }
+
+  const add: ContentService['add'] = (entries, onProgress, profile) =>
+    holding(async (holder) => {
+      const { root, ...sizes } = await importUnixfs(
+        { sound },
+        holder,
+        entries,
+        onProgress,
+        profile,
+      );
+      await store.flush(holder);
+      const [item] = await pinStored([root]);
+      return { ...present(item, 'the added root'), ...sizes };
+    });
+
+  const addSmall: ContentService['addSmall'] = (file, profile) =>
+    holding(async (holder) => {
+      const { root, ...sizes } = await importSmallFile({ sound }, holder, file, profile);
+      await store.flush(holder);
+      const [item] = await pinStored([root]);
+      return { ...present(item, 'the added root'), ...sizes };
+    });
+
+  const addCar: ContentService['addCar'] = (car, onProgress) =>
+    holding(async (holder) => {
+      let done = 0;
+      const keep = async (key: BlockKey, bytes: Uint8Array): Promise<void> => {
+        await sound.put(holder, key, bytes);
+        done += bytes.length;
+        onProgress(done);
+      };
+      const roots = await readWholeCar(car, keep, store.get);
+      await store.flush(holder);
+      return pinStored(roots);
+    });
+
+  /** Runs an import under a holder of its own. If it fails, its blocks are discarded. */
+  async function holding<T>(work: (holder: number) => Promise<T>): Promise<T> {
+    await backend.ready();
+    if (adds >= addsMax) throw new AgentError('overloaded', `${addsMax} adds are under way`);
+    adds += 1;
+    lastHolder -= 1; // holders of adds and exports are negative, those of pins positive
+    const holder = lastHolder;
+    try {
+      const result = await work(holder);
+      store.release(holder);
+      return result;
+    } catch (thrown) {
+      watch.check(); // if the store is gone, that is the cause
+      await discard(holder);
+      throw thrown;
+    } finally {
+      adds -= 1;
+    }
+  }
+
+  async function unpin(cid: CidText): Promise<void> {
+    const text = cidText(parseCid(cid, 'cid'));
+    addedRoots.assertUnclaimed(text);
+    await runner.exclusively(text, async () => {
+      const row = table.find(text);
+      if (row === null) return;
+      for (const holder of exporting) table.holdList(row.id, holder);
+      store.release(row.id);
+      collector.arrived([text]);
+      await table.remove(row.id);
+    });
+  }
+
+  async function* exportPins(
+    cids: readonly CidText[],
+    read: ReadOptions,
+  ): AsyncGenerator<Uint8Array> {
+    lastHolder -= 1;
+    const holder = lastHolder;
+    exporting.add(holder);
+    try {
+      yield* exportCar(reading, cids, read);
+    } finally {
+      exporting.delete(holder);
+      store.release(holder);
+    }
+  }
+
+  async function collect(
+    spared: readonly CidText[] = [],
+  ): Promise<{ blocks: number; bytes: number }> {
+    watch.check();
+    if (!listAudit.isDone()) await listAudit.run();
+    releaseOrphans(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
+    if (collecting === null) lastHolder -= 1;
+    collecting ??= collector.collect(lastHolder, spared).finally(() => {
+      collecting = null;
+    });
+    return collecting;
+  }
+
+  const service: ContentService = {
+    provider,
+    setKubo: backend.setKubo,
+    setProviders: (providers) => {
+      host.setMembers(providers.map(({ peerId }) => peerId));
+      if (exchange.setProviders(providers)) runner.hurry();
+    },
+    setNetworkKeys: (next) => {
+      keys = next;
+    },
+    add,
+    addSmall,
+    addCar,
+    releaseAdded: addedRoots.release,
+    block: (where, read) => readBlock({ ...reading, table }, where, read),
+    cat: (where, read) => readFile(reading, where, read),
+    car: (cid, read) => readCar(reading, cid, read),
+    ls: (where, read, onPage) => listTree(reading, where, read, onPage),
+    exportCar: exportPins,
+    pin: (cids) => {
+      const texts = cids.map((cid) => cidText(parseCid(cid, 'cid')));
+      runner.pin(texts);
+      collector.arrived(texts);
+    },
+    unpin,
+    pins: (after = null, limit = pinPageMax) => table.page(after, limit),
+    pinsOf: (cids) =>
+      cids.flatMap((cid) => {
+        const row = table.find(cid);
+        return row === null ? [] : [statusOf(row)];
+      }),
+    looseRoots: collector.looseRoots,
+    abandoned: (cids) =>
+      cids.filter((cid) => {
+        const root = wantedCid(cid);
+        if (root === null) return false;
+        const key = blockKey(root);
+        return store.has(key) && !table.refers(key) && table.find(cid) === null;
+      }),
+    prove: possession.prove,
+    verify: possession.verify,
+    collectGarbage: collect,
+    usage: () => {
+      const { bytes, blocks } = store.totals();
+      return { bytesStored: bytes, bytesFree: store.bytesFree(), blocks };
+    },
+    stop: async () => {
+      clearInterval(addressTimer);
+      clearInterval(storeTimer);
+      stopping.abort(new AgentError('stopped', 'content is stopping'));
+      exchange.stop();
+      await backend.stop();
+      await runner.stop();
+      await host.stop();
+      await store.settle(0);
+      db.close();
+      watch.close();
+    },
+  };
+  return backend.complete(service, runner);
+}

@@ -1,0 +1,271 @@
+/**
+ * Reads CAR files (versions 1 and 2) and writes them (version 1). An export writes each block of
+ * its DAGs once, for a backup or another engine such as kubo. An import verifies the hash of every
+ * block and pins a root only if all of its blocks arrived.
+ */
+import { asyncIterableReader, createDecoder } from '@ipld/car/decoder';
+import { encode } from '@ipld/dag-cbor';
+import { varint } from 'multiformats';
+import type { CID } from 'multiformats/cid';
+import type { CidText } from '../../base/brand.ts';
+import { AgentError, errorText } from '../../base/error.ts';
+import { swept } from '../../system/buffer-sweeper.ts';
+import type { PinTable } from '../pins/pin-table.ts';
+import { createVerifiedBlocks } from '../pins/verified-blocks.ts';
+import type { BlockStore } from '../stores/block-store.ts';
+import {
+  type BlockKey,
+  blockKey,
+  cidText,
+  inlineBytes,
+  matchesKey,
+  parseCid,
+  pinnableCid,
+  rawCode,
+  whyUnsupported,
+} from './cid-text.ts';
+import { linksOf, listDag } from './dag.ts';
+import { cidOfWalkKey, createDagWalk, type DagLink, type WalkKey, walkKey } from './dag-walk.ts';
+import { createPace } from './pace.ts';
+
+/** Blocks remembered across roots; beyond them, a shared block may be sent again. */
+const sentMax = 1_000_000;
+
+/** Loads the blocks of one root, locally or remotely. Throws if a block is unavailable. */
+export type BlockLoader = (cid: CID) => Promise<Uint8Array>;
+
+/** The length of a section, and its first bytes. */
+export function sectionHead(head: Uint8Array, bytesAfter: number): Uint8Array {
+  const length = head.length + bytesAfter;
+  return Buffer.concat([
+    varint.encodeTo(length, new Uint8Array(varint.encodingLength(length))),
+    head,
+  ]);
+}
+
+export const carHeader = (roots: readonly CID[]): Uint8Array =>
+  sectionHead(encode({ version: 1, roots }), 0);
+
+/**
+ * Yields the blocks below `root` that are not in `sent`, then adds them to `sent`. The root comes
+ * last, so an engine that has the root has the whole DAG even if the stream broke.
+ */
+async function* sectionsOf(
+  root: CID,
+  load: BlockLoader,
+  sent: Set<WalkKey>,
+): AsyncGenerator<Uint8Array> {
+  const walk = createDagWalk(root);
+  let rootBytes: Uint8Array | null = null;
+  for await (const { cid } of walk.steps()) {
+    if (sent.has(walkKey(cid))) continue;
+    const bytes = await load(cid);
+    walk.descend(linksOf(cid, bytes)); // throws for a block that no reader would accept
+    if (rootBytes === null) rootBytes = bytes;
+    else yield* [sectionHead(cid.bytes, bytes.length), bytes];
+  }
+  if (rootBytes !== null) yield* [sectionHead(root.bytes, rootBytes.length), rootBytes];
+  for (const key of walk.visited) if (sent.size < sentMax) sent.add(key);
+}
+
+/**
+ * Streams the DAGs of `roots` in order, each block once. An incomplete DAG ends the stream with its
+ * error, unless `goesOn` returns true. The stream then continues with the next root.
+ */
+export async function* carOf(
+  roots: readonly CID[],
+  loaderOf: (root: CID) => BlockLoader,
+  goesOn: () => boolean = () => false,
+): AsyncGenerator<Uint8Array> {
+  yield carHeader(roots);
+  const sent = new Set<WalkKey>();
+  for (const root of roots)
+    try {
+      yield* sectionsOf(root, loaderOf(root), sent);
+    } catch (thrown) {
+      if (!goesOn()) throw thrown;
+    }
+}
+
+export interface CarStats {
+  /** The roots whose DAG is complete in the CAR. */
+  readonly roots: readonly CidText[];
+  readonly blocks: number;
+  readonly bytes: number;
+}
+
+export type KeepBlock = (key: BlockKey, bytes: Uint8Array, cid: CID) => Promise<void>;
+
+interface CarRules {
+  /** Limit on the header and on each block, checked before they are buffered. */
+  readonly sectionBytesMax: number;
+  readonly blocksMax: number;
+  readonly checkRoots: (roots: readonly CID[]) => void;
+  /** Called for each block that has links. */
+  readonly onLinks?: (cid: CID, links: readonly DagLink[]) => void;
+  readonly refuse: (why: string, cause?: unknown) => AgentError;
+}
+
+/** Reads a CAR to its end and passes each verified block to `keep` once. */
+async function scanCar(source: AsyncIterable<Uint8Array>, keep: KeepBlock, rules: CarRules) {
+  const { sectionBytesMax, blocksMax, refuse } = rules;
+  /** The received blocks, each with a codec under which it has no links. */
+  const received = new Map<BlockKey, number>();
+  const pace = createPace();
+  let bytes = 0;
+
+  async function take(cid: CID, data: Uint8Array): Promise<void> {
+    await pace();
+    const key = blockKey(cid);
+    const why = whyUnsupported(cid);
+    if (why !== null) throw refuse(`block ${cidText(cid)} ${why}`);
+    if (!(await matchesKey(key, data)))
+      throw refuse(`block ${cidText(cid)} does not match its hash`);
+    const links = linksOf(cid, data);
+    if (links.length > 0) rules.onLinks?.(cid, links);
+    // The same bytes may come twice: as a raw block, and under a codec that has links.
+    const isKnown = received.has(key);
+    if (!isKnown) received.set(key, rawCode);
+    if (links.length === 0 && cid.code !== rawCode) received.set(key, cid.code);
+    if (isKnown) return;
+    if (received.size > blocksMax) throw refuse(`it has more than ${blocksMax} blocks`);
+    bytes += data.length;
+    await keep(key, data, cid);
+  }
+
+  const chunks = source[Symbol.asyncIterator]();
+  const reader = asyncIterableReader({ [Symbol.asyncIterator]: () => chunks });
+  const { exactly } = reader;
+  reader.exactly = async (length, seek) => {
+    if (length >= 0 && length <= sectionBytesMax) return exactly(length, seek);
+    throw refuse(
+      `it is no CAR file, or has a block over ${sectionBytesMax} bytes: one claims ${length}`,
+    );
+  };
+  try {
+    const decoder = createDecoder(reader);
+    const { roots } = await decoder.header();
+    rules.checkRoots(roots);
+    for await (const block of decoder.blocks()) await take(block.cid, block.bytes);
+    for (const root of roots) {
+      const inline = inlineBytes(root);
+      if (inline !== null) await take(root, inline);
+    }
+    while ((await chunks.next()).done !== true); // the index of a CARv2
+    return { roots, received, bytes };
+  } catch (thrown) {
+    if (thrown instanceof AgentError) throw thrown;
+    throw refuse(errorText(thrown), thrown);
+  } finally {
+    await chunks.return?.();
+  }
+}
+
+/**
+ * Returns a block below `root` that was not received, or null. It skips and extends `whole`.
+ * `linksIn` gives the links of a received block, or null if they are unknown.
+ */
+async function missingBelow(
+  root: CID,
+  received: ReadonlyMap<BlockKey, number>,
+  linksIn: (cid: CID) => Promise<readonly DagLink[] | null>,
+  whole: Set<WalkKey>,
+): Promise<BlockKey | null> {
+  const walk = createDagWalk(root);
+  for await (const { cid } of walk.steps()) {
+    const key = blockKey(cid);
+    const leafCode = received.get(key);
+    if (leafCode === undefined) return key;
+    if (cid.code === rawCode || cid.code === leafCode || whole.has(walkKey(cid))) continue;
+    const links = await linksIn(cid);
+    if (links === null) return key;
+    walk.descend(links);
+  }
+  for (const key of walk.visited) if (whole.size < sentMax) whole.add(key);
+  return null;
+}
+
+/** Reads the CAR of a backup, whose DAGs may be incomplete. Throws `damaged` for a wrong block. */
+export async function readCar(
+  source: AsyncIterable<Uint8Array>,
+  keep: KeepBlock,
+): Promise<CarStats> {
+  const links = new Map<WalkKey, WalkKey[]>();
+  const { roots, received, bytes } = await scanCar(source, keep, {
+    sectionBytesMax: Infinity,
+    blocksMax: Infinity,
+    checkRoots: () => undefined,
+    onLinks: (cid, below) =>
+      links.set(
+        walkKey(cid),
+        below.map((link) => walkKey(link.cid)),
+      ),
+    refuse: (why, cause) => new AgentError('damaged', `the blocks (CAR): ${why}`, { cause }),
+  });
+  const linksIn = async (cid: CID): Promise<DagLink[] | null> =>
+    links.get(walkKey(cid))?.map((key) => ({ cid: cidOfWalkKey(key), bytes: null })) ?? null;
+  const whole = new Set<WalkKey>();
+  const complete: CidText[] = [];
+  for (const root of roots)
+    if ((await missingBelow(root, received, linksIn, whole)) === null) complete.push(cidText(root));
+  return { roots: complete, blocks: received.size, bytes };
+}
+
+const rootsMax = 100;
+
+function refuseCar(why: string, cause?: unknown): AgentError {
+  const hint = cause === undefined ? '' : 'it is cut off or is no CAR file: ';
+  return new AgentError('bad-request', `the CAR is refused: ${hint}${why}`, { cause });
+}
+
+/**
+ * Reads a user's CAR and returns its distinct roots. Throws `bad-request` unless every block
+ * matches its CID and the DAG of every root is complete. `kept` reads a block back.
+ */
+export async function readWholeCar(
+  source: AsyncIterable<Uint8Array>,
+  keep: KeepBlock,
+  kept: (key: BlockKey) => Promise<Uint8Array>,
+): Promise<CID[]> {
+  const { roots, received } = await scanCar(swept(source), keep, {
+    sectionBytesMax: 2 * 1024 * 1024, // larger blocks can't be exchanged with IPFS nodes
+    blocksMax: 2_000_000,
+    checkRoots: (listed) => {
+      if (listed.length === 0 || listed.length > rootsMax)
+        throw refuseCar(`its header names ${listed.length} roots; it needs 1 to ${rootsMax}`);
+      for (const root of listed) pinnableCid(cidText(root), 'the root of the CAR');
+    },
+    refuse: refuseCar,
+  });
+  const linksIn = async (cid: CID): Promise<DagLink[]> => linksOf(cid, await kept(blockKey(cid)));
+  const whole = new Set<WalkKey>();
+  for (const root of roots) {
+    const missing = await missingBelow(root, received, linksIn, whole);
+    if (missing === blockKey(root)) throw refuseCar(`it lacks its root block ${root}`);
+    if (missing !== null)
+      throw refuseCar(
+        `it is cut off or partial: ${root} needs the block with multihash ${missing}`,
+      );
+  }
+  return [...new Map(roots.map((root) => [cidText(root), root])).values()];
+}
+
+/** Stores all blocks of a CAR and pins the roots that are whole; durable when it resolves. */
+export async function importCar(
+  { store, table }: { readonly store: BlockStore; readonly table: PinTable },
+  source: AsyncIterable<Uint8Array>,
+  nowMs: number,
+): Promise<CarStats> {
+  const holder = -1;
+  // The folder may have blocks already. They count only if they are sound.
+  const sound = createVerifiedBlocks({ table, store, onLost: () => undefined });
+  const stats = await readCar(source, (key, bytes) => sound.put(holder, key, bytes));
+  await store.flush(holder);
+  for (const text of stats.roots) {
+    const list = await listDag(parseCid(text, 'cid'), { store, sound });
+    const [row] = table.ensure([text], nowMs);
+    if (row !== undefined) await table.complete(row.id, list.keys, list.bytes, nowMs);
+  }
+  store.release(holder);
+  return stats;
+}

@@ -1,0 +1,250 @@
+/**
+ * Imports files as UnixFS under an import profile, and shards large directories. Files are read one
+ * after the other, as streams must be, and stored several at once. Memory is bounded by the
+ * stream's window and the store's writes, not by file sizes; the tree of names is held in memory.
+ */
+
+import { Readable } from 'node:stream';
+import {
+  type ImporterOptions,
+  type ImportResult,
+  importer,
+  importFile,
+} from 'ipfs-unixfs-importer';
+import { pipe } from 'it-pipe';
+import { CID } from 'multiformats/cid';
+import { sha256 } from 'multiformats/hashes/sha2';
+import { present } from '../../base/assert.ts';
+import { AgentError } from '../../base/error.ts';
+import type { VerifiedBlocks } from '../pins/verified-blocks.ts';
+import type { SmallFile } from '../thread/small-file.ts';
+import { blockKey, rawCode } from './cid-text.ts';
+import { entryNames } from './entry-path.ts';
+import { type ImportProfile, importProfileDefault } from './import-profile.ts';
+
+const filesAtOnceMax = 8;
+const blockWriteConcurrency = 6;
+const entriesMax = 2_000_000;
+
+/** One entry of an add; `content` is null for a directory. */
+export interface ImportEntry {
+  readonly path: string;
+  readonly content: AsyncIterable<Uint8Array> | null;
+}
+
+export interface ImportDeps {
+  readonly sound: Pick<VerifiedBlocks, 'put'>;
+}
+
+export interface Imported {
+  readonly root: CID;
+  readonly bytes: number;
+  readonly files: number;
+}
+
+type Progress = (bytes: number) => void;
+
+/** Refuses a path twice, and one name as a file and as a folder. */
+function createPathLedger() {
+  const kinds = new Map<string, 'file' | 'directory'>();
+
+  function note(path: string, kind: 'file' | 'directory', twice: boolean): void {
+    const known = kinds.get(path);
+    if (known !== undefined && (known !== kind || twice)) {
+      const text = `path ${JSON.stringify(path)} appears twice`;
+      throw new AgentError(
+        'bad-request',
+        known === kind ? text : `${text}, as ${known} and ${kind}`,
+      );
+    }
+    if (known === undefined && kinds.size >= entriesMax)
+      throw new AgentError('too-large', `more than ${entriesMax} entries`);
+    kinds.set(path, kind);
+  }
+
+  return (path: string, isFile: boolean): void => {
+    const names = entryNames(path);
+    for (let i = 1; i < names.length; i++) note(names.slice(0, i).join('/'), 'directory', false);
+    note(path, isFile ? 'file' : 'directory', isFile);
+  };
+}
+
+function countingContent(content: AsyncIterable<Uint8Array>, onBytes: Progress) {
+  return (async function* () {
+    for await (const chunk of content) {
+      onBytes(chunk.length);
+      yield chunk;
+    }
+  })();
+}
+
+/** A stored file, or (with null) a folder that has yet to be made. */
+interface Stored {
+  readonly path: string;
+  readonly file: ImportResult | null;
+}
+
+type Target = Parameters<typeof importer>[1];
+
+const profileOptions: Readonly<Record<ImportProfile, ImporterOptions>> = {
+  'unixfs-v1-2025': { profile: 'unixfs-v1-2025' },
+  'unixfs-v0-2015': { profile: 'unixfs-v0-2015' },
+  'kubo-cidv1': { profile: 'unixfs-v0-2015', cidVersion: 1, rawLeaves: true },
+};
+
+/** Stores up to `filesAtOnceMax` files concurrently and yields each as it completes. */
+async function* importFiles(
+  entries: AsyncIterable<ImportEntry>,
+  storeOne: (entry: ImportEntry) => Promise<Stored>,
+): AsyncGenerator<Stored> {
+  const active = new Set<Promise<void>>();
+  const done: Stored[] = [];
+  let failure: { error: unknown } | null = null;
+  for await (const entry of entries) {
+    const work: Promise<void> = storeOne(entry)
+      .then(
+        (result) => void done.push(result),
+        (error: unknown) => {
+          failure ??= { error };
+        },
+      )
+      .finally(() => active.delete(work));
+    active.add(work);
+    if (active.size >= filesAtOnceMax) await Promise.race(active);
+    if (failure !== null) break;
+    yield* done.splice(0);
+  }
+  await Promise.all(active);
+  if (failure !== null) throw present<{ error: unknown }>(failure, 'the failure').error;
+  yield* done.splice(0);
+}
+
+export async function importUnixfs(
+  { sound }: ImportDeps,
+  holder: number,
+  entries: AsyncIterable<ImportEntry>,
+  onProgress: Progress,
+  profile: ImportProfile = importProfileDefault,
+): Promise<Imported> {
+  const options = profileOptions[profile];
+  const note = createPathLedger();
+  let bytes = 0;
+  let files = 0;
+  const blocks = {
+    put: async (cid: CID, block: Uint8Array): Promise<CID> => {
+      await sound.put(holder, blockKey(cid), block);
+      return cid;
+    },
+  };
+  // The importer's own types ask for a whole store; it only ever puts.
+  const target = blocks as unknown as Target;
+  const onBytes = (count: number): void => {
+    bytes += count;
+    onProgress(bytes);
+  };
+
+  async function storeOne({ path, content }: ImportEntry): Promise<Stored> {
+    if (content === null) return { path, file: null };
+    files += 1;
+    const counted = countingContent(content, onBytes);
+    const file = await importFile({ content: counted }, target, {
+      ...options,
+      blockWriteConcurrency,
+    });
+    return { path, file };
+  }
+
+  async function* checkPaths(source: AsyncIterable<ImportEntry>): AsyncGenerator<ImportEntry> {
+    for await (const entry of source) {
+      note(entry.path, entry.content !== null);
+      yield entry;
+    }
+  }
+
+  const root = await pipe(
+    entries,
+    checkPaths,
+    (checked) => importFiles(checked, storeOne),
+    (stored) => buildTree(stored, (children) => makeFolder(children, target, options)),
+  );
+  return { root, bytes, files };
+}
+
+/** With raw leaves, a file that fits into one block is that block. */
+export async function importSmallFile(
+  deps: ImportDeps,
+  holder: number,
+  { path, bytes }: SmallFile,
+  profile: ImportProfile = importProfileDefault,
+): Promise<Imported> {
+  if (profile === 'unixfs-v0-2015' || bytes.length === 0) {
+    const entries = Readable.from([{ path, content: Readable.from([bytes]) }]);
+    return importUnixfs(deps, holder, entries, () => undefined, profile);
+  }
+  entryNames(path);
+  const root = CID.createV1(rawCode, await sha256.digest(bytes));
+  await deps.sound.put(holder, blockKey(root), bytes);
+  return { root, bytes: bytes.length, files: 1 };
+}
+
+/** Maps a folder's path ('' for the top level) to its entries by name. */
+type Folders = Map<string, Map<string, ImportResult>>;
+
+function splitPath(path: string): readonly [folder: string, name: string] {
+  const at = path.lastIndexOf('/');
+  return [path.slice(0, Math.max(0, at)), path.slice(at + 1)];
+}
+
+/** Returns a folder's entries, creating it if needed. Parents precede children in the map. */
+function childrenOf(folders: Folders, path: string): Map<string, ImportResult> {
+  const known = folders.get(path);
+  if (known !== undefined) return known;
+  if (path !== '') childrenOf(folders, splitPath(path)[0]);
+  const made = new Map<string, ImportResult>();
+  folders.set(path, made);
+  return made;
+}
+
+/**
+ * Builds the directory tree. A single top-level entry is the root, and several get a wrapping
+ * directory. Each directory is built after all of its entries. The importer's own tree builder
+ * loses entries if a directory follows its files or grows after another was sharded, and it never
+ * shards a directory of directories.
+ */
+async function buildTree(
+  stored: AsyncIterable<Stored>,
+  folderOf: (children: ReadonlyMap<string, ImportResult>) => Promise<ImportResult>,
+): Promise<CID> {
+  const folders: Folders = new Map();
+  for await (const { path, file } of stored) {
+    const [folder, name] = splitPath(path);
+    if (file === null) childrenOf(folders, path);
+    else childrenOf(folders, folder).set(name, { cid: file.cid, size: file.size });
+  }
+  const top = childrenOf(folders, '');
+  for (const [path, children] of [...folders].reverse()) {
+    if (path === '') continue;
+    const [folder, name] = splitPath(path);
+    childrenOf(folders, folder).set(name, await folderOf(children));
+  }
+  const [only] = top.values();
+  if (only === undefined) throw new AgentError('bad-request', 'entries: nothing to add');
+  return (top.size === 1 ? only : await folderOf(top)).cid;
+}
+
+async function makeFolder(
+  children: ReadonlyMap<string, ImportResult>,
+  target: Target,
+  options: ImporterOptions,
+): Promise<ImportResult> {
+  const results = importer([], target, {
+    ...options,
+    wrapWithDirectory: true,
+    // All in it is stored already: its results go straight to the tree builder.
+    dagBuilder: async function* () {
+      for (const [path, made] of children) yield async () => ({ ...made, path });
+    },
+  });
+  for await (const made of results) if (made.path === '') return made;
+  throw new AgentError('internal', 'the importer made no folder');
+}

@@ -1,0 +1,157 @@
+/**
+ * Adds to the content service what only a store in kubo needs: removing our pins, the audit, the
+ * measurement of free space, and the state of the copies while kubo is down. They are then reported
+ * as unavailable, and the table is left as it is.
+ */
+import type { CidText, Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import { createReconcileLoop } from '../system/reconcile-loop.ts';
+import { type PinStatus, pinPageMax } from './api.ts';
+import type { ContentService } from './content-service.ts';
+import { cidText, parseCid } from './formats/cid-text.ts';
+import type { KuboStorage } from './pins/kubo/kubo-storage.ts';
+import type { PinRunner } from './pins/pin-runner.ts';
+import type { KuboApi } from './stores/kubo/kubo-api.ts';
+import { collectedError } from './stores/kubo/kubo-blocks.ts';
+import { auditMsDefault, type KuboLink, type KuboOptions } from './stores/kubo/kubo-link.ts';
+
+/** The pause after an audit is at least this multiple of its duration. */
+const restShare = 20;
+const roundMs: Ms = 2000;
+/** Collections are this many audits apart, so that each covers many removals. */
+const auditsPerSweep = 6;
+
+export interface KuboServiceDeps {
+  readonly kubo: KuboApi;
+  readonly storage: KuboStorage;
+  readonly runner: Pick<PinRunner, 'exclusively' | 'hurry' | 'pin'>;
+  readonly onPinChange: (status: PinStatus) => void;
+  readonly onFailure: (error: unknown) => void;
+}
+
+export function withKubo(
+  service: ContentService,
+  deps: KuboServiceDeps,
+  { auditMs = auditMsDefault }: KuboOptions,
+): ContentService {
+  const { kubo, storage, runner } = deps;
+  const { table, keeper, onVanished, onFailure } = storage;
+  let changedMs = Date.now();
+  let changes = 0;
+  let auditAtMs = 0;
+  const sweepsApartMs = auditsPerSweep * auditMs;
+
+  function shown(status: PinStatus): PinStatus {
+    const link = kubo.link();
+    if (link.state === 'up' || status.state !== 'pinned') return status;
+    const lastError = `unavailable: ${link.why}`;
+    return { ...status, state: 'unavailable', sinceMs: changedMs, lastError };
+  }
+
+  /** Reports every copy again, unless kubo's state changes once more meanwhile. */
+  async function reportAll(): Promise<void> {
+    changes += 1;
+    const mine = changes;
+    for (let after: CidText | null = null; mine === changes; await new Promise(setImmediate)) {
+      const page: PinStatus[] = table.page(after, pinPageMax);
+      for (const status of page) if (status.state === 'pinned') deps.onPinChange(shown(status));
+      after = page.at(-1)?.cid ?? null;
+      if (after === null) return;
+    }
+  }
+
+  const onStray = (cid: CidText): Promise<void> =>
+    runner.exclusively(cid, async () => {
+      if (await keeper.isKept(parseCid(cid, 'cid'))) runner.pin([cid]);
+    });
+
+  /** Blocks that no pin protects may disappear at any moment, so they prove nothing. */
+  async function whileKept<T>(cid: CidText, work: () => Promise<T>): Promise<T> {
+    const root = parseCid(cid, 'cid');
+    const result = await work();
+    if (!(await keeper.isKept(root))) {
+      onVanished(cidText(root));
+      throw new AgentError('not-found', `the pin of ${cid} vanished from kubo`);
+    }
+    if (table.find(cidText(root))?.state === 'pinned') return result;
+    throw new AgentError('not-found', `${cid} was removed or found damaged while it was read`);
+  }
+
+  /** An add has written every block that it reads, so one that is not found was collected. */
+  function explainLoss(thrown: unknown): never {
+    const isLoss = thrown instanceof AgentError && thrown.code === 'not-found';
+    throw isLoss ? collectedError(thrown.message) : thrown;
+  }
+
+  const rounds = createReconcileLoop({
+    periodMs: Math.min(roundMs, auditMs),
+    gatherMs: 0,
+    apartMs: 0,
+    run: async () => {
+      if (kubo.link().state !== 'up') return 0;
+      await storage.measure();
+      const begunMs = performance.now();
+      if (begunMs < auditAtMs) return 0;
+      auditAtMs = begunMs + auditMs;
+      await storage.audit(onStray);
+      auditAtMs = Math.max(auditAtMs, begunMs + restShare * (performance.now() - begunMs));
+      return 0;
+    },
+    onFailure,
+  });
+  const sweeps = createReconcileLoop({
+    periodMs: auditMs,
+    gatherMs: 0,
+    apartMs: 0,
+    run: () => storage.sweep(sweepsApartMs).then(() => 0),
+    onFailure,
+  });
+  rounds.start();
+  sweeps.start();
+
+  function setKubo(link: KuboLink): void {
+    const wasUp = kubo.link().state === 'up';
+    service.setKubo(link);
+    if (wasUp === (link.state === 'up')) return;
+    changedMs = Date.now();
+    reportAll().catch(deps.onFailure);
+    if (wasUp) return;
+    auditAtMs = 0;
+    rounds.trigger();
+    runner.hurry();
+  }
+
+  return {
+    ...service,
+    setKubo,
+    add: (...how) => service.add(...how).catch(explainLoss),
+    addSmall: (...how) => service.addSmall(...how).catch(explainLoss),
+    addCar: (...how) => service.addCar(...how).catch(explainLoss),
+    unpin: async (cid) => {
+      const root = parseCid(cid, 'cid');
+      kubo.assertUp();
+      // After a crash between the two steps, the audit enters the pin again.
+      await service.unpin(cid);
+      await runner.exclusively(cidText(root), async () => {
+        if (table.find(cidText(root)) === null) await keeper.release(root);
+      });
+    },
+    pins: (after, limit) => service.pins(after, limit).map(shown),
+    pinsOf: (cids) => service.pinsOf(cids).map(shown),
+    prove: (cid, ...rest) => whileKept(cid, () => service.prove(cid, ...rest)),
+    verify: (cid) => whileKept(cid, () => service.verify(cid)),
+    collectGarbage: async (spared = []) => {
+      // Without kubo, the blocks of unfinished and spared pins can't be listed.
+      if (kubo.link().state !== 'up') return { blocks: 0, bytes: 0 };
+      const collected = await service.collectGarbage(spared);
+      await storage.reclaim(spared.length === 0 ? 0 : sweepsApartMs);
+      return collected;
+    },
+    stop: async () => {
+      changes += 1;
+      kubo.setLink({ state: 'down', why: 'content is stopping' });
+      await Promise.all([rounds.stop(), sweeps.stop()]);
+      await service.stop();
+    },
+  };
+}

@@ -1,0 +1,81 @@
+/**
+ * Opens the local parts of the embedded engine: block files, block table and pin table. They work
+ * without the content thread or a running agent, which is how a restore imports a backup's blocks
+ * into a new folder.
+ */
+import { mkdirSync, readdirSync, statfsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { createSemaphore } from '../../system/semaphore.ts';
+import { type CarStats, importCar } from '../formats/car-file.ts';
+import { createBlockStore } from '../stores/block-store.ts';
+import { type ContentDb, openContentDb } from '../stores/content-db.ts';
+import { type BlockFiles, createBlockFiles } from '../stores/embedded/block-files.ts';
+import { matchFiles } from '../stores/embedded/store-watch.ts';
+import { createGeneration } from '../stores/generation.ts';
+import type { EmbeddedOptions } from '../thread/worker-protocol.ts';
+import { createPinTable } from './pin-table.ts';
+
+const diskLanesMax = 2; // of libuv's four threads; the others are the consensus log's
+const reserveBytesDefault = 256 * 1024 * 1024;
+
+export interface StorageDeps {
+  /** Free bytes of the disk that holds `dir`; tests hand in a small disk. */
+  readonly diskFree?: (dir: string) => number;
+}
+
+function statDiskFree(dir: string): number {
+  const { bavail, bsize } = statfsSync(dir);
+  return bavail * bsize;
+}
+
+function largestDatabase(dir: string): number {
+  const names = readdirSync(dir).filter((name) => name.endsWith('.sqlite'));
+  // A database that is being replaced may disappear at any moment.
+  const sizes = names.map((name) => statSync(join(dir, name), { throwIfNoEntry: false })?.size);
+  return Math.max(0, ...sizes.map((size) => size ?? 0));
+}
+
+/** Bytes of the disk that content leaves free now. */
+export function reserveOf(options: Pick<EmbeddedOptions, 'reserveBytes' | 'roomFor'>): number {
+  const { reserveBytes = reserveBytesDefault, roomFor } = options;
+  if (roomFor === undefined) return reserveBytes;
+  const { dir, leastBytes, times } = roomFor;
+  return Math.max(reserveBytes, leastBytes + times * largestDatabase(dir));
+}
+
+export function openStorage(
+  /** `files` keeps the blocks' bytes somewhere other than in files. */
+  deps: StorageDeps & { readonly files?: (db: ContentDb) => BlockFiles },
+  options: Pick<EmbeddedOptions, 'dir' | 'reserveBytes' | 'roomFor' | 'storeBytesMax'>,
+) {
+  mkdirSync(options.dir, { recursive: true, mode: 0o700 });
+  const { storeBytesMax = null } = options;
+  const db = openContentDb(options.dir);
+  const lanes = createSemaphore(diskLanesMax);
+  const files = deps.files?.(db) ?? createBlockFiles({ lanes }, { dir: options.dir });
+  const hasFiles = deps.files === undefined;
+  const blocksLost = hasFiles ? matchFiles(db, options.dir, Date.now()) : 0;
+  const monoMs = (): number => performance.now();
+  const diskFree = (): number => (deps.diskFree ?? statDiskFree)(options.dir);
+  const generation = createGeneration({ db, monoMs }, options);
+  const store = createBlockStore(
+    { db, files, generation, monoMs, diskFree },
+    { reserveBytes: () => reserveOf(options), storeBytesMax },
+  );
+  return { db, files, store, table: createPinTable(db), generation, monoMs, hasFiles, blocksLost };
+}
+
+/** Puts a CAR into the engine's folder `dir`, whose agent must not run, and pins its roots. */
+export async function importBlocks(
+  dir: string,
+  source: AsyncIterable<Uint8Array>,
+  nowMs: number,
+): Promise<CarStats> {
+  const { db, store, table } = openStorage({}, { dir });
+  try {
+    return await importCar({ store, table }, source, nowMs);
+  } finally {
+    await store.settle(0);
+    db.close();
+  }
+}

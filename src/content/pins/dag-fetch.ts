@@ -1,0 +1,215 @@
+/**
+ * Fetches a whole DAG. A depth-first walk keeps many blocks in flight and fetches those that are
+ * missing or damaged. Blocks arrive verified, are stored under the pin's hold and are durable when
+ * the fetch resolves. The timeout counts from the last progress, not from the start.
+ */
+import type { CID } from 'multiformats/cid';
+import type { Ms } from '../../base/brand.ts';
+import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
+import { type DagLink, linksOf } from '../formats/dag.ts';
+import { createDagWalk } from '../formats/dag-walk.ts';
+import { createPace } from '../formats/pace.ts';
+import { isInStore } from '../stores/block-source.ts';
+import type { BlockStore } from '../stores/block-store.ts';
+import {
+  type BlockExchange,
+  blockBytesGuess,
+  type FetchSession,
+} from '../transfer/block-exchange.ts';
+import { createStallGuard, type StallGuard } from './stall-guard.ts';
+import type { VerifiedBlocks } from './verified-blocks.ts';
+
+const underWayMax = 128;
+/** Limit on bytes in flight. Received blocks wait in memory if the disk is slower than the link. */
+const inHandMax = 16 * blockBytesGuess;
+
+export interface FetchProgress {
+  readonly bytesDone: number;
+  readonly bytesTotal: number | null;
+  readonly blocks: number;
+}
+
+/** Has the store fetch and hold a whole DAG by its own means. Resolves to false if it did not. */
+export type Pull = (
+  root: CID,
+  how: {
+    readonly holder: number;
+    /** As the root claims. */
+    readonly bytesTotal: number;
+    /** Whether the root was in the store's kubo already. */
+    readonly isLocal: boolean;
+    readonly signal: AbortSignal;
+    /** null: it is working, but has no new figures. */
+    onProgress(done: Omit<FetchProgress, 'bytesTotal'> | null): void;
+  },
+) => Promise<boolean>;
+
+/** What a store in kubo can do faster than the walks. */
+export interface Shortcuts {
+  readonly pull?: Pull;
+  /** Whether the block is known to have no links. */
+  isLeaf?(key: BlockKey): boolean;
+}
+
+export interface DagFetchDeps {
+  readonly store: BlockStore & Shortcuts;
+  readonly sound: VerifiedBlocks;
+  readonly exchange: BlockExchange;
+}
+
+export interface DagFetchOptions {
+  readonly holder: number;
+  readonly session: FetchSession;
+  readonly stallMs: Ms;
+  readonly signal: AbortSignal;
+  /** Of a DAG that claims to be larger, only the root is fetched. @default Infinity */
+  readonly bytesMax?: number;
+  onProgress(progress: FetchProgress): void;
+}
+
+/** Bytes of the whole DAG as its root claims. */
+function claimedTotal(root: Uint8Array, links: readonly DagLink[]): number | null {
+  let total = root.length;
+  for (const link of links) {
+    if (link.bytes === null) return null;
+    total += link.bytes;
+  }
+  return total;
+}
+
+/** Creates the walk, which tracks unvisited links and blocks in flight. */
+function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, guard: StallGuard) {
+  const { store, sound, exchange } = deps;
+  const { signal } = guard.controller;
+  const { bytesMax = Infinity } = options;
+  const walk = createDagWalk(root);
+  const active = new Set<Promise<void>>();
+  let bytesDone = 0;
+  let blocks = 0;
+  let inHand = 0;
+  let bytesTotal: number | null = null;
+  /** The estimate of the bytes to store, until it has been checked against the free space. */
+  let unchecked: number | null = null;
+  let rootIsLocal = false;
+  let failure: { readonly error: unknown } | null = null;
+
+  function follow(cid: CID, bytes: Uint8Array): void {
+    const links = linksOf(cid, bytes);
+    if (blocks === 0) {
+      bytesTotal = claimedTotal(bytes, links);
+      const hereBytes = store.has(blockKey(cid)) ? bytes.length : 0;
+      if (bytesTotal !== null) unchecked = bytes.length - hereBytes + missingBytes(store, links);
+      rootIsLocal = isInStore(bytes);
+    }
+    // Blocks that a user put into the store's kubo need no space.
+    if (unchecked !== null && !isInStore(bytes)) {
+      store.ensureSpace(unchecked - bytesDone);
+      unchecked = null;
+    }
+    walk.descend(links);
+  }
+
+  function count(bytes: number): void {
+    blocks += 1;
+    bytesDone += bytes;
+    guard.moved();
+    options.onProgress({ bytesDone, bytesTotal, blocks });
+  }
+
+  async function visit(link: DagLink, key: BlockKey): Promise<void> {
+    const { cid } = link;
+    if (store.has(key)) {
+      store.hold(options.holder, key);
+      const known = await sound.read(key);
+      if (known !== null) {
+        follow(cid, known);
+        return count(known.length);
+      }
+    }
+    const how = { bytesHint: link.bytes, isRead: false, signal };
+    const bytes = await exchange.fetch(options.session, cid, how);
+    follow(cid, bytes);
+    await sound.put(options.holder, key, bytes);
+    count(bytes.length);
+  }
+
+  function launch(): void {
+    while (active.size < underWayMax && inHand < inHandMax) {
+      const link = walk.next();
+      if (link === undefined) return;
+      const key = blockKey(link.cid);
+      const bytes = Math.min(link.bytes ?? blockBytesGuess, blockBytesGuess);
+      inHand += bytes;
+      const work: Promise<void> = visit(link, key)
+        .catch((error: unknown) => {
+          failure ??= { error };
+        })
+        .finally(() => {
+          inHand -= bytes;
+          active.delete(work);
+        });
+      active.add(work);
+    }
+  }
+
+  async function pull(total: number): Promise<boolean> {
+    if (store.pull === undefined) return false;
+    await store.flush(options.holder);
+    return store.pull(root, {
+      holder: options.holder,
+      bytesTotal: total,
+      isLocal: rootIsLocal,
+      signal,
+      onProgress: (done) => {
+        guard.moved();
+        if (done !== null) options.onProgress({ ...done, bytesTotal: total });
+      },
+    });
+  }
+
+  async function run(): Promise<boolean> {
+    const pace = createPace(signal);
+    for (launch(); active.size > 0; launch()) {
+      await Promise.race(active);
+      await pace();
+      // Several may have ended at once; none of their failures may be lost.
+      if (failure !== null) throw failure.error;
+      if (blocks > 1 || !walk.hasPending() || bytesTotal === null) continue;
+      if (bytesTotal > bytesMax) return false;
+      if (await pull(bytesTotal)) return true;
+    }
+    return true;
+  }
+
+  return { run, ended: () => Promise.all(active) };
+}
+
+/** Resolves to true once the DAG is stored, or to false if it claims more than `bytesMax`. */
+export async function fetchDag(
+  deps: DagFetchDeps,
+  root: CID,
+  options: DagFetchOptions,
+): Promise<boolean> {
+  const guard = createStallGuard(cidText(root), options.stallMs, options.signal);
+  const walk = createWalk(deps, root, options, guard);
+  try {
+    const isWhole = await walk.run();
+    await deps.store.flush(options.holder);
+    return isWhole;
+  } catch (thrown) {
+    guard.controller.abort(thrown);
+    await walk.ended();
+    throw thrown;
+  } finally {
+    guard.end();
+  }
+}
+
+/**
+ * Estimates the missing bytes below the links. A link whose block is stored counts as a complete
+ * subtree, and a repeated link counts once.
+ */
+function missingBytes(store: BlockStore, links: readonly DagLink[]): number {
+  const claims = new Map(links.map(({ cid, bytes }) => [blockKey(cid), bytes ?? 0]));
+  return [...claims].reduce((sum, [key, bytes]) => sum + (store.has(key) ? 0 : bytes), 0);
+}

@@ -1,0 +1,233 @@
+/**
+ * Opens the storage of the kubo and ipfs-cluster engines. It is the embedded engine's block table
+ * and pin table, with the bytes in kubo, so everything above it is the same for all engines.
+ *
+ * Invariant: a pin becomes `pinned` in the table only after each of its blocks was read from kubo
+ * and checked, and kubo has pinned it.
+ */
+import { join } from 'node:path';
+import { present } from '../../../base/assert.ts';
+import type { CidText } from '../../../base/brand.ts';
+import { AgentError } from '../../../base/error.ts';
+import { type BlockKey, parseCid } from '../../formats/cid-text.ts';
+import { isInStore } from '../../stores/block-source.ts';
+import type { BlockStore } from '../../stores/block-store.ts';
+import { createClusterKeeper } from '../../stores/kubo/cluster-keeper.ts';
+import { keepStored } from '../../stores/kubo/keep-stored.ts';
+import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
+import {
+  collectedError,
+  createKuboBlocks,
+  type KuboBlocks,
+} from '../../stores/kubo/kubo-blocks.ts';
+import { createKuboHolds } from '../../stores/kubo/kubo-holds.ts';
+import { auditMsDefault, type KuboOptions, kuboFolder } from '../../stores/kubo/kubo-link.ts';
+import { createKuboSpace } from '../../stores/kubo/kubo-space.ts';
+import { createKuboSweeper } from '../../stores/kubo/kubo-sweeper.ts';
+import { createPinKeeper } from '../../stores/kubo/pin-keeper.ts';
+import { createTableQueries } from '../../stores/kubo/table-queries.ts';
+import type { EmbeddedOptions } from '../../thread/worker-protocol.ts';
+import { openStorage, type StorageDeps } from '../content-storage.ts';
+import type { Shortcuts } from '../dag-fetch.ts';
+import type { PinTable } from '../pin-table.ts';
+import { createBlockRepair } from './block-repair.ts';
+import { createKuboDamage, type KuboReports } from './kubo-damage.ts';
+import { createKuboPull } from './kubo-pull.ts';
+import { auditPins } from './pin-audit.ts';
+import { wantedKeys } from './wanted-keys.ts';
+
+const endedMax = 1024;
+const adoptedMax = 1024;
+
+export type KuboStorage = ReturnType<typeof openKuboStorage>;
+
+export function openKuboStorage(
+  { kubo, ...deps }: StorageDeps & KuboReports & { readonly kubo: KuboApi },
+  options: EmbeddedOptions,
+  { engine, pinName, auditMs = auditMsDefault }: KuboOptions,
+) {
+  const keeper = (engine === 'ipfs-cluster' ? createClusterKeeper : createPinKeeper)(kubo, pinName);
+  const space = createKuboSpace(kubo);
+  let made: KuboBlocks | undefined;
+  const inner = openStorage(
+    {
+      diskFree: deps.diskFree ?? space.diskFree,
+      files: (db) => {
+        made = createKuboBlocks({
+          kubo,
+          db,
+          onCorrupt: (key, bytes): Promise<void> => {
+            damage.onCorrupt(key);
+            return repair(key, bytes);
+          },
+          onWritten: (key): void => damage.onSound(key),
+          onMissing: (key): Promise<void> => damage.onMissing(key),
+        });
+        return made;
+      },
+    },
+    { ...options, dir: join(options.dir, kuboFolder) },
+  );
+  const blocks = present(made, "kubo's blocks");
+  const queries = createTableQueries(inner.db);
+  /** Recent adds that have ended. The last writes of a failed one may still arrive. */
+  const ended = new Set<number>();
+  let adopted = 0;
+
+  function onFailure(error: unknown): void {
+    if (kubo.link().state === 'up') deps.onBackend({ type: 'content-failure', error: `${error}` });
+  }
+
+  const settle = (): Promise<void> => inner.store.settle(0);
+  const bytesFree = (): number =>
+    kubo.link().state === 'up' && space.isMeasured()
+      ? Math.min(inner.store.bytesFree(), space.belowLimit())
+      : 0;
+  const audit = (onStray: (cid: CidText) => Promise<void>): Promise<void> =>
+    auditPins({ kubo, keeper, table, pinName, onVanished: damage.onVanished, onStray });
+  const holds = createKuboHolds({ kubo, pinName, queries, settle, onFailure });
+  const sweeper = createKuboSweeper({
+    kubo,
+    holds,
+    space,
+    bytesFree,
+    settle,
+    wantedKeys: (signal) => wantedKeys(kubo, inner.table, signal),
+    audit: () => audit(async () => undefined),
+    quietMs: auditMs,
+  });
+  const damage = createKuboDamage({
+    ...deps,
+    store: inner.store,
+    table: inner.table,
+    queries,
+    keeper,
+    onRequeued: () => {
+      sweeper.cancel();
+      deps.onRequeued();
+    },
+  });
+  const { requeue } = damage;
+  const repair = createBlockRepair({ ...inner, kubo, keeper, pinName, holds, queries, requeue });
+
+  function hold(holder: number, key: BlockKey): void {
+    if (ended.has(holder)) return;
+    inner.store.hold(holder, key);
+    sweeper.used(key);
+  }
+
+  async function adopt(holder: number, key: BlockKey, bytes: number): Promise<void> {
+    hold(holder, key);
+    if (!blocks.whileFound(key, bytes, () => inner.store.adopt(holder, key))) return;
+    damage.onSound(key);
+    adopted += 1;
+    if (adopted % adoptedMax === 0) await inner.store.flush(holder);
+  }
+
+  const pulls = createKuboPull({ kubo, keeper, pinName, bytesFree, adopt });
+
+  const put: BlockStore['put'] = (holder, key, bytes) =>
+    sweeper.writing(async (hasWaited) => {
+      kubo.assertUp();
+      if (!space.isMeasured()) await space.measure();
+      if (ended.has(holder)) return;
+      // Adds have negative holders. Unlike a pin, an add can't fetch its blocks again.
+      if (holder < 0) holds.noteAdded(holder, key);
+      const { storeBytesMax = null } = options;
+      const fits = inner.store.totals().bytes + bytes.length <= (storeBytesMax ?? Infinity);
+      if (fits && isInStore(bytes) && !hasWaited) return adopt(holder, key, bytes.length);
+      const newBytes = inner.store.has(key) ? 0 : bytes.length;
+      space.assertBelowLimit(newBytes);
+      sweeper.used(key);
+      await inner.store.put(holder, key, bytes);
+      space.wrote(newBytes);
+    });
+
+  const store: BlockStore & Shortcuts = {
+    ...inner.store,
+    isLeaf: pulls.isLeaf,
+    pull: async (root, how) => {
+      await sweeper.writing(async () => undefined);
+      const isWhole = await pulls.pull(root, how);
+      if (isWhole && !how.isLocal) space.wrote(how.bytesTotal);
+      return isWhole;
+    },
+    put,
+    hold,
+    ensureSpace: (bytes) => {
+      kubo.assertUp();
+      if (!space.isMeasured()) return;
+      space.assertBelowLimit(bytes);
+      inner.store.ensureSpace(bytes);
+    },
+    bytesFree,
+    forget: (key) => {
+      if (inner.store.has(key)) damage.expectRepair(key);
+      return inner.store.forget(key);
+    },
+    remove: (keys) => {
+      for (const key of keys) sweeper.dropped(inner.store.bytesOf(key) ?? 0);
+      return inner.store.remove(keys);
+    },
+    release: (holder) => {
+      if (ended.size >= endedMax) ended.clear();
+      if (holder < 0) ended.add(holder);
+      holds.endAdd(holder);
+      pulls.forget(holder);
+      inner.store.release(holder);
+    },
+  };
+
+  const table: PinTable = {
+    ...inner.table,
+    remove,
+    complete: async (id, list, ...rest) => {
+      const cid = queries.cidOf(id);
+      if (cid === null) throw new AgentError('not-found', 'the pin was removed meanwhile');
+      const stored = { root: parseCid(cid, 'cid'), keys: list };
+      await sweeper.writing(() => keepStored({ kubo, keeper }, stored));
+      const lostKey = (): BlockKey | undefined => list.find((key) => !inner.store.has(key));
+      const lostBefore = lostKey();
+      if (lostBefore !== undefined) throw collectedError(`block ${lostBefore}`);
+      await inner.table.complete(id, list, ...rest);
+      // Damage that was found during the commit did not requeue this pin.
+      const lost = lostKey();
+      const row = lost === undefined ? null : table.find(cid);
+      if (row !== null) requeue(row, `damaged: block ${lost} was lost while the pin was recorded`);
+    },
+  };
+
+  /** Removes a pin. Its blocks stay in kubo for as long as they stay in the table. */
+  async function remove(id: number): Promise<void> {
+    let isHeld = false;
+    try {
+      await holds.during(queries.listedKeys(id), () => {
+        isHeld = true;
+        return inner.table.remove(id);
+      });
+    } catch (thrown) {
+      if (isHeld) throw thrown;
+      // A full disk takes no hold, and only a removal makes room. Our own collection holds anew.
+      onFailure(thrown);
+      await inner.table.remove(id).finally(sweeper.cancel);
+    }
+  }
+
+  /** Lets kubo delete the blocks that the table has dropped, and has it do so if that is due. */
+  async function reclaim(apartMs: number): Promise<void> {
+    if (!(await sweeper.sweep(apartMs))) await holds.rebuild();
+  }
+
+  return {
+    ...inner,
+    store,
+    table,
+    keeper,
+    audit,
+    reclaim,
+    onFailure,
+    onVanished: damage.onVanished,
+    measure: space.measure,
+    sweep: sweeper.sweep,
+  };
+}

@@ -1,0 +1,54 @@
+/**
+ * Compares kubo's pins with the pin table. A copy whose pin has vanished is fetched and pinned
+ * again. One of our pins that the table lacks is entered there, so that the catalog decides about
+ * it. An incomplete list changes nothing, and each difference is confirmed before it counts.
+ */
+import { CID } from 'multiformats/cid';
+import type { CidText } from '../../../base/brand.ts';
+import { rootOf } from '../../../daemons/kubo/agent-pins.ts';
+import { pinPageMax } from '../../api.ts';
+import { cidText, parseCid, wantedCid } from '../../formats/cid-text.ts';
+import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
+import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
+import type { PinTable } from '../pin-table.ts';
+
+/** The most pins that one audit enters or tidies. */
+const changesMax = 10_000;
+
+export interface AuditDeps {
+  readonly kubo: Pick<KuboApi, 'eachPin'>;
+  readonly keeper: PinKeeper;
+  readonly table: Pick<PinTable, 'find' | 'page'>;
+  readonly pinName: string;
+  readonly onVanished: (cid: CidText) => void;
+  /** One of our pins is not in the table. */
+  readonly onStray: (cid: CidText) => Promise<void>;
+}
+
+export async function auditPins(deps: AuditDeps): Promise<void> {
+  const { keeper, table } = deps;
+  const kept = new Set<number>();
+  const strays: CidText[] = [];
+  const untidy: CID[] = [];
+  await deps.kubo.eachPin((text, name) => {
+    const pinned = CID.parse(text);
+    if (!keeper.counts(pinned, name)) return;
+    const cid = cidText(rootOf(pinned));
+    const row = table.find(cid);
+    if (row !== null) kept.add(row.id);
+    if (name !== deps.pinName || strays.length + untidy.length >= changesMax) return;
+    if (row === null) strays.push(cid);
+    else if (keeper.tidy !== undefined) untidy.push(pinned);
+  });
+  for (let page = table.page(null, pinPageMax); page.length > 0; ) {
+    for (const { cid } of page) {
+      const row = table.find(cid);
+      if (row?.state !== 'pinned' || kept.has(row.id)) continue;
+      if (!(await keeper.isKept(parseCid(cid, 'cid')))) deps.onVanished(cid);
+    }
+    await new Promise(setImmediate);
+    page = table.page(page.at(-1)?.cid ?? null, pinPageMax);
+  }
+  for (const cid of strays) if (wantedCid(cid) !== null) await deps.onStray(cid);
+  for (const pinned of untidy) await keeper.tidy?.(pinned);
+}

@@ -1,0 +1,60 @@
+/**
+ * Re-indexes block files that the table lacks because it was lost or replaced by an older copy.
+ * They may be the only copies. At startup each file gets a row from its name and size, and readers
+ * verify its hash later. The pins must be walked again to learn which blocks they need, so all
+ * orphans are held, across restarts, until the pin table releases them (see `foundHolder`). This
+ * file releases those that no pin has listed for a week.
+ */
+import type { Ms } from '../../base/brand.ts';
+import type { BlockStore } from '../stores/block-store.ts';
+import type { ContentDb } from '../stores/content-db.ts';
+import type { BlockFiles } from '../stores/embedded/block-files.ts';
+import type { Generation } from '../stores/generation.ts';
+import { foundHolder } from './pin-table.ts';
+
+const batchMax = 1000;
+const unlistedMsMax: Ms = 7 * 86_400_000;
+/** Minimum uptime before a release, because a wrong clock at startup may skip the week. */
+const upMsMin: Ms = 3_600_000;
+
+export interface OrphanDeps {
+  readonly db: ContentDb;
+  readonly store: BlockStore;
+  readonly files: BlockFiles;
+  readonly generation: Generation;
+  readonly nowMs: Ms;
+}
+
+/** Indexes orphan files if the table is new or outdated, and returns their number. */
+export async function adoptOrphans(deps: OrphanDeps): Promise<number> {
+  const { db, store, files, generation } = deps;
+  if (!generation.isBehind()) return 0;
+  let found = 0;
+  for await (const key of files.keys()) {
+    if (!store.adopt(foundHolder, key)) continue;
+    found += 1;
+    if (found % batchMax === 0) await store.flush(foundHolder);
+  }
+  await store.flush(foundHolder);
+  if (found > 0) noteFound(db, deps.nowMs);
+  generation.caughtUp();
+  return found;
+}
+
+function noteFound({ sql }: ContentDb, nowMs: Ms): void {
+  sql.prepare('INSERT OR REPLACE INTO found (one, since_ms) VALUES (1, ?)').run(nowMs);
+}
+
+/** Releases the orphans for garbage collection once no pin has listed them for a week. */
+export function releaseOrphans(db: ContentDb, { nowMs, upMs }: { nowMs: Ms; upMs: Ms }): void {
+  const { sql } = db;
+  const held = sql.prepare('SELECT 1 FROM holds WHERE holder = ? LIMIT 1').get(foundHolder);
+  if (held === undefined) return;
+  const noted = sql.prepare('SELECT since_ms FROM found').get() as { since_ms: Ms } | undefined;
+  // Found by an earlier version, or the clock was set back: the week begins now.
+  const isUnknown = noted === undefined || noted.since_ms > nowMs;
+  if (isUnknown) noteFound(db, nowMs);
+  if (isUnknown || nowMs - noted.since_ms < unlistedMsMax || upMs < upMsMin) return;
+  const open = sql.prepare("SELECT 1 FROM pins WHERE state <> 'pinned' LIMIT 1").get();
+  if (open === undefined) sql.prepare('DELETE FROM holds WHERE holder = ?').run(foundHolder);
+}

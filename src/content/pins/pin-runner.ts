@@ -1,0 +1,326 @@
+/**
+ * Drives pins to `pinned`. Fresh and retried pins have separate lanes, each with its own slots for
+ * root lookups and for fetches, so unavailable or failing content never delays available content. A
+ * large DAG, which may take hours, moves to a third lane once its root reveals its size. Pins of a
+ * single block have a wide lane, so that many share their messages and disk syncs. Failures
+ * are retried forever with jittered backoff. The runner is level-triggered: it reads all state from
+ * the table, so a lost event costs one tick.
+ */
+import type { CidText, Ms } from '../../base/brand.ts';
+import { type AgentError, asAgentError } from '../../base/error.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
+import type { PinState, PinStatus } from '../api.ts';
+import { blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
+import { listDag } from '../formats/dag.ts';
+import type { BlockStore } from '../stores/block-store.ts';
+import type { BlockExchange } from '../transfer/block-exchange.ts';
+import { type FetchProgress, fetchDag } from './dag-fetch.ts';
+import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
+import type { VerifiedBlocks } from './verified-blocks.ts';
+
+const lookupsMax = { fresh: 512, tried: 128 };
+const fetchesMax = { fresh: 6, tried: 2, large: 2, single: 64 };
+/**
+ * Limit on large pins running or queued. Others retry later and free their slots for small ones.
+ */
+const largeMax = 64;
+/** A DAG whose root claims more bytes than this is large. */
+const smallBytesMax = 1024 ** 3;
+const progressMsMin: Ms = 250;
+const wakeMsMin: Ms = 100;
+const wakeMsMax: Ms = 1000;
+/** The table is searched for due pins at most this often, so that they start in groups. */
+const runsApartMs: Ms = 40;
+/** In a crowded lane a failed retry keeps its slot this long, which bounds the rate of retries. */
+const failedSlotMs: Ms = 1000;
+const backoffMsMin: Ms = 300;
+const restMsMax: Ms = 30_000; // short, so that pins resume soon after space is freed
+const hurrySpreadMs: Ms = 500;
+
+type Lane = 'fresh' | 'tried';
+
+export interface PinRunnerOptions {
+  readonly stallMs: Ms;
+  readonly backoffMsMax: Ms;
+}
+
+export interface PinRunnerDeps {
+  readonly table: PinTable;
+  readonly store: BlockStore;
+  readonly sound: VerifiedBlocks;
+  readonly exchange: BlockExchange;
+  readonly wallMs: () => Ms;
+  readonly random: () => number;
+  readonly onChange: (status: PinStatus) => void;
+  /** Drops the partial blocks of a pin that does not fit on the disk. */
+  readonly discard: (holder: number) => Promise<void>;
+}
+
+export interface PinRunner {
+  pin(cids: readonly CidText[]): void;
+  /** Ends the pin's attempt, if there is one, and starts none until `work` has ended. */
+  exclusively(cid: CidText, work: () => Promise<void>): Promise<void>;
+  /** Retries unavailable pins soon, for example because a provider appeared. */
+  hurry(): void;
+  kick(): void;
+  stop(): Promise<void>;
+}
+
+interface Job {
+  readonly row: PinRow;
+  readonly abort: AbortController;
+  done: Promise<void>;
+  progress: FetchProgress;
+  state: PinState;
+  sinceMs: Ms;
+  reportedMs: Ms;
+}
+
+interface Saved {
+  readonly attempts: number;
+  readonly error?: AgentError;
+  /** How long the next try is put off. @default 0 */
+  readonly waitMs?: Ms;
+}
+
+export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions): PinRunner {
+  const { table, store, sound, exchange, wallMs } = deps;
+  const jobs = new Map<CidText, Job>();
+  const claims = new Map<CidText, Promise<void>>();
+  const running = { fresh: 0, tried: 0 };
+  const fetchLanes = {
+    fresh: createSemaphore(fetchesMax.fresh),
+    tried: createSemaphore(fetchesMax.tried),
+    large: createSemaphore(fetchesMax.large),
+    single: createSemaphore(fetchesMax.single),
+  };
+  let large = 0;
+  let timer: NodeJS.Timeout | null = null;
+  /** Pauses all attempts after the result of one could not be written to the table. */
+  let rest: NodeJS.Timeout | null = null;
+  let restsInRow = 0;
+  let stopped = false;
+
+  const isCrowded = (): boolean => running.tried > lookupsMax.tried / 2;
+  const spread = (ms: Ms): Ms => ms * (0.5 + deps.random());
+  const backoffMs = (failures: number, msMax: Ms): Ms =>
+    spread(Math.min(msMax, backoffMsMin * 2 ** Math.min(failures, 20)));
+
+  function report(job: Job, attempts: number, lastError: string | null): void {
+    job.reportedMs = wallMs();
+    const { cid } = job.row;
+    const { state, sinceMs } = job;
+    deps.onChange({ cid, state, sinceMs, attempts, ...job.progress, lastError });
+  }
+
+  function save(job: Job, state: PinState, { attempts, error, waitMs = 0 }: Saved): void {
+    job.state = state;
+    job.sinceMs = wallMs();
+    const nextTryMs = waitMs === 0 ? 0 : job.sinceMs + waitMs;
+    const lastError = error === undefined ? null : `${error.code}: ${error.message}`;
+    table.update(job.row.id, {
+      state,
+      sinceMs: job.sinceMs,
+      attempts,
+      nextTryMs,
+      ...job.progress,
+      lastError,
+    });
+    // Thousands of pins that nobody has would otherwise flood the holder and the leader for ever.
+    const isRepeat = state === 'unavailable' && job.row.state === state && job.reportedMs === 0;
+    if (!(isRepeat && isCrowded())) report(job, attempts, lastError);
+  }
+
+  function begin(job: Job): void {
+    job.state = 'fetching';
+    job.sinceMs = wallMs();
+    report(job, job.row.attempts, null);
+  }
+
+  async function fetchAll(job: Job): Promise<void> {
+    const { row, abort } = job;
+    const root = parseCid(row.cid, 'cid');
+    const here = store.has(blockKey(root));
+    const session = here ? { peers: new Set<string>() } : await exchange.lookup(root, abort.signal);
+    const fetchUpTo = async (bytesMax: number): Promise<boolean> => {
+      abort.signal.throwIfAborted();
+      // A restart treats `fetching` like `queued`, so a single block is not worth the write.
+      if (root.code === rawCode) begin(job);
+      else save(job, 'fetching', row);
+      const isWhole = await fetchDag({ store, sound, exchange }, root, {
+        bytesMax,
+        holder: row.id,
+        session,
+        stallMs: options.stallMs,
+        signal: abort.signal,
+        onProgress: (progress) => {
+          job.progress = progress;
+          if (wallMs() - job.reportedMs >= progressMsMin) report(job, row.attempts, null);
+        },
+      });
+      if (!isWhole) return false;
+      const list = await listDag(root, deps, { signal: abort.signal });
+      abort.signal.throwIfAborted();
+      await sound.whileSound(list.keys, () =>
+        table.complete(row.id, list.keys, list.bytes, wallMs()),
+      );
+      return true;
+    };
+    const lane = fetchLanes[root.code === rawCode && row.attempts === 0 ? 'single' : laneOf(row)];
+    if (!(await lane.run(() => fetchUpTo(smallBytesMax), abort.signal))) {
+      const { attempts } = row;
+      const isLater = large >= largeMax;
+      save(job, 'queued', { attempts, waitMs: isLater ? spread(options.backoffMsMax) : 0 });
+      if (isLater) return;
+      large += 1;
+      await fetchLanes.large
+        .run(() => fetchUpTo(Infinity), abort.signal)
+        .finally(() => {
+          large -= 1;
+        });
+    }
+    store.release(row.id);
+    const done = table.find(row.cid);
+    if (done !== null) deps.onChange(statusOf(done));
+  }
+
+  async function attempt(job: Job): Promise<void> {
+    try {
+      await fetchAll(job);
+    } catch (thrown) {
+      if (job.abort.signal.aborted) return; // unpinned or stopping; the table decides the rest
+      const error = asAgentError(thrown);
+      if (error.code === 'disk-full') await deps.discard(job.row.id);
+      const state = error.code === 'unavailable' ? 'unavailable' : 'failed';
+      const attempts = job.row.attempts + 1;
+      save(job, state, { attempts, error, waitMs: backoffMs(attempts, options.backoffMsMax) });
+    }
+  }
+
+  function launch(row: PinRow, lane: Lane): void {
+    const { sinceMs, bytesDone, bytesTotal, blocks, state } = row;
+    const progress = { bytesDone, bytesTotal, blocks };
+    const abort = new AbortController();
+    const done = Promise.resolve();
+    const job: Job = { row, abort, done, progress, state, sinceMs, reportedMs: 0 };
+    running[lane] += 1;
+    jobs.set(row.cid, job);
+    job.done = attempt(job).then(
+      () => {
+        restsInRow = 0;
+        leave(job, lane);
+      },
+      (thrown: unknown) => {
+        job.state = 'failed';
+        report(job, row.attempts + 1, asAgentError(thrown).message);
+        startRest();
+        leave(job, lane);
+      },
+    );
+  }
+
+  /** Pauses the runner. The table cannot be written, so the failed pin still appears due. */
+  function startRest(): void {
+    if (stopped || rest !== null) return;
+    restsInRow += 1;
+    rest = setTimeout(
+      () => {
+        rest = null;
+        kick();
+      },
+      backoffMs(restsInRow, restMsMax),
+    );
+  }
+
+  function leave(job: Job, lane: Lane): void {
+    const free = (): void => {
+      running[lane] -= 1;
+      kick();
+    };
+    jobs.delete(job.row.cid);
+    if (lane === 'tried' && isCrowded() && job.state === 'unavailable')
+      setTimeout(free, failedSlotMs).unref();
+    else free();
+  }
+
+  function fill(lane: Lane): void {
+    const freeSlots = lookupsMax[lane] - running[lane];
+    if (freeSlots <= 0) return;
+    // Rows under way are still due by the table, so ask for that many more.
+    for (const cid of table.due(lane, wallMs(), freeSlots + running[lane])) {
+      if (running[lane] >= lookupsMax[lane]) return;
+      const row = jobs.has(cid) || claims.has(cid) ? null : table.find(cid);
+      if (row !== null) launch(row, lane);
+    }
+  }
+
+  function run(): void {
+    timer = null;
+    if (stopped || rest !== null) return;
+    table.endWaits(wallMs(), options.backoffMsMax * 1.5);
+    fill('fresh');
+    fill('tried');
+    const dueMs = table.nextDueMs();
+    if (dueMs === null) return;
+    // A due pin that found no slot waits for one to end, which kicks.
+    const waitMs = dueMs - wallMs();
+    timer = setTimeout(run, waitMs <= 0 ? wakeMsMin : Math.min(wakeMsMax, Math.max(20, waitMs)));
+  }
+
+  let kicked = false;
+  let kickedMs = -Infinity;
+  function kick(): void {
+    if (kicked || stopped) return;
+    kicked = true;
+    const runNow = (): void => {
+      kicked = false;
+      kickedMs = performance.now();
+      if (timer !== null) clearTimeout(timer);
+      run();
+    };
+    const waitMs = kickedMs + runsApartMs - performance.now();
+    if (waitMs > 0) setTimeout(runNow, waitMs);
+    else setImmediate(runNow);
+  }
+
+  async function exclusively(cid: CidText, work: () => Promise<void>): Promise<void> {
+    const before = claims.get(cid);
+    const claim = (async () => {
+      await before?.catch(() => undefined); // its own caller gets the error
+      const job = jobs.get(cid);
+      job?.abort.abort(new Error('the pin is being changed'));
+      await job?.done;
+      await work();
+    })();
+    claims.set(cid, claim);
+    try {
+      await claim;
+    } finally {
+      if (claims.get(cid) === claim) claims.delete(cid);
+      kick();
+    }
+  }
+
+  return {
+    pin: (cids) => {
+      for (const row of table.ensure(cids, wallMs()))
+        if (!jobs.has(row.cid)) deps.onChange(statusOf(row));
+      kick();
+    },
+    exclusively,
+    hurry: () => {
+      table.hurry(wallMs(), hurrySpreadMs);
+      kick();
+    },
+    kick,
+    stop: async () => {
+      stopped = true;
+      if (timer !== null) clearTimeout(timer);
+      if (rest !== null) clearTimeout(rest);
+      for (const job of jobs.values()) job.abort.abort(new Error('content is stopping'));
+      await Promise.all([...jobs.values()].map((job) => job.done));
+    },
+  };
+}
+
+const laneOf = (row: PinRow): Lane => (row.attempts === 0 ? 'fresh' : 'tried');

@@ -1,0 +1,163 @@
+/**
+ * Reads stored blocks and verifies their hash on every read. Code that passes on a block's bytes,
+ * or counts the block as stored, reads it through this file.
+ *
+ * - A missing or corrupt block is forgotten, and every pin that lists it is requeued. Damage is
+ *   reported once, and the block is never served or counted as a copy. Its repair is read back.
+ * - A block that fails with EIO is not a copy either, but its file stays until the bytes arrive
+ *   from elsewhere. It may be the only copy, and the next read may succeed.
+ * - An error unrelated to the block, such as too many open files, is thrown and changes nothing.
+ */
+import { AgentError } from '../../base/error.ts';
+import type { PinStatus } from '../api.ts';
+import { type BlockKey, matchesKey } from '../formats/cid-text.ts';
+import type { BlockStore } from '../stores/block-store.ts';
+import { type PinTable, statusOf } from './pin-table.ts';
+
+/** Beyond this many blocks that are known to be bad, the oldest may be reported again. */
+const badMax = 100_000;
+
+export interface VerifiedBlocks {
+  /** Returns the block's bytes or a description of its defect. A proven defect forgets it. */
+  inspect(key: BlockKey): Promise<Uint8Array | string>;
+  /** For callers that can fetch elsewhere: returns null if the block is missing or unusable. */
+  read(key: BlockKey): Promise<Uint8Array | null>;
+  /**
+   * Stores a block; one that is here already is written anew if it can't be used. Throws `damaged`
+   * if such a repair can't be read back.
+   */
+  put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
+  /**
+   * Runs `complete`, which makes a pin of these blocks `pinned`. A block may have failed since the
+   * pin hashed it. Then this throws `damaged`, or requeues the pin if it failed during `complete`.
+   */
+  whileSound(keys: readonly BlockKey[], complete: () => Promise<void>): Promise<void>;
+  /** Counts the damage that was found since the store was opened. */
+  damageCount(): number;
+}
+
+export interface VerifiedBlocksDeps {
+  readonly table: PinTable;
+  readonly store: BlockStore;
+  /** A pin lost a block and is queued again. */
+  readonly onLost: (status: PinStatus) => void;
+  /** A stored block turned out to be corrupt, unreadable or gone. */
+  readonly onDamage?: (detail: string) => void;
+  /** Such a block was read from the disk with the right hash. */
+  readonly onRepair?: (detail: string) => void;
+}
+
+interface Defect {
+  readonly why: string;
+  /** True if the file is missing or corrupt, false if the disk failed to read it. */
+  readonly isProved: boolean;
+}
+
+/** Returns the defect that the error indicates, or null if the error concerns the process. */
+function defectOf(thrown: unknown): Defect | null {
+  if (!(thrown instanceof Error && 'code' in thrown)) return null;
+  const isProved = thrown instanceof AgentError && thrown.code === 'not-found';
+  return isProved || thrown.code === 'EIO'
+    ? { why: `can't be read: ${thrown.message}`, isProved }
+    : null;
+}
+
+export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
+  const { table, store, onLost } = deps;
+  const losing = new Map<BlockKey, Promise<Uint8Array | string>>();
+  /** The blocks that were reported and have not been read successfully since. */
+  const bad = new Set<BlockKey>();
+  let damageCount = 0;
+
+  async function see(key: BlockKey): Promise<Uint8Array | Defect> {
+    if (!store.has(key)) return { why: 'is missing', isProved: true };
+    try {
+      const bytes = await store.get(key);
+      if (await matchesKey(key, bytes)) return bytes;
+      return { why: 'does not match its hash', isProved: true };
+    } catch (thrown) {
+      const defect = defectOf(thrown);
+      if (defect === null) throw thrown;
+      return defect;
+    }
+  }
+
+  /** Requeues the pinned pins that list the block, and returns their number. */
+  function requeueUsers(key: BlockKey, why: string): number {
+    const rows = table.requeueUsers(key, Date.now(), `damaged: block ${key} ${why}`);
+    for (const row of rows) onLost(statusOf(row));
+    return rows.length;
+  }
+
+  function report(key: BlockKey, why: string): void {
+    if (bad.has(key)) return;
+    const [oldest = key] = bad;
+    if (bad.size >= badMax) bad.delete(oldest);
+    bad.add(key);
+    damageCount += 1;
+    deps.onDamage?.(`block ${key} ${why}`);
+  }
+
+  /** Reads the block again, as it may have been rewritten, and otherwise marks it as lost. */
+  async function lose(key: BlockKey): Promise<Uint8Array | string> {
+    const seen = await see(key);
+    if (seen instanceof Uint8Array) return seen;
+    // The pins go first, so that they are no copies even if the block can't be forgotten.
+    if (requeueUsers(key, seen.why) > 0 || store.has(key)) report(key, seen.why);
+    if (seen.isProved) await store.forget(key);
+    return seen.why;
+  }
+
+  async function inspect(key: BlockKey): Promise<Uint8Array | string> {
+    // A block that is still being written comes from memory, which proves nothing about the disk.
+    const mayClear = bad.has(key) && !store.isWriting(key);
+    const seen = await see(key);
+    if (seen instanceof Uint8Array) {
+      if (mayClear && bad.delete(key)) deps.onRepair?.(`block ${key} was read back intact`);
+      return seen;
+    }
+    // Serialize per block, so that one caller does not forget a block that another just repaired.
+    const before = losing.get(key);
+    const mine = (before ?? Promise.resolve()).then(
+      () => lose(key),
+      () => lose(key),
+    );
+    losing.set(key, mine);
+    try {
+      return await mine;
+    } finally {
+      if (losing.get(key) === mine) losing.delete(key);
+    }
+  }
+
+  async function read(key: BlockKey): Promise<Uint8Array | null> {
+    const seen = store.has(key) || table.refers(key) ? await inspect(key) : null;
+    return typeof seen === 'string' ? null : seen;
+  }
+
+  return {
+    inspect,
+    read,
+    put: async (holder, key, bytes) => {
+      store.hold(holder, key); // protects it from collection during the read
+      // An unreadable file can be dropped now that its bytes are available.
+      if (store.has(key) && (await read(key)) === null) await store.forget(key);
+      await store.put(holder, key, bytes);
+      if (!bad.has(key)) return;
+      await store.flush(holder);
+      const seen = await inspect(key);
+      if (typeof seen === 'string')
+        throw new AgentError('damaged', `block ${key} was written again, but still ${seen}`);
+    },
+    whileSound: async (keys, complete) => {
+      const badKeys = (): BlockKey[] => (bad.size === 0 ? [] : keys.filter((key) => bad.has(key)));
+      for (const key of badKeys()) {
+        const seen = await inspect(key);
+        if (typeof seen === 'string') throw new AgentError('damaged', `block ${key} ${seen}`);
+      }
+      await complete();
+      for (const key of badKeys()) requeueUsers(key, 'failed while its pin was recorded');
+    },
+    damageCount: () => damageCount,
+  };
+}

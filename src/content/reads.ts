@@ -1,0 +1,232 @@
+/**
+ * Reads UnixFS files and directory trees. Missing or damaged blocks are fetched from providers but
+ * not stored, so reading never fills the disk. Inner nodes stay in a bounded cache for the duration
+ * of one read. The timeout counts from the last progress.
+ */
+import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
+import type { CID } from 'multiformats/cid';
+import type { CidText, Ms } from '../base/brand.ts';
+import { AgentError, asAgentError } from '../base/error.ts';
+import { withDeadline } from '../system/deadline.ts';
+import { createSemaphore, type Semaphore } from '../system/semaphore.ts';
+import type { BlockPlace, Span } from './api.ts';
+import { type BlockLoader, carOf } from './formats/car-file.ts';
+import {
+  type BlockKey,
+  blockKey,
+  cidText,
+  inlineBytes,
+  parseCid,
+  rawCode,
+} from './formats/cid-text.ts';
+import { readNames } from './formats/entry-path.ts';
+import { fileBytes, sizeOf } from './formats/file-bytes.ts';
+import { type Source, sourceOf } from './formats/folder-entries.ts';
+import { listFolder, type OnPage } from './formats/list-tree.ts';
+import { createPace } from './formats/pace.ts';
+import { createReadMemory, type ReadMemory } from './formats/read-memory.ts';
+import { readError, resolvePath } from './formats/resolve-path.ts';
+import type { PinTable } from './pins/pin-table.ts';
+import { createStallGuard } from './pins/stall-guard.ts';
+import type { VerifiedBlocks } from './pins/verified-blocks.ts';
+import type { BlockStore } from './stores/block-store.ts';
+import type { BlockExchange, FetchSession } from './transfer/block-exchange.ts';
+
+/** Each read has a cache of its own. */
+const nodeBytesMax = 1024 * 1024;
+const listingMax = 1_000_000;
+const smallListingMax = 5000;
+const listingMsMax: Ms = 3_600_000;
+
+export interface FilePart {
+  readonly cid: CidText;
+  readonly path: string;
+  /** The whole file if not given. */
+  readonly span?: Span | undefined;
+}
+
+/** What all reads of an engine share. */
+interface SharedByReads {
+  /** One progress callback per waiting read. Reads share the link, so any block resets all. */
+  readonly waiting: Set<() => void>;
+  readonly memory: ReadMemory;
+  readonly largeListings: Semaphore;
+}
+
+export const createSharedByReads = (): SharedByReads => ({
+  waiting: new Set(),
+  memory: createReadMemory(),
+  largeListings: createSemaphore(1),
+});
+
+export interface ReadDeps extends SharedByReads {
+  readonly store: BlockStore;
+  readonly sound: VerifiedBlocks;
+  readonly exchange: BlockExchange;
+}
+
+export interface ReadOptions {
+  readonly timeoutMs: Ms;
+  readonly signal: AbortSignal;
+}
+
+/** Loads the blocks of one read, from here or from a provider. */
+function createLoader(
+  { store, sound, exchange, waiting }: ReadDeps,
+  root: CID,
+  options: ReadOptions,
+): BlockLoader {
+  const nodes = new Map<BlockKey, Uint8Array>();
+  const pace = createPace(options.signal);
+  let nodeBytes = 0;
+  let session: Promise<FetchSession> | null = null;
+
+  async function fetchAway(cid: CID): Promise<Uint8Array> {
+    const text = cidText(cid);
+    const { controller, moved, end } = createStallGuard(text, options.timeoutMs, options.signal);
+    const { signal } = controller;
+    waiting.add(moved);
+    try {
+      const first = store.has(blockKey(root)) ? cid : root;
+      session ??= exchange.lookup(first, signal);
+      const how = { bytesHint: null, isRead: true, signal };
+      const bytes = await exchange.fetch(await session, cid, how);
+      for (const notify of waiting) notify();
+      return bytes;
+    } catch (thrown) {
+      session = null;
+      if (!signal.aborted || options.signal.aborted) throw thrown;
+      const late = `block ${text} did not arrive, nor any other, for ${options.timeoutMs} ms`;
+      throw new AgentError('unavailable', late, { cause: thrown });
+    } finally {
+      waiting.delete(moved);
+      end();
+    }
+  }
+
+  return async function load(cid: CID): Promise<Uint8Array> {
+    await pace();
+    const key = blockKey(cid);
+    const here = inlineBytes(cid) ?? (await sound.read(key));
+    if (here !== null) return here;
+    const known = nodes.get(key);
+    if (known !== undefined) return known;
+    const bytes = await fetchAway(cid);
+    if (cid.code !== rawCode && nodeBytes + bytes.length <= nodeBytesMax) {
+      nodes.set(key, bytes);
+      nodeBytes += bytes.length;
+    }
+    return bytes;
+  };
+}
+
+/** One block of the pin `root`; without a root, only a block that a local pin needs. */
+export async function readBlock(
+  deps: ReadDeps & { readonly table: Pick<PinTable, 'refers' | 'find'> },
+  where: BlockPlace,
+  options: ReadOptions,
+): Promise<Uint8Array> {
+  const cid = parseCid(where.cid, 'cid');
+  if (where.root !== null) return createLoader(deps, cid, options)(cid);
+  const key = blockKey(cid);
+  // A root here that the cluster does not pin is about to be unpinned.
+  const isInner = deps.table.refers(key) && deps.table.find(cidText(cid)) === null;
+  const bytes = isInner ? await deps.sound.read(key) : null;
+  if (bytes === null) throw new AgentError('not-found', `no pin here has block ${where.cid}`);
+  return bytes;
+}
+
+/** The whole DAG as a CAR stream. */
+export function readCar(deps: ReadDeps, cid: CidText, options: ReadOptions) {
+  const root = parseCid(cid, 'cid');
+  return carOf([root], (one) => createLoader(deps, one, options));
+}
+
+/** Returns the root, or nothing for a CID that this engine cannot store (older catalogs). */
+function rootsOf(cid: CidText): CID[] {
+  try {
+    return [parseCid(cid, 'cid')];
+  } catch {
+    return [];
+  }
+}
+
+/** Streams the DAGs of these pins as one CAR. An unavailable DAG may be included in part. */
+export function exportCar(deps: ReadDeps, cids: readonly CidText[], options: ReadOptions) {
+  const roots = cids.flatMap(rootsOf);
+  const goesOn = () => !options.signal.aborted;
+  return carOf(roots, (root) => createLoader(deps, root, options), goesOn);
+}
+
+const shownPath = (cid: CidText, names: readonly string[]): string => [cid, ...names].join('/');
+
+async function entryAt(
+  deps: ReadDeps,
+  where: { cid: CidText; path: string },
+  options: ReadOptions,
+): Promise<{ entry: UnixFSEntry; source: Source; shown: string }> {
+  const root = parseCid(where.cid, 'cid');
+  const names = readNames(where.path);
+  const shown = shownPath(where.cid, names);
+  const loadAny = createLoader(deps, root, options);
+  const load: BlockLoader = (cid) => loadAny(cid.toV1());
+  const source = sourceOf(load);
+  try {
+    const entry = await exporter(await resolvePath(root, names, load), source);
+    return { entry, source, shown };
+  } catch (thrown) {
+    throw readError(thrown, shown);
+  }
+}
+
+/** The file's bytes in order. A directory is refused with `bad-request`. */
+export async function* readFile(
+  deps: ReadDeps,
+  where: FilePart,
+  options: ReadOptions,
+): AsyncGenerator<Uint8Array> {
+  const { entry, source, shown } = await entryAt(deps, where, options);
+  if (entry.type === 'directory')
+    throw new AgentError('bad-request', `${shown} is a directory; list it and read its files`);
+  if (entry.type === 'object')
+    throw new AgentError('bad-request', `${shown} is not a file; get it as a CAR`);
+  const { offset: start, length } = where.span ?? { offset: 0, length: sizeOf(entry) };
+  const { signal } = options;
+  const load = (cid: CID): Promise<UnixFSEntry> => exporter(cid, source, { signal });
+  const share = deps.memory.share();
+  try {
+    yield* fileBytes(entry, { start, end: start + length }, load, share);
+  } catch (thrown) {
+    throw readError(thrown, shown);
+  } finally {
+    share.close();
+  }
+}
+
+/**
+ * Everything below, depth first, with paths relative to `where`; a file lists itself as ''. Large
+ * listings take turns, because each keeps its folders in memory.
+ */
+export async function listTree(
+  deps: ReadDeps,
+  where: { cid: CidText; path: string },
+  options: ReadOptions,
+  onPage: OnPage,
+): Promise<void> {
+  const list = async (signal: AbortSignal): Promise<void> => {
+    const { entry, source, shown } = await entryAt(deps, where, { ...options, signal });
+    if (entry.type !== 'directory')
+      return onPage([{ path: '', type: 'file', bytes: sizeOf(entry) }]);
+    const load = (cid: CID): Promise<UnixFSEntry> => exporter(cid, source);
+    const tree = { store: deps.store, source, load, onPage, pace: createPace(signal) };
+    return listFolder(entry, tree, smallListingMax)
+      .catch((thrown: unknown) => {
+        if (asAgentError(thrown).code !== 'too-large') throw thrown;
+        return deps.largeListings.run(() => listFolder(entry, tree, listingMax), signal);
+      })
+      .catch((thrown: unknown) => {
+        throw readError(thrown, shown);
+      });
+  };
+  return withDeadline(listingMsMax, `the listing of ${where.cid}`, list, options.signal);
+}

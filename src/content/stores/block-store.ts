@@ -1,0 +1,295 @@
+/**
+ * Stores this node's blocks and makes them durable in batches. `put` starts the write and returns
+ * while a bounded number of bytes is in flight. `flush` resolves once all earlier puts are written,
+ * their folders are fsynced and their rows are inserted. Only then may a pin become `pinned`. A
+ * holder (an add or a pin in progress) protects its blocks from garbage collection until it
+ * releases them.
+ */
+import { setImmediate as nextTurn, setTimeout as wait } from 'node:timers/promises';
+import { AgentError, systemCode } from '../../base/error.ts';
+import type { BlockKey } from '../formats/cid-text.ts';
+import type { ContentDb } from './content-db.ts';
+import { createDiskQuota, type DiskQuotaDeps, type DiskQuotaOptions } from './disk-quota.ts';
+import type { BlockFiles } from './embedded/block-files.ts';
+import type { Generation } from './generation.ts';
+
+const writingBytesMax = 8 * 1024 * 1024;
+const freshBlocksMax = 1024;
+const gatherMs = 8;
+
+export interface BlockStore {
+  has(key: BlockKey): boolean;
+  bytesOf(key: BlockKey): number | null;
+  get(key: BlockKey): Promise<Uint8Array>;
+  /** Throws `disk-full` with numbers; a failed write fails the holder's flush as well. */
+  put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
+  /** Protects a stored block from garbage collection. */
+  hold(holder: number, key: BlockKey): void;
+  /** Indexes, with the next flush, a block file that has no row. Returns false otherwise. */
+  adopt(holder: number, key: BlockKey): boolean;
+  flush(holder: number): Promise<void>;
+  /** Like flush, but a failure of the holder's writes is not thrown: it is about to be dropped. */
+  settle(holder: number): Promise<void>;
+  /** Drops the holder's holds; the blocks stay until collected. */
+  release(holder: number): void;
+  /** Forgets a damaged or missing block, so that it is fetched again. */
+  forget(key: BlockKey): Promise<void>;
+  /** True until the block is flushed. */
+  isWriting(key: BlockKey): boolean;
+  /** True while the block is being written, is held in memory only, or is being deleted. */
+  busy(key: BlockKey): boolean;
+  /** Deletes rows first, then files. The caller must ensure that nothing refers to them. */
+  remove(keys: readonly BlockKey[]): Promise<void>;
+  bytesFree(): number;
+  totals(): { bytes: number; blocks: number };
+  /** Throws `disk-full` if `bytes` more would exceed the quota. */
+  ensureSpace(bytes: number): void;
+}
+
+interface Fresh {
+  readonly bytes: number;
+  written: boolean;
+  data: Uint8Array | null;
+}
+
+const isFull = (thrown: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(systemCode(thrown));
+
+export function createBlockStore(
+  deps: {
+    db: ContentDb;
+    files: BlockFiles;
+    generation: Pick<Generation, 'raise'>;
+  } & Omit<DiskQuotaDeps, 'taken'>,
+  options: DiskQuotaOptions,
+): BlockStore {
+  const { sql } = deps.db;
+  const selectBlock = sql.prepare('SELECT bytes FROM blocks WHERE key = ?');
+  const insertBlock = sql.prepare(
+    `INSERT INTO blocks (key, bytes) VALUES (?, ?)
+     ON CONFLICT (key) DO UPDATE SET bytes = excluded.bytes`,
+  );
+  const loseBlock = sql.prepare('UPDATE blocks SET bytes = -1 WHERE key = ?');
+  const deleteBlock = sql.prepare('DELETE FROM blocks WHERE key = ?');
+  const insertHold = sql.prepare(
+    'INSERT OR IGNORE INTO holds (holder, block) SELECT ?, id FROM blocks WHERE key = ?',
+  );
+  const deleteHolds = sql.prepare('DELETE FROM holds WHERE holder = ?');
+  const totalsRow = sql.prepare(
+    'SELECT count(*) AS n, ifnull(sum(bytes), 0) AS s FROM blocks WHERE bytes >= 0',
+  );
+
+  const fresh = new Map<BlockKey, Fresh>();
+  const freshHolds = new Map<number, Set<BlockKey>>();
+  const heldCount = new Map<BlockKey, number>();
+  const failures = new Map<number, unknown>();
+  const deleting = new Map<BlockKey, Promise<void>>();
+  const writes = new Set<Promise<void>>();
+  let writingBytes = 0;
+  let freshBytes = 0;
+  let writeWaiters: (() => void)[] = [];
+  let flushing: Promise<void> = Promise.resolve();
+  let nextFlush: Promise<void> | null = null;
+  const first = totalsRow.get() as { n: number; s: number };
+  const totals = { blocks: first.n, bytes: first.s };
+
+  const taken = () => ({ bytes: totals.bytes + freshBytes, writingBytes });
+  const quota = createDiskQuota({ ...deps, taken }, options);
+
+  function bytesOf(key: BlockKey): number | null {
+    const waiting = fresh.get(key);
+    if (waiting !== undefined) return waiting.bytes;
+    const row = selectBlock.get(key) as { bytes: number } | undefined;
+    return row === undefined || row.bytes < 0 ? null : row.bytes;
+  }
+
+  async function get(key: BlockKey): Promise<Uint8Array> {
+    const waiting = fresh.get(key);
+    if (waiting?.data) return waiting.data;
+    const bytes = bytesOf(key);
+    if (bytes === null) throw new AgentError('not-found', `block ${key} is not here`);
+    return deps.files.read(key, bytes);
+  }
+
+  function hold(holder: number, key: BlockKey): void {
+    let keys = freshHolds.get(holder);
+    if (keys === undefined) {
+      keys = new Set();
+      freshHolds.set(holder, keys);
+    }
+    if (keys.has(key)) return;
+    keys.add(key);
+    heldCount.set(key, (heldCount.get(key) ?? 0) + 1);
+  }
+
+  function dropFreshHolds(holder: number): void {
+    for (const key of freshHolds.get(holder) ?? []) {
+      const left = (heldCount.get(key) ?? 1) - 1;
+      if (left === 0) heldCount.delete(key);
+      else heldCount.set(key, left);
+    }
+    freshHolds.delete(holder);
+  }
+
+  async function writeOne(holder: number, key: BlockKey, entry: Fresh): Promise<void> {
+    const data = entry.data as Uint8Array;
+    try {
+      await deps.files.write(key, data);
+      entry.written = true;
+    } catch (thrown) {
+      fresh.delete(key);
+      freshBytes -= data.length;
+      quota.askAgain();
+      failures.set(holder, isFull(thrown) ? quota.diskFull(data.length, thrown) : thrown);
+    } finally {
+      entry.data = null;
+      writingBytes -= data.length;
+      quota.wrote(data.length);
+      const waiters = writeWaiters;
+      writeWaiters = [];
+      for (const wake of waiters) wake();
+    }
+  }
+
+  /** Throws a failure only once, so the holder's next attempt can put the missing blocks again. */
+  function throwFailure(holder: number): void {
+    const failure = failures.get(holder);
+    failures.delete(holder);
+    if (failure !== undefined) throw failure;
+  }
+
+  async function put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void> {
+    const deletion = deleting.get(key);
+    if (deletion !== undefined) await deletion;
+    hold(holder, key);
+    if (bytesOf(key) !== null) return;
+    quota.ensure(bytes.length);
+    const entry: Fresh = { bytes: bytes.length, written: false, data: bytes };
+    fresh.set(key, entry);
+    freshBytes += bytes.length;
+    writingBytes += bytes.length;
+    const write = writeOne(holder, key, entry).finally(() => writes.delete(write));
+    writes.add(write);
+    if (fresh.size >= freshBlocksMax) await flush(holder);
+    while (writingBytes > writingBytesMax)
+      await new Promise<void>((resolve) => writeWaiters.push(resolve));
+    throwFailure(holder);
+  }
+
+  function adopt(holder: number, key: BlockKey): boolean {
+    const bytes = bytesOf(key) === null ? deps.files.found(key) : null;
+    if (bytes === null) return false;
+    fresh.set(key, { bytes, written: true, data: null });
+    freshBytes += bytes;
+    hold(holder, key);
+    return true;
+  }
+
+  async function flushNow(): Promise<void> {
+    await Promise.all(writes);
+    const done = [...fresh].filter(([, entry]) => entry.written);
+    const holds = [...freshHolds].map(([holder, keys]) => [holder, [...keys]] as const);
+    if (done.length > 0) {
+      await deps.files.syncFolders();
+      deps.generation.raise();
+    }
+    // The commit that completes a pin syncs these rows too. Until then a crash may lose them, which
+    // leaves files without rows.
+    deps.db.together(() => {
+      for (const [key, entry] of done) insertBlock.run(key, entry.bytes);
+      for (const [holder, keys] of holds) for (const key of keys) insertHold.run(holder, key);
+    });
+    for (const [key, entry] of done) {
+      fresh.delete(key);
+      freshBytes -= entry.bytes;
+      totals.blocks += 1;
+      totals.bytes += entry.bytes;
+    }
+    // A hold whose block is still being written stays in memory until the next flush.
+    for (const [holder, keys] of holds) settleHolds(holder, keys);
+  }
+
+  function settleHolds(holder: number, keys: readonly BlockKey[]): void {
+    const live = freshHolds.get(holder);
+    if (live === undefined) return void deleteHolds.run(holder); // released meanwhile
+    for (const key of keys) {
+      if (fresh.has(key) || !live.delete(key)) continue;
+      const left = (heldCount.get(key) ?? 1) - 1;
+      if (left === 0) heldCount.delete(key);
+      else heldCount.set(key, left);
+    }
+  }
+
+  /** Other work in progress will soon flush too. Its later steps then come in groups as well. */
+  const gather = (): Promise<void> => (freshHolds.size > 1 ? wait(gatherMs) : nextTurn());
+
+  /** All callers that arrive during one flush share the next. */
+  function settle(): Promise<void> {
+    if (nextFlush !== null) return nextFlush;
+    nextFlush = flushing.then(gather).then(() => {
+      nextFlush = null;
+      return flushNow();
+    });
+    flushing = nextFlush.catch(() => undefined); // the callers of that flush get the error
+    return nextFlush;
+  }
+
+  async function flush(holder: number): Promise<void> {
+    await settle();
+    throwFailure(holder);
+  }
+
+  function release(holder: number): void {
+    dropFreshHolds(holder);
+    failures.delete(holder);
+    deleteHolds.run(holder);
+  }
+
+  /** The row stays because pin lists refer to it. A negative size marks the block as lost. */
+  async function forget(key: BlockKey): Promise<void> {
+    const bytes = bytesOf(key);
+    if (bytes === null || fresh.has(key)) return;
+    deps.db.durably(() => loseBlock.run(key));
+    totals.blocks -= 1;
+    totals.bytes -= bytes;
+    await removeFile(key);
+  }
+
+  function removeFile(key: BlockKey): Promise<void> {
+    const removal = deps.files.remove(key).finally(() => deleting.delete(key));
+    deleting.set(key, removal);
+    return removal;
+  }
+
+  async function remove(keys: readonly BlockKey[]): Promise<void> {
+    const sizes = keys.map((key) => bytesOf(key));
+    deps.db.durably(() => {
+      for (const key of keys) deleteBlock.run(key);
+    });
+    sizes.forEach((bytes) => {
+      if (bytes === null) return;
+      totals.blocks -= 1;
+      totals.bytes -= bytes;
+    });
+    await Promise.all(keys.map(removeFile));
+    quota.askAgain();
+  }
+
+  return {
+    has: (key) => bytesOf(key) !== null,
+    bytesOf,
+    get,
+    put,
+    hold,
+    adopt,
+    flush,
+    settle,
+    release,
+    forget,
+    isWriting: (key) => fresh.has(key),
+    busy: (key) => fresh.has(key) || heldCount.has(key) || deleting.has(key),
+    remove,
+    bytesFree: quota.bytesFree,
+    totals: () => ({ ...totals }),
+    ensureSpace: quota.ensure,
+  };
+}

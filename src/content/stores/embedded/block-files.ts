@@ -1,0 +1,180 @@
+/**
+ * Stores block files in the layout of blockstore-fs: the last two letters of a name select the
+ * folder. A write goes to a file in `tmp/`, which is fdatasynced and renamed. The directory entry
+ * is durable only after `syncFolders`. A semaphore limits concurrent disk operations. Leftovers of
+ * crashed writes are removed at startup.
+ */
+import {
+  closeSync,
+  existsSync,
+  fdatasync as fdatasyncCallback,
+  fsync as fsyncCallback,
+  mkdirSync,
+  openSync,
+  readSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
+import { type FileHandle, open, opendir, unlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { AgentError, systemCode } from '../../../base/error.ts';
+import type { Semaphore } from '../../../system/semaphore.ts';
+import type { BlockKey } from '../../formats/cid-text.ts';
+
+const fdatasync = promisify(fdatasyncCallback);
+const fsync = promisify(fsyncCallback);
+const extension = '.data';
+/** Up to this size, a read in the thread pool costs several times more than a blocking one. */
+const smallBytesMax = 16 * 1024;
+
+export interface BlockFiles {
+  /** Writes and fdatasyncs; the name is durable only after `syncFolders`. */
+  write(key: BlockKey, bytes: Uint8Array): Promise<void>;
+  /** The bytes; throws `not-found` when there is no such file. */
+  read(key: BlockKey, bytes: number): Promise<Uint8Array>;
+  remove(key: BlockKey): Promise<void>;
+  /** Size of a file that is there already, or null; its name is durable after `syncFolders`. */
+  found(key: BlockKey): number | null;
+  /** fsyncs every folder that got a new name since the last call. */
+  syncFolders(): Promise<void>;
+  /** Keys of all block files, in no order. */
+  keys(): AsyncIterable<BlockKey>;
+}
+
+async function readWhole(handle: FileHandle, bytes: number): Promise<Uint8Array> {
+  // Read one extra byte to detect a file that is longer than expected.
+  const buffer = Buffer.allocUnsafeSlow(bytes + 1);
+  let filled = 0;
+  while (filled < buffer.length) {
+    const { bytesRead } = await handle.read(buffer, filled, buffer.length - filled, filled);
+    if (bytesRead === 0) break;
+    filled += bytesRead;
+  }
+  return new Uint8Array(buffer.buffer, 0, filled);
+}
+
+function writeTemporary(path: string, bytes: Uint8Array): number {
+  const fd = openSync(path, 'wx', 0o600);
+  try {
+    for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done);
+    return fd;
+  } catch (thrown) {
+    closeSync(fd);
+    rmSync(path, { force: true });
+    throw thrown;
+  }
+}
+
+async function syncFolder(path: string): Promise<void> {
+  const fd = openSync(path, 'r');
+  await fsync(fd).finally(() => closeSync(fd));
+}
+
+function readSmall(path: string, bytes: number): Uint8Array {
+  const fd = openSync(path, 'r');
+  try {
+    // Read one extra byte to detect a file that is longer than expected.
+    const buffer = new Uint8Array(bytes + 1);
+    return buffer.subarray(0, readSync(fd, buffer));
+  } finally {
+    closeSync(fd);
+  }
+}
+
+export const blockFoldersOf = (dir: string): { blocks: string; temporary: string } => ({
+  blocks: join(dir, 'blocks'),
+  temporary: join(dir, 'tmp'),
+});
+
+export const blockFileOf = (dir: string, key: BlockKey): string =>
+  join(dir, 'blocks', key.slice(-2), `${key}${extension}`);
+
+export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: string }): BlockFiles {
+  const { blocks: folder, temporary } = blockFoldersOf(options.dir);
+  const unsynced = new Set<string>();
+  let serial = 0;
+  rmSync(temporary, { recursive: true, force: true });
+  mkdirSync(temporary, { recursive: true, mode: 0o700 });
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  unsynced.add(options.dir);
+
+  const fileOf = (key: BlockKey): string => blockFileOf(options.dir, key);
+
+  async function write(key: BlockKey, bytes: Uint8Array): Promise<void> {
+    await deps.lanes.run(async () => {
+      serial += 1;
+      const from = join(temporary, String(serial));
+      const fd = writeTemporary(from, bytes);
+      try {
+        await fdatasync(fd);
+      } catch (thrown) {
+        rmSync(from, { force: true });
+        throw thrown;
+      } finally {
+        closeSync(fd);
+      }
+      const to = fileOf(key);
+      const parent = dirname(to);
+      if (!existsSync(parent)) {
+        mkdirSync(parent, { recursive: true, mode: 0o700 });
+        unsynced.add(folder);
+      }
+      renameSync(from, to);
+      unsynced.add(parent);
+    });
+  }
+
+  async function read(key: BlockKey, bytes: number): Promise<Uint8Array> {
+    try {
+      if (bytes <= smallBytesMax) return readSmall(fileOf(key), bytes);
+      return await deps.lanes.run(async () => {
+        const handle = await open(fileOf(key), 'r');
+        return readWhole(handle, bytes).finally(() => handle.close());
+      });
+    } catch (thrown) {
+      if (systemCode(thrown) !== 'ENOENT') throw thrown;
+      throw new AgentError('not-found', `block ${key} has no file`, { cause: thrown });
+    }
+  }
+
+  async function remove(key: BlockKey): Promise<void> {
+    await deps.lanes.run(() =>
+      unlink(fileOf(key)).catch((thrown: unknown) => {
+        if (systemCode(thrown) !== 'ENOENT') throw thrown; // gone already: what we wanted
+      }),
+    );
+  }
+
+  function found(key: BlockKey): number | null {
+    const path = fileOf(key);
+    const stat = statSync(path, { throwIfNoEntry: false });
+    if (!stat?.isFile()) return null; // the file is not in the folder that its name selects
+    unsynced.add(dirname(path)).add(folder);
+    return stat.size;
+  }
+
+  async function syncFolders(): Promise<void> {
+    const paths = [...unsynced];
+    unsynced.clear();
+    try {
+      await Promise.all(paths.map((path) => deps.lanes.run(() => syncFolder(path))));
+    } catch (thrown) {
+      // A folder that was deleted would fail every later call.
+      for (const path of paths) if (existsSync(path)) unsynced.add(path);
+      throw thrown;
+    }
+  }
+
+  async function* keys(): AsyncIterable<BlockKey> {
+    for await (const shard of await opendir(folder)) {
+      if (!shard.isDirectory()) continue;
+      for await (const file of await opendir(join(folder, shard.name)))
+        if (file.name.endsWith(extension)) yield file.name.slice(0, -extension.length);
+    }
+  }
+
+  return { write, read, remove, found, syncFolders, keys };
+}

@@ -1,0 +1,32 @@
+/** What the content thread is told about the engine and about this machine's kubo. */
+import type { Endpoint } from '../../../daemons/api.ts';
+import type { ContentEngine } from '../../api.ts';
+
+/** The kubo as the agent's daemon probes see it. The main thread sends each change. */
+export type KuboLink =
+  | {
+      readonly state: 'up';
+      readonly endpoint: Endpoint;
+      /** Whether it has peers that it can ask for blocks. */
+      readonly hasPeers: boolean;
+      /** Whether the agent created its repo. Only then may the agent collect its garbage. */
+      readonly ownsRepo: boolean;
+      /** Its repo, if the agent manages it. */
+      readonly folder?: string;
+    }
+  | { readonly state: 'starting' | 'down'; readonly why: string };
+
+export interface KuboOptions {
+  /** The engine that stores this node's copies. With `embedded`, kubo is only a block source. */
+  readonly engine: ContentEngine['name'];
+  /** The name of this cluster's pins in kubo. */
+  readonly pinName: string;
+  readonly link: KuboLink;
+  /** The least time between two comparisons of kubo's pins with the pin table. @default 10_000 */
+  readonly auditMs?: number;
+}
+
+export const auditMsDefault = 10_000;
+
+/** The folder of the pin table of the kubo engines, inside the content folder. */
+export const kuboFolder = 'kubo';

@@ -1,0 +1,158 @@
+/**
+ * Runs kubo's garbage collection in a repository that the agent created.
+ *
+ * Invariant: it deletes only blocks that the block table has dropped. Every other block is pinned
+ * or held before it starts, and nothing is written while it runs.
+ *
+ * kubo pins nothing during a collection, and one takes as long as a walk of the whole repository.
+ * So a write that has waited for two seconds cancels it, and the next one starts when the node is
+ * quiet. Only if the garbage exceeds the free space does it run to its end while writes wait.
+ */
+import type { Ms } from '../../../base/brand.ts';
+import { pause } from '../../../system/deadline.ts';
+import type { BlockKey } from '../../formats/cid-text.ts';
+import type { KuboApi } from './kubo-api.ts';
+import type { KuboHolds } from './kubo-holds.ts';
+import type { KuboSpace } from './kubo-space.ts';
+import type { KeyPages } from './table-queries.ts';
+
+const writeWaitsMsMax: Ms = 2000;
+/** The pause after a collection is this multiple of its duration, unless it was brief. */
+const restShare = 20;
+const briefMs: Ms = 1000;
+const failedRestMsMax: Ms = 600_000;
+/** What kubo caches for its own readers is collected too: daily, or hourly if space is short. */
+const cacheEveryMs: Ms = 86_400_000;
+const tightEveryMs: Ms = 3_600_000;
+
+export interface SweeperDeps {
+  readonly kubo: KuboApi;
+  readonly holds: Pick<KuboHolds, 'during' | 'rebuild'>;
+  readonly space: Pick<KuboSpace, 'isTight' | 'measure'>;
+  readonly bytesFree: () => number;
+  /** Resolves when the writes that have begun are in kubo. */
+  readonly settle: () => Promise<void>;
+  /** The blocks in kubo that unfinished pins need. */
+  readonly wantedKeys: (signal: AbortSignal) => KeyPages;
+  /** Requeues the copies whose pins have vanished. */
+  readonly audit: () => Promise<void>;
+  /** The node is quiet after this long without a write. */
+  readonly quietMs: Ms;
+}
+
+interface Sweep {
+  readonly abort: AbortController;
+  readonly isUrgent: boolean;
+  /** The blocks that came into use since it began. */
+  readonly used: Set<BlockKey>;
+  /** Set while writes must wait. */
+  gate: PromiseWithResolvers<void> | null;
+  timer?: NodeJS.Timeout;
+}
+
+export function createKuboSweeper(deps: SweeperDeps) {
+  const { kubo, holds } = deps;
+  let current: Sweep | null = null;
+  let writes = 0;
+  let wroteMs = -Infinity;
+  /** null: no block was dropped since the last collection. */
+  let garbageBytes: number | null = null;
+  let sweptMs = performance.now();
+  let triedMs = -Infinity;
+  let restEndsMs = 0;
+  let failures = 0;
+  let wasCancelled = false;
+
+  /** Runs a write outside any collection. `hasWaited`: one may have deleted what it read before. */
+  async function writing<T>(work: (hasWaited: boolean) => Promise<T>): Promise<T> {
+    let hasWaited = false;
+    while (current?.gate) {
+      const sweep = current;
+      if (!sweep.isUrgent) sweep.timer ??= setTimeout(() => sweep.abort.abort(), writeWaitsMsMax);
+      hasWaited = true;
+      await current.gate.promise;
+    }
+    writes += 1;
+    try {
+      return await work(hasWaited);
+    } finally {
+      writes -= 1;
+      wroteMs = performance.now();
+    }
+  }
+
+  /** Returns false if kubo is busy: a collection that waits for its turn blocks pinning too. */
+  async function collect(sweep: Sweep): Promise<boolean> {
+    const { signal } = sweep.abort;
+    if ((await kubo.pinningCommand(briefMs)) !== null) return false;
+    await holds.rebuild(deps.wantedKeys(signal));
+    await deps.audit();
+    sweep.gate = Promise.withResolvers();
+    while (writes > 0 && !signal.aborted) await pause(10, signal);
+    signal.throwIfAborted();
+    await deps.settle();
+    if ((await kubo.pinningCommand(0)) !== null) return false;
+    await holds.during([[...sweep.used]], () => kubo.collectGarbage(signal));
+    return true;
+  }
+
+  function isDue(apartMs: Ms, isUrgent: boolean): boolean {
+    const link = kubo.link();
+    const nowMs = performance.now();
+    if (link.state !== 'up' || !link.ownsRepo || current !== null) return false;
+    if (nowMs < restEndsMs || nowMs < triedMs + apartMs) return false;
+    if (wasCancelled && !isUrgent && (writes > 0 || nowMs < wroteMs + deps.quietMs)) return false;
+    const everyMs = deps.space.isTight() ? tightEveryMs : cacheEveryMs;
+    return garbageBytes !== null || nowMs >= sweptMs + everyMs;
+  }
+
+  /** Collects, if that is due and the last try is `apartMs` ago. Returns whether it did. */
+  async function sweep(apartMs: Ms): Promise<boolean> {
+    const bytes = garbageBytes;
+    const isUrgent = (bytes ?? 0) > deps.bytesFree();
+    if (!isDue(apartMs, isUrgent)) return false;
+    const mine: Sweep = { abort: new AbortController(), isUrgent, used: new Set(), gate: null };
+    const begunMs = performance.now();
+    let isDone = false;
+    current = mine;
+    garbageBytes = null;
+    try {
+      isDone = await collect(mine);
+    } catch (thrown) {
+      if (!mine.abort.signal.aborted) {
+        failures += 1;
+        restEndsMs = performance.now() + Math.min(failedRestMsMax, deps.quietMs * 2 ** failures);
+        throw thrown;
+      }
+    } finally {
+      clearTimeout(mine.timer);
+      current = null;
+      mine.gate?.resolve();
+      triedMs = performance.now();
+      wasCancelled = mine.abort.signal.aborted;
+      if (!isDone && bytes !== null) dropped(bytes);
+    }
+    if (!isDone) return false;
+    const tookMs = triedMs - begunMs;
+    failures = 0;
+    sweptMs = triedMs;
+    if (tookMs > briefMs) restEndsMs = triedMs + Math.min(tightEveryMs, restShare * tookMs);
+    await deps.space.measure();
+    return true;
+  }
+
+  function dropped(bytes: number): void {
+    garbageBytes = (garbageBytes ?? 0) + bytes;
+  }
+
+  return {
+    writing,
+    sweep,
+    /** The block table has dropped blocks of this size. */
+    dropped,
+    /** An add or a pin needs this block. */
+    used: (key: BlockKey): void => void current?.used.add(key),
+    /** Ends a running collection, because blocks have lost their protection. */
+    cancel: (): void => current?.abort.abort(),
+  };
+}

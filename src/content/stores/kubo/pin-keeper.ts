@@ -1,0 +1,72 @@
+/**
+ * Protects complete copies from kubo's garbage collection with recursive pins that carry the
+ * cluster's name. kubo has one pin per CID, and a second `pin add` replaces the first. So a pin
+ * under another name is never replaced or removed. If the CID is taken, ours goes on its other
+ * version, or on a wrapper: an inline dag-cbor list with one link to the root.
+ */
+import type { CID } from 'multiformats/cid';
+import { sha256 } from 'multiformats/hashes/sha2';
+import { AgentError } from '../../../base/error.ts';
+import { wrapperOf } from '../../../daemons/kubo/agent-pins.ts';
+import { dagPbCode } from '../../formats/cid-text.ts';
+import { isVersion0Block } from '../../formats/cid-version.ts';
+import type { KuboApi, Pinning } from './kubo-api.ts';
+
+const hasVersion0 = ({ code, multihash }: CID): boolean =>
+  code === dagPbCode && multihash.code === sha256.code && multihash.size === 32;
+
+/** Every CID under which we may have pinned the root. */
+const formsOf = (root: CID): CID[] => [
+  root,
+  ...(hasVersion0(root) ? [root.toV0()] : []),
+  wrapperOf(root),
+];
+
+export interface PinKeeper {
+  /** Whether this recursive pin in kubo protects one of our copies. */
+  counts(pinned: CID, name: string): boolean;
+  isKept(root: CID): Promise<boolean>;
+  /** The CID to put our pin on; null if we have one. */
+  target(root: CID): Promise<CID | null>;
+  /** Pins the root, whose blocks must be in kubo, unless it is kept already. */
+  keep(root: CID, how: Pinning): Promise<void>;
+  /** Removes our pins of the root. */
+  release(root: CID): Promise<void>;
+  /** Called for each of our pins that an audit finds. */
+  tidy?(pinned: CID): Promise<void>;
+}
+
+export function createPinKeeper(kubo: KuboApi, pinName: string): PinKeeper {
+  const pinsOf = (root: CID) =>
+    Promise.all(formsOf(root).map(async (cid) => ({ cid, pin: await kubo.findPin(cid) })));
+
+  /** Content from a plain `ipfs add` is listed as `Qm…`, the CID that its user knows. */
+  async function prefersVersion0(root: CID): Promise<boolean> {
+    const bytes = hasVersion0(root) ? await kubo.block(root) : null;
+    return bytes !== null && isVersion0Block(bytes);
+  }
+
+  async function target(root: CID): Promise<CID | null> {
+    const pins = await pinsOf(root);
+    if (pins.some(({ pin }) => pin?.name === pinName)) return null;
+    const free = pins.filter(({ pin }) => pin === null).map(({ cid }) => cid);
+    const version0 = (await prefersVersion0(root)) ? free.find((cid) => cid.version === 0) : null;
+    const chosen = version0 ?? free[0];
+    if (chosen !== undefined) return chosen;
+    throw new AgentError('conflict', `others hold every pin that kubo can have for ${root}`);
+  }
+
+  return {
+    counts: (_pinned, name) => name === pinName,
+    isKept: async (root) => (await pinsOf(root)).some(({ pin }) => pin?.name === pinName),
+    target,
+    keep: async (root, how) => {
+      const cid = await target(root);
+      if (cid !== null) await kubo.addPin(cid, pinName, how);
+    },
+    release: async (root) => {
+      for (const { cid, pin } of await pinsOf(root))
+        if (pin?.name === pinName) await kubo.removePin(cid);
+    },
+  };
+}

@@ -1,0 +1,259 @@
+/**
+ * Entry point of the content thread. It serves calls from the main thread, converts message ports
+ * to byte streams and batches pin changes. An uncaught error ends the thread. The main thread then
+ * reports it and starts a new one.
+ */
+import { getPriority, setPriority } from 'node:os';
+import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
+import { present } from '../../base/assert.ts';
+import { AgentError } from '../../base/error.ts';
+import { swept } from '../../system/buffer-sweeper.ts';
+import type { PinStatus } from '../api.ts';
+import { type ContentService, openContentService } from '../content-service.ts';
+import type { ImportEntry } from '../formats/unixfs-import.ts';
+import type { RefusedPeer } from '../transfer/bitswap/content-host.ts';
+import {
+  createPartReader,
+  createPartWriter,
+  type PartReader,
+  partBytesMax,
+} from './part-stream.ts';
+import {
+  type Call,
+  type EmbeddedOptions,
+  errorData,
+  type FromWorker,
+  type OperationHandlers,
+} from './worker-protocol.ts';
+
+const port = present(parentPort, 'the port to the main thread');
+const pinEventMs = 20;
+const refusalEventMs = 500;
+const progressMsMin = 100;
+/** Lower priority than the main thread, so hashing yields to heartbeats on a busy machine. */
+const niceness = 5;
+
+/** Only on Linux does the priority apply to the calling thread instead of the process. */
+function beNicer(): void {
+  if (process.platform !== 'linux' || getPriority() >= niceness) return;
+  try {
+    setPriority(niceness);
+  } catch {
+    // A system call filter may forbid this. The thread works without it.
+  }
+}
+beNicer();
+
+const post = (message: FromWorker): void => port.postMessage(message);
+
+const changed = new Map<string, PinStatus>();
+
+function postChanges(): void {
+  if (changed.size === 0) return;
+  post({ type: 'pins', statuses: [...changed.values()] });
+  changed.clear();
+}
+
+function onPinChange(status: PinStatus): void {
+  if (changed.size === 0) setTimeout(postChanges, pinEventMs);
+  changed.set(status.cid, status);
+}
+
+let refusals: { count: number; last: RefusedPeer } | null = null;
+
+function onRefused(last: RefusedPeer): void {
+  const scheduled = refusals !== null;
+  refusals = { count: (refusals?.count ?? 0) + 1, last };
+  if (scheduled) return;
+  setTimeout(() => {
+    if (refusals !== null) post({ type: 'strangers', ...refusals });
+    refusals = null;
+  }, refusalEventMs).unref();
+}
+
+/** The entries of an add. A file's content must be read to its end before the next entry. */
+async function* entriesOf(reader: PartReader): AsyncGenerator<ImportEntry> {
+  for (;;) {
+    const part = await reader.next();
+    if (part === null) return;
+    const path = present(part.path, 'the first part of an entry has its path');
+    if (part.isDirectory) {
+      yield { path, content: null };
+      continue;
+    }
+    if (part.last) {
+      yield { path, content: one(part.bytes) };
+      continue;
+    }
+    const content = contentOf(reader, part.bytes);
+    yield { path, content: content.parts() };
+    if (!(await content.readToEnd)) return; // its import failed and reports the error
+  }
+}
+
+async function* one(bytes: Uint8Array | null): AsyncGenerator<Uint8Array> {
+  if (bytes !== null) yield bytes;
+}
+
+function contentOf(reader: PartReader, first: Uint8Array | null) {
+  const { promise: readToEnd, resolve } = Promise.withResolvers<boolean>();
+  async function* parts(): AsyncGenerator<Uint8Array> {
+    try {
+      if (first !== null) yield first;
+      for (;;) {
+        const part = await reader.next();
+        if (part === null) throw new AgentError('stopped', 'the stream ended inside a file');
+        if (part.bytes !== null) yield part.bytes;
+        if (part.last) return resolve(true);
+      }
+    } finally {
+      resolve(false); // without effect after the end
+    }
+  }
+  return { readToEnd, parts };
+}
+
+/** Runs `work` until it ends or fails, or the reader closes the port. */
+async function sendFrom(
+  stream: MessagePort,
+  work: (send: (bytes: Uint8Array) => Promise<void>, signal: AbortSignal) => Promise<void>,
+): Promise<null> {
+  const abort = new AbortController();
+  stream.on('close', () => abort.abort(new AgentError('stopped', 'the reader has gone')));
+  // There may be many readers, and each may stall with a full window.
+  const writer = createPartWriter(stream, {
+    onProgress: () => undefined,
+    windowBytes: partBytesMax,
+  });
+  async function send(bytes: Uint8Array): Promise<void> {
+    await writer.ready();
+    // Copy the bytes: sending transfers the buffer, and a pending disk write may still need it.
+    await writer.write({
+      path: null,
+      isDirectory: false,
+      last: false,
+      bytes: new Uint8Array(bytes),
+    });
+  }
+  try {
+    await work(send, abort.signal);
+    writer.end();
+  } catch (thrown) {
+    writer.fail(thrown);
+  }
+  return null;
+}
+
+const sendBytes = (
+  stream: MessagePort,
+  open: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
+): Promise<null> =>
+  sendFrom(stream, async (send, signal) => {
+    for await (const bytes of swept(open(signal))) await send(bytes);
+  });
+
+/** Runs an import on the entries that arrive at `stream`, and reports its progress there. */
+async function importFrom<T>(
+  stream: MessagePort,
+  run: (entries: AsyncIterable<ImportEntry>, onProgress: (bytes: number) => void) => Promise<T>,
+): Promise<T> {
+  const reader = createPartReader(stream);
+  let reportedMs = 0;
+  let done = 0;
+  try {
+    const result = await run(entriesOf(reader), (bytes) => {
+      done = bytes;
+      if (performance.now() - reportedMs < progressMsMin) return;
+      reportedMs = performance.now();
+      reader.progress(bytes);
+    });
+    reader.progress(done);
+    return result;
+  } finally {
+    reader.close();
+  }
+}
+
+async function* bytesOf(entries: AsyncIterable<ImportEntry>): AsyncGenerator<Uint8Array> {
+  for await (const { content } of entries) yield* content ?? [];
+}
+
+function handlersOf(service: ContentService): OperationHandlers {
+  return {
+    add: (stream, profile) =>
+      importFrom(stream, (entries, onProgress) => service.add(entries, onProgress, profile)),
+    addSmall: (file, profile) => service.addSmall(file, profile),
+    addCar: (stream) =>
+      importFrom(stream, (entries, onProgress) => service.addCar(bytesOf(entries), onProgress)),
+    releaseAdded: (cids) => done(() => service.releaseAdded(cids)),
+    block: (where, timeoutMs) =>
+      service.block(where, { timeoutMs, signal: new AbortController().signal }),
+    cat: (where, timeoutMs, stream) =>
+      sendBytes(stream, (signal) => service.cat(where, { timeoutMs, signal })),
+    exportCar: (cids, timeoutMs, stream) =>
+      sendBytes(stream, (signal) => service.exportCar(cids, { timeoutMs, signal })),
+    car: (cid, timeoutMs, stream) =>
+      sendBytes(stream, (signal) => service.car(cid, { timeoutMs, signal })),
+    ls: (where, timeoutMs, stream) =>
+      sendFrom(stream, (send, signal) =>
+        service.ls(where, { timeoutMs, signal }, (page) => send(Buffer.from(JSON.stringify(page)))),
+      ),
+    setProviders: (providers) => done(() => service.setProviders(providers)),
+    setNetworkKeys: (keys) => done(() => service.setNetworkKeys(keys)),
+    setKubo: (link) => done(() => service.setKubo(link)),
+    pin: (cids) => done(() => service.pin(cids)),
+    unpin: async (cid) => {
+      await service.unpin(cid);
+      postChanges(); // if sent after the answer, they would show the pin as present
+      return null;
+    },
+    pins: (after, limit) => service.pins(after, limit),
+    pinsOf: (cids) => service.pinsOf(cids),
+    abandoned: (cids) => service.abandoned(cids),
+    looseRoots: (after) => service.looseRoots(after),
+    prove: (cid, blockIndex, nonce) => service.prove(cid, blockIndex, nonce),
+    verify: (cid) => service.verify(cid),
+    collectGarbage: (spared) => service.collectGarbage(spared),
+    usage: () => service.usage(),
+    stop: () => service.stop().then(() => null),
+  };
+}
+
+function done(work: () => void): null {
+  work();
+  return null;
+}
+
+async function answer(handlers: OperationHandlers, { id, op, args }: Call): Promise<void> {
+  try {
+    const handler = handlers[op] as (...args: readonly unknown[]) => unknown;
+    post({ type: 'answer', id, value: await handler(...args) });
+  } catch (thrown) {
+    post({ type: 'error', id, error: errorData(thrown) });
+  }
+  if (op === 'stop') port.close();
+}
+
+async function run(): Promise<void> {
+  try {
+    const service = await openContentService(
+      {
+        onPinChange,
+        onRefused,
+        onFound: (blocks) => post({ type: 'found', blocks }),
+        onDamage: (damage) => post({ type: 'damage', damage }),
+        onBackend: (event) => post({ type: 'backend', event }),
+        onMoved: (provider) => post({ type: 'moved', provider }),
+      },
+      workerData as EmbeddedOptions,
+    );
+    const handlers = handlersOf(service);
+    port.on('message', (call: Call & { port?: MessagePort }) => void answer(handlers, call));
+    post({ type: 'ready', provider: service.provider() });
+  } catch (thrown) {
+    post({ type: 'refused', error: errorData(thrown) });
+    port.close();
+  }
+}
+
+await run();

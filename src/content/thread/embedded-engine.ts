@@ -1,0 +1,360 @@
+/**
+ * The main thread's proxy for the embedded engine. Hashing, disk access and bitswap run in one
+ * worker thread. This file forwards calls and byte streams and supervises that thread. If the
+ * thread dies, it rejects all pending calls, reports the death and restarts the thread with
+ * exponential backoff.
+ */
+import {
+  MessageChannel,
+  type MessagePort,
+  type Transferable,
+  type Worker,
+} from 'node:worker_threads';
+import { present } from '../../base/assert.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError, errorText } from '../../base/error.ts';
+import type { AddEntry, ContentEngine, Listing, PinStatus, Provider, StoredItem } from '../api.ts';
+import type { BackendEvent } from '../backend.ts';
+import { cidText, parseCid } from '../formats/cid-text.ts';
+import type { KuboLink } from '../stores/kubo/kubo-link.ts';
+import type { RefusedPeer } from '../transfer/bitswap/content-host.ts';
+import { spawnContentWorker } from './content-thread.ts';
+import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
+import { smallFileOf } from './small-file.ts';
+import type { Damage } from './worker-protocol.ts';
+import {
+  type Call,
+  type EmbeddedOptions,
+  errorFrom,
+  type FromWorker,
+  type OperationName,
+  type Operations,
+} from './worker-protocol.ts';
+
+const pendingMax = 10_000;
+const deathWindowMs: Ms = 600_000;
+const restartPauseMsMin: Ms = 500;
+const restartPauseMsMax: Ms = 300_000;
+const stopMsMax: Ms = 10_000;
+
+export type EngineEvent =
+  | BackendEvent
+  | { readonly type: 'content-died'; readonly error: string; readonly restartInMs: Ms }
+  | { readonly type: 'content-refused'; readonly error: string }
+  | { readonly type: 'content-stranger'; readonly count: number; readonly last: RefusedPeer }
+  | { readonly type: 'content-damage'; readonly damage: Damage }
+  | { readonly type: 'content-found'; readonly blocks: number }
+  | { readonly type: 'content-restarted' | 'content-moved'; readonly provider: Provider };
+
+export interface EngineDeps {
+  readonly report: (event: EngineEvent) => void;
+  /** Creates the content thread. Tests supply one that they can terminate. */
+  readonly spawn?: (options: EmbeddedOptions) => Worker;
+}
+
+interface Pending {
+  resolve(value: unknown): void;
+  reject(reason: unknown): void;
+}
+
+async function* bytesFrom(port: MessagePort): AsyncGenerator<Uint8Array> {
+  const reader = createPartReader(port);
+  try {
+    for (let part = await reader.next(); part !== null; part = await reader.next())
+      if (part.bytes !== null) yield part.bytes;
+  } finally {
+    port.close();
+  }
+}
+
+/** Decodes a page of a listing. Equal files share the text of their CID, to save memory. */
+function entriesIn(page: Uint8Array): Listing[] {
+  const entries = JSON.parse(Buffer.from(page.buffer).toString()) as Listing[];
+  const cids = new Map(entries.map(({ cid }) => [cid, cid]));
+  for (const entry of entries) if (entry.cid) Object.assign(entry, { cid: cids.get(entry.cid) });
+  return entries;
+}
+
+async function* asEntry(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddEntry> {
+  yield { path: 'car', content };
+}
+
+export function createEmbeddedEngine(
+  deps: EngineDeps,
+  options: EmbeddedOptions,
+): ContentEngine & { setKubo(link: KuboLink): void } {
+  const pending = new Map<number, Pending>();
+  const listeners = new Set<(status: PinStatus) => void>();
+  const deathsMs: Ms[] = [];
+  const toPin = new Set<CidText>();
+  let worker: Worker | null = null;
+  let ready: Promise<void> | null = null;
+  let provider: Provider | null = null;
+  let providers: readonly Provider[] = [];
+  let { networkKey, kubo } = options;
+  let lastId = 0;
+  let stopping = false;
+  let refusal: AgentError | null = null;
+  let restartTimer: NodeJS.Timeout | null = null;
+
+  function call<K extends OperationName>(
+    op: K,
+    args: Parameters<Operations[K]>,
+    moved: readonly Transferable[] = [],
+  ): Promise<ReturnType<Operations[K]>> {
+    return new Promise((resolve, reject) => {
+      const target = worker;
+      if (target === null || provider === null)
+        return reject(
+          new AgentError(stopping ? 'stopped' : 'unavailable', 'content is not running'),
+        );
+      // A claim that is not given back would keep its copy for ever.
+      if (pending.size >= pendingMax && op !== 'releaseAdded')
+        return reject(new AgentError('overloaded', `${pendingMax} content calls are pending`));
+      lastId += 1;
+      pending.set(lastId, { resolve: resolve as (value: unknown) => void, reject });
+      target.postMessage({ id: lastId, op, args } satisfies Call, moved);
+    });
+  }
+
+  function onMessage(message: FromWorker, opened: Pending): void {
+    if (message.type === 'pins') {
+      for (const status of message.statuses) for (const listener of listeners) listener(status);
+    } else if (message.type === 'strangers') {
+      deps.report({ ...message, type: 'content-stranger' });
+    } else if (message.type === 'found') {
+      deps.report({ ...message, type: 'content-found' });
+    } else if (message.type === 'damage') {
+      deps.report({ ...message, type: 'content-damage' });
+    } else if (message.type === 'backend') {
+      deps.report(message.event);
+    } else if (message.type === 'moved') {
+      provider = message.provider;
+      deps.report({ ...message, type: 'content-moved' });
+    } else if (message.type === 'ready') {
+      opened.resolve(message.provider);
+    } else if (message.type === 'refused') {
+      refusal = errorFrom(message.error);
+      opened.reject(refusal);
+    } else {
+      const waiter = pending.get(message.id);
+      pending.delete(message.id);
+      if (message.type === 'answer') waiter?.resolve(message.value);
+      else waiter?.reject(errorFrom(message.error));
+    }
+  }
+
+  function onDeath(why: string): void {
+    const error = refusal?.message ?? why;
+    worker = null;
+    provider = null;
+    const lost = new AgentError('unavailable', `the content thread ended: ${error}`);
+    for (const waiter of pending.values()) waiter.reject(lost);
+    pending.clear();
+    // A restart of the thread cannot fix a configuration error.
+    if (stopping || refusal?.code === 'bad-request') return;
+    const nowMs = performance.now();
+    while (nowMs - (deathsMs[0] ?? nowMs) > deathWindowMs) deathsMs.shift();
+    const restartInMs = Math.min(restartPauseMsMax, restartPauseMsMin * 2 ** deathsMs.length);
+    deathsMs.push(nowMs);
+    deps.report({ type: 'content-died', error, restartInMs });
+    restartTimer = setTimeout(() => {
+      ready = open().then(() => {
+        deps.report({ type: 'content-restarted', provider: present(provider, 'provider') });
+      });
+      // A failed start was already reported as a death.
+      ready.catch(() => undefined);
+    }, restartInMs);
+  }
+
+  async function open(): Promise<void> {
+    let died = false;
+    refusal = null;
+    const dead = (why: string): void => {
+      if (died) return;
+      died = true;
+      onDeath(why);
+    };
+    let made: ReturnType<typeof spawnContentWorker>;
+    try {
+      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo });
+    } catch (thrown) {
+      // The system cannot create a thread now.
+      dead(errorText(thrown));
+      throw thrown;
+    }
+    provider = await new Promise<Provider>((resolve, reject) => {
+      const opened = { resolve: resolve as (value: unknown) => void, reject };
+      made.on('message', (message: FromWorker) => onMessage(message, opened));
+      made.on('error', (error) => {
+        reject(
+          new AgentError('unavailable', `the content thread can't start: ${errorText(error)}`),
+        );
+        dead(errorText(error));
+      });
+      made.on('exit', (code) => {
+        reject(new AgentError('unavailable', `the content thread exited with ${code}`));
+        dead(`exit code ${code}`);
+      });
+      worker = made;
+    });
+    if (kubo !== undefined) await call('setKubo', [kubo.link]);
+    if (providers.length > 0) await call('setProviders', [providers]);
+  }
+
+  async function stop(): Promise<void> {
+    stopping = true;
+    if (restartTimer !== null) clearTimeout(restartTimer);
+    const target = worker;
+    if (target === null) return;
+    const late = setTimeout(() => void target.terminate(), stopMsMax);
+    await Promise.allSettled([call('stop', [])]);
+    // The store is closed, but an unread stream would keep the thread alive.
+    await target.terminate();
+    clearTimeout(late);
+  }
+
+  function releaseAdded(cids: readonly CidText[]): void {
+    // The claims of a thread end with it.
+    call('releaseAdded', [cids]).catch(() => undefined);
+  }
+
+  /** Streams the entries to the call that `ask` makes. */
+  async function send<T extends StoredItem | StoredItem[]>(
+    entries: AsyncIterable<AddEntry>,
+    onProgress: (bytes: number) => void,
+    ask: (port: MessagePort) => Promise<T>,
+  ): Promise<T> {
+    const { port1, port2 } = new MessageChannel();
+    const writer = createPartWriter(port1, { onProgress });
+    // If no thread received the other port, only closing this one stops the writer.
+    const result = ask(port2).finally(() => port1.close());
+    const sent = sendEntries(writer, entries).then(
+      () => writer.end(),
+      (thrown: unknown) => {
+        writer.fail(thrown);
+        throw thrown;
+      },
+    );
+    // Prefer the worker's error. A refusal only shows up here as a closed stream.
+    const [answered, sending] = await Promise.allSettled([result, sent]);
+    if (answered.status === 'rejected') throw answered.reason;
+    if (sending.status === 'fulfilled') return answered.value;
+    releaseAdded([answered.value].flat().map(({ cid }) => cid));
+    throw sending.reason;
+  }
+
+  /** The bytes that the content thread sends through the port it is handed. */
+  async function* received(
+    ask: (port: MessagePort) => Promise<unknown>,
+    signal?: AbortSignal,
+  ): AsyncGenerator<Uint8Array> {
+    signal?.throwIfAborted();
+    const { port1, port2 } = new MessageChannel();
+    const cancel = (): void => port1.close();
+    signal?.addEventListener('abort', cancel);
+    const failed = ask(port2).catch((thrown: unknown) => {
+      port1.close();
+      return thrown;
+    });
+    try {
+      yield* bytesFrom(port1);
+    } catch (thrown) {
+      throw (await Promise.race([failed, null])) ?? thrown;
+    } finally {
+      signal?.removeEventListener('abort', cancel);
+    }
+  }
+
+  function pin(cid: CidText): void {
+    const text = cidText(parseCid(cid, 'cid'));
+    toPin.add(text);
+    if (toPin.size > 1) return;
+    setImmediate(() => {
+      const cids = [...toPin];
+      toPin.clear();
+      // Level-triggered: the caller requests the pin again after the restart.
+      call('pin', [cids]).catch((thrown: unknown) => reportUnpinned(cids, thrown));
+    });
+  }
+
+  function reportUnpinned(cids: readonly CidText[], thrown: unknown): void {
+    const lastError = errorText(thrown);
+    const none = { attempts: 0, bytesDone: 0, bytesTotal: null, blocks: 0 };
+    for (const cid of cids) {
+      const status: PinStatus = { cid, state: 'failed', sinceMs: Date.now(), ...none, lastError };
+      for (const listener of listeners) listener(status);
+    }
+  }
+
+  return {
+    name: kubo?.engine ?? 'embedded',
+    setKubo: (link) => {
+      kubo &&= { ...kubo, link };
+      // A thread that is not up gets the link when it is.
+      call('setKubo', [link]).catch(() => undefined);
+    },
+    start: () => {
+      ready ??= open();
+      return ready;
+    },
+    stop,
+    provider: () => {
+      if (provider === null) throw new AgentError('unavailable', 'content is not running');
+      return provider;
+    },
+    setProviders: (list) => {
+      providers = list;
+      if (provider === null) return; // sent when the thread is up
+      call('setProviders', [list]).catch((thrown: unknown) => {
+        const error = errorText(thrown);
+        deps.report({ type: 'content-refused', error });
+      });
+    },
+    setNetworkKeys: async (keys) => {
+      networkKey = keys;
+      const target = worker;
+      if (target === null) return; // the next thread starts with these keys
+      await Promise.allSettled([ready]);
+      if (worker === target) await Promise.allSettled([call('setNetworkKeys', [keys])]);
+    },
+    add: async (entries, onProgress, profile) => {
+      const file = await smallFileOf(entries);
+      if (!('bytes' in file))
+        return send(file, onProgress, (port) => call('add', [port, profile], [port]));
+      const item = await call('addSmall', [file, profile]);
+      onProgress(item.bytes);
+      return item;
+    },
+    addCar: (car, onProgress) =>
+      send(asEntry(car), onProgress, (port) => call('addCar', [port], [port])),
+    releaseAdded,
+    block: (where, { timeoutMs }) => call('block', [where, timeoutMs]),
+    cat: (cid, path, { timeoutMs, span }) =>
+      received((port) => call('cat', [{ cid, path, span }, timeoutMs, port], [port])),
+    exportCar: (cids, { timeoutMs }) =>
+      received((port) => call('exportCar', [cids, timeoutMs, port], [port])),
+    car: (cid, { timeoutMs }) => received((port) => call('car', [cid, timeoutMs, port], [port])),
+    ls: async (cid, path, { timeoutMs, signal }) => {
+      const listing: Listing[] = [];
+      const ask = (port: MessagePort) => call('ls', [{ cid, path }, timeoutMs, port], [port]);
+      for await (const page of received(ask, signal)) listing.push(...entriesIn(page));
+      return listing;
+    },
+    pin,
+    unpin: async (cid) => void (await call('unpin', [cid])),
+    pins: (after, limit) => call('pins', [after, limit]),
+    pinsOf: (cids) => call('pinsOf', [cids]),
+    abandoned: (cids) => call('abandoned', [cids]),
+    looseRoots: (after) => call('looseRoots', [after]),
+    onPinChange: (listener) => void listeners.add(listener),
+    prove: (cid, blockIndex, nonce) => call('prove', [cid, blockIndex, nonce]),
+    verify: (cid) => call('verify', [cid]),
+    collectGarbage: async (spared = []) => {
+      // Let pins that were just requested reach the thread first.
+      await new Promise(setImmediate);
+      return call('collectGarbage', [spared]);
+    },
+    usage: () => call('usage', []),
+  };
+}

@@ -1,0 +1,328 @@
+/**
+ * Fetches blocks over bitswap. A lookup asks all providers for a root. A fetch then asks one
+ * provider at a time, preferring the least loaded, and moves on if that provider lacks the block,
+ * disconnects or stops responding.
+ *
+ * Wants go out in batches within a byte window per provider. The window shrinks on a slow link,
+ * because a new want waits behind all outstanding ones. Every want ends with a block, `unavailable`
+ * or an abort. It is then cancelled at the provider, which would otherwise remember it and not
+ * answer a second time.
+ */
+import type { CID } from 'multiformats/cid';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import type { Provider } from '../api.ts';
+import { type BlockKey, blockKey, cidText, inlineBytes, rawCode } from '../formats/cid-text.ts';
+import type { ContentHost, HostHandlers } from './bitswap/content-host.ts';
+import { createLookups, type Lookups } from './lookups.ts';
+import { createProviderLinks, type ProviderLinks } from './provider-links.ts';
+import { createWantOutbox, type WantOutbox } from './want-outbox.ts';
+import { createWantQueue } from './want-queue.ts';
+
+const windowBytesMin = 2 * 1024 * 1024;
+const windowBytesMax = 16 * 1024 * 1024;
+/** A full window must drain to this fraction before more wants are sent. */
+const windowLow = 0.6;
+/** A block that takes longer than this shrinks the window. */
+const promptMs: Ms = 2000;
+const peerWantsMax = 256;
+const queueMax = 10_000;
+export const blockBytesGuess = 1024 * 1024;
+const singleBytesMin = 16 * 1024;
+const nodeBytesGuess = 64 * 1024;
+const silentMsMax: Ms = 15_000;
+const tickMs: Ms = 250;
+const keepLinkedMs: Ms = 10_000;
+
+/** The providers that have all or part of one DAG. It grows as lookup answers arrive. */
+export interface FetchSession {
+  readonly peers: Set<string>;
+}
+
+export interface FetchOptions {
+  /** The block's size according to its parent. */
+  readonly bytesHint: number | null;
+  /** True if a reader waits for the block. Reads and replication fetches alternate. */
+  readonly isRead: boolean;
+  readonly signal: AbortSignal;
+}
+
+export interface BlockExchange {
+  setProviders(providers: readonly Provider[]): boolean;
+  /** Finds providers of a root; throws `unavailable` when none that can be reached has it. */
+  lookup(cid: CID, signal: AbortSignal): Promise<FetchSession>;
+  /** A verified block. */
+  fetch(session: FetchSession, cid: CID, options: FetchOptions): Promise<Uint8Array>;
+  readonly handlers: HostHandlers;
+  stop(): void;
+}
+
+interface Waiter {
+  resolve(bytes: Uint8Array): void;
+  reject(reason: unknown): void;
+}
+
+interface BlockWant {
+  readonly cid: CID;
+  readonly key: BlockKey;
+  readonly bytes: number;
+  /** A raw block without a parent, whose size is a guess. */
+  readonly isSingle: boolean;
+  readonly isRead: boolean;
+  readonly session: FetchSession;
+  readonly tried: Set<string>;
+  readonly waiters: Set<Waiter>;
+  peer: string | null;
+  askedMs: Ms;
+}
+
+interface PeerState {
+  readonly wants: Map<BlockKey, BlockWant>;
+  bytes: number;
+  windowBytes: number;
+  receivedMs: Ms;
+  draining: boolean;
+}
+
+export interface ExchangeDeps {
+  readonly host: ContentHost;
+  readonly monoMs: () => Ms;
+  readonly random: () => number;
+}
+
+export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
+  const { host, monoMs } = deps;
+  const wants = new Map<BlockKey, BlockWant>();
+  const waiting = createWantQueue<BlockWant>();
+  const peers = new Map<string, PeerState>();
+  const links: ProviderLinks = createProviderLinks({ ...deps, onSettled: settled });
+  const outbox: WantOutbox = createWantOutbox({ host, onFailed: dropPeer });
+  const isFetching = (peer: string, key: BlockKey): boolean => wants.get(key)?.peer === peer;
+  const lookups: Lookups = createLookups({ monoMs, links, outbox, isFetching });
+  /**
+   * The expected size of a single block. It follows a larger block at once, a smaller one slowly.
+   */
+  let singleBytes = blockBytesGuess;
+  const timer = setInterval(tick, tickMs);
+  timer.unref();
+  const keeping = setInterval(links.keepLinked, keepLinkedMs);
+  keeping.unref();
+
+  function settled(): void {
+    lookups.check();
+    pump();
+  }
+
+  function stateOf(peer: string): PeerState {
+    let state = peers.get(peer);
+    if (state === undefined) {
+      const windowBytes = windowBytesMin;
+      state = { wants: new Map(), bytes: 0, windowBytes, receivedMs: monoMs(), draining: false };
+      peers.set(peer, state);
+    }
+    return state;
+  }
+
+  function finish(want: BlockWant): void {
+    wants.delete(want.key);
+    waiting.delete(want);
+    unassign(want, false);
+  }
+
+  /** Takes the want from its provider; `failed` remembers not to ask that one again. */
+  function unassign(want: BlockWant, failed: boolean): void {
+    if (want.peer === null) return;
+    const state = stateOf(want.peer);
+    if (state.wants.delete(want.key)) state.bytes -= want.bytes;
+    if (state.bytes <= windowLow * state.windowBytes) state.draining = false;
+    if (failed) want.tried.add(want.peer);
+    outbox.cancel(want.peer, want.cid);
+    want.peer = null;
+  }
+
+  function retry(want: BlockWant): void {
+    unassign(want, true);
+    waiting.add(want);
+  }
+
+  function fail(want: BlockWant, error: unknown): void {
+    finish(want);
+    for (const waiter of want.waiters) waiter.reject(error);
+  }
+
+  function assign(want: BlockWant, peer: string): void {
+    const state = stateOf(peer);
+    want.askedMs = monoMs();
+    if (state.wants.size === 0) state.receivedMs = want.askedMs;
+    state.wants.set(want.key, want);
+    state.bytes += want.bytes;
+    if (state.bytes >= state.windowBytes || state.wants.size >= peerWantsMax) state.draining = true;
+    want.peer = peer;
+    waiting.take(want);
+    outbox.want(peer, want.cid, 'block');
+  }
+
+  /** The least loaded untried provider, one with the DAG before the others; null: all are busy. */
+  function choose(want: BlockWant, connected: readonly string[]): string | null | 'none' {
+    const untried = connected.filter((peer) => !want.tried.has(peer));
+    if (untried.length === 0) return 'none';
+    const likely = untried.filter((peer) => want.session.peers.has(peer));
+    let best: string | null = null;
+    for (const peer of likely.length > 0 ? likely : untried) {
+      const state = stateOf(peer);
+      if (state.draining) continue;
+      if (best === null || state.bytes < stateOf(best).bytes) best = peer;
+    }
+    return best;
+  }
+
+  function pump(): void {
+    if (waiting.isEmpty()) return;
+    const connected = links.connected();
+    for (const want of waiting.interleaved()) {
+      const peer = choose(want, connected);
+      if (peer === null) continue;
+      if (peer !== 'none') assign(want, peer);
+      else if (!links.isDialing()) {
+        const text = `no provider has block ${cidText(want.cid)}: ${links.describe()}`;
+        fail(want, new AgentError('unavailable', text));
+      }
+    }
+  }
+
+  function dropPeer(peer: string): void {
+    const state = peers.get(peer);
+    if (state !== undefined) for (const want of [...state.wants.values()]) retry(want);
+    lookups.drop(peer);
+    pump();
+  }
+
+  function tick(): void {
+    const nowMs = monoMs();
+    for (const [peer, state] of peers) {
+      if (state.wants.size > 0 && nowMs - state.receivedMs > silentMsMax) dropPeer(peer);
+    }
+    lookups.tick();
+    outbox.flush();
+    pump();
+  }
+
+  function resizeWindow(state: PeerState, want: BlockWant): void {
+    const isPrompt = monoMs() - want.askedMs <= promptMs;
+    const bytes = state.windowBytes + (isPrompt ? want.bytes : -want.bytes);
+    state.windowBytes = Math.min(windowBytesMax, Math.max(windowBytesMin, bytes));
+  }
+
+  const handlers: HostHandlers = {
+    onBytes: (from) => {
+      stateOf(from).receivedMs = monoMs();
+      lookups.heard(from);
+    },
+    onBlock: (from, cid, bytes) => {
+      stateOf(from).receivedMs = monoMs();
+      lookups.answer(from, cid, true);
+      const want = wants.get(blockKey(cid));
+      if (want === undefined) return;
+      if (want.isSingle) singleBytes = Math.max(bytes.length, singleBytesMin, singleBytes * 0.9);
+      if (want.peer === from) resizeWindow(stateOf(from), want);
+      finish(want);
+      for (const waiter of want.waiters) waiter.resolve(bytes);
+      pump();
+    },
+    onPresence: (from, cid, has) => {
+      stateOf(from).receivedMs = monoMs();
+      lookups.answer(from, cid, has);
+      const want = wants.get(blockKey(cid));
+      if (has || want?.peer !== from) return;
+      retry(want);
+      pump();
+    },
+    onLink: (peer, connected) => {
+      if (connected) {
+        lookups.check();
+        pump();
+      } else {
+        outbox.drop(peer);
+        dropPeer(peer);
+        peers.delete(peer);
+      }
+    },
+  };
+
+  function begin(session: FetchSession, cid: CID, options: FetchOptions): BlockWant {
+    const { bytesHint, isRead } = options;
+    const key = blockKey(cid);
+    const guess = cid.code === rawCode ? blockBytesGuess : nodeBytesGuess;
+    const bytes = Math.min(
+      bytesHint ?? (cid.code === rawCode ? Math.ceil(singleBytes) : guess),
+      guess,
+    );
+    const waiters = new Set<Waiter>();
+    const tried = new Set<string>();
+    const isSingle = bytesHint === null && cid.code === rawCode;
+    const want = {
+      cid,
+      key,
+      bytes,
+      isSingle,
+      isRead,
+      session,
+      tried,
+      waiters,
+      peer: null,
+      askedMs: 0,
+    };
+    wants.set(key, want);
+    waiting.add(want);
+    links.connectAll();
+    return want;
+  }
+
+  function fetch(session: FetchSession, cid: CID, options: FetchOptions): Promise<Uint8Array> {
+    const { signal } = options;
+    const inline = inlineBytes(cid);
+    if (inline !== null) return Promise.resolve(inline);
+    if (wants.size >= queueMax)
+      return Promise.reject(new AgentError('overloaded', `${queueMax} blocks are being fetched`));
+    const want = wants.get(blockKey(cid)) ?? begin(session, cid, options);
+    if (options.isRead) waiting.hurry(want);
+    return new Promise<Uint8Array>((resolve, reject) => {
+      const abort = (): void => {
+        want.waiters.delete(waiter);
+        if (want.waiters.size === 0) finish(want);
+        reject(signal.reason);
+        pump();
+      };
+      const done = (): void => signal.removeEventListener('abort', abort);
+      const waiter: Waiter = {
+        resolve: (bytes) => {
+          done();
+          resolve(bytes);
+        },
+        reject: (reason) => {
+          done();
+          reject(reason);
+        },
+      };
+      want.waiters.add(waiter);
+      if (signal.aborted) return abort();
+      signal.addEventListener('abort', abort);
+      pump();
+    });
+  }
+
+  return {
+    setProviders: (providers) => links.set(providers),
+    lookup: (cid, signal) =>
+      inlineBytes(cid) === null ? lookups.find(cid, signal) : Promise.resolve({ peers: new Set() }),
+    fetch,
+    handlers,
+    stop: () => {
+      clearInterval(timer);
+      clearInterval(keeping);
+      const stopped = new AgentError('stopped', 'content is stopping');
+      for (const want of [...wants.values()]) fail(want, stopped);
+      lookups.stop(stopped);
+    },
+  };
+}

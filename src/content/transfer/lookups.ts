@@ -1,0 +1,182 @@
+/**
+ * Finds the providers of a root. A lookup sends want-have to every connected provider and waits for
+ * dials in progress. The first positive answer resolves it, and later ones still join the session.
+ * The root is unavailable once every provider has answered no or timed out. Lookups stop waiting
+ * for a provider that answers nothing, so thousands of dead roots cannot delay live ones.
+ */
+import type { CID } from 'multiformats/cid';
+import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
+import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
+import type { FetchSession } from './block-exchange.ts';
+import type { ProviderLinks } from './provider-links.ts';
+import type { WantOutbox } from './want-outbox.ts';
+
+const silentMsMax: Ms = 3000;
+/** Once a provider has the root, the lookup closes at this age even if others are active. */
+const lateMsMax: Ms = 15_000;
+const lookupsMax = 2000;
+
+interface Lookup {
+  readonly cid: CID;
+  readonly begunMs: Ms;
+  readonly session: FetchSession;
+  readonly asked: Set<string>;
+  readonly open: Set<string>;
+  readonly waiters: Set<{ resolve(session: FetchSession): void; reject(reason: unknown): void }>;
+}
+
+export interface Lookups {
+  find(cid: CID, signal: AbortSignal): Promise<FetchSession>;
+  answer(peer: string, cid: CID, has: boolean): void;
+  /** Notes data from a provider. Its outstanding answers may be queued behind that data. */
+  heard(peer: string): void;
+  /** Re-evaluates all lookups after a provider connected, disconnected or failed a dial. */
+  check(): void;
+  drop(peer: string): void;
+  tick(): void;
+  stop(reason: unknown): void;
+}
+
+export interface LookupDeps {
+  readonly monoMs: () => Ms;
+  readonly links: ProviderLinks;
+  readonly outbox: WantOutbox;
+  /** Whether the block itself is wanted from that provider now: a cancel would end that, too. */
+  readonly isFetching: (peer: string, key: BlockKey) => boolean;
+}
+
+export function createLookups({ monoMs, links, outbox, isFetching }: LookupDeps): Lookups {
+  const lookups = new Map<BlockKey, Lookup>();
+  /** Since when a provider owes an answer; absent: it owes none. */
+  const owesSinceMs = new Map<string, Ms>();
+
+  function ask(lookup: Lookup, connected: readonly string[]): void {
+    for (const peer of connected) {
+      if (lookup.asked.has(peer)) continue;
+      lookup.asked.add(peer);
+      lookup.open.add(peer);
+      if (!owesSinceMs.has(peer)) owesSinceMs.set(peer, monoMs());
+      // It would replace the want for the block, whose answer settles the lookup too.
+      if (!isFetching(peer, blockKey(lookup.cid))) outbox.want(peer, lookup.cid, 'have');
+    }
+  }
+
+  /**
+   * Cancels at all asked providers: even one that answered remembers the want and ignores a repeat.
+   */
+  function close(key: BlockKey, lookup: Lookup): void {
+    lookups.delete(key);
+    for (const peer of lookup.asked) if (!isFetching(peer, key)) outbox.cancel(peer, lookup.cid);
+  }
+
+  const isSilent = (peer: string, nowMs: Ms): boolean => {
+    const since = owesSinceMs.get(peer);
+    return since !== undefined && nowMs - since > silentMsMax;
+  };
+
+  /** Ends the lookup if there is nothing left to wait for. */
+  function settle(key: BlockKey, lookup: Lookup, nowMs: Ms, dialing: boolean): void {
+    const found = lookup.session.peers.size > 0;
+    const isLate = found && nowMs - lookup.begunMs > lateMsMax;
+    const awaited = !isLate && [...lookup.open].some((peer) => !isSilent(peer, nowMs));
+    if (awaited || (!found && dialing)) return;
+    close(key, lookup);
+    if (found) return;
+    const text = `no provider has ${cidText(lookup.cid)}: ${links.describe()}`;
+    for (const waiter of lookup.waiters) waiter.reject(new AgentError('unavailable', text));
+  }
+
+  function check(): void {
+    if (lookups.size === 0) return;
+    const nowMs = monoMs();
+    const connected = links.connected();
+    const dialing = links.isDialing();
+    for (const [key, lookup] of [...lookups]) {
+      ask(lookup, connected);
+      // One that has answered another lookup since still owes this one.
+      for (const peer of lookup.open) if (!owesSinceMs.has(peer)) owesSinceMs.set(peer, nowMs);
+      settle(key, lookup, nowMs, dialing);
+    }
+  }
+
+  function answer(peer: string, cid: CID, has: boolean): void {
+    owesSinceMs.delete(peer);
+    const key = blockKey(cid);
+    const lookup = lookups.get(key);
+    if (lookup === undefined || !lookup.open.delete(peer)) return;
+    if (has) {
+      lookup.session.peers.add(peer);
+      for (const waiter of lookup.waiters) waiter.resolve(lookup.session);
+      lookup.waiters.clear();
+    }
+    settle(key, lookup, monoMs(), links.isDialing());
+  }
+
+  function heard(peer: string): void {
+    if (owesSinceMs.has(peer)) owesSinceMs.set(peer, monoMs());
+  }
+
+  function drop(peer: string): void {
+    owesSinceMs.delete(peer);
+    for (const lookup of lookups.values()) {
+      lookup.open.delete(peer);
+      lookup.asked.delete(peer);
+      lookup.session.peers.delete(peer);
+    }
+    check();
+  }
+
+  function begin(cid: CID): Lookup {
+    if (lookups.size >= lookupsMax)
+      throw new AgentError('overloaded', `${lookupsMax} lookups are under way`);
+    links.connectAll();
+    const lookup: Lookup = {
+      cid,
+      begunMs: monoMs(),
+      session: { peers: new Set() },
+      asked: new Set(),
+      open: new Set(),
+      waiters: new Set(),
+    };
+    lookups.set(blockKey(cid), lookup);
+    return lookup;
+  }
+
+  async function find(cid: CID, signal: AbortSignal): Promise<FetchSession> {
+    signal.throwIfAborted();
+    const key = blockKey(cid);
+    const lookup = lookups.get(key) ?? begin(cid);
+    if (lookup.session.peers.size > 0) return lookup.session;
+    return new Promise<FetchSession>((resolve, reject) => {
+      const abort = (): void => {
+        lookup.waiters.delete(waiter);
+        if (lookup.waiters.size === 0 && lookups.get(key) === lookup) close(key, lookup);
+        reject(signal.reason);
+      };
+      const done = (): void => signal.removeEventListener('abort', abort);
+      const waiter = {
+        resolve: (session: FetchSession) => {
+          done();
+          resolve(session);
+        },
+        reject: (reason: unknown) => {
+          done();
+          reject(reason);
+        },
+      };
+      lookup.waiters.add(waiter);
+      signal.addEventListener('abort', abort);
+      ask(lookup, links.connected());
+      settle(key, lookup, monoMs(), links.isDialing());
+    });
+  }
+
+  function stop(reason: unknown): void {
+    for (const lookup of lookups.values())
+      for (const waiter of lookup.waiters) waiter.reject(reason);
+    lookups.clear();
+  }
+
+  return { find, answer, heard, check, drop, tick: check, stop };
+}

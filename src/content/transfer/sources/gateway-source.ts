@@ -1,0 +1,27 @@
+/** Fetches single blocks from a trustless IPFS gateway. Redirects are not followed. */
+import { errorText } from '../../../base/error.ts';
+import { createDaemonClient } from '../../../daemons/daemon-client.ts';
+import { type BlockSource, blockBytesMax } from '../../stores/block-source.ts';
+
+export function createGatewaySource(base: string): BlockSource & { close(): Promise<void> } {
+  const { origin, pathname } = new URL(base);
+  const url = `${origin}${pathname.replace(/(\/ipfs)?\/*$/, '')}`;
+  const client = createDaemonClient({ url, authorization: null, tls: null });
+  return {
+    name: `the gateway ${url}`,
+    get: (cid, signal) =>
+      client
+        .bytes({
+          path: `/ipfs/${cid}`,
+          query: { format: 'raw' },
+          accept: 'application/vnd.ipld.raw',
+          bytesMax: blockBytesMax,
+          signal,
+        })
+        .catch((thrown: unknown) => {
+          if (/: HTTP 404\b/.test(errorText(thrown))) return null;
+          throw thrown;
+        }),
+    close: client.close,
+  };
+}

@@ -1,0 +1,162 @@
+/** A copy is whole, or it is known not to be. */
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { Readable } from 'node:stream';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { present } from '../../../src/base/assert.ts';
+import type { ContentEngine } from '../../../src/content/api.ts';
+import { readCar } from '../../../src/content/formats/car-file.ts';
+import { blockKey } from '../../../src/content/formats/cid-text.ts';
+import { importBlocks } from '../../../src/content/pins/content-storage.ts';
+import { pinHere, readAll } from '../../conformance/content.ts';
+import {
+  type Block,
+  carBytes,
+  fileBlock,
+  fileOf,
+  folderBlock,
+  isStored,
+  rawBlock,
+} from './dag-blocks.ts';
+import { createEnginePlace, type EngineFixture, meet, type Open } from './engine-fixture.ts';
+
+let place: EngineFixture;
+beforeEach(async () => {
+  place = await createEnginePlace();
+});
+afterEach(() => place.close());
+
+const soon = { timeoutMs: 30_000 };
+const leaves = [rawBlock('one'), rawBlock('two')] as const;
+const file = fileBlock(leaves, 3);
+/** The file's root block comes first as a raw file, then as the root of the file. */
+const fileAsRaw = rawBlock(file.bytes);
+const folder = folderBlock({ a: fileAsRaw, b: file });
+const blocks = [folder, fileAsRaw, file, ...leaves];
+const cid = `${folder.cid}`;
+
+const add = (engine: ContentEngine, some: readonly Block[] = blocks) =>
+  engine.addCar(Readable.from([carBytes(some)]), () => undefined);
+const isWhole = ({ dir }: Open): boolean => blocks.every((block) => isStored(dir, block));
+const statusOf = async ({ engine }: Open) => (await engine.pinsOf([cid]))[0];
+const wholeRoots = async (car: AsyncIterable<Uint8Array>) =>
+  (await readCar(car, async () => undefined)).roots;
+
+describe('bytes that a DAG links under two codecs', () => {
+  test('are followed by an add, a fetch, a verification and an export', async () => {
+    const source = await place.openHere('a');
+    const target = await place.openHere('b');
+    meet(source, target);
+    await add(source.engine);
+    await pinHere(target.engine, cid);
+    for (const node of [source, target]) {
+      await node.engine.collectGarbage();
+      expect(isWhole(node)).toBe(true);
+      expect(await node.engine.verify(cid)).toMatchObject({ blocks: 4 });
+    }
+    const exported = await readAll(target.engine.car(cid, soon));
+    const third = await place.openHere('c');
+    await third.engine.addCar(Readable.from([exported]), () => undefined);
+    expect(isWhole(third)).toBe(true);
+  });
+
+  test('make a backup incomplete if only their raw form is in it', async () => {
+    expect(await wholeRoots(Readable.from([carBytes([folder, fileAsRaw])]))).toEqual([]);
+    expect(await wholeRoots(Readable.from([carBytes(blocks)]))).toEqual([cid]);
+  });
+
+  test('need to be in a CAR only once, but with all that is below them', async () => {
+    const node = await place.openHere('a');
+    await expect(add(node.engine, [folder, fileAsRaw])).rejects.toThrow('cut off or partial');
+    await add(node.engine, [folder, fileAsRaw, ...leaves]);
+    expect(await node.engine.verify(cid)).toMatchObject({ blocks: 4 });
+  });
+});
+
+describe('a block list that omits blocks', () => {
+  /** Leaves the pin's list as release 0.2.0 stored it. */
+  function shorten(dir: string, more = ''): void {
+    const db = new DatabaseSync(join(dir, 'content.sqlite'));
+    db.exec(`DELETE FROM pin_blocks WHERE seq > 1; UPDATE pins SET blocks = 2, next_try_ms = 0;
+      ${more}`);
+    db.close();
+  }
+
+  async function openShort(areCollected: boolean) {
+    const first = await place.openHere('a');
+    await add(first.engine);
+    await first.stop();
+    const keys = leaves.map((leaf) => `'${blockKey(leaf.cid)}'`).join();
+    shorten(first.dir, areCollected ? `DELETE FROM blocks WHERE key IN (${keys})` : '');
+    if (areCollected) for (const leaf of leaves) rmSync(fileOf(first.dir, leaf));
+    return place.openHere('a');
+  }
+
+  test('is mended before a collection can take them', async () => {
+    const node = await openShort(false);
+    await node.engine.collectGarbage();
+    expect(isWhole(node)).toBe(true);
+    await expect.poll(() => statusOf(node)).toMatchObject({ state: 'pinned', blocks: 4 });
+    await node.engine.collectGarbage();
+    expect(isWhole(node)).toBe(true);
+  });
+
+  test('is reported if they are gone, and mended once a member has them', async () => {
+    const node = await openShort(true);
+    await expect.poll(() => statusOf(node)).toMatchObject({ state: 'unavailable' });
+    expect(node.damage).toMatchObject([{ what: 'block' }]);
+    expect(await wholeRoots(present(node.engine.exportCar, 'export')([cid], soon))).toEqual([]);
+    const source = await place.openHere('b');
+    await add(source.engine);
+    meet(node, source);
+    await expect.poll(() => isWhole(node)).toBe(true);
+  });
+
+  test('is noticed and mended by a verification', async () => {
+    const node = await place.openHere('a');
+    await add(node.engine);
+    shorten(node.dir);
+    await expect(node.engine.verify(cid)).rejects.toMatchObject({ code: 'damaged' });
+    await expect.poll(() => statusOf(node)).toMatchObject({ state: 'pinned', blocks: 4 });
+    await node.engine.collectGarbage();
+    expect(isWhole(node)).toBe(true);
+  });
+});
+
+describe.each([
+  ['corrupt', (path: string) => writeFileSync(path, 'rot')],
+  ['missing', (path: string) => rmSync(path)],
+])('a %s block', (_, harm) => {
+  const reads: Record<string, (node: Open, peer: Open) => Promise<unknown>> = {
+    cat: ({ engine }) => readAll(engine.cat(cid, 'b', soon)),
+    block: ({ engine }) => engine.block({ cid: `${file.cid}`, root: null }, soon),
+    car: ({ engine }) => readAll(engine.car(cid, soon)),
+    ls: ({ engine }) => engine.ls(cid, '', soon),
+    export: ({ engine }) => readAll(present(engine.exportCar, 'export')([cid], soon)),
+    prove: ({ engine }) => engine.prove(cid, 1, 'nonce'),
+    verify: ({ engine }) => engine.verify(cid),
+    'a member': (_node, { engine }) => readAll(engine.cat(cid, 'b', soon)),
+  };
+
+  test.each(Object.entries(reads))('that %s reads is reported once', async (_name, read) => {
+    const node = await place.openHere('a');
+    const peer = await place.openHere('b');
+    meet(node, peer);
+    await add(node.engine);
+    harm(fileOf(node.dir, file));
+    for (let i = 0; i < 2; i++) await read(node, peer).catch(() => undefined);
+    expect(node.damage).toMatchObject([{ what: 'block' }]);
+    expect((await statusOf(node))?.state).not.toBe('pinned');
+    await expect(node.engine.verify(cid)).rejects.toMatchObject({ code: 'damaged' });
+  });
+
+  test('is replaced when a backup is restored over it', async () => {
+    const node = await place.openHere('a');
+    await add(node.engine);
+    await node.stop();
+    harm(fileOf(node.dir, leaves[0]));
+    await importBlocks(node.dir, Readable.from([carBytes(blocks)]), Date.now());
+    expect(isWhole(node)).toBe(true);
+  });
+});

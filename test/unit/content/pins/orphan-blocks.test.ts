@@ -1,0 +1,43 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { openStorage } from '../../../../src/content/pins/content-storage.ts';
+import { collectGarbage } from '../../../../src/content/pins/gc.ts';
+import { adoptOrphans, releaseOrphans } from '../../../../src/content/pins/orphan-blocks.ts';
+
+const day = 86_400_000;
+const key = 'BCIQFOUND';
+let dir: string;
+let storage: ReturnType<typeof openStorage>;
+
+beforeEach(async () => {
+  dir = mkdtempSync(join(tmpdir(), 'bellwether-found-'));
+  storage = openStorage({ diskFree: () => 1e12 }, { dir });
+  await storage.files.write(key, Buffer.from('block'));
+  expect(await adoptOrphans({ ...storage, nowMs: 10 * day })).toBe(1);
+});
+afterEach(() => {
+  storage.db.close();
+  rmSync(dir, { recursive: true });
+});
+
+async function collectAt(nowMs: number, upMs = day): Promise<number> {
+  releaseOrphans(storage.db, { nowMs, upMs });
+  return (await collectGarbage(storage)).blocks;
+}
+
+test('a found block that no pin lists goes after a week', async () => {
+  expect(await collectAt(16 * day)).toBe(0);
+  expect(await collectAt(18 * day, 1000)).toBe(0); // has just started: the clock may be wrong
+  expect(await collectAt(18 * day)).toBe(1);
+});
+
+test('not while a pin is not whole, nor by a clock that was set back', async () => {
+  storage.table.ensure(['bafkreihdlwsafjmtwsuce4tvyq2mauev5ac7ozoyrue4wngijikj3o2xdq'], 0);
+  expect(await collectAt(18 * day)).toBe(0);
+  storage.db.sql.exec('DELETE FROM pins');
+  expect(await collectAt(1 * day)).toBe(0);
+  expect(await collectAt(7 * day)).toBe(0);
+  expect(await collectAt(8 * day)).toBe(1);
+});

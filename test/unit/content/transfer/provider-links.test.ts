@@ -1,0 +1,31 @@
+/** Whom a content host stays linked with while it fetches nothing. */
+import { expect, test } from 'vitest';
+import { createProviderLinks } from '../../../../src/content/transfer/provider-links.ts';
+
+/** The hosts that one with this address dials, among `others` with a public and a private one each. */
+function dialledFrom(address: string, others: number): string[] {
+  const dialled: string[] = [];
+  const host = {
+    peerId: 'self',
+    addresses: () => [address],
+    connected: () => false,
+    dial: async (peerId: string) => void dialled.push(peerId),
+  };
+  const deps = { host, monoMs: () => 0, random: () => 0, onSettled: () => undefined };
+  const links = createProviderLinks(deps);
+  const at = (net: string, i: number) => ({
+    peerId: `${net}${i}`,
+    addresses: [`/ip4/${net}.0.0.${i}/tcp/4102`],
+  });
+  links.set(Array.from({ length: others }, (_, i) => [at('5', i), at('10', i)]).flat());
+  links.keepLinked();
+  return dialled;
+}
+
+test('among few all stay linked, among many only those that the others can not dial', () => {
+  expect(dialledFrom('/ip4/5.9.0.1/tcp/4102', 3)).toHaveLength(6);
+  expect(dialledFrom('/ip4/5.9.0.1/tcp/4102', 60)).toEqual([]);
+  const many = dialledFrom('/ip4/192.168.1.5/tcp/4102', 60);
+  expect(many.length).toBeGreaterThan(0);
+  expect(many.filter((peerId) => peerId.startsWith('10'))).toEqual([]);
+});
