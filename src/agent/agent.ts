@@ -40,7 +40,7 @@ import { type EventStore, openEventStore } from '../store/event-store.ts';
 import { createSystemClock } from '../system/system-clock.ts';
 import { version } from '../system/version.ts';
 import type { Command } from '../wire/command.ts';
-import type { Agent, Fresh, Readiness } from './api.ts';
+import type { Agent, Readiness } from './api.ts';
 import { createDaemonServices } from './daemon-services.ts';
 import { leaderlessReason } from './mode.ts';
 import { createNodeView, type NodeView } from './node-view.ts';
@@ -446,7 +446,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       staleMs: node?.replica.staleMs() ?? null,
     }),
     propose: async (command, how) => running().replica.proposer.propose(command, how),
-    query: async (name, args, { consistency, timeoutMs }): Promise<Fresh<unknown>> => {
+    query: async (name, args, { consistency, timeoutMs }) => {
       const { replica, stores } = running();
       if (consistency === 'linearizable') await replica.read(timeoutMs);
       const staleMs = consistency === 'linearizable' ? 0 : replica.staleMs();

@@ -5,6 +5,7 @@
 
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { Copies } from '../catalog/pin-request.ts';
+import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
 import type { AddEntry, BlockPlace, Span } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
@@ -73,11 +74,11 @@ export interface Agent {
     options: { idempotency: { key: string; requestHash: string } | null; timeoutMs: Ms },
   ): Promise<CommandResult>;
   /** A named catalog query on this node's own copy; `linearizable` asks the leader first. */
-  query(
-    name: string,
-    args: unknown,
+  query<Name extends QueryName>(
+    name: Name,
+    args: QueryArgs<Name>,
     options: { consistency: 'local' | 'linearizable'; timeoutMs: Ms },
-  ): Promise<Fresh<unknown>>;
+  ): Promise<Fresh<QueryResult<Name>>>;
   /** Stores content here, then pins it in the cluster. */
   add(entries: AsyncIterable<AddEntry>, options: AddOptions): Promise<AddResult>;
   addCar(car: AsyncIterable<Uint8Array>, options: AddOptions): Promise<AddResult>;

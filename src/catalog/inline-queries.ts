@@ -2,7 +2,9 @@
  * The catalog queries that the writer thread may answer between batches. They are fast for any
  * catalog size, because they read single rows or tables that grow only with the number of members.
  */
-export const inlineQueries: ReadonlySet<string> = new Set([
+import type { QueryName } from './queries.ts';
+
+export const inlineQueries: ReadonlySet<QueryName> = new Set([
   'members.list',
   'pins.get',
   'tombstones.get',
@@ -23,7 +25,7 @@ export const inlineQueries: ReadonlySet<string> = new Set([
 ]);
 
 /** Inline only on a small catalog: 1000 scattered rows can take a second on a slow disk. */
-export const inlineIfSmall: ReadonlySet<string> = new Set([
+export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'pins.getMany',
   'pins.changed',
   'allocations.forPeer',

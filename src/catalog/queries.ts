@@ -45,7 +45,7 @@ import {
 } from './query-placements.ts';
 import { ballotsGet, ballotsList, membersList, stats, takeoversList } from './query-records.ts';
 
-export const queries: Readonly<Record<string, Query>> = {
+const table = {
   'members.list': membersList,
   'pins.list': pinsList,
   'pins.grouped': pinsGrouped,
@@ -82,3 +82,17 @@ export const queries: Readonly<Record<string, Query>> = {
   'federation.get': federationGet,
   stats,
 };
+
+export type QueryName = keyof typeof table;
+export type QueryArgs<Name extends QueryName> = Parameters<(typeof table)[Name]>[1];
+export type QueryResult<Name extends QueryName> = ReturnType<(typeof table)[Name]>;
+
+/** The mapped type ties a query's arguments to its result, even where the name is generic. */
+export const queries: { readonly [Name in QueryName]: Query<QueryArgs<Name>, QueryResult<Name>> } =
+  table;
+
+/** A query as data, to be run elsewhere. */
+export interface QueryRequest<Name extends QueryName = QueryName> {
+  readonly name: Name;
+  readonly args: QueryArgs<Name>;
+}

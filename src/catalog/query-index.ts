@@ -6,6 +6,7 @@ import { AgentError } from '../base/error.ts';
 import { decode as decodeCbor } from '../wire/cbor.ts';
 import { indexTypes } from '../wire/command.ts';
 import {
+  type IndexingKind,
   indexingKinds,
   isReserved,
   privatePrefixes,
@@ -106,18 +107,22 @@ const counter = (db: DatabaseSync, name: string): number =>
   Number(statement(db, 'SELECT value FROM counters WHERE name = ?').get(name)?.value ?? 0);
 
 /** Rows per index, without the reserved ones. */
-export const indexCounts = defineQuery(z.object({}), (db) =>
-  Object.fromEntries(
-    indexTypes.map((type) => [
-      type,
-      counter(db, `index.${type}`) - counter(db, `reserved.${type}`),
-    ]),
-  ),
+export const indexCounts = defineQuery(
+  z.object({}),
+  (db) =>
+    Object.fromEntries(
+      indexTypes.map((type) => [
+        type,
+        counter(db, `index.${type}`) - counter(db, `reserved.${type}`),
+      ]),
+    ) as Record<(typeof indexTypes)[number], number>,
 );
 
 /** Rows per kind that indexing has written. */
-export const indexingCounts = defineQuery(z.object({}), (db) =>
-  Object.fromEntries(
-    Object.keys(indexingKinds).map((kind) => [kind, counter(db, `indexing.${kind}`)]),
-  ),
+export const indexingCounts = defineQuery(
+  z.object({}),
+  (db) =>
+    Object.fromEntries(
+      Object.keys(indexingKinds).map((kind) => [kind, counter(db, `indexing.${kind}`)]),
+    ) as Record<IndexingKind, number>,
 );

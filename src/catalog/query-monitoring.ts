@@ -25,7 +25,7 @@ export const monitoringChanged = defineQuery(
         statement(db, sql).get(place.index, place.key)?.version ?? 0,
       );
       if (version === known[name]) return [];
-      const row = indexGet(db, place) as IndexRecord | null;
+      const row = indexGet(db, place);
       return [{ name, version, value: row?.value ?? {} }];
     }),
 );

@@ -4,13 +4,17 @@ import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
 import { firstIssues } from '../wire/decode-checked.ts';
 
-export type Query = (db: DatabaseSync, args: unknown) => unknown;
+export type Query<Args, Result> = (db: DatabaseSync, args: Args) => Result;
+
+/** Lets callers pass read-only arrays where a schema has arrays. */
+type ReadonlyArrays<T> = T extends readonly (infer Item)[] ? readonly Item[] : T;
+type InputOf<S extends z.ZodType> = { [Key in keyof z.input<S>]: ReadonlyArrays<z.input<S>[Key]> };
 
 /** A query whose arguments are checked against its schema first. */
-export function defineQuery<S extends z.ZodType>(
+export function defineQuery<S extends z.ZodType, Result>(
   schema: S,
-  answer: (db: DatabaseSync, args: z.output<S>) => unknown,
-): Query {
+  answer: (db: DatabaseSync, args: z.output<S>) => Result,
+): Query<InputOf<S>, Result> {
   return (db, args) => {
     const parsed = schema.safeParse(args ?? {});
     if (!parsed.success) throw new AgentError('bad-request', `query: ${firstIssues(parsed.error)}`);

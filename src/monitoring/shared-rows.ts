@@ -1,8 +1,10 @@
 /** This node's copy of the monitoring rows, and changes to them by compare-and-set. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { ChangedRow } from '../catalog/query-monitoring.ts';
+import type { IndexedQuery } from '../store/api.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import {
   type MonitoringRowName,
@@ -13,10 +15,7 @@ import {
 
 export interface SharedRowsDeps {
   readonly appliedIndex: () => LogIndex;
-  readonly query: (
-    name: string,
-    args: unknown,
-  ) => Promise<{ value: unknown; appliedIndex: number }>;
+  readonly query: IndexedQuery;
   /** Resolves once this node has applied every acknowledged write. */
   readonly catchUp: (timeoutMs: Ms) => Promise<unknown>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;

@@ -5,15 +5,8 @@
 
 import type { PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
-import type {
-  LoggedStatement,
-  NetworkKeyRecord,
-  Revocation,
-  TokenRecord,
-} from '../catalog/query-identity.ts';
 import { whyGone } from '../consensus/departures.ts';
 import type { Mesh } from '../mesh/api.ts';
-import type { Refusal } from '../wire/certificate.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { Config } from './config/config.ts';
@@ -123,7 +116,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
 
   async function issued(): Promise<IssuedCertificates> {
     const { value } = await stores.catalog.query('certificates.list', {});
-    return value as IssuedCertificates;
+    return value;
   }
 
   const catalogSync = createCatalogSync({
@@ -135,8 +128,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
   async function sync(): Promise<void> {
     const { value } = await stores.catalog.query('revocations.list', {});
     const { value: signed } = await stores.catalog.query('statements.list', {});
-    const { statements } = signed as { statements: LoggedStatement[] };
-    await trust.follow(statements, (value as { revocations: Revocation[] }).revocations);
+    await trust.follow(signed.statements, value.revocations);
     // Persist the CA keys, so that a restart begins with them even without its catalog.
     await kept.authority();
     await trust.setIssued((await issued()).certificates);
@@ -146,8 +138,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
 
   /** Ignores keys that a backup brought from another cluster. No keys means no rotation yet. */
   async function followKeys(): Promise<void> {
-    const { value } = await stores.catalog.query('network-keys.list', {});
-    const { keys } = value as { keys: NetworkKeyRecord[] };
+    const { keys } = (await stores.catalog.query('network-keys.list', {})).value;
     const own = keys.filter(({ cluster }) => cluster === trust.clusterId);
     await deps.networkKeys.adopt(own, deps.epoch());
   }
@@ -231,7 +222,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
             if (gone !== null)
               return { code: 'forbidden', detail: `${gone}, with another data folder` };
             const { value } = await stores.catalog.query('tokens.refusal', question);
-            return (value as { refusal: Refusal | null }).refusal;
+            return value.refusal;
           },
           catchUp: async () => void (await replica.read(readTimeoutMs)),
           addressOf: (peer) =>
@@ -249,7 +240,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
         linked,
         tokens: async () => {
           const { value } = await stores.catalog.query('tokens.list', {});
-          return (value as { tokens: TokenRecord[] }).tokens;
+          return value.tokens;
         },
       });
     },

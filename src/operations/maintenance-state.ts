@@ -3,15 +3,17 @@
  * flags go to the consensus core. The authoritative check is made when a command is applied; this
  * view only keeps the loops from proposing what would be refused.
  */
+
 import type { Ms, PeerId } from '../base/brand.ts';
 import { isOver } from '../catalog/apply-operations.ts';
 import type { OperationRecords, Pause } from '../catalog/query-operations.ts';
 import type { MaintenanceFlags } from '../node/replica/replica.ts';
+import type { CatalogQuery } from '../store/api.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 
 export interface MaintenanceStateDeps {
   readonly self: PeerId;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly query: CatalogQuery;
   readonly wallMs: () => Ms;
   /** Why this node is unfit to lead now, or null. */
   readonly trouble: () => Promise<string | null>;
@@ -48,7 +50,7 @@ export function createMaintenanceState(deps: MaintenanceStateDeps): MaintenanceS
   };
 
   async function read(): Promise<OperationRecords> {
-    records = (await deps.query('operations', {})) as OperationRecords;
+    records = await deps.query('operations', {});
     return records;
   }
 

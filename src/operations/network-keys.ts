@@ -4,12 +4,14 @@
  * report their progress in signed gossip, and only once the key is on their disk. So a report stays
  * true however old it is, on whichever node it is read.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { NetworkKeyRecord } from '../catalog/query-identity.ts';
 import type { MemberHealth } from '../health/api.ts';
 import type { KeyRing } from '../node/trust/network-key-ring.ts';
+import type { CatalogQuery } from '../store/api.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { HealthGossip } from '../wire/health-record.ts';
@@ -21,7 +23,7 @@ export interface NetworkKeysDeps {
   readonly ring: KeyRing;
   readonly members: () => readonly { readonly name: string; readonly peerId: PeerId }[];
   readonly healthOf: (peer: PeerId) => Pick<MemberHealth, 'state' | 'record'>;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly query: CatalogQuery;
   /** Resolves once the catalog and the key ring reflect every acknowledged write. */
   readonly catchUp: () => Promise<void>;
   /** Throws when it was refused. */
@@ -60,7 +62,7 @@ export function createNetworkKeys(deps: NetworkKeysDeps): NetworkKeys {
   let deciding = false;
 
   async function records(): Promise<readonly NetworkKeyRecord[]> {
-    const { keys } = (await deps.query('network-keys.list', {})) as { keys: NetworkKeyRecord[] };
+    const { keys } = await deps.query('network-keys.list', {});
     return keys.filter(({ cluster }) => cluster === deps.clusterId);
   }
 

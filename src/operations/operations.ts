@@ -185,7 +185,7 @@ export function createOperations(
   /** By this node's own copy of the catalog. */
   async function allocatedHere(): Promise<number> {
     const { value } = await node.stores.catalog.query('allocations.count', { peer: self });
-    return (value as { count: number }).count;
+    return value.count;
   }
 
   async function safeToStop(reserveMs: Ms | null): Promise<SafeToStop> {

@@ -3,15 +3,16 @@
  * It changes nothing, and needs a leader only to learn which copies are incomplete. A reader thread
  * groups the pins page by page, so memory does not grow with their number.
  */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { z } from 'zod';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import type { PinGroup, PinGroupPage } from '../catalog/query-monitoring.ts';
-import type { PinRecord } from '../catalog/query-pins.ts';
+import type { PinGroup } from '../catalog/query-monitoring.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Node } from '../node/node.ts';
 import type { Replication, ReplicationSummary } from '../replication/api.ts';
+import type { IndexedResult } from '../store/api.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
@@ -137,7 +138,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       if (page === null) return false;
       const cids = page.pins.map(({ cid }) => cid);
       const { value } = await stores.catalog.query('pins.getMany', { cids });
-      for (const [i, pin] of (value as { pins: (PinRecord | null)[] }).pins.entries()) {
+      for (const [i, pin] of value.pins.entries()) {
         if (pin === null) continue;
         const group = { ...pin, peers: pin.allocation.peers, pins: 1, bytes: pin.bytes ?? 0 };
         tally(sums, group, plan(group), -1);
@@ -159,8 +160,10 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     let after: string | null = null;
     do {
       if (signal.aborted) throw new AgentError('unavailable', 'the request was cancelled');
-      const { value } = await stores.catalog.query('pins.grouped', { after });
-      const { groups, next } = value as PinGroupPage;
+      const page: IndexedResult<'pins.grouped'> = await stores.catalog.query('pins.grouped', {
+        after,
+      });
+      const { groups, next } = page.value;
       let yieldAtMs = performance.now() + sliceMs;
       for (const group of groups) {
         sums.pins += group.pins;

@@ -5,6 +5,7 @@
  * deleted if only this add needed them, and either its refusal was committed or its entry certainly
  * never reached a log.
  */
+
 import { hash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { present } from '../base/assert.ts';
@@ -16,6 +17,7 @@ import type { AddEntry, AddedItem, ContentEngine, StoredItem } from '../content/
 import { cidV0Text } from '../content/formats/cid-text.ts';
 import type { ImportProfile } from '../content/formats/import-profile.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
+import type { CatalogQuery } from '../store/api.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { AddEnd, AddEvent } from './holder/api.ts';
 import { metadataCommand, pathsMax } from './plan/metadata.ts';
@@ -60,10 +62,10 @@ export interface AddingDeps {
 
 /** Reads from the local copy of the index. */
 export const metadataFrom =
-  (query: (name: string, args: unknown) => Promise<unknown>): AddingDeps['metadataOf'] =>
+  (query: CatalogQuery): AddingDeps['metadataOf'] =>
   async (cid) => {
     const row = await query('index.get', { index: 'content_metadata', key: cid });
-    return (row as { value: Readonly<Record<string, unknown>> } | null)?.value ?? null;
+    return row?.value ?? null;
   };
 
 export interface AddResult {

@@ -3,9 +3,12 @@
  * material change becomes an entry, so a quiet cluster writes nothing. Rows that users wrote under
  * their own keys are left alone.
  */
+
 import type { Ms, PeerId } from '../base/brand.ts';
+import type { QueryResult } from '../catalog/queries.ts';
 import type { Node } from '../node/node.ts';
 import type { Directory } from '../node/replica/peer-directory.ts';
+import type { CatalogQuery } from '../store/api.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import {
   isWrittenByLeader,
@@ -23,7 +26,7 @@ export interface PeerRowsDeps {
   readonly node: Pick<Node, 'directory' | 'peers'>;
   readonly healthOf: (peer: PeerId) => PeerDetails['health'];
   readonly mayAct: () => unknown;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly query: CatalogQuery;
   readonly propose: (
     command: Command,
     options: { idempotency: null; timeoutMs: number },
@@ -40,12 +43,12 @@ export async function updatePeerRows(deps: PeerRowsDeps): Promise<Ms> {
   const rows: PeerRow[] = [];
   let after: string | null = null;
   do {
-    const page = (await deps.query('index.list', {
+    const page: QueryResult<'index.list'> = await deps.query('index.list', {
       index: 'peer_lists',
       prefix: idPrefix,
       after,
       limit: pageLimit,
-    })) as { entries: PeerRow[]; next: string | null };
+    });
     rows.push(...page.entries.filter((row) => ids.has(row.key) || isWrittenByLeader(row)));
     after = page.next;
   } while (after !== null);

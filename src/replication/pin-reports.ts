@@ -9,6 +9,7 @@ import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { PinRecord } from '../catalog/query-pins.ts';
 import type { ContentEngine, PinStatus } from '../content/api.ts';
+import type { CatalogQuery } from '../store/api.ts';
 import type { CopiesAnswer } from '../wire/node-message.ts';
 import type { FollowerCopy } from './federation/follower-copies.ts';
 
@@ -17,7 +18,7 @@ const timeText = (wallMs: Ms): string => new Date(wallMs).toISOString();
 export interface PinReportsDeps {
   readonly self: PeerId;
   readonly engine: Pick<ContentEngine, 'pinsOf'>;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly query: CatalogQuery;
   readonly nameOf: (peer: PeerId) => string;
   /** null if no leader answers. */
   readonly askLeader: (cids: readonly CidText[]) => Promise<CopiesAnswer | null>;
@@ -99,15 +100,12 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
 
   return {
     pin: async (cid) => {
-      const pin = (await deps.query('pins.get', { cid })) as PinRecord | null;
+      const pin = await deps.query('pins.get', { cid });
       if (pin === null) throw new AgentError('not-found', `no pin ${cid}`);
       return present((await reportsOf([pin]))[0], 'the report of one pin');
     },
     pins: async (after, limit) => {
-      const page = (await deps.query('pins.list', { after, limit })) as {
-        pins: PinRecord[];
-        next: string | null;
-      };
+      const page = await deps.query('pins.list', { after, limit });
       return { pins: await reportsOf(page.pins), next: page.next };
     },
   };

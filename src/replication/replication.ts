@@ -176,7 +176,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       return await leader.request('stopImpact', { peer, waitMs });
     } catch (thrown) {
       if (asAgentError(thrown).code !== 'not-leader') throw thrown;
-      const { count } = (await query('allocations.count', { peer })) as { count: number };
+      const { count } = await query('allocations.count', { peer });
       const member = directory.configuration().members.find(({ peerId }) => peerId === peer);
       const mayHold = count > 0 || (member !== undefined && isStoring(member.role));
       return { held: mayHold ? null : [], allocated: count };

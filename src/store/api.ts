@@ -2,9 +2,11 @@
  * The interface of the store. The log and the hard state are files in our own format. The catalog
  * is a SQLite file with one writer thread and several reader threads.
  */
+
 import type { LogIndex } from '../base/brand.ts';
 import type { AppliedResult } from '../catalog/api.ts';
 import type { RowName } from '../catalog/index-changes.ts';
+import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
 import type { RestoreFixup } from '../catalog/restore-fixup.ts';
 import type { PersistJob, Restored, SnapshotMeta } from '../consensus/api.ts';
 import type { Entry } from '../wire/entry.ts';
@@ -52,6 +54,24 @@ export interface LogStore {
   close(): Promise<void>;
 }
 
+/** Runs a query on the local catalog. */
+export type CatalogQuery = <Name extends QueryName>(
+  name: Name,
+  args: QueryArgs<Name>,
+) => Promise<QueryResult<Name>>;
+
+/** A result and the last entry that it reflects. */
+export interface IndexedResult<Name extends QueryName> {
+  readonly value: QueryResult<Name>;
+  readonly appliedIndex: LogIndex;
+}
+
+/** Like `CatalogQuery`, for callers that need the applied index too. */
+export type IndexedQuery = <Name extends QueryName>(
+  name: Name,
+  args: QueryArgs<Name>,
+) => Promise<IndexedResult<Name>>;
+
 export interface CatalogStore {
   appliedIndex(): LogIndex;
   /** The last entry applied since the start that was not only shared-index writes. */
@@ -61,7 +81,7 @@ export interface CatalogStore {
   /** One at a time; the writer thread commits them with the applied index in one transaction. */
   apply(entries: readonly Entry[]): Promise<AppliedResult[]>;
   /** A named query (catalog/queries.ts) on a reader thread. */
-  query(name: string, args: unknown): Promise<{ value: unknown; appliedIndex: LogIndex }>;
+  readonly query: IndexedQuery;
   /** The database file, which others may open to read. An installation replaces it. */
   path(): string;
   /** Names the searchable rows that each apply has changed; null after an installation. */

@@ -2,11 +2,13 @@
  * The messages between the main thread and the catalog's threads. Entries and results each cross as
  * one block of bytes, because thousands of small objects cost more to clone than to apply.
  */
+
 import { assert } from '../base/assert.ts';
 import type { LogIndex } from '../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode, systemCode } from '../base/error.ts';
 import type { AppliedResult } from '../catalog/api.ts';
 import type { RowName } from '../catalog/index-changes.ts';
+import type { QueryRequest } from '../catalog/queries.ts';
 import type { RestoreFixup } from '../catalog/restore-fixup.ts';
 import type { Entry } from '../wire/entry.ts';
 import { packEntries } from '../wire/entry-block.ts';
@@ -28,7 +30,7 @@ export type Request =
   | { readonly type: 'restore'; readonly snapshot: string; readonly path: string }
   /** Closes the open database and goes on with another file. */
   | { readonly type: 'switch'; readonly path: string }
-  | { readonly type: 'query'; readonly name: string; readonly args: unknown }
+  | ({ readonly type: 'query' } & QueryRequest)
   | { readonly type: 'snapshot'; readonly dir: string; readonly alone: boolean }
   | { readonly type: 'close' };
 

@@ -5,6 +5,7 @@
  * log has recorded the installation too, so after a crash either the old or the new catalog matches
  * the log.
  */
+
 import { existsSync, rmSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,7 +14,7 @@ import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { inlineIfSmall, inlineQueries } from '../catalog/inline-queries.ts';
-import type { CatalogStore, LogStore } from './api.ts';
+import type { CatalogStore, IndexedResult, LogStore } from './api.ts';
 import {
   type Applied,
   applyRequest,
@@ -279,7 +280,7 @@ async function openNamed(
       const request = { type: 'query', name, args } as const;
       const isInline = inlineQueries.has(name) || (isSmall && inlineIfSmall.has(name));
       const answer = (isInline ? await inline.ask(request) : null) ?? (await readers.ask(request));
-      return answer as { value: unknown; appliedIndex: LogIndex };
+      return answer as IndexedResult<typeof name>;
     },
     revive: (how) => exclusive(async () => (await writer.ask({ type: 'revive', how })) as number),
     digest: () => exclusive(async () => (await writer.ask({ type: 'digest' })) as string),

@@ -12,7 +12,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { present } from '../base/assert.ts';
 import { AgentError } from '../base/error.ts';
 import { type CheckedCatalog, openCatalog } from '../catalog/catalog.ts';
-import { queries } from '../catalog/queries.ts';
+import { type QueryName, type QueryRequest, queries } from '../catalog/queries.ts';
 import { unpackEntries } from '../wire/entry-block.ts';
 import {
   type Applied,
@@ -136,7 +136,10 @@ function createThread(input: WorkerInput) {
     connection = input.role === 'writer' ? openWriter(path) : openReader(path);
     return { appliedIndex: connection.catalog.appliedIndex() };
   };
-  const query = ({ db, catalog }: Connection, name: string, args: unknown) => {
+  const query = <Name extends QueryName>(
+    { db, catalog }: Connection,
+    { name, args }: QueryRequest<Name>,
+  ) => {
     const run = queries[name];
     if (run === undefined) throw new AgentError('bad-request', `no catalog query '${name}'`);
     return reading(db, () => {
@@ -176,7 +179,7 @@ function createThread(input: WorkerInput) {
       case 'verify':
         return verify(now, path);
       case 'query':
-        return query(now, request.name, request.args);
+        return query(now, request);
       case 'snapshot':
         return snapshot(now, request.dir, request.alone);
       case 'close':

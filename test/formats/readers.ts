@@ -2,9 +2,11 @@
  * Reads recorded formats with the program as it is now and says what it found, as plain JSON that
  * can be compared with what the recording program found.
  */
+
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { QueryArgs } from '../../src/catalog/queries.ts';
 import { loadIdentity } from '../../src/mesh/identity.ts';
 import { openDataFolder } from '../../src/node/datadir/data-folder.ts';
 import { openStores } from '../../src/node/datadir/stores.ts';
@@ -78,7 +80,7 @@ export async function readFolder(recorded: string): Promise<unknown> {
         lastIndex: stores.log.lastIndex(),
         appliedIndex: stores.catalog.appliedIndex(),
         digest: await stores.catalog.digest(),
-        entry: (await stores.catalog.query('index.get', entry)).value,
+        entry: (await stores.catalog.query('index.get', entry as QueryArgs<'index.get'>)).value,
         events: await events.list(0, 100),
         eventNotes: events.notes,
       });

@@ -10,13 +10,12 @@
  *
  * A change is one batch that names the versions it read.
  */
+
 import type { Agent } from '../../agent/api.ts';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
-import type { IndexRecord } from '../../catalog/query-index.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CatalogStats } from '../../catalog/query-records.ts';
+import type { QueryArgs, QueryName, QueryResult } from '../../catalog/queries.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { privatePrefixes } from '../../wire/reserved-keys.ts';
 import { timeoutMsDefault } from '../fields.ts';
@@ -98,15 +97,19 @@ export const removeRow = ({ key, version }: Row<unknown>): SimpleCommand => ({
 });
 
 export function createPinningRows(agent: Pick<Agent, 'query' | 'copiesDefault'>): PinningRows {
-  async function read<T>(name: string, args: object, consistency: Consistency): Promise<T> {
-    return (await agent.query(name, args, { consistency, timeoutMs: timeoutMsDefault })).value as T;
+  async function read<Name extends QueryName>(
+    name: Name,
+    args: QueryArgs<Name>,
+    consistency: Consistency,
+  ): Promise<QueryResult<Name>> {
+    return (await agent.query(name, args, { consistency, timeoutMs: timeoutMsDefault })).value;
   }
 
   async function stateOf(cid: CidText) {
     const key = cidPrefix + cid;
-    const row = await read<IndexRecord | null>('index.get', { index, key }, 'linearizable');
+    const row = await read('index.get', { index, key }, 'linearizable');
     // This node has now applied every earlier write.
-    const pin = await read<PinRecord | null>('pins.get', { cid }, 'local');
+    const pin = await read('pins.get', { cid }, 'local');
     const { requests, pinVersion } = (row?.value ?? {
       requests: 0,
       pinVersion: 0,
@@ -122,17 +125,19 @@ export function createPinningRows(agent: Pick<Agent, 'query' | 'copiesDefault'>)
 
   return {
     get: (kind, createdMs) =>
-      read('index.get', { index, key: keyOf(kind, createdMs) }, 'linearizable'),
+      read('index.get', { index, key: keyOf(kind, createdMs) }, 'linearizable') as Promise<Row<
+        Values[typeof kind]
+      > | null>,
     async *pages<K extends Kind>(kind: K, consistency: Consistency) {
       let after: string | null = null;
       do {
-        const args: object = { index, prefix: prefixOf(kind), after, limit: 500 };
-        const page: { entries: Row<Values[K]>[]; next: string | null } = await read(
+        const args: QueryArgs<'index.list'> = { index, prefix: prefixOf(kind), after, limit: 500 };
+        const page: QueryResult<'index.list'> = await read(
           'index.list',
           args,
           after === null ? consistency : 'local',
         );
-        yield page.entries;
+        yield page.entries as unknown as Row<Values[K]>[];
         after = page.next;
       } while (after !== null);
     },
@@ -147,7 +152,7 @@ export function createPinningRows(agent: Pick<Agent, 'query' | 'copiesDefault'>)
       const count = write({ requests: Math.max(0, requests - 1), pinVersion: made });
       if (options?.keepPin || requests > 1 || pin?.version !== made) return [count];
       // With `ofPins` the leader's guard against mass removals counts it.
-      const { counts } = await read<CatalogStats>('stats', {}, 'local');
+      const { counts } = await read('stats', {}, 'local');
       return [{ type: 'pin.rm', cid, expectedVersion: made, ofPins: counts.pins ?? 0 }, count];
     },
   };

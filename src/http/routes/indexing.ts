@@ -1,9 +1,7 @@
 /** Routes that show the progress of indexing, and that ask for pins to be indexed. */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
-import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import { cidOf } from '../cid-reference.ts';
 import { after, appliedOf, cidField, limit, timeoutMs, withFreshness } from '../fields.ts';
@@ -22,11 +20,11 @@ export function createIndexingRoutes(agent: Agent): Route[] {
     const how = { consistency: 'linearizable', timeoutMs: timeout } as const;
     if (cid === undefined) {
       const { value } = await agent.query('pins.list', { after: from, limit: pinsPerRequest }, how);
-      return value as { pins: PinRecord[]; next: CidText | null };
+      return value;
     }
     const { value } = await agent.query('pins.get', { cid: cidOf(cid) }, how);
     if (value === null) throw new AgentError('not-found', `no pin ${cidOf(cid)}`);
-    return { pins: [value as PinRecord], next: null };
+    return { pins: [value], next: null };
   }
 
   return [

@@ -8,8 +8,6 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CatalogStats } from '../../catalog/query-records.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { cidOf, cidReferenceOf } from '../cid-reference.ts';
 import {
@@ -97,11 +95,9 @@ async function withRemovalsChecked(items: Item[], agent: Agent, query: Query): P
   );
   if (cids.length === 0) return items;
   const how = { consistency: 'linearizable', timeoutMs: query.timeoutMs } as const;
-  const found = (await agent.query('pins.getMany', { cids }, how)).value as {
-    pins: (PinRecord | null)[];
-  };
+  const found = (await agent.query('pins.getMany', { cids }, how)).value;
   const stats = await agent.query('stats', {}, { ...how, consistency: 'local' });
-  const ofPins = (stats.value as CatalogStats).counts.pins ?? 0;
+  const ofPins = stats.value.counts.pins ?? 0;
   const pins = new Map(cids.map((cid, i) => [cid, found.pins[i] ?? null]));
   return items.map((item) => {
     const { cid, action, change } = item;

@@ -8,7 +8,6 @@ import type { Ms } from '../../base/brand.ts';
 import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
-import type { CatalogStats } from '../../catalog/query-records.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { Command } from '../../wire/command.ts';
 import { cidOf, cidReferenceOf } from '../cid-reference.ts';
@@ -71,14 +70,14 @@ const writeHeaders = {
 const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
 
 const recordOf = async (agent: Agent, cid: string): Promise<PinRecord | null> =>
-  (await agent.query('pins.get', { cid }, local)).value as PinRecord | null;
+  (await agent.query('pins.get', { cid }, local)).value;
 
 /** Makes the leader count this as a removal if the pin exists and would last beyond `untilMs`. */
 async function countedOf(agent: Agent, cid: string, expected: number | null, untilMs: Ms) {
   const pin = await recordOf(agent, cid);
   if (pin === null || (expected ?? pin.version) !== pin.version) return {};
   if (pin.expiresAtMs !== null && pin.expiresAtMs <= untilMs) return {};
-  const { counts } = (await agent.query('stats', {}, local)).value as CatalogStats;
+  const { counts } = (await agent.query('stats', {}, local)).value;
   return { ofPins: counts.pins ?? 0 };
 }
 

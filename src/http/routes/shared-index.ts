@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
-import type { IndexRecord } from '../../catalog/query-index.ts';
 import { type Command, indexTypes, type SimpleCommand } from '../../wire/command.ts';
 import { isPrivate, isReserved, reservedPrefix } from '../../wire/reserved-keys.ts';
 import { hasScope } from '../access.ts';
@@ -51,7 +50,6 @@ const writeHeaders = {
   'If-None-Match': '* : the entry must not exist',
 };
 
-type Page = { readonly entries: readonly IndexRecord[]; readonly next: string | null };
 type IndexKey = z.infer<typeof keyParams>;
 
 const readQuery = z.strictObject({
@@ -68,7 +66,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
     const args = { index: params.type, key: params.key };
     const options = { consistency: wanted, timeoutMs: timeout };
     const fresh = await agent.query('index.get', args, options);
-    return { fresh, entry: fresh.value as IndexRecord | null };
+    return { fresh, entry: fresh.value };
   }
 
   /** Reads the entry, or with `waitMs` waits until its version differs from the caller's. */
@@ -129,7 +127,7 @@ export function createIndexRoutes(agent: Agent): Route[] {
           hidePrivate: !hasScope(request, 'admin'),
         };
         const fresh = await agent.query('index.list', args, query);
-        return withFreshness(reply, fresh, fresh.value as Page);
+        return withFreshness(reply, fresh, fresh.value);
       },
     }),
     route({

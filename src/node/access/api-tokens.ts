@@ -2,12 +2,14 @@
  * Creates, lists, revokes and verifies API tokens. Each is one reserved row of the shared index, so
  * every member can verify it from its own catalog, also without a leader.
  */
+
 import { hash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { LogIndex, Ms } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError } from '../../base/error.ts';
 import { refill } from '../../base/token-bucket.ts';
 import type { IndexRecord } from '../../catalog/query-index.ts';
+import type { IndexedQuery, IndexedResult } from '../../store/api.ts';
 import {
   type ApiTokenRow,
   apiTokenRow,
@@ -31,10 +33,7 @@ const unknownTokens = { burst: 20, pauseMs: 100 };
 export interface ApiTokenDeps {
   readonly clock: Clock;
   readonly appliedIndex: () => LogIndex;
-  readonly query: (
-    name: string,
-    args: unknown,
-  ) => Promise<{ value: unknown; appliedIndex: LogIndex }>;
+  readonly query: IndexedQuery;
   /** Resolves once this node has applied every acknowledged write. */
   readonly catchUp: (timeoutMs: Ms) => Promise<unknown>;
   readonly propose: (command: Command, timeoutMs: Ms) => Promise<CommandResult>;
@@ -87,7 +86,7 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     const cached = cache.get(id);
     if (cached !== undefined && cached.readIndex >= deps.appliedIndex()) return cached;
     const { value, appliedIndex } = await deps.query('index.get', placeOf(id));
-    const stored = storedOf(value as IndexRecord | null);
+    const stored = storedOf(value);
     if (stored === null) cache.delete(id);
     else cache.set(id, { ...stored, readIndex: appliedIndex });
     return stored;
@@ -98,10 +97,14 @@ export function createApiTokens(deps: ApiTokenDeps): ApiTokens {
     const all: Stored[] = [];
     let after: string | null = null;
     do {
-      const { value } = await deps.query('index.list', { index, prefix, after, limit: 1000 });
-      const page = value as { entries: IndexRecord[]; next: string | null };
-      all.push(...page.entries.flatMap((entry) => storedOf(entry) ?? []));
-      after = page.next;
+      const page: IndexedResult<'index.list'> = await deps.query('index.list', {
+        index,
+        prefix,
+        after,
+        limit: 1000,
+      });
+      all.push(...page.value.entries.flatMap((entry) => storedOf(entry) ?? []));
+      after = page.value.next;
     } while (after !== null);
     return all.sort((a, b) => b.row.createdAtMs - a.row.createdAtMs);
   }

@@ -3,8 +3,10 @@
  * then repeats no query, and the reader threads (about 20 MB each) can exit. Only short results are
  * cached, so memory is bounded however large the catalog is.
  */
+
 import type { LogIndex } from '../../base/brand.ts';
-import type { CatalogStore } from '../../store/api.ts';
+import type { QueryResult } from '../../catalog/queries.ts';
+import type { CatalogQuery, CatalogStore } from '../../store/api.ts';
 
 const answersMax = 16;
 const rowsMax = 256;
@@ -22,12 +24,13 @@ function isShort(value: unknown): boolean {
 /** Callers must not modify a result, because it may be shared. */
 export function createCachedQuery(
   catalog: Pick<CatalogStore, 'appliedIndex' | 'query'>,
-): (name: string, args: unknown) => Promise<unknown> {
+): CatalogQuery {
   const kept = new Map<string, Kept>();
   return async (name, args) => {
     const key = `${name} ${JSON.stringify(args)}`;
     const known = kept.get(key);
-    if (known?.appliedIndex === catalog.appliedIndex()) return known.value;
+    if (known?.appliedIndex === catalog.appliedIndex())
+      return known.value as QueryResult<typeof name>;
     kept.delete(key);
     const answer = await catalog.query(name, args);
     if (isShort(answer.value)) kept.set(key, answer);

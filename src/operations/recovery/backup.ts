@@ -3,6 +3,7 @@
  * configuration, cluster id and epoch. If a leader was reachable, the backup contains every write
  * acknowledged before it. Its header records whether that was so.
  */
+
 import { createReadStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Ms } from '../../base/brand.ts';
@@ -11,6 +12,7 @@ import { AgentError, asAgentError } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Node } from '../../node/node.ts';
 import type { Replication } from '../../replication/api.ts';
+import type { IndexedResult } from '../../store/api.ts';
 import { type BackupHeader, encodeBackup } from '../../store/backup-file.ts';
 import { version } from '../../system/version.ts';
 
@@ -57,10 +59,12 @@ export async function pinsOf(node: Pick<Node, 'stores'>): Promise<PinRecord[]> {
   const pins: PinRecord[] = [];
   let after: string | null = null;
   do {
-    const { value } = await node.stores.catalog.query('pins.list', { after, limit: pageLimit });
-    const page = value as { pins: PinRecord[]; next: string | null };
-    pins.push(...page.pins);
-    after = page.next;
+    const page: IndexedResult<'pins.list'> = await node.stores.catalog.query('pins.list', {
+      after,
+      limit: pageLimit,
+    });
+    pins.push(...page.value.pins);
+    after = page.value.next;
   } while (after !== null);
   return pins;
 }

@@ -8,7 +8,6 @@ import { randomBytes } from 'node:crypto';
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
-import type { OperationRecords } from '../../catalog/query-operations.ts';
 import { spareVoters } from '../../health/failure-tolerance.ts';
 import type { Node } from '../../node/node.ts';
 import type { ForcedEpoch, Recovery, RecoveryPlan } from './api.ts';
@@ -74,8 +73,7 @@ const warnings = [
 
 /** A pause carries over to the new epoch. It may be intended, but it also blocks new voters. */
 async function pauseWarnings({ node, clock }: RecoveryDeps): Promise<string[]> {
-  const { value } = await node().stores.catalog.query('operations', {});
-  const { pause } = value as OperationRecords;
+  const { pause } = (await node().stores.catalog.query('operations', {})).value;
   if (pause === null || isOver(pause.expiresAtMs, clock.wallMs())) return [];
   const { owner, reason, expiresAtMs } = pause;
   const why = reason === '' ? '' : ` (${reason})`;

@@ -5,7 +5,7 @@
 
 import type { EpochId, LogIndex, Ms } from '../../base/brand.ts';
 import { beginLog, type Legacy } from '../../consensus/new-log.ts';
-import type { CatalogStore } from '../../store/api.ts';
+import type { CatalogStore, IndexedResult } from '../../store/api.ts';
 import { openCatalogStore } from '../../store/catalog-store.ts';
 import { openLogStore } from '../../store/log-store.ts';
 import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
@@ -87,10 +87,12 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
     const pins: string[] = [];
     let after: string | null = null;
     do {
-      const { value } = await catalog.query('pins.list', { after, limit: pageLimit });
-      const page = value as { pins: { cid: string }[]; next: string | null };
-      pins.push(...page.pins.map(({ cid }) => cid));
-      after = page.next;
+      const page: IndexedResult<'pins.list'> = await catalog.query('pins.list', {
+        after,
+        limit: pageLimit,
+      });
+      pins.push(...page.value.pins.map(({ cid }) => cid));
+      after = page.value.next;
     } while (after !== null);
     return { index, digest: await catalog.digest(), pins };
   } finally {

@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
-import type { IndexRecord } from '../../catalog/query-index.ts';
 import type { Node } from '../../node/node.ts';
 import { recordRow, recordSchema, type UpdateRecord } from './cluster-record.ts';
 
@@ -20,8 +19,7 @@ export interface RecordStore {
 
 export function createRecordStore(node: Pick<Node, 'replica' | 'stores'>): RecordStore {
   async function read(): Promise<{ record: UpdateRecord; version: number }> {
-    const { value } = await node.stores.catalog.query('index.get', recordRow);
-    const row = value as IndexRecord | null;
+    const { value: row } = await node.stores.catalog.query('index.get', recordRow);
     return { record: recordSchema.parse(row?.value ?? {}), version: row?.version ?? 0 };
   }
   const local = async (): Promise<UpdateRecord> => (await read()).record;

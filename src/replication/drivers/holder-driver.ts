@@ -1,4 +1,5 @@
 /** Connects the holder's step machine to this node's catalog, content engine and disk. */
+
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import type { CidText, Ms } from '../../base/brand.ts';
@@ -6,6 +7,7 @@ import { AgentError, asAgentError, errorText } from '../../base/error.ts';
 import { createPrng } from '../../base/prng.ts';
 import { isVoteless } from '../../consensus/voter-liveness.ts';
 import type { ContentEngine } from '../../content/api.ts';
+import type { CatalogQuery } from '../../store/api.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
 import type { Order, OrderResult, Report } from '../../wire/node-message.ts';
@@ -25,7 +27,7 @@ const readIndexTimeoutMs: Ms = 5000;
 
 export interface HolderPorts {
   readonly engine: ContentEngine;
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly query: CatalogQuery;
   readonly report: Handlers<HolderCalls>['report'];
 }
 

@@ -2,11 +2,13 @@
  * Connects the leader's step machine to this node's catalog, log and mesh. It starts a machine when
  * this node is elected, and throws it away when the term ends.
  */
+
 import { randomBytes, randomInt } from 'node:crypto';
 import type { Ms, Term } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { createPrng } from '../../base/prng.ts';
 import { createClusterClock } from '../../node/replica/cluster-clock.ts';
+import type { CatalogQuery } from '../../store/api.ts';
 import type { ReplicationDeps } from '../api.ts';
 import type { Leader, LeaderCalls, LeaderEvent, LeaderServices } from '../leader/api.ts';
 import { createLeader } from '../leader/leader.ts';
@@ -16,7 +18,7 @@ import { type Driver, type Handlers, noticesTo, startDriver } from './driver.ts'
 const proposeTimeoutMs: Ms = 5000;
 
 export interface LeaderPorts extends Pick<Handlers<LeaderCalls>, 'order' | 'holdings'> {
-  readonly query: (name: string, args: unknown) => Promise<unknown>;
+  readonly query: CatalogQuery;
 }
 
 export interface LeaderDriver {

@@ -108,7 +108,7 @@ export function createFederation(deps: FederationDeps): AgentFederation {
 
   async function read(): Promise<FederationRecord> {
     const { value } = await joined().stores.catalog.query('federation.get', {});
-    record = value as FederationRecord;
+    record = value;
     return record;
   }
 

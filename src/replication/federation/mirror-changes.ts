@@ -6,8 +6,6 @@
 import type { CidText, Ms } from '../../base/brand.ts';
 import { isOver } from '../../catalog/apply-operations.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { OperationRecords } from '../../catalog/query-operations.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Endpoint } from '../../daemons/api.ts';
 import {
   allocatablePeers,
@@ -61,8 +59,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     withDeadline(changeMsMax, 'ipfs-cluster', work, stop);
 
   async function isPaused({ stores }: Pick<Node, 'stores'>): Promise<boolean> {
-    const { value } = await stores.catalog.query('operations', {});
-    const { pause } = value as OperationRecords;
+    const { pause } = (await stores.catalog.query('operations', {})).value;
     return pause !== null && !isOver(pause.expiresAtMs, deps.wallMs());
   }
 
@@ -91,7 +88,7 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     const { value } = await stores.catalog.query('pins.get', { cid });
     const record = deps.record();
     if (value === null || record === null) return null;
-    return wantedOf(value as PinRecord, record, directory.isMember);
+    return wantedOf(value, record, directory.isMember);
   }
 
   const kuboNow = (): Endpoint | null => deps.daemons().one('ipfs').endpoint();

@@ -3,10 +3,12 @@
  * the catalog and the service's pinset, and the pins that have changed lately. A small pinset fits
  * into one window.
  */
+
 import type { CidText } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { CatalogQuery } from '../../store/api.ts';
 import { differenceOf } from '../holder/list-difference.ts';
-import { type ChangeCursor, type ChangePage, createChangeCursor } from '../machine/pin-changes.ts';
+import { type ChangeCursor, createChangeCursor } from '../machine/pin-changes.ts';
 import type { MirrorNode } from './mirror-changes.ts';
 import type { ServicePinset } from './service-pinset.ts';
 
@@ -28,9 +30,8 @@ export function createMirrorScope() {
 
   async function next({ stores }: MirrorNode, pinset: ServicePinset): Promise<MirrorWindow> {
     const { catalog } = stores;
-    const query = async (name: string, args: unknown) => (await catalog.query(name, args)).value;
-    const listed = await query('pins.list', { after, limit: windowPins });
-    const page = listed as { pins: PinRecord[]; next: string | null };
+    const query: CatalogQuery = async (name, args) => (await catalog.query(name, args)).value;
+    const page = await query('pins.list', { after, limit: windowPins });
     const theirs = pinset.cids(after, windowPins);
     const { onlySecond, after: end } = differenceOf(
       { keys: page.pins.map(({ cid }) => cid), last: page.next === null },
@@ -42,10 +43,9 @@ export function createMirrorScope() {
     if (!isWhole) {
       changes ??= createChangeCursor(catalog.appliedIndex);
       const read = changed.size < windowPins / 2 ? changes.read(windowPins / 2) : null;
-      for (const cid of read?.take((await query('pins.changed', read.args)) as ChangePage) ?? [])
-        changed.add(cid);
+      for (const cid of read?.take(await query('pins.changed', read.args)) ?? []) changed.add(cid);
       const cids = [...changed];
-      const found = (await query('pins.getMany', { cids })) as { pins: (PinRecord | null)[] };
+      const found = await query('pins.getMany', { cids });
       for (const [i, cid] of cids.entries()) pins.set(cid, found.pins[i] ?? null);
     }
     return {

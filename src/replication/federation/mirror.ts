@@ -205,7 +205,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
       return { ...off, state: 'following' };
     }
     const { value } = await node.stores.catalog.query('stats', {});
-    const pins = (value as { counts: Record<string, number> }).counts.pins ?? 0;
+    const pins = value.counts.pins ?? 0;
     const waiting = { state: 'queued', pins, queued: pins } as const;
     const own = record.peers.find((peer) => peer.node === node.self);
     if (own?.kind !== 'ipfs_cluster_service') {

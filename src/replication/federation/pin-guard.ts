@@ -2,10 +2,10 @@
  * Runs the protection of users' kubo pins (user-pins.ts) on a node of the federation: periodically,
  * before its ipfs-cluster daemon starts, and when the leader announces a change of the pinset.
  */
+
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { FederationRecord } from '../../catalog/query-federation.ts';
-import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Endpoint } from '../../daemons/api.ts';
 import { ownState } from '../../daemons/cluster/rest.ts';
 import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
@@ -13,6 +13,7 @@ import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
 import { addPin, findPin, listPins, shield, unshield } from '../../daemons/kubo/kubo-pins.ts';
 import type { Daemons } from '../../daemons/local-daemons.ts';
 import type { Node } from '../../node/node.ts';
+import type { IndexedResult } from '../../store/api.ts';
 import { withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { EmitEvent } from '../../wire/event.ts';
@@ -43,10 +44,12 @@ function catalogOf({ stores: { catalog } }: Pick<Node, 'stores'>): PinSources['c
       const cids = new Set<string>();
       let after: string | null = null;
       do {
-        const { value } = await catalog.query('pins.list', { after, limit: pageLimit });
-        const page = value as { pins: PinRecord[]; next: string | null };
-        for (const { cid } of page.pins) cids.add(cid);
-        after = page.next;
+        const page: IndexedResult<'pins.list'> = await catalog.query('pins.list', {
+          after,
+          limit: pageLimit,
+        });
+        for (const { cid } of page.value.pins) cids.add(cid);
+        after = page.value.next;
       } while (after !== null);
       return cids;
     },

@@ -3,7 +3,6 @@
  * of its term. For earlier removals it walks the indexed pins once, a page in each round.
  */
 import type { CidText, LogIndex } from '../../base/brand.ts';
-import type { Tombstone } from '../../catalog/query-pins.ts';
 import { cidIn } from '../plan/rows.ts';
 import type { RowReader } from './row-reader.ts';
 
@@ -28,10 +27,7 @@ export function createRemovedPins(reader: RowReader, above: LogIndex): RemovedPi
   return {
     next: async (handle) => {
       const args = { above, after, limit };
-      const { tombstones } = await reader.query<{ tombstones: Tombstone[] }>(
-        'tombstones.list',
-        args,
-      );
+      const { tombstones } = await reader.query('tombstones.list', args);
       const removed = tombstones.map(({ cid }) => cid);
       const markers = await reader.rows('pin', removed);
       const walked = walk === null ? { cids: [], rest: null } : await walkOn(walk.after);

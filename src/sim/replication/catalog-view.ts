@@ -4,7 +4,12 @@
  */
 import { present } from '../../base/assert.ts';
 import type { LogIndex } from '../../base/brand.ts';
-import { queries } from '../../catalog/queries.ts';
+import {
+  type QueryArgs,
+  type QueryName,
+  type QueryResult,
+  queries,
+} from '../../catalog/queries.ts';
 import type { LogChecks } from '../log-checks.ts';
 import { giveBack, openEmpty, type Replica } from '../real-catalogs.ts';
 
@@ -12,7 +17,11 @@ const replicasMax = 4;
 
 export interface CatalogView {
   /** The result may be shared, and must not be changed. */
-  query(index: LogIndex, name: string, args: unknown): unknown;
+  query<Name extends QueryName>(
+    index: LogIndex,
+    name: Name,
+    args: QueryArgs<Name>,
+  ): QueryResult<Name>;
   close(): void;
 }
 
@@ -38,9 +47,8 @@ export function openCatalogView(log: LogChecks): CatalogView {
   return {
     query: (index, name, args) => {
       const key = `${index} ${name} ${JSON.stringify(args)}`;
-      if (!answers.has(key))
-        answers.set(key, present(queries[name], `the query ${name}`)(replicaAt(index).db, args));
-      return answers.get(key);
+      if (!answers.has(key)) answers.set(key, queries[name](replicaAt(index).db, args));
+      return answers.get(key) as QueryResult<typeof name>;
     },
     close: () => {
       for (const replica of replicas.splice(0)) giveBack(replica);

@@ -18,7 +18,7 @@ export function followCommittedPins({ log, queue }: World, view: CatalogView): C
     const index = log.history().length;
     if (seenMs.length > index) return pins;
     while (seenMs.length <= index) seenMs.push(queue.nowMs());
-    const page = view.query(index, 'pins.list', { limit: 1000 }) as { pins: PinRecord[] };
+    const page = view.query(index, 'pins.list', { limit: 1000 });
     pins = new Map(page.pins.map((pin) => [pin.cid, pin]));
     return pins;
   }

@@ -2,10 +2,12 @@
  * Replication in one simulated process: the real holder, and the real leader while the node leads,
  * on the node's consensus core, catalog and model store.
  */
+
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { QueryRequest } from '../../catalog/queries.ts';
 import type { Status } from '../../consensus/api.ts';
 import { isVoteless } from '../../consensus/voter-liveness.ts';
 import type { HolderCalls, HolderEvent, HolderServices } from '../../replication/holder/api.ts';
@@ -103,7 +105,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     network.connected(node.number, other.number) && network.connected(other.number, node.number);
 
   /** The answer is read at once and may arrive late, so it can be stale on arrival. */
-  function query({ name, args }: { name: string; args: unknown }, done: Done<unknown>): void {
+  function query({ name, args }: QueryRequest, done: Done<unknown>): void {
     const value = deps.catalog.query(node.catalog.appliedIndex(), name, args);
     queue.in(prng.range(0, node.applyMs), () => done({ ok: true, value }));
   }

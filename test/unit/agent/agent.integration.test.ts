@@ -57,7 +57,7 @@ const put = (key: string, expectedVersion: number | null) =>
     expectedVersion,
   }) as const;
 const plain = { idempotency: null, timeoutMs: 5000 };
-const get = (key: string) => ({ index: 'knowledge_graph', key });
+const get = (key: string) => ({ index: 'knowledge_graph', key }) as const;
 
 test('writes, reads, status and events of one node; all of it survives a restart', async () => {
   const first = await startOne();

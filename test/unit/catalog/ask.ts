@@ -1,7 +1,6 @@
-/** Asks a named query of a catalog under test. */
+/** Asks a named query of a catalog under test, with any arguments, also wrong ones. */
 import type { DatabaseSync } from 'node:sqlite';
-import { present } from '../../../src/base/assert.ts';
-import { queries } from '../../../src/catalog/queries.ts';
+import { type QueryName, queries } from '../../../src/catalog/queries.ts';
 
-export const ask = (db: DatabaseSync, name: string, args: unknown = {}): unknown =>
-  present(queries[name], `query ${name}`)(db, args);
+export const ask = (db: DatabaseSync, name: QueryName, args: unknown = {}): unknown =>
+  queries[name](db, args as never);

@@ -1,7 +1,7 @@
 import { DatabaseSync } from 'node:sqlite';
 import { describe, expect, test } from 'vitest';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
-import { queries } from '../../../src/catalog/queries.ts';
+import { type QueryName, queries } from '../../../src/catalog/queries.ts';
 import { reportTiming } from '../../timing.ts';
 import { ask } from './ask.ts';
 import { allocate, cidOf, createBench, pin, put } from './log-writer.ts';
@@ -11,7 +11,7 @@ interface Paged {
 }
 
 /** All items of a paged query, asked page by page. */
-function walk<T>(db: DatabaseSync, name: string, args: object, pick: (page: Paged) => T[]): T[] {
+function walk<T>(db: DatabaseSync, name: QueryName, args: object, pick: (page: Paged) => T[]): T[] {
   const all: T[] = [];
   let after: string | null = null;
   for (let pages = 0; pages < 1000; pages++) {
@@ -211,7 +211,7 @@ test('no page reads a whole table', () => {
     'placements.atRisk': [{ peer: 'p', others: [], neededMax: 1, except: [] }],
   };
   for (const [name, query] of Object.entries(queries))
-    for (const one of args[name] ?? [{}]) query(noting, one);
+    for (const one of args[name] ?? [{}]) query(noting, one as never);
   expect(statements.size).toBeGreaterThan(12);
   const small =
     /\b(members|placements|counters|meta|ballots|takeovers|tokens|revocations|certificates|drains|pauses|network_keys|statements|federation|federation_peers)\b/;

@@ -233,12 +233,16 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
     },
     async query(name, args) {
       const wanted = args as { index: string; key: string; prefix: string | null; limit: number };
+      const answer = (value: unknown) => ({
+        value: value as never,
+        appliedIndex: applied,
+        staleMs: 12.5,
+      });
       if (name === 'index.get') {
         const entry = index.get(`${wanted.index}/${wanted.key}`);
         const value = entry ? { key: wanted.key, ...entry } : null;
-        return { value, appliedIndex: applied, staleMs: 12.5 };
+        return answer(value);
       }
-      const answer = (value: unknown) => ({ value, appliedIndex: applied, staleMs: 12.5 });
       if (name === 'pins.get') {
         const pin = pins.get((args as { cid: string }).cid);
         return answer(pin === undefined ? null : { ...pin, expiresAtMs: msOf(pin) });
@@ -249,7 +253,7 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
         .filter(([at]) => at.startsWith(start))
         .map(([at, entry]) => ({ key: at.slice(wanted.index.length + 1), ...entry }))
         .slice(0, wanted.limit);
-      return { value: { entries, next: null }, appliedIndex: applied, staleMs: 12.5 };
+      return answer({ entries, next: null });
     },
     async add(entries, { name, min, max, idempotencyKey: key }) {
       const files = new Map<string, Uint8Array>();

@@ -49,7 +49,7 @@ async function setUp(shardSplitThresholdBytes = 100_000) {
   const fetched: string[] = [];
   agent.query = async (_name, args) => {
     const value = pinned.has((args as { cid: string }).cid) ? {} : null;
-    return { value, appliedIndex: 1, staleMs: 0 };
+    return { value: value as never, appliedIndex: 1, staleMs: 0 };
   };
   agent.block = async (where) => {
     if (where.root === null) throw new AgentError('not-found', 'this node holds nothing');

@@ -1,7 +1,9 @@
 /** The Pinning Service API and the pin filters, on a real catalog. */
+
 import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
+import { queries } from '../../../src/catalog/queries.ts';
 import type { IndexRecord } from '../../../src/catalog/query-index.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
 import type { PinState } from '../../../src/content/api.ts';
@@ -52,7 +54,7 @@ function setUp(bench = createBench()) {
   const shown = (pin: PinRecord) =>
     reportOf(pin, verified.has(pin.cid) ? ['pinned', 'pinned'] : ['unavailable']);
   agent.query = async (name, args) => ({
-    value: ask(bench.db, name, args),
+    value: queries[name](bench.db, args),
     appliedIndex: 1,
     staleMs: 0,
   });

@@ -1,5 +1,7 @@
 /** Settings and silences through the shared rows of a real catalog. */
+
 import { expect, test } from 'vitest';
+import { queries } from '../../../src/catalog/queries.ts';
 import { createSettings } from '../../../src/monitoring/settings.ts';
 import { createSharedRows } from '../../../src/monitoring/shared-rows.ts';
 import { createSilences } from '../../../src/monitoring/silences.ts';
@@ -16,7 +18,7 @@ function nodeOn(bench: ReturnType<typeof createBench>, wallMs = () => 1000) {
   const rows = createSharedRows({
     appliedIndex,
     query: async (name, args) => ({
-      value: ask(bench.db, name, args),
+      value: queries[name](bench.db, args),
       appliedIndex: appliedIndex(),
     }),
     catchUp: async () => undefined,

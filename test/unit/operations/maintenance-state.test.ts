@@ -13,7 +13,7 @@ function bench() {
   const waiting: (() => void)[] = [];
   const standing = createMaintenanceState({
     self: 'me',
-    query: async () => state.records,
+    query: async () => state.records as never,
     wallMs: () => state.wallMs,
     trouble: async () => null,
     onFlags: (next) => {

@@ -52,7 +52,7 @@ function setUp() {
       const record = { type: 'health', networkKeys } as HealthGossip;
       return { state: world.states[peer] ?? 'alive', record };
     },
-    query: async () => ({ keys: world.records }),
+    query: async () => ({ keys: world.records }) as never,
     catchUp: async () => undefined,
     commit: async (command) => {
       commands.push(command);

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import type { QueryName } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
 import { createWhatIf, type WhatIfDeps } from '../../../src/operations/what-if.ts';
 import { type Role, rankOf, rightsOf } from '../../../src/wire/member.ts';
@@ -25,8 +26,8 @@ function whatIf(lose: string, setting: Setting = {}, signal = new AbortControlle
     return { name, peerId: name, role, rank: rankOf(role), zone: name.charAt(1), ...rights };
   });
   const catalog = createPinCatalog(pins);
-  const query = async (name: string, args: object) => ({
-    value: await catalog.query(name, { ...args, limit: 2 }),
+  const query = async (name: QueryName, args: object) => ({
+    value: await catalog.query(name, { ...args, limit: 2 } as never),
   });
   const deps = {
     node: {

@@ -49,7 +49,7 @@ test('the leader removes its own rows of former members, and nobody else’s', a
     node: nodeOf([peer('A')], () => facts),
     healthOf: () => null,
     mayAct: () => ({}),
-    query: async () => ({ entries: rows, next: null }),
+    query: async () => ({ entries: rows, next: null }) as never,
     propose: async (command) => {
       proposed.push(command);
       return { ok: true } as CommandResult;
@@ -77,7 +77,7 @@ test('who moves all the time fills no log, and its last place gets in', async ()
       node: nodeOf([peer('A'), peer('B')], factsOf, pace),
       healthOf: () => null,
       mayAct: () => ({}),
-      query: async () => ({ entries: [...rows.values()], next: null }),
+      query: async () => ({ entries: [...rows.values()], next: null }) as never,
       propose: async (command) => {
         entries += 1;
         if (command.type === 'index.put')

@@ -2,7 +2,7 @@
 import { DatabaseSync } from 'node:sqlite';
 import { present } from '../../../src/base/assert.ts';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
-import { queries } from '../../../src/catalog/queries.ts';
+import { type QueryArgs, type QueryName, queries } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
 import { createTables, peersOf } from '../../../src/catalog/tables.ts';
 
@@ -58,20 +58,20 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
     for (const peer of allocation.peers) tables.allocate(peer, pin.cid);
   }
 
-  const ask = (name: string, args: unknown): unknown => {
+  const ask = <Name extends QueryName>(name: Name, args: QueryArgs<Name>) => {
     tables.placements.flush();
-    return present(queries[name], name)(db, args);
+    return queries[name](db, args);
   };
   pins.forEach(put);
   return {
     appliedIndex: () => index,
     ask,
-    query: async (name: string, args: unknown) => ask(name, args),
-    get: (cid: string) => present(ask('pins.get', { cid }) as PinRecord | null, cid),
+    query: async <Name extends QueryName>(name: Name, args: QueryArgs<Name>) => ask(name, args),
+    get: (cid: string) => present(ask('pins.get', { cid }), cid),
     /** Each of these is a log entry. */
     put: (pin: PinRecord) => put({ ...pin, version: ++index }),
     allocate: (cid: string, change: Partial<PinRecord['allocation']>) => {
-      const pin = present(ask('pins.get', { cid }) as PinRecord | null, cid);
+      const pin = present(ask('pins.get', { cid }), cid);
       put({ ...pin, allocation: { ...pin.allocation, ...change, version: ++index } });
     },
     remove: (cid: string) => {

@@ -76,7 +76,7 @@ describe('a catalog', () => {
       await store.apply(puts(20));
       const before = threads();
       const brief = await Promise.all(
-        ['stats', 'operations', 'index.counts'].map((name) => store.query(name, {})),
+        (['stats', 'operations', 'index.counts'] as const).map((name) => store.query(name, {})),
       );
       expect(brief.map(({ appliedIndex }) => appliedIndex)).toEqual([20, 20, 20]);
       expect(threads()).toBe(before);
@@ -89,7 +89,9 @@ describe('a catalog', () => {
   test('names an unknown query and keeps the code of an error from the thread', () =>
     withFolder(async (dir) => {
       const store = await openCatalogStore({ dir, log: fakeLog(0, 9) });
-      await expect(store.query('nothing', {})).rejects.toMatchObject({ code: 'bad-request' });
+      await expect(store.query('nothing' as 'stats', {})).rejects.toMatchObject({
+        code: 'bad-request',
+      });
       await expect(store.install(join(dir, 'nowhere'))).rejects.toThrow('ENOENT');
       await store.close();
       await expect(store.apply(puts(1))).rejects.toMatchObject({ code: 'stopped' });

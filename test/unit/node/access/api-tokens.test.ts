@@ -33,7 +33,7 @@ function setUp() {
       query: async (_, args) => {
         const { entries } = seen.value as { entries: { key: string }[] };
         const value = entries.find(({ key }) => key === (args as { key: string }).key) ?? null;
-        return { value, appliedIndex: seen.appliedIndex };
+        return { value: value as never, appliedIndex: seen.appliedIndex };
       },
       ...more,
     });
@@ -122,7 +122,11 @@ test('an admin token needs the signature of an accepted CA key, and survives a r
   const createAdmin = () => tokens.create({ scope: 'admin', name: null, ttlMs: null }, owner, 1000);
   const placeOf = (id: string) => ({ index: apiTokenRows.index, key: apiTokenRows.prefix + id });
   const rowOf = async (id: string) =>
-    ((await deps.query('index.get', placeOf(id))).value as { value: { signature: string } }).value;
+    (
+      (await deps.query('index.get', placeOf(id))).value as unknown as {
+        value: { signature: string };
+      }
+    ).value;
   const admin = await createAdmin();
 
   // What a voter could write into the log: its own token widened, with a copied signature.

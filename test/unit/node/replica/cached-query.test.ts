@@ -12,7 +12,8 @@ function catalogOf(rows: number) {
     appliedIndex: () => index,
     query: async (name: string, args: unknown) => {
       asked.push(`${name} ${JSON.stringify(args)}`);
-      return { value: { pins: Array.from({ length: rows }, () => index) }, appliedIndex: index };
+      const pins = Array.from({ length: rows }, () => index);
+      return { value: { pins } as never, appliedIndex: index };
     },
   };
 }
@@ -39,7 +40,7 @@ test('long answers are not kept, and few are', async () => {
   const short = catalogOf(0);
   const many = createCachedQuery(short);
   for (let round = 0; round < 2; round++)
-    for (let cid = 0; cid < 20; cid++) await many('pins.get', { cid });
+    for (let cid = 0; cid < 20; cid++) await many('pins.get', { cid: `${cid}` });
   expect(short.asked).toHaveLength(40);
 });
 
@@ -49,7 +50,7 @@ test('null is an answer like another', async () => {
     appliedIndex: () => 7,
     query: async () => {
       asked += 1;
-      return { value: null, appliedIndex: 7 };
+      return { value: null as never, appliedIndex: 7 };
     },
   });
   expect(await query('pins.get', { cid: 'a' })).toBeNull();

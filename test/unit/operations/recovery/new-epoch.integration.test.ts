@@ -1,4 +1,5 @@
 /** A data folder goes over to a new epoch, and to another one's: offline, on real files. */
+
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,6 +14,7 @@ import { clashFile, readClashMark } from '../../../../src/node/trust/identity-cl
 import { forceNewEpoch } from '../../../../src/operations/recovery/new-epoch.ts';
 import { rejoinEpoch } from '../../../../src/operations/recovery/rejoin.ts';
 import { repair } from '../../../../src/operations/recovery/repair.ts';
+import type { CatalogQuery } from '../../../../src/store/api.ts';
 import { openCatalogStore } from '../../../../src/store/catalog-store.ts';
 import { openLogStore } from '../../../../src/store/log-store.ts';
 import { writeDurably } from '../../../../src/system/durable-file.ts';
@@ -127,7 +129,7 @@ test('a new epoch deletes nothing on the word of its log, and stays paused', asy
   await forceNewEpoch(dir, { epoch: nextEpoch, identity: peerId, wallMs });
   const { catalog, close } = await opened(nextEpoch);
   try {
-    const ask = async (name: string, args: unknown) => (await catalog.query(name, args)).value;
+    const ask: CatalogQuery = async (name, args) => (await catalog.query(name, args)).value;
     const { expiresAtMs } = (await ask('pins.get', { cid: ending })) as { expiresAtMs: number };
     expect(expiresAtMs).toBeGreaterThan(wallMs);
     // Whoever rejoins with a copy of what the lost voters had added again keeps it.

@@ -1,4 +1,5 @@
 /** What backups leave behind: nothing, whether they are read, refused or given up. */
+
 import {
   closeSync,
   mkdirSync,
@@ -22,6 +23,7 @@ import { openDataFolder } from '../../../../src/node/datadir/data-folder.ts';
 import { openStores } from '../../../../src/node/datadir/stores.ts';
 import { openBackup } from '../../../../src/operations/recovery/backup.ts';
 import { restoreBackup, verifyBackup } from '../../../../src/operations/recovery/restore.ts';
+import type { CatalogQuery } from '../../../../src/store/api.ts';
 import { needs } from '../../../machine.ts';
 import { lackingBackup, missingCid, sample } from './lacking-backup.ts';
 import { backupAfter } from './later-state.ts';
@@ -91,7 +93,7 @@ test('a restored cluster deletes nothing on the word of its backup, and is not p
   });
   try {
     await catalog.apply(log.restored.entries);
-    const ask = async (name: string, args: unknown) => (await catalog.query(name, args)).value;
+    const ask: CatalogQuery = async (name, args) => (await catalog.query(name, args)).value;
     const expiresAtMs = Date.UTC(2026, 1, 9);
     expect(await ask('pins.get', { cid: missingCid })).toMatchObject({ expiresAtMs });
     // Whoever joins with a copy of what was added again keeps it.
