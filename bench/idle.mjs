@@ -1,10 +1,11 @@
 // What an agent costs while nothing happens: memory and processor time of five agents as the demo
 // starts them, some seconds after the last of them has joined. The leader beats for four others, a
 // voter answers and beats back, a learner only listens.
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { actingLeader, until, votersOf } from '../src/cli/demo/wait.ts';
 import { startFive } from './cluster.mjs';
+import { cpuSecondsOf, threadSecondsOf } from './cpu-time.mjs';
 import { rounded, row } from './figures.mjs';
 
 /**
@@ -12,8 +13,6 @@ import { rounded, row } from './figures.mjs';
  * minutes, so a longer wait (IDLE_SETTLE_MS) shows less processor time.
  */
 const settleMsUsual = 60_000;
-/** What the kernel counts processor time in: USER_HZ is 100 on every Linux. */
-const ticksPerSecond = 100;
 
 export const secondsUsual = 30;
 
@@ -24,26 +23,10 @@ function megabytes(pid, file, field) {
   return Math.round((Number(kilobytes) * 1024) / 1e6);
 }
 
-/** Seconds of processor time in the line of a process or thread. */
-function processorSeconds(statFile) {
-  const stat = readFileSync(statFile, 'utf8');
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
-}
-
-function threadSeconds(pid) {
-  const tasks = `/proc/${pid}/task`;
-  const named = readdirSync(tasks).map((id) => {
-    const name = readFileSync(`${tasks}/${id}/comm`, 'utf8').trim();
-    return [`${name}/${id}`, processorSeconds(`${tasks}/${id}/stat`)];
-  });
-  return new Map(named);
-}
-
 const sampleOf = (pid) => ({
   atMs: performance.now(),
-  seconds: processorSeconds(`/proc/${pid}/stat`),
-  threads: threadSeconds(pid),
+  seconds: cpuSecondsOf(pid),
+  threads: threadSecondsOf(pid),
 });
 
 function costBetween(pid, from, to) {

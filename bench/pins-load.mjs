@@ -5,6 +5,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { Pool } from 'undici';
 import { pageOf, until } from '../src/cli/demo/wait.ts';
 import { tokenOf } from './cluster.mjs';
+import { cpuSecondsOf } from './cpu-time.mjs';
 
 export const clients = 16;
 export const fileBytes = 1000;
@@ -95,10 +96,7 @@ export function memoryMB(node) {
   return Number(/VmRSS:\s+(\d+)/.exec(status)[1]) * 1.024e-3;
 }
 
-export function cpuSeconds(node) {
-  const fields = readFileSync(`/proc/${node.pid()}/stat`, 'utf8').split(') ')[1].split(' ');
-  return (Number(fields[11]) + Number(fields[12])) / 100;
-}
+export const cpuSeconds = (node) => cpuSecondsOf(node.pid());
 
 /** The node's CPU use in percent of one core, from 20 to 40 s from now. */
 export async function restingCpu(node) {

@@ -1,6 +1,7 @@
 // npm run bench -- NAME [--rounds N] [--seconds S] [--json]: installs the programs that a benchmark
 // compares with, runs it and prints a table. With --json the last line of the output is one object:
 // {name, machine, peers: {name: version}, rows: [{what, unit, ours, peer, peerName, ratio}], ...}.
+// --node-flags='--cpu-prof --cpu-prof-dir=DIR' passes flags to every Node process that it starts.
 import { readFileSync } from 'node:fs';
 import { arch, cpus, platform, release, totalmem } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -11,6 +12,7 @@ const benches = {
   failover: () => import('./failover.mjs'),
   idle: () => import('./idle.mjs'),
   replication: () => import('./replication.mjs'),
+  'data-path': () => import('./data-path.mjs'),
   pins: () => import('./pins.mjs'),
   'pins-peer': () => import('./pins-peer.mjs'),
   'pins-million': () => import('./pins-million.mjs'),
@@ -54,19 +56,28 @@ function tableOf(rows) {
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
+  allowNegative: true,
   options: {
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string' },
     corpus: { type: 'string' },
     count: { type: 'string' },
     only: { type: 'string' },
+    peer: { type: 'boolean', default: true },
+    'node-flags': { type: 'string' },
     json: { type: 'boolean', default: false },
   },
 });
 const [name = ''] = positionals;
 const bench = Object.hasOwn(benches, name) ? benches[name] : null;
 const rounds = Number(values.rounds);
-const { run, secondsUsual = 5, peers = [], indexes = false } = (await bench?.()) ?? {};
+const {
+  run,
+  secondsUsual = 5,
+  peers = [],
+  indexes = false,
+  isPeerOptional,
+} = (await bench?.()) ?? {};
 if (!indexes) process.env.BELLWETHER_INDEX_ENABLED = 'false';
 const seconds = Number(values.seconds ?? secondsUsual);
 if (!run || !Number.isInteger(rounds) || rounds < 1 || !(seconds > 0)) {
@@ -74,7 +85,12 @@ if (!run || !Number.isInteger(rounds) || rounds < 1 || !(seconds > 0)) {
   console.error(`usage: npm run bench -- NAME [--rounds N] [--seconds S] [--json]; NAME: ${names}`);
   process.exit(2);
 }
-const versions = preparePeers(peers);
+if (!values.peer && !isPeerOptional) {
+  console.error(`${name} does not take --no-peer`);
+  process.exit(2);
+}
+if (values['node-flags'] !== undefined) process.env.NODE_OPTIONS = values['node-flags'];
+const versions = preparePeers(values.peer ? peers : []);
 if (versions === null) {
   console.error(`${name} compares with ${peers.join(' and ')}: not run without.`);
   process.exit(1);

@@ -3,12 +3,13 @@
 // applied; alternating with etcd over its JSON gateway, by the same load tool on the same disk. Tells
 // also where the time goes, from the agents' own stage timings and CPU time.
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { startCluster, tokenOf } from './cluster.mjs';
+import { cpuSecondsOf } from './cpu-time.mjs';
 import { median, rounded, row } from './figures.mjs';
 import { metricsOf } from './metrics.mjs';
 import { startEtcd } from './peers/etcd.mjs';
@@ -48,14 +49,6 @@ function profileBetween(before, after, seconds) {
     stages[stage] = { samples: count, meanMs: count > 0 ? rounded((sum / count) * 1000, 3) : null };
   }
   return { stages, cpuShare: rounded((after.cpuS - before.cpuS) / seconds, 2) };
-}
-
-const ticksPerSecond = 100;
-
-/** Processor time of a process so far, all of its threads, seconds. */
-function cpuSecondsOf(pid) {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ');
-  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
 }
 
 const sum = (list) => list.reduce((total, each) => total + each, 0);

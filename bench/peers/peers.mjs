@@ -16,6 +16,7 @@ const asked = {
   redis: { command: ['redis-server', '--version'], version: /v=(\S+)/ },
   numpy: { command: ['python3', '-c', 'import numpy; print(numpy.__version__)'], version: /(\S+)/ },
   wrk: { command: ['wrk', '--version'], version: /^wrk (\S+)/ },
+  seaweedfs: { command: ['weed', 'version'], version: /^version \S+ (\S+)/ },
   serf: { command: ['serf', 'version'], version: /^(?:Serf )?v?(\d\S*)/ },
 };
 
@@ -38,8 +39,7 @@ export function preparePeers(names) {
     ? spawnSync(daemonInstaller, ['--print-dir'], how)
     : spawnSync(installer, names, how);
   if (status !== 0) return null;
-  // Where it has built some of them.
-  const folder = stdout.trim();
-  if (folder !== '') process.env.PATH = `${folder}${delimiter}${process.env.PATH}`;
+  const folders = stdout.split('\n').filter((line) => line !== '');
+  process.env.PATH = [...folders, process.env.PATH].join(delimiter);
   return Object.fromEntries(names.map((name) => [name, versionOf(name)]));
 }

@@ -1,0 +1,30 @@
+// The CPU time of processes and threads, as the kernel counts it.
+import { readdirSync, readFileSync } from 'node:fs';
+
+/** USER_HZ is 100 on every Linux. */
+const ticksPerSecond = 100;
+
+function parseStat(file) {
+  const stat = readFileSync(file, 'utf8');
+  const nameEnd = stat.lastIndexOf(')');
+  const fields = stat.slice(nameEnd + 2).split(' ');
+  const seconds = (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+  return { name: stat.slice(stat.indexOf('(') + 1, nameEnd), seconds };
+}
+
+/** Of all threads, also those that have ended. */
+export const cpuSecondsOf = (pid) => parseStat(`/proc/${pid}/stat`).seconds;
+
+/** Of each running thread, by `name/id`. */
+export function threadSecondsOf(pid) {
+  const threads = new Map();
+  for (const id of readdirSync(`/proc/${pid}/task`))
+    try {
+      const { name, seconds } = parseStat(`/proc/${pid}/task/${id}/stat`);
+      threads.set(`${id === String(pid) ? 'main' : name}/${id}`, seconds);
+    } catch (thrown) {
+      // The thread has ended since the listing.
+      if (thrown.code !== 'ENOENT' && thrown.code !== 'ESRCH') throw thrown;
+    }
+  return threads;
+}
