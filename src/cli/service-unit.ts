@@ -37,6 +37,8 @@ export const isStartedAgain = (exit: number): boolean => !finalExits.includes(ex
 const notPassedOn = new Set(
   ['URL', 'TOKEN', 'CA_FILE', 'DATA', 'NODE_ID'].map((name) => `BELLWETHER_${name}`),
 );
+/** Other programs' variables that the agent reads. They may hold passwords. */
+const foreignVariable = /^((https?|no)_proxy|NODE_EXTRA_CA_CERTS|HF_ENDPOINT|OTEL_\w+)$/i;
 /** A service runs in another folder than the command did. */
 const paths = new Set([
   'config',
@@ -44,6 +46,7 @@ const paths = new Set([
   'BELLWETHER_NETWORK_KEY_FILE',
   'BELLWETHER_HTTP_TLS_CERT_FILE',
   'BELLWETHER_HTTP_TLS_KEY_FILE',
+  'NODE_EXTRA_CA_CERTS',
 ]);
 
 const flagOf = (name: string): string =>
@@ -79,7 +82,23 @@ const shellArgument = (word: string): string =>
 /** systemd follows no links, and the disk to wait for may be behind one. */
 const realPathOf = (path: string): string => (existsSync(path) ? realpathSync(path) : path);
 
-export function unitText(service: Service, program: readonly string[]): string {
+const systemFolders = { running: '/run/systemd/system', units: '/etc/systemd/system' };
+
+const environmentFileOf = ({ name }: Service, units: string): string =>
+  join(units, `bellwether-${name}.env`);
+
+/** Every user can read a unit's `Environment=` lines, so these go into a file for root alone. */
+const environmentText = ({ env }: Service): string =>
+  Object.entries(env)
+    .filter(([name, value]) => foreignVariable.test(name) && value)
+    .map(([name, value]) => `${name}="${textOf(name, value).replace(/["\\`$]/g, '\\$&')}"\n`)
+    .join('');
+
+export function unitText(
+  service: Service,
+  program: readonly string[],
+  units = systemFolders.units,
+): string {
   const [binary = '', ...rest] = [...program, ...agentArguments(service)];
   const command = [unitArgument(binary), ...rest.map(commandArgument)].join(' ');
   const variables = Object.entries(service.env)
@@ -96,6 +115,7 @@ RequiresMountsFor=${unitArgument(realPathOf(String(service.options.data)))}
 
 [Service]
 ExecStart=${command}
+EnvironmentFile=-${environmentFileOf(service, units).replaceAll('%', '%%')}
 ${user}${variables.join('')}Restart=on-failure
 RestartSec=2
 RestartPreventExitStatus=${finalExits.join(' ')}
@@ -107,8 +127,6 @@ OOMPolicy=continue
 WantedBy=multi-user.target
 `;
 }
-
-const systemFolders = { running: '/run/systemd/system', units: '/etc/systemd/system' };
 
 /** Throws where `command` can install no service. */
 export function checkService(command: 'agent' | 'join', { running, units } = systemFolders): void {
@@ -190,7 +208,9 @@ export async function installService(
     (await systemd.control(['is-active', '--quiet', unit])).status === 0;
   const ranBefore = await isActive();
   try {
-    writeDurablySync(path, unitText(service, programOf(String(service.options.data))), 0o644);
+    const program = programOf(String(service.options.data));
+    writeDurablySync(environmentFileOf(service, systemd.units), environmentText(service), 0o600);
+    writeDurablySync(path, unitText(service, program, systemd.units), 0o644);
   } catch (cause) {
     const why = errorText(cause);
     throw new ExitError(

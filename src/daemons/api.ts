@@ -26,6 +26,8 @@ export interface Endpoint {
   /** Value of the `Authorization` header, or null. */
   readonly authorization: string | null;
   readonly tls: { readonly ca: string | null; readonly serverName: string | null } | null;
+  /** Somebody else's server, such as a gateway, and so reached through the proxy if one is set. */
+  readonly isOutside?: boolean;
 }
 
 /** The context passed to an adapter. Its ports are already chosen and free. */

@@ -10,6 +10,7 @@ import { StringDecoder } from 'node:string_decoder';
 import { z } from 'zod';
 import { AgentError, errorText } from '../base/error.ts';
 import { hideQuoted, secretsIn } from '../base/secrets.ts';
+import { createHttpClient, type HttpResponse } from '../system/http-client.ts';
 import { briefly } from '../wire/decode-checked.ts';
 import type { Endpoint } from './api.ts';
 
@@ -54,8 +55,6 @@ export interface DaemonClient {
   close(): Promise<void>;
 }
 
-type Opened = Awaited<ReturnType<typeof import('./http-connection.ts').request>>;
-
 const firstLine = (text: string): string => text.trim().split('\n')[0]?.slice(0, shownMax) ?? '';
 
 function codeOf(thrown: unknown): string {
@@ -89,7 +88,11 @@ export function readAnswer<T>(schema: z.ZodType<T>, text: string, where: string)
   throw new AgentError('unavailable', `${where}: unexpected response: ${problem}`);
 }
 
-async function* chunksOf(opened: Opened, bytesMax: number, where: string): AsyncIterable<Buffer> {
+async function* chunksOf(
+  opened: HttpResponse,
+  bytesMax: number,
+  where: string,
+): AsyncIterable<Buffer> {
   let bytes = 0;
   for await (const chunk of opened.body as AsyncIterable<Buffer>) {
     bytes += chunk.length;
@@ -99,20 +102,20 @@ async function* chunksOf(opened: Opened, bytesMax: number, where: string): Async
   }
 }
 
-async function bodyOf(opened: Opened, bytesMax: number, where: string): Promise<Buffer> {
+async function bodyOf(opened: HttpResponse, bytesMax: number, where: string): Promise<Buffer> {
   const chunks: Buffer[] = [];
   for await (const chunk of chunksOf(opened, bytesMax, where)) chunks.push(chunk);
   return Buffer.concat(chunks);
 }
 
-const textOf = async (opened: Opened, bytesMax: number, where: string): Promise<string> =>
+const textOf = async (opened: HttpResponse, bytesMax: number, where: string): Promise<string> =>
   (await bodyOf(opened, bytesMax, where)).toString('utf8');
 
-const trailerOf = ({ trailers }: Opened): string =>
+const trailerOf = ({ trailers }: HttpResponse): string =>
   String((trailers as Record<string, unknown>)['x-stream-error'] ?? '');
 
 /** Rejects a body that ends only with the connection, because truncation would go unnoticed. */
-function mustHaveEnd({ headers }: Opened, where: string, what = 'a list'): void {
+function mustHaveEnd({ headers }: HttpResponse, where: string, what = 'a list'): void {
   const chunked = String(headers['transfer-encoding'] ?? '').includes('chunked');
   if (!chunked && headers['content-length'] === undefined)
     throw new AgentError('unavailable', `${where}: ${what} without an end mark`);
@@ -121,7 +124,7 @@ function mustHaveEnd({ headers }: Opened, where: string, what = 'a list'): void 
 /** Yields the complete lines of each chunk, so that a long list is never parsed in one go. */
 async function* splitLines(
   chunks: AsyncIterable<Buffer>,
-  opened: Opened,
+  opened: HttpResponse,
   where: string,
 ): AsyncGenerator<string[]> {
   const decoder = new StringDecoder('utf8');
@@ -140,7 +143,7 @@ async function* splitLines(
     throw new AgentError('unavailable', `${where}: the last line is cut off`);
 }
 
-async function refusalOf(opened: Opened, where: string): Promise<AgentError> {
+async function refusalOf(opened: HttpResponse, where: string): Promise<AgentError> {
   const { statusCode: status } = opened;
   const text = firstLine(await textOf(opened, bytesMaxDefault, where));
   const code = status === 401 || status === 403 ? 'unauthorized' : 'unavailable';
@@ -149,7 +152,7 @@ async function refusalOf(opened: Opened, where: string): Promise<AgentError> {
 
 async function documentOf<T>(
   schema: z.ZodType<T>,
-  opened: Opened,
+  opened: HttpResponse,
   ask: Ask,
   where: string,
 ): Promise<T> {
@@ -158,17 +161,6 @@ async function documentOf<T>(
   const trailer = trailerOf(opened);
   if (trailer === '') return readAnswer(schema, text, where);
   throw new AgentError('unavailable', `${where}: the answer was interrupted: ${trailer}`);
-}
-
-async function openHttp({ tls }: Endpoint, connections: number) {
-  const { HttpAgent, request } = await import('./http-connection.ts');
-  const connect = {
-    ...(tls?.ca ? { ca: tls.ca } : {}),
-    ...(tls?.serverName ? { servername: tls.serverName } : {}),
-  };
-  // The deadline is the caller's signal; the client adds none of its own.
-  const options = { headersTimeout: 0, bodyTimeout: 0, connections, connect };
-  return { request, dispatcher: new HttpAgent(options) };
 }
 
 const boundary = `bellwether-${randomBytes(16).toString('hex')}`;
@@ -183,9 +175,9 @@ async function* formOf(file: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arr
 }
 
 export function createDaemonClient(endpoint: Endpoint, connections = connectionsMax): DaemonClient {
-  let http: ReturnType<typeof openHttp> | null = null;
+  const http = createHttpClient({ ...endpoint.tls, connections, direct: !endpoint.isOutside });
 
-  async function send(ask: Ask): Promise<Opened> {
+  async function send(ask: Ask): Promise<HttpResponse> {
     const { method = 'GET', path, query = {}, body, upload, signal } = ask;
     const at = new URL(`${endpoint.url}${path}`);
     for (const [name, value] of Object.entries(query))
@@ -194,19 +186,17 @@ export function createDaemonClient(endpoint: Endpoint, connections = connections
     if (endpoint.authorization !== null) headers.authorization = endpoint.authorization;
     if (ask.accept !== undefined) headers.accept = ask.accept;
     if (body !== undefined) headers['content-type'] = 'application/json';
-    http ??= openHttp(endpoint, connections);
-    const { request, dispatcher } = await http;
     let sent: string | Readable | null = body === undefined ? null : JSON.stringify(body);
     if (upload !== undefined) {
       headers['content-type'] = `multipart/form-data; boundary=${boundary}`;
       sent = Readable.from(formOf(upload));
     }
-    return request(at, { method, headers, body: sent, signal, dispatcher });
+    return http.request(at, { method, headers, body: sent, signal });
   }
 
   const whereOf = (ask: Ask): string => `${ask.method ?? 'GET'} ${endpoint.url}${ask.path}`;
 
-  async function asked<T>(ask: Ask, read: (opened: Opened, where: string) => Promise<T>) {
+  async function asked<T>(ask: Ask, read: (opened: HttpResponse, where: string) => Promise<T>) {
     const where = whereOf(ask);
     try {
       return await read(await send(ask), where);
@@ -261,9 +251,6 @@ export function createDaemonClient(endpoint: Endpoint, connections = connections
         await opened.body.dump();
         return opened.statusCode;
       }),
-    close: async () => {
-      const opened = await http;
-      await opened?.dispatcher.destroy();
-    },
+    close: http.close,
   };
 }

@@ -6,27 +6,16 @@
  * before a change begins and each time it is proposed.
  */
 import { hash, timingSafeEqual } from 'node:crypto';
-import { BlockList, isIP } from 'node:net';
+import { isIP } from 'node:net';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { assert } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { AccessServices, Caller } from '../node/access/api.ts';
 import { withCallerCheck } from '../node/access/caller-check.ts';
+import { isLoopback } from '../system/loopback.ts';
 import { apiTokenPrefix, covers, type Scope } from '../wire/api-token.ts';
 import { ProblemError } from './problem.ts';
-
-const loopback = new BlockList();
-loopback.addSubnet('127.0.0.0', 8, 'ipv4');
-loopback.addAddress('::1', 'ipv6');
-
-/** Whether an address or name means this machine only. */
-export function isLoopback(host: string): boolean {
-  if (host === 'localhost') return true;
-  const family = isIP(host);
-  if (family === 0) return false;
-  return loopback.check(host, family === 4 ? 'ipv4' : 'ipv6');
-}
 
 /** The name in a Host header: lower case, without port and brackets; null if it is malformed. */
 export function hostNameOf(header: string | undefined): string | null {

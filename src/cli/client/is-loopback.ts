@@ -3,10 +3,10 @@
  * point a name anywhere.
  */
 import { networkInterfaces } from 'node:os';
-import { isLoopback } from '../../http/access.ts';
+import { bareHostOf, isLoopback } from '../../system/loopback.ts';
 
 export function isOwnUrl(url: string, interfaces = networkInterfaces()): boolean {
-  const host = new URL(url).hostname.replace(/^\[(.*)\]$/, '$1');
+  const host = bareHostOf(new URL(url));
   if (isLoopback(host)) return true;
   return Object.values(interfaces).some((own) => own?.some(({ address }) => address === host));
 }

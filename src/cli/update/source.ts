@@ -5,10 +5,10 @@ import { readdir, writeFile } from 'node:fs/promises';
 import { getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { EnvHttpProxyAgent, interceptors } from 'undici';
 import { errorText } from '../../base/error.ts';
 import type { UpdateSource } from '../../node/config/update-schema.ts';
 import { createBudget, gibibyte, needRoom } from '../../operations/update/disk-budget.ts';
+import { createHttpClient, type HttpClient } from '../../system/http-client.ts';
 import { releaseIdPattern } from '../../system/release.ts';
 import { git, npm } from './tools.ts';
 
@@ -23,21 +23,15 @@ export interface Offer {
   fetch(work: string): Promise<string>;
 }
 
-/** Follows redirects and the proxy variables. The URL's user and password go in a header. */
-async function download(address: string): Promise<AsyncIterable<Uint8Array>> {
+/** The URL's user and password go in a header. */
+async function download(http: HttpClient, address: string): Promise<AsyncIterable<Uint8Array>> {
   const { origin, pathname, search, username, password } = new URL(address);
   const login = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString('base64');
-  const agent = new EnvHttpProxyAgent({ headersTimeout: askMsMax, bodyTimeout: askMsMax });
-  const { statusCode, body } = await agent
-    .compose(interceptors.redirect({ maxRedirections: 5 }))
-    .request({
-      origin,
-      path: `${pathname}${search}`,
-      method: 'GET',
-      headers: username === '' ? {} : { authorization: `Basic ${login}` },
-      reset: true,
-      signal: AbortSignal.timeout(fetchMsMax),
-    });
+  const { statusCode, body } = await http.request(`${origin}${pathname}${search}`, {
+    method: 'GET',
+    headers: username === '' ? {} : { authorization: `Basic ${login}` },
+    signal: AbortSignal.timeout(fetchMsMax),
+  });
   if (statusCode === 200) return body;
   await body.dump();
   throw new Error(`the server answers HTTP ${statusCode}`);
@@ -57,12 +51,15 @@ function fileOffer(file: string, sha256: string): Offer {
       // A local file is copied too, so that the bytes that were checked are those unpacked.
       const tarball = join(work, 'release.tgz');
       const limited = await createBudget(work, 'the release file', gibibyte);
+      const http = createHttpClient({ redirectsMax: 5, silenceMsMax: askMsMax });
       try {
         const path = /^file:/i.test(file) ? fileURLToPath(file) : file;
-        const bytes = path.startsWith('/') ? openFile(path) : await download(file);
+        const bytes = path.startsWith('/') ? openFile(path) : await download(http, file);
         await writeFile(tarball, limited(bytes));
       } catch (cause) {
         throw new Error(`${file} can't be fetched: ${errorText(cause)}`, { cause });
+      } finally {
+        await http.close();
       }
       const hash = createHash('sha256');
       for await (const chunk of createReadStream(tarball)) hash.update(chunk);

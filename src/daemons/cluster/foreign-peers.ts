@@ -40,7 +40,7 @@ async function secretOf(foreign: Foreign, signal: AbortSignal): Promise<string |
     `${decodeURIComponent(username)}:${decodeURIComponent(password)}`,
   ).toString('base64');
   const authorization = username === '' ? null : `Basic ${encoded}`;
-  const endpoint: Endpoint = { url: origin, authorization, tls: null };
+  const endpoint: Endpoint = { url: origin, authorization, tls: null, isOutside: true };
   const client = createDaemonClient(endpoint);
   try {
     const template = await client.json(templateSchema, { path: `${pathname}${search}`, signal });

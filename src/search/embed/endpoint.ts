@@ -8,6 +8,7 @@ import { AgentError, errorText } from '../../base/error.ts';
 import { hideQuoted, secretsIn } from '../../base/secrets.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import { pause } from '../../system/deadline.ts';
+import { createHttpClient } from '../../system/http-client.ts';
 
 export interface Endpoint {
   /** With or without the final `/embeddings`. */
@@ -19,6 +20,8 @@ export interface Endpoint {
 const attemptsMax = 4;
 const requestMsMax: Ms = 60_000;
 const pauseMsMax: Ms = 30_000;
+
+const http = createHttpClient({ redirectsMax: 5 });
 
 const answerSchema = z.object({
   data: z.array(z.object({ index: z.int().default(0), embedding: z.array(z.number()) })),
@@ -65,10 +68,11 @@ export async function embedAt(
     let pauseMs = 250 * 2 ** attempt;
     try {
       const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMsMax)]);
-      const response = await fetch(url, { method: 'POST', headers, body, signal });
-      if (response.ok) {
+      const response = await http.request(url, { method: 'POST', headers, body, signal });
+      const status = response.statusCode;
+      if (status < 300) {
         // The parser's error would quote the start of the answer.
-        const answer: unknown = await response.json().catch((thrown: unknown) => {
+        const answer: unknown = await response.body.json().catch((thrown: unknown) => {
           throw thrown instanceof SyntaxError ? new Error('the answer is not JSON') : thrown;
         });
         const { data = [] } = answerSchema.safeParse(answer).data ?? {};
@@ -76,14 +80,13 @@ export async function embedAt(
           throw failure(`the answer has ${data.length} embeddings for ${texts.length} texts`);
         return data.sort((a, b) => a.index - b.index).map(({ embedding }) => embedding);
       }
-      const { status } = response;
-      const text = hideQuoted(await response.text(), secrets).slice(0, 200);
+      const text = hideQuoted(await response.body.text(), secrets).slice(0, 200);
       // The answer to a wrong key may quote a part of it, which no mask would find.
       why =
         `HTTP ${status} ${status === 401 || status === 403 ? STATUS_CODES[status] : text}`.trim();
       if ([400, 413, 422].includes(status)) throw failure(why, 'bad-request');
       if (status < 500 && status !== 408 && status !== 429) throw failure(why);
-      pauseMs = Number(response.headers.get('retry-after')) * 1000 || pauseMs;
+      pauseMs = Number(response.headers['retry-after']) * 1000 || pauseMs;
     } catch (thrown) {
       if (thrown instanceof AgentError) throw thrown;
       why = errorText((thrown as Error).cause ?? thrown);

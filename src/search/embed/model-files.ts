@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError, errorText } from '../../base/error.ts';
+import { withHttpClient } from '../../system/http-client.ts';
 
 export const defaultModel = 'Xenova/all-MiniLM-L6-v2';
 
@@ -35,9 +36,13 @@ async function download(url: string, name: FileName, path: string): Promise<Buff
   const remedy = 'index.modelDir can name a folder with the model instead';
   let bytes: Buffer;
   try {
-    const response = await fetch(url, { signal: AbortSignal.timeout(downloadMsMax) });
-    if (!response.ok) throw new Error(`HTTP ${response.status}`);
-    bytes = Buffer.from(await response.arrayBuffer());
+    bytes = await withHttpClient({ redirectsMax: 5 }, async (http) => {
+      const signal = AbortSignal.timeout(downloadMsMax);
+      const { statusCode, body } = await http.request(url, { method: 'GET', signal });
+      if (statusCode === 200) return Buffer.from(await body.arrayBuffer());
+      await body.dump();
+      throw new Error(`HTTP ${statusCode}`);
+    });
   } catch (thrown) {
     const why = errorText((thrown as Error).cause ?? thrown);
     throw missing(`${url} cannot be downloaded: ${why}; ${remedy}`);

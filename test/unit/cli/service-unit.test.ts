@@ -1,5 +1,5 @@
 /** The unit as systemd reads it: every value arrives at the agent as it was given to `join`. */
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
@@ -75,7 +75,7 @@ test('that no service can be installed is told, with the way out', () => {
 });
 
 /** Installs a service where systemd says at each look whether the unit is active. */
-async function installWhere(looks: readonly boolean[]) {
+async function installWhere(looks: readonly boolean[], env: Service['env'] = {}) {
   const units = mkdtempSync(join(tmpdir(), 'bellwether-units-'));
   const left = [...looks];
   const asked: string[] = [];
@@ -90,14 +90,16 @@ async function installWhere(looks: readonly boolean[]) {
   };
   const said: string[] = [];
   const io = { out: (text: string) => void said.push(text) };
-  const service = { name: 'w1', options: { data: '/data', httpPort: '9312' }, env: {} };
+  const service = { name: 'w1', options: { data: '/data', httpPort: '9312' }, env };
   try {
     await installService(service, io, systemd).catch(({ message }: Error) => {
       said.push(`failed: ${message}`);
     });
     const unit = readFileSync(join(units, 'bellwether-w1.service'), 'utf8');
     expect(unit).toContain('--http-port 9312');
-    return { said: said.join(''), asked };
+    const file = lineOf(unit.split('\n'), 'EnvironmentFile')?.slice(1) ?? '';
+    const variables = { text: readFileSync(file, 'utf8'), mode: statSync(file).mode & 0o777 };
+    return { said: said.join(''), asked, unit, variables };
   } finally {
     rmSync(units, { recursive: true });
   }
@@ -143,4 +145,14 @@ test('the service runs as the given user, and otherwise as root', () => {
 
 test('systemd waits longer than a Filecoin node may take to stop', () => {
   expect(Number(lineOf(unitOf({}), 'TimeoutStopSec'))).toBeGreaterThan(315);
+});
+
+test('the proxy and the CA file go along, in a file that only root can read', async () => {
+  const env = { https_proxy: 'http://me:a$"b@proxy', NODE_EXTRA_CA_CERTS: 'ca.pem', HOME: '/root' };
+  const { unit, variables } = await installWhere([true], env);
+  expect(unit).not.toContain('proxy');
+  expect(variables).toEqual({
+    text: `https_proxy="http://me:a\\$\\"b@proxy"\nNODE_EXTRA_CA_CERTS="${resolve('ca.pem')}"\n`,
+    mode: 0o600,
+  });
 });

@@ -1,0 +1,116 @@
+/**
+ * The one set-up of undici, for daemons and for outside servers. It follows the proxy variables,
+ * can trust a private CA, and takes no request without an abort signal. undici is loaded with the
+ * first request, so an idle agent does not pay for it.
+ */
+import type { Readable } from 'node:stream';
+import type { Dispatcher } from 'undici';
+import type { Ms } from '../base/brand.ts';
+import { bareHostOf } from './loopback.ts';
+import { isNeverProxied, proxySettingsOf } from './proxy-settings.ts';
+
+export interface HttpOptions {
+  /** Never use a proxy, as for a daemon that belongs to this node. */
+  readonly direct?: boolean;
+  /** PEM certificates that are trusted in place of the default ones. */
+  readonly ca?: string | null;
+  /** The name that the server's certificate must have. @default the URL's host */
+  readonly serverName?: string | null;
+  /** For each origin. @default unlimited */
+  readonly connections?: number;
+  /** A login is not passed on to another origin. @default 0 */
+  readonly redirectsMax?: number;
+  /** The longest wait for the headers, or for a part of the body. @default only the signal's */
+  readonly silenceMsMax?: Ms;
+  /** @default process.env */
+  readonly env?: NodeJS.ProcessEnv;
+}
+
+export interface HttpRequest {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | Readable | null;
+  /** The deadline. It also covers the body. */
+  readonly signal: AbortSignal;
+}
+
+export type HttpResponse = Dispatcher.ResponseData;
+
+export interface HttpClient {
+  request(url: URL | string, request: HttpRequest): Promise<HttpResponse>;
+  /** Ends all connections and the requests on them. */
+  close(): Promise<void>;
+}
+
+async function open(options: HttpOptions): Promise<HttpClient> {
+  const { Agent, EnvHttpProxyAgent, interceptors, request } = await import('./undici.ts');
+  const { ca, serverName, connections, redirectsMax = 0, silenceMsMax = 0 } = options;
+  const { env = process.env } = options;
+  const tls = { ...(ca && { ca }), ...(serverName && { servername: serverName }) };
+  const shared = {
+    headersTimeout: silenceMsMax,
+    bodyTimeout: silenceMsMax,
+    connect: tls,
+    ...(connections && { connections }),
+  };
+  const direct = new Agent(shared);
+  let proxied: Dispatcher | null = null;
+
+  // Decided for each dispatch, because a redirect may lead to another host.
+  const viaProxy: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (asked, handler) => {
+    if (isNeverProxied(bareHostOf(new URL(String(asked.origin))), env))
+      return dispatch(asked, handler);
+    proxied ??= new EnvHttpProxyAgent({
+      ...shared,
+      ...proxySettingsOf(env),
+      requestTls: tls,
+      // Many proxies allow CONNECT only to port 443, so plain HTTP is not tunnelled.
+      proxyTunnel: false,
+    });
+    return proxied.dispatch(asked, handler);
+  };
+  let dispatcher: Dispatcher = options.direct ? direct : direct.compose(viaProxy);
+  if (redirectsMax > 0)
+    dispatcher = dispatcher.compose(interceptors.redirect({ maxRedirections: redirectsMax }));
+
+  return {
+    request: (url, asked) => request(url, { ...asked, dispatcher }),
+    close: async () => {
+      await Promise.all([direct.destroy(), proxied?.destroy()]);
+    },
+  };
+}
+
+/** undici notices an abort only once it is connected, and a proxy may never answer a CONNECT. */
+function untilAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
+  const { promise, resolve, reject } = Promise.withResolvers<T>();
+  const onAbort = (): void => reject(signal.reason);
+  signal.addEventListener('abort', onAbort, { once: true });
+  if (signal.aborted) onAbort();
+  work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
+  return promise;
+}
+
+export function createHttpClient(options: HttpOptions = {}): HttpClient {
+  let opened: Promise<HttpClient> | null = null;
+  return {
+    request: async (url, asked) => {
+      opened ??= open(options);
+      return untilAborted(asked.signal, (await opened).request(url, asked));
+    },
+    close: async () => (await opened)?.close(),
+  };
+}
+
+/** Runs `work` with a client of its own, and closes that afterwards. */
+export async function withHttpClient<T>(
+  options: HttpOptions,
+  work: (client: HttpClient) => Promise<T>,
+): Promise<T> {
+  const client = createHttpClient(options);
+  try {
+    return await work(client);
+  } finally {
+    await client.close();
+  }
+}
