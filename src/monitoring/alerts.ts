@@ -2,7 +2,8 @@
  * Runs the alert rules. The acting leader commits an alert before it sends it, and commits each
  * delivery afterwards, so the next leader sends only what is still due. A leader that dies between
  * a delivery and its commit causes a repeat, never a loss. `no-leader` can't go through the log, so
- * each node keeps and sends its own.
+ * each node keeps and sends its own. Alertmanager resolves what is not repeated, so without a
+ * leader each node also repeats the committed alerts to it.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { LogIndex, Ms, Term } from '../base/brand.ts';
@@ -14,6 +15,7 @@ import type { StoredAlert, StoredDelivery } from '../wire/monitoring-rows.ts';
 import { type Alert, type AlertReport, timeOf } from './api.ts';
 import type { Notification } from './notify/message.ts';
 import { createNotifier } from './notify/notifier.ts';
+import type { Refusal } from './notify/refusal.ts';
 import {
   advance,
   candidatesOf,
@@ -42,7 +44,11 @@ export interface AlertingDeps {
   readonly appliedIndex: () => LogIndex;
   /** The term in which this node acts as leader now, or null. */
   readonly actingTerm: () => Term | null;
-  readonly send: (to: ReceiverConfig, what: Notification, signal: AbortSignal) => Promise<void>;
+  readonly send: (
+    to: ReceiverConfig,
+    what: Notification,
+    signal: AbortSignal,
+  ) => Promise<Refusal[]>;
   readonly event: EmitEvent;
   /** Asks for another round soon. */
   readonly trigger: () => void;
@@ -153,7 +159,8 @@ export function createAlerting(deps: AlertingDeps): Alerting {
     const alerts = advance(shared, now, (alert) => !isLocal(alert));
     if (isCommitting || (!hasOutcome && isDeepStrictEqual(alerts, row.alerts))) return;
     const deliveries = newest([...row.deliveries, ...notifier.deliveries()], now.wallMs);
-    [isCommitting, hasOutcome] = [true, false];
+    isCommitting = true;
+    hasOutcome = false;
     rows
       .put('alerts', { ...row, alerts, deliveries }, commitTimeoutMs)
       .then(deps.trigger, (error: unknown) => deps.onFailure('alerts were not committed', error))
@@ -176,7 +183,9 @@ export function createAlerting(deps: AlertingDeps): Alerting {
       notifier.retain([...shared, ...local]);
       const isLeader = leads();
       if (isLeader) commit(shared, now);
-      notifier.offer(isLeader ? [...shared, ...local] : local);
+      const lasts = (one: StoredAlert) => one.resolvedMs === null && conditions.has(keyOf(one));
+      if (isLeader) notifier.offer([...shared, ...local]);
+      else notifier.offer(local, hasLeader ? [] : shared.filter(lasts));
       announce();
     },
     report: () => {

@@ -7,9 +7,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import { debianProgram } from '../debian-programs.ts';
 import { serve } from '../http-server.ts';
-import { needs, withMounts } from '../machine.ts';
+import { needs } from '../machine.ts';
 import { freePorts, getJson } from './cluster.ts';
 import { eventually, startWatchedCluster } from './monitoring.ts';
+import { startAlertmanager, startServer } from './monitoring-tools.ts';
 import { addFile, copiesWhere } from './pins.ts';
 
 const shipped = (path: string): string => join(import.meta.dirname, '../../config', path);
@@ -19,19 +20,6 @@ interface Span {
   readonly traceId: string;
   readonly spanId: string;
   readonly parentSpanId?: string;
-}
-
-async function startServer(name: string, args: readonly string[]): Promise<void> {
-  const program = await debianProgram(name);
-  // Debian's Alertmanager reads its templates from a fixed path, so it gets its package's folder.
-  const [unshare = '', ...how] = withMounts;
-  const script = ['sh', '-c', 'mount --bind "$0" /usr/share && exec "$@"'];
-  const words = [...how, ...script, join(program, '../../share'), program, ...args];
-  const server = execa(unshare, words, { reject: false, stdio: 'ignore' });
-  onTestFinished(async () => {
-    server.kill('SIGKILL');
-    await server;
-  });
 }
 
 async function startCollector(): Promise<{ url: string; spans: Span[] }> {
@@ -71,13 +59,7 @@ test('the shipped rules and dashboard work, and alerts and traces arrive', async
     `--storage.tsdb.path=${join(it.dir, 'prometheus')}`,
     `--web.listen-address=${prometheus}`,
   ]);
-  const routing = { route: { receiver: 'none' }, receivers: [{ name: 'none' }] };
-  await startServer('prometheus-alertmanager', [
-    `--config.file=${fileWith('alertmanager.yml', routing)}`,
-    `--storage.path=${join(it.dir, 'alertmanager')}`,
-    `--web.listen-address=${alertmanager}`,
-    '--cluster.listen-address=',
-  ]);
+  await startAlertmanager(it.dir, `${alertmanager}`);
 
   await copiesWhere(it, await addFile(it, 'master-1', 2, 2), 'two', (on) => on.length === 2);
   const traceId = 'ab'.repeat(16);

@@ -13,9 +13,11 @@ import type { StoredAlert, StoredDelivery } from '../../wire/monitoring-rows.ts'
 import type { AlertReport } from '../api.ts';
 import { idOf, isUnsent, stateOf } from '../rules/alert-state.ts';
 import { repeatMs } from './message.ts';
+import { type Refusal, refusalText } from './refusal.ts';
 
 /** A mail takes several exchanges, and servers delay some on purpose. */
-const [postMsMax, mailMsMax]: [Ms, Ms] = [10_000, 120_000];
+const mailMsMax: Ms = 120_000;
+const postMsMax: Ms = 10_000;
 const retryMsMin: Ms = 1000;
 const retryMsMax: Ms = 60_000;
 
@@ -23,15 +25,22 @@ export interface NotifierDeps {
   readonly receivers: readonly ReceiverConfig[];
   readonly self: string;
   readonly clock: Clock;
-  readonly send: (to: ReceiverConfig, alerts: StoredAlert[], signal: AbortSignal) => Promise<void>;
+  readonly send: (
+    to: ReceiverConfig,
+    alerts: StoredAlert[],
+    signal: AbortSignal,
+  ) => Promise<Refusal[]>;
   readonly isSilenced: (alert: StoredAlert) => boolean;
   /** `isNews` is false if it only repeats the last outcome, or only repeats alerts. */
   readonly onOutcome: (delivery: StoredDelivery, isNews: boolean) => void;
 }
 
 export interface Notifier {
-  /** Starts the deliveries that these alerts need. Pass them through `marked` first. */
-  offer(alerts: readonly StoredAlert[]): void;
+  /**
+   * Starts the deliveries that these alerts need. Those in `onlyRepeated` go only to Alertmanager
+   * if it has got them before. Pass all through `marked` first.
+   */
+  offer(alerts: readonly StoredAlert[], onlyRepeated?: readonly StoredAlert[]): void;
   /** The alerts with the marks of this node's deliveries, which may not be committed yet. */
   marked(alerts: readonly StoredAlert[]): StoredAlert[];
   /** Forgets the marks of all other alerts. */
@@ -54,6 +63,15 @@ interface Receiver {
   retryAtMs: Ms;
   repeatAtMs: Ms;
   last: StoredDelivery | null;
+  /** The recipients that the mail server has put off, while the others have got this batch. */
+  deferred: { readonly batch: string; readonly to: string[] } | null;
+}
+
+interface Attempt {
+  /** Another attempt would reach nobody else. */
+  readonly isDone: boolean;
+  /** null if every recipient got the notification. */
+  readonly problem: string | null;
 }
 
 function receiverOf(config: ReceiverConfig): Receiver {
@@ -62,7 +80,7 @@ function receiverOf(config: ReceiverConfig): Receiver {
   const { host, pathname, search } = new URL(config.url);
   const id = hash('sha256', JSON.stringify([type, host, pathname, search, to])).slice(0, 12);
   const idle = { isBusy: false, failures: 0, retryAtMs: 0, repeatAtMs: 0, last: null };
-  return { config, id, name: name ?? host, severity, ...idle };
+  return { config, id, name: name ?? host, severity, ...idle, deferred: null };
 }
 
 export function createNotifier(deps: NotifierDeps): Notifier {
@@ -71,34 +89,47 @@ export function createNotifier(deps: NotifierDeps): Notifier {
   const marks = new Map<string, StoredAlert['sent']>();
   const stopping = new AbortController();
 
+  async function attempt(receiver: Receiver, alerts: StoredAlert[]): Promise<Attempt> {
+    const { config, name, deferred } = receiver;
+    const batch = alerts.map((alert) => `${idOf(alert)} ${stateOf(alert)}`).join();
+    const to = deferred?.batch === batch ? { ...config, to: deferred.to } : config;
+    const msMax = config.type === 'email' ? mailMsMax : postMsMax;
+    try {
+      const work = (signal: AbortSignal): Promise<Refusal[]> => deps.send(to, alerts, signal);
+      const refusals = await withDeadline(msMax, name, work, stopping.signal);
+      const later = refusals.filter(({ isTemporary }) => isTemporary).map((one) => one.recipient);
+      receiver.deferred = later.length > 0 ? { batch, to: later } : null;
+      const problem = refusals.length > 0 ? `${refusalText(refusals)}; the others got it` : null;
+      return { isDone: later.length === 0, problem };
+    } catch (thrown) {
+      return { isDone: false, problem: errorText(thrown) || systemCode(thrown) };
+    }
+  }
+
   async function deliver(receiver: Receiver, alerts: StoredAlert[], hasNews: boolean) {
     const { config, id, name, last } = receiver;
     receiver.isBusy = true;
-    const work = (signal: AbortSignal): Promise<void> => deps.send(config, alerts, signal);
-    const msMax = config.type === 'email' ? mailMsMax : postMsMax;
-    const error = await withDeadline(msMax, name, work, stopping.signal).then(
-      () => null,
-      (thrown: unknown) => errorText(thrown) || systemCode(thrown),
-    );
-    const ok = error === null;
+    const { isDone, problem } = await attempt(receiver, alerts);
     const { monoMs } = clock.now();
     receiver.isBusy = false;
-    receiver.retryAtMs = ok
+    receiver.retryAtMs = isDone
       ? 0
       : monoMs + Math.min(retryMsMax, retryMsMin * 2 ** receiver.failures);
-    receiver.failures = ok ? 0 : receiver.failures + 1;
-    if (ok) receiver.repeatAtMs = monoMs + repeatMs;
-    for (const alert of ok ? alerts : [])
+    receiver.failures = isDone ? 0 : receiver.failures + 1;
+    if (isDone) receiver.repeatAtMs = monoMs + repeatMs;
+    for (const alert of isDone ? alerts : [])
       marks.set(idOf(alert), { ...marks.get(idOf(alert)), [id]: stateOf(alert) });
     const sent = `${alerts.length} ${alerts.length === 1 ? 'alert' : 'alerts'} delivered`;
-    const detail = error?.slice(0, 200).toWellFormed() ?? sent;
+    const ok = problem === null;
+    const detail = problem?.slice(0, 200).toWellFormed() ?? sent;
     const outcome = { ok, detail, atMs: clock.wallMs(), node: deps.self };
     receiver.last = { id, receiver: name, type: config.type, ...outcome };
-    if (!stopping.signal.aborted) deps.onOutcome(receiver.last, (ok && hasNews) || ok !== last?.ok);
+    const isNews = (isDone && hasNews) || ok !== last?.ok;
+    if (!stopping.signal.aborted) deps.onOutcome(receiver.last, isNews);
   }
 
   return {
-    offer: (alerts) => {
+    offer: (alerts, onlyRepeated = []) => {
       const { monoMs } = clock.now();
       for (const receiver of receivers) {
         if (receiver.isBusy || monoMs < receiver.retryAtMs || stopping.signal.aborted) continue;
@@ -106,9 +137,11 @@ export function createNotifier(deps: NotifierDeps): Notifier {
         const hasNews = alerts.some(isDue);
         const repeats =
           receiver.config.type === 'alertmanager' && (hasNews || monoMs >= receiver.repeatAtMs);
-        const batch = alerts.filter(
-          (alert) => isDue(alert) || (repeats && alert.sent[receiver.id] === 'firing'),
-        );
+        const isRepeated = (alert: StoredAlert) => repeats && alert.sent[receiver.id] === 'firing';
+        const batch = [
+          ...alerts.filter((alert) => isDue(alert) || isRepeated(alert)),
+          ...onlyRepeated.filter(isRepeated),
+        ];
         if (batch.length > 0) void deliver(receiver, batch, hasNews);
       }
     },

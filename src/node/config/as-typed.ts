@@ -103,3 +103,11 @@ export function asTyped(schema: Schema, key: string, given: Given, expand: Expan
   if (isPath(key)) return expand(written);
   return schema.enum?.find((name) => name === text.toLowerCase()) ?? text;
 }
+
+export const encodePassword = 'write /, ? and # in a password as %2F, %3F and %23';
+
+/** Names the likely cause if a refused value is an invalid URL with a login. */
+export const passwordHint = (value: unknown): string =>
+  typeof value === 'string' && /:\/\/.*[/?#].*@/.test(value) && !URL.canParse(value)
+    ? ` (${encodePassword})`
+    : '';

@@ -15,9 +15,18 @@ import { expandHome, homeFolder } from '../../system/home.ts';
 import { savedText } from '../../system/saved-text.ts';
 import { readStored } from '../../system/stored-file.ts';
 import { certificateFile } from '../datadir/file-names.ts';
-import { asTyped, type Given, isSection, leavesOf, listOf, unitHint } from './as-typed.ts';
+import {
+  asTyped,
+  type Given,
+  isSection,
+  leavesOf,
+  listOf,
+  passwordHint,
+  unitHint,
+} from './as-typed.ts';
 import { withEngine } from './engine.ts';
 import { masked } from './masked.ts';
+import { collectorIn } from './otel-variables.ts';
 import {
   type Config,
   completeConfig,
@@ -158,7 +167,7 @@ function issueText(issue: z.core.$ZodIssue, origin: ReadonlyMap<string, string>)
     return issue.keys.map((key) => describe([...issue.path, key], what)).join('\n  ');
   }
   const got = JSON.stringify(masked(issue.path.join('.'), issue.input))?.slice(0, gotCharactersMax);
-  const wanted = `${issue.message}${unitHint(String(issue.path.at(-1)))}`;
+  const wanted = issue.message + unitHint(String(issue.path.at(-1))) + passwordHint(issue.input);
   return describe(issue.path, `${wanted}${got === undefined ? '' : `; got ${got}`}`);
 }
 
@@ -200,7 +209,6 @@ interface Merged {
 }
 
 const fromFlags = 'on the command line';
-const otlpVariable = 'OTEL_EXPORTER_OTLP_ENDPOINT';
 
 /** `from` is the source as messages name it: `in FILE`, a variable, or `fromFlags`. */
 function originOf(from: string): Origin {
@@ -237,7 +245,8 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
     if (!isSection(values[section]) || value === undefined || value === '') return;
     take({ value: { [section]: { [key]: value } }, source: {} }, from, true);
   };
-  takeIn('tracing', 'endpoint', env[otlpVariable]?.trimEnd(), otlpVariable);
+  const collector = collectorIn(env);
+  if (collector !== null) takeIn('tracing', 'endpoint', collector.url, collector.variable);
   for (const section of ['index', 'mcp', 'tracing', 'update'] as const)
     for (const key of Object.keys(configSchema.shape[section].shape)) {
       const variable = variableOf(`${section}_${key}`);

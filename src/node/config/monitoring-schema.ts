@@ -8,14 +8,22 @@ import {
   ruleDefinitions,
   severities,
 } from '../../wire/alert-rules.ts';
+import { encodePassword } from './as-typed.ts';
 
 const receiverTypes = ['webhook', 'slack', 'alertmanager', 'email'] as const;
 
 const severity = z.enum(severities, { error: `must be one of ${severities.join(', ')}` });
+const mailbox = /^(?:([^<>\p{Cc}]*)<([^\s@<>,]+@[^\s@<>,]+)>|([^\s@<>,]+@[^\s@<>,]+))$/u;
 const mailAddress = z
   .string()
   .max(254)
-  .regex(/^[^\s@<>,]+@[^\s@<>,]+$/, 'must be a mail address');
+  .regex(mailbox, 'must be a mail address, such as ops@example.org or Ops <ops@example.org>');
+
+/** Splits a checked address into its display name, which may be empty, and the address itself. */
+export function mailboxOf(text: string): { name: string; address: string } {
+  const [, name = '', address = text] = mailbox.exec(text) ?? [];
+  return { name: name.trim().replace(/^"(.*)"$/, '$1'), address };
+}
 
 const receiverSchema = z.strictObject({
   type: z.enum(receiverTypes, { error: `must be one of ${receiverTypes.join(', ')}` }),
@@ -27,6 +35,8 @@ const receiverSchema = z.strictObject({
   severity: severity.optional(),
   /** A file with the password of the URL's user or, without a user, a bearer token. */
   secretFile: z.string().min(1).optional(),
+  /** A PEM file with the CAs that are trusted for this receiver, in place of the default ones. */
+  caFile: z.string().min(1).optional(),
   from: mailAddress.optional(),
   to: z.array(mailAddress).min(1).max(50).optional(),
 });
@@ -66,12 +76,26 @@ export const completeAlerts = ({
   rules: perRule((name) => Object.assign({}, defaultRules[name], rules?.[name])),
 });
 
-function receiverIssue({ type, url, from, to }: ReceiverConfig): string | null {
+/** The URL is not repeated, because it may hold a secret. */
+function urlIssue({ type, url }: ReceiverConfig): string | null {
   const scheme = type === 'email' ? 'smtp' : 'http';
+  if (!new RegExp(`^\\s*${scheme}s?:`, 'i').test(url))
+    return `must be a URL that starts with ${scheme}:// or ${scheme}s://`;
   const parsed = URL.parse(url);
-  // The URL is not repeated, because it may hold a secret.
-  if (!parsed?.hostname || ![`${scheme}:`, `${scheme}s:`].includes(parsed.protocol))
-    return `url: must be a URL that starts with ${scheme}:// or ${scheme}s://`;
+  // A /, ? or # in a password ends the host early. The @ then makes the URL invalid, or lands in
+  // what follows the host. A webhook's path or query may have an @ of its own.
+  const after = type === 'email' ? `${parsed?.pathname}${parsed?.search}` : '';
+  if ((parsed === null ? url : `${after}${parsed.hash}`).includes('@'))
+    return `${encodePassword}, or put the password in secretFile`;
+  if (!parsed?.hostname) return 'has no valid host and port';
+  const hasPath = parsed.pathname.length > 1 || parsed.hash !== '';
+  return type === 'email' && hasPath ? 'a mail URL has no path and no fragment' : null;
+}
+
+function receiverIssue(receiver: ReceiverConfig): string | null {
+  const { type, from, to } = receiver;
+  const issue = urlIssue(receiver);
+  if (issue !== null) return `url: ${issue}`;
   if (type !== 'email') return from || to ? `${from ? 'from' : 'to'}: only for type email` : null;
   return from && to ? null : `${from ? 'to' : 'from'}: type email needs it`;
 }

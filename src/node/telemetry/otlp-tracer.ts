@@ -17,6 +17,7 @@ import {
   TracerProvider,
 } from '@opentelemetry/sdk-trace';
 import { version } from '../../system/version.ts';
+import { tracesVariable } from '../config/otel-variables.ts';
 import type { Tracer } from './tracing.ts';
 
 /** A collector that is down delays the agent's stop by at most this. */
@@ -40,7 +41,9 @@ function callerOf(traceparent: unknown): Context {
 
 export function createOtlpTracer(options: OtlpOptions): Tracer {
   const url = new URL(options.endpoint);
-  url.pathname = url.pathname.replace(/(\/v1\/traces)?\/?$/, '/v1/traces');
+  // This variable is the whole URL. Every other source gives a base.
+  if (options.endpoint !== process.env[tracesVariable]?.trim())
+    url.pathname = url.pathname.replace(/(\/v1\/traces)?\/?$/, '/v1/traces');
   const otlp = new OTLPTraceExporter({ url: url.href, timeoutMillis: exportMsMax });
   const exporter: Pick<typeof otlp, 'export' | 'shutdown'> = {
     export: (spans, done) =>

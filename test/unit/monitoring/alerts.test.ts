@@ -27,6 +27,8 @@ function createWorld(receivers = [hook('ops')]) {
       alerts: { alerts: [], deliveries: [] },
     } as MonitoringRows,
     behaviour: new Map<string, 'refuses' | 'hangs'>(),
+    refusals: new Map<string, number>(),
+    mailed: [] as string[],
     attempts: [] as number[],
     got: [] as string[],
     events: [] as string[],
@@ -52,11 +54,16 @@ function createWorld(receivers = [hook('ops')]) {
       },
       appliedIndex: () => world.commits,
       actingTerm: () => (world.leader === self ? world.term : null),
-      send: async ({ name = '' }, { alerts }) => {
+      send: async ({ name = '', to = [] }, { alerts }) => {
         world.attempts.push(world.nowMs);
         if (world.behaviour.get(name) === 'refuses') throw new Error('HTTP status 500');
         if (world.behaviour.get(name) === 'hangs') await new Promise(() => undefined);
         for (const { rule, state } of alerts) world.got.push(`${self}>${name} ${rule} ${state}`);
+        world.mailed.push(...to.filter((one) => !world.refusals.has(one)));
+        return to.flatMap((recipient) => {
+          const code = world.refusals.get(recipient);
+          return code ? [{ recipient, reason: String(code), isTemporary: code < 500 }] : [];
+        });
       },
       event: (type) => void (self === 'a' && world.events.push(type)),
       trigger: () => undefined,
@@ -201,4 +208,34 @@ test('a storm of alerts fits into a log entry', async () => {
   }
   expect(world.rows.alerts.alerts).toHaveLength(600);
   expect(encode(world.rows.alerts).length).toBeLessThan(512 * 1024);
+});
+
+test('without a leader, what still fires is repeated to Alertmanager and to nobody else', async () => {
+  const world = createWorld([hook('ops'), hook('am', { type: 'alertmanager' })]);
+  const repeats = (): string[] => world.got.splice(0).filter((one) => one.includes('member-'));
+  await world.run(40, failed);
+  expect(repeats()).toEqual(['a>ops member-failed firing', 'a>am member-failed firing']);
+  world.leader = null;
+  await world.run(330, { ...failed, leaderless: 'no quorum' });
+  const repeated = repeats();
+  expect(new Set(repeated)).toEqual(
+    new Set(['a>am member-failed firing', 'c>am member-failed firing']),
+  );
+  expect(repeated.filter((one) => one.startsWith('c>')).length).toBeGreaterThanOrEqual(6);
+  await world.run(130, { ...factsWith(), leaderless: 'no quorum' });
+  expect(repeats()).toEqual([]);
+});
+
+test('a refused recipient is shown, and only one that was put off is tried again', async () => {
+  const world = createWorld([hook('mail', { type: 'email', to: ['gone', 'busy', 'well'] })]);
+  world.refusals.set('gone', 550).set('busy', 451);
+  await world.run(31, failed);
+  expect(world.nodes.a.report().deliveries).toMatchObject([
+    { ok: false, detail: 'refused: gone (550), busy (451); the others got it' },
+  ]);
+  expect(world.events).toContain('alert-delivery-failed');
+  await world.run(20, failed);
+  world.refusals.delete('busy');
+  await world.run(200, failed);
+  expect(world.mailed).toEqual(['well', 'busy']);
 });

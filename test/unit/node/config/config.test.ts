@@ -228,3 +228,47 @@ describe('mistakes', () => {
     expect(issues).toMatch(/Unresolved tag: !secret at line 1, column 7/);
   });
 });
+
+describe('addresses as people type them', () => {
+  const withReceiver = (more: object) => {
+    const mail = { type: 'email', from: 'a@example.org', to: ['b@example.org'] };
+    const receivers = [{ ...mail, url: 'smtp://127.0.0.1/', ...more }];
+    return load({ role: 'worker' }, {}, JSON.stringify({ alerts: { receivers } }));
+  };
+
+  test.each([
+    ['smtp://user:Bx/9z+k@127.0.0.1:25', /%2F.* or put the password in secretFile/],
+    ['smtp://ops@example.org:2024#9z@127.0.0.1:25', /%23/],
+    ['smtp://ops@example.org:2024?9z@127.0.0.1:25', /%3F/],
+    ['smtp://127.0.0.1:25/inbox', /no path and no fragment/],
+    ['smtp://127.0.0.1:99999', /no valid host and port/],
+    ['127.0.0.1:25', /starts with smtp:/],
+  ])('the mail URL %s is refused with its cause', (url, cause) => {
+    const issues = issuesOf(() => withReceiver({ url }));
+    expect(issues).toMatch(cause);
+    expect(issues).not.toContain('9z');
+  });
+
+  test('other URLs get the same hint', () => {
+    const env = { BELLWETHER_TRACING_ENDPOINT: 'https://me:a/b@otel.example' };
+    expect(issuesOf(() => load({ role: 'worker' }, env))).toContain('%2F');
+  });
+
+  test('an address may have a display name, but no line break', () => {
+    const from = 'Fleet Alerts <a@example.org>';
+    expect(withReceiver({ from }).alerts.receivers).toMatchObject([{ from }]);
+    expect(issuesOf(() => withReceiver({ from: `Bcc: c\n${from}` }))).toContain('mail address');
+  });
+
+  const base = { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://otel:4318' };
+  test.each<[Record<string, string>, string | null]>([
+    [base, 'http://otel:4318'],
+    [{ ...base, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: 'http://otel/own' }, 'http://otel/own'],
+    [{ OTEL_EXPORTER_OTLP_ENDPOINT: 'otel:4317' }, null],
+    [{ ...base, OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc' }, null],
+    [{ ...base, OTEL_SDK_DISABLED: 'TRUE' }, null],
+    [{ ...base, OTEL_TRACES_EXPORTER: 'none' }, null],
+  ])("OpenTelemetry's variables %j give the collector %s", (env, endpoint) => {
+    expect(load({ role: 'worker' }, env).tracing.endpoint).toBe(endpoint);
+  });
+});

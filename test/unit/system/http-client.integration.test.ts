@@ -1,0 +1,132 @@
+/** Outside HTTP through Debian's tinyproxy, and with a private CA. */
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import type { RequestListener } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { createDaemonClient } from '../../../src/daemons/daemon-client.ts';
+import { send } from '../../../src/monitoring/notify/send.ts';
+import { embedAt } from '../../../src/search/embed/endpoint.ts';
+import { type HttpOptions, withHttpClient } from '../../../src/system/http-client.ts';
+import { createCa } from '../../certificates.ts';
+import { debianProgram } from '../../debian-programs.ts';
+import { freePorts } from '../../e2e/ports.ts';
+import { serve } from '../../http-server.ts';
+
+/** Reaches this test's servers on loopback without DNS, but does not count as loopback. */
+const outside = '0.0.0.0';
+const { signal } = new AbortController();
+const nothing = { alerts: [], cluster: 'flock', sender: 'm1' };
+const at = { proxy: '', plain: '', tls: '', local: '', caFile: '' };
+/** The path of each request, and whether the proxy passed it on. */
+let seen: string[] = [];
+let proxyLog = '';
+
+const answer: RequestListener = ({ url, headers }, response) => {
+  seen.push(`${url}${headers.via === undefined ? '' : ' proxied'}`);
+  if (url === '/moved') response.writeHead(302, { location: `${at.plain}/target` });
+  response.end('{"data":[{"embedding":[1]}]}');
+};
+
+beforeAll(async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'bellwether-proxy-'));
+  const ca = createCa(dir);
+  const { certFile, keyFile } = ca.issue('server', `IP:${outside}`);
+  const tls = createTlsServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, answer);
+  await once(tls.listen(0, '127.0.0.1'), 'listening');
+  const tlsPort = (tls.address() as AddressInfo).port;
+  const plain = await serve(answer);
+  const [port] = await freePorts(1);
+  const config = join(dir, 'tinyproxy.conf');
+  writeFileSync(
+    config,
+    `Listen 127.0.0.1\nPort ${port}\nTimeout 60\nConnectPort ${tlsPort}\nBasicAuth me secret\n`,
+  );
+  const program = await debianProgram('tinyproxy-bin', 'tinyproxy');
+  const proxy = execa(program, ['-d', '-c', config], { reject: false });
+  proxy.stdout.on('data', (text) => {
+    proxyLog += text;
+  });
+  await vi.waitUntil(() => proxyLog.includes('Accepting connections'), 30_000);
+  at.proxy = `me:secret@127.0.0.1:${port}`;
+  at.local = plain.url;
+  at.plain = plain.url.replace('127.0.0.1', outside);
+  at.tls = `https://${outside}:${tlsPort}`;
+  at.caFile = ca.certFile;
+  return async () => {
+    proxy.kill('SIGKILL');
+    tls.close().closeAllConnections();
+    await Promise.all([proxy, plain.close()]);
+    rmSync(dir, { recursive: true });
+  };
+});
+
+afterEach(() => {
+  seen = [];
+  vi.unstubAllEnvs();
+});
+
+const get = (url: string, options: HttpOptions, deadline = signal): Promise<string> =>
+  withHttpClient(options, async (http) =>
+    (await http.request(url, { method: 'GET', signal: deadline })).body.text(),
+  );
+
+function useProxy(): void {
+  for (const name of ['http_proxy', 'https_proxy']) vi.stubEnv(name, at.proxy);
+  for (const name of ['no_proxy', 'NO_PROXY']) vi.stubEnv(name, '');
+}
+
+test("alerts, embeddings and other people's servers use the proxy, and own daemons do not", async () => {
+  useProxy();
+  await send({ type: 'slack', url: `${at.plain}/hook` }, nothing, signal);
+  await embedAt({ url: at.plain, model: 'm', apiKeyFile: null }, ['text'], signal);
+  for (const isOutside of [true, false]) {
+    const client = createDaemonClient({ url: at.plain, authorization: null, tls: null, isOutside });
+    await client.status({ path: '/api', signal }).finally(client.close);
+  }
+  expect(seen).toEqual(['/hook proxied', '/v1/embeddings proxied', '/api proxied', '/api']);
+});
+
+test('loopback and NO_PROXY are reached directly, and each redirect is routed anew', async () => {
+  const env = { HTTP_PROXY: `http://${at.proxy}` };
+  await get(`${at.local}/moved`, { env, redirectsMax: 1 });
+  await get(`${at.plain}/network`, { env: { ...env, NO_PROXY: `a.example, ${outside}/8` } });
+  await get(`${at.plain}/all`, { env: { ...env, no_proxy: '*' } });
+  await get(`${at.plain}/other`, { env: { ...env, NO_PROXY: '10.0.0.0/8,::/0,1.2.3.4/99' } });
+  expect(seen).toEqual(['/moved', '/target proxied', '/network', '/all', '/other proxied']);
+});
+
+test("a receiver's CA file is trusted, directly and through a tunnel", async () => {
+  const receiver = { type: 'webhook', url: `${at.tls}/hook` } as const;
+  await expect(send(receiver, nothing, signal)).rejects.toThrow(/certificate; .* caFile/);
+  await send({ ...receiver, caFile: at.caFile }, nothing, signal);
+  useProxy();
+  await expect(send(receiver, nothing, signal)).rejects.toThrow(/certificate; .* caFile/);
+  await send({ ...receiver, caFile: at.caFile }, nothing, signal);
+  expect(seen).toHaveLength(2);
+  await expect.poll(() => proxyLog.match(/\): CONNECT /g)).toHaveLength(2);
+});
+
+test('a bad proxy setting fails with its cause, and without its password', async () => {
+  await expect(get(at.plain, { env: { HTTP_PROXY: 'http://me:a/b@proxy' } })).rejects.toThrow(
+    /^HTTP_PROXY must be a URL such as http:\/\/proxy.example:3128$/,
+  );
+  const wrong = { HTTPS_PROXY: at.proxy.replace('secret', 'other') };
+  await expect(get(at.tls, { env: wrong })).rejects.toThrow(/Proxy response \(40[17]\)/);
+  expect(seen).toEqual([]);
+});
+
+test('the deadline ends a request whose proxy never answers', async () => {
+  const deadline = new AbortController();
+  const silent = createServer((socket) => {
+    socket.on('data', () => deadline.abort(new Error('too late')));
+  });
+  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void silent.close());
+  const env = { HTTPS_PROXY: `127.0.0.1:${(silent.address() as AddressInfo).port}` };
+  await expect(get(at.tls, { env }, deadline.signal)).rejects.toThrow('too late');
+});
