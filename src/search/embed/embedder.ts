@@ -7,6 +7,7 @@ import type { Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import { workerFile } from '../../base/worker-file.ts';
 import type { IndexConfig } from '../../node/config/search-schema.ts';
+import { childMegabytes } from '../../system/cgroup.ts';
 import { createChildService } from '../../system/child-service.ts';
 import { homeFolder } from '../../system/home.ts';
 import type { EmbedderStatus } from '../api.ts';
@@ -50,10 +51,10 @@ function localBackend(source: ModelSource): Backend {
     name: 'the embedding model',
     file: workerFile('embed-process', import.meta.url),
     input: source,
-    env: { ORT_DISABLE_TELEMETRY: '1', NODE_USE_ENV_PROXY: '1' },
+    env: { ORT_DISABLE_TELEMETRY: '1' },
     idleMs: 300_000,
     callMsMax: 300_000,
-    megabytesMax: 2048,
+    megabytesMax: childMegabytes(2048, 0.3),
   });
   return {
     embed: (texts) => child.call('embed', texts),

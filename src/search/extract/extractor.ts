@@ -4,6 +4,7 @@
 import { asAgentError } from '../../base/error.ts';
 import { workerFile } from '../../base/worker-file.ts';
 import type { Span } from '../../content/api.ts';
+import { childMegabytes } from '../../system/cgroup.ts';
 import { createChildService } from '../../system/child-service.ts';
 import { createMutex } from '../../system/mutex.ts';
 import type { ExtractFunctions } from './extract-process.ts';
@@ -50,7 +51,7 @@ export function createExtractor(fileBytesMax: number): Extractor {
     file: workerFile('extract-process', import.meta.url),
     idleMs: 30_000,
     callMsMax: extractMsMax,
-    megabytesMax: extractMegabytesMax,
+    megabytesMax: childMegabytes(extractMegabytesMax, 0.2),
   });
   const alone = createMutex();
 
