@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import type { Agent } from '../../agent/api.ts';
-import type { CidText } from '../../base/brand.ts';
+import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { contentCidOf, refusalOf, timeoutMsDefault } from '../fields.ts';
@@ -18,6 +18,8 @@ const replacedMax = 64;
 export interface PinRequests {
   /** Throws `not-found`. */
   get(id: string): Promise<PinRequest>;
+  /** The request with this creation time, as far as this node has applied the log. */
+  createdAt(createdMs: Ms): Promise<PinRequest | null>;
   /** Yields pages of all requests, newest first. */
   pages(): AsyncIterable<PinRequest[]>;
   /** Adds a request. It takes the place, and the CIDs, of the one with the id `replaced`. */
@@ -69,6 +71,7 @@ export function createPinRequests(
 
   return {
     get: async (id) => (await find(id)).value,
+    createdAt: async (createdMs) => (await rows.get('request', createdMs, 'local'))?.value ?? null,
     async *pages() {
       for await (const page of rows.pages('request', 'linearizable'))
         yield page.map(({ value }) => value);

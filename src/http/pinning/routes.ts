@@ -3,20 +3,13 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { pinNow } from '../pin-listing.ts';
 import { type Exchange, type Route, route } from '../route.ts';
+import { createListing } from './listing.ts';
 import { createProviderHints } from './provider-hints.ts';
 import { createPinRequests } from './requests.ts';
 import type { PinRequest } from './rows.ts';
-import {
-  type ListQuery,
-  listQuery,
-  type Pin,
-  type PinStatus,
-  pinBody,
-  statuses,
-} from './schemas.ts';
-import { filterOf, progressOf } from './status.ts';
+import { listQuery, type Pin, type PinStatus, pinBody } from './schemas.ts';
+import { progressOf } from './status.ts';
 
-const asksAtOnce = 32;
 const params = z.object({ requestid: z.string() });
 const accepted = {
   202: { description: 'The request is committed', schema: 'PinRequestStatus' },
@@ -33,24 +26,7 @@ export function createPinningRoutes(agent: Agent): Route[] {
     return { requestid: id, created, pin, delegates: await hints.delegates(), ...progress };
   }
 
-  async function list(query: ListQuery): Promise<{ count: number; results: PinStatus[] }> {
-    const matches = filterOf(query);
-    // Without any filter only successful pins are listed. A search finds requests in every status.
-    const isSearch = (query.cid ?? query.name ?? query.meta) !== undefined;
-    const wanted = new Set(query.status ?? (isSearch ? statuses : ['pinned']));
-    const results: PinStatus[] = [];
-    let count = 0;
-    for await (const page of requests.pages()) {
-      const matching = page.filter(matches);
-      for (let at = 0; at < matching.length; at += asksAtOnce) {
-        const some = await Promise.all(matching.slice(at, at + asksAtOnce).map(statusOf));
-        const found = some.filter(({ status }) => wanted.has(status));
-        count += found.length;
-        results.push(...found.slice(0, query.limit - results.length));
-      }
-    }
-    return { count, results };
-  }
+  const list = createListing({ requests, statusOf });
 
   async function add({ reply }: Exchange, pin: Pin, replaced?: string): Promise<PinStatus> {
     const request = await requests.add(pin, replaced);

@@ -63,8 +63,12 @@ interface Use {
 type Consistency = 'local' | 'linearizable';
 
 export interface PinningRows {
-  /** Linearizable. */
-  get<K extends Kind>(kind: K, createdMs: Ms): Promise<Row<Values[K]> | null>;
+  /** Linearizable by default. */
+  get<K extends Kind>(
+    kind: K,
+    createdMs: Ms,
+    consistency?: Consistency,
+  ): Promise<Row<Values[K]> | null>;
   /** Yields pages, newest first. */
   pages<K extends Kind>(kind: K, consistency: Consistency): AsyncIterable<Row<Values[K]>[]>;
   /** The commands that make a pin for the request, if there is none, and count its hold. */
@@ -124,8 +128,8 @@ export function createPinningRows(agent: Pick<Agent, 'query' | 'copiesDefault'>)
   }
 
   return {
-    get: (kind, createdMs) =>
-      read('index.get', { index, key: keyOf(kind, createdMs) }, 'linearizable') as Promise<Row<
+    get: (kind, createdMs, consistency = 'linearizable') =>
+      read('index.get', { index, key: keyOf(kind, createdMs) }, consistency) as Promise<Row<
         Values[typeof kind]
       > | null>,
     async *pages<K extends Kind>(kind: K, consistency: Consistency) {

@@ -4,6 +4,7 @@ import { cidField, wholeNumber } from '../fields.ts';
 import type { Sent } from '../route.ts';
 
 const pinBytesMax = 32 * 1024;
+const originsMax = 20;
 
 export const statuses = ['queued', 'pinning', 'pinned', 'failed'] as const;
 
@@ -15,15 +16,24 @@ const meta = z
 export const pinFields = z.object({
   cid: cidField,
   name: name.optional(),
-  origins: z.array(z.string()).max(20).optional(),
+  origins: z.array(z.string()).max(originsMax).optional(),
   meta: meta.optional(),
 });
 export type Pin = z.infer<typeof pinFields>;
 
-export const pinBody = pinFields.refine(
-  (pin) => Buffer.byteLength(JSON.stringify(pin)) <= pinBytesMax,
-  `It takes at most ${pinBytesMax} bytes`,
-);
+/** The API allows 20 origins, but kubo sends all its addresses. Loopback ones are dropped first. */
+function keptOrigins(origins: string[]): string[] {
+  if (origins.length <= originsMax) return origins;
+  const isLocal = (origin: string): number => Number(/^\/ip(4\/127\.|6\/::1\/)/.test(origin));
+  return origins.toSorted((a, b) => isLocal(a) - isLocal(b)).slice(0, originsMax);
+}
+
+export const pinBody = pinFields
+  .extend({ origins: z.array(z.string()).overwrite(keptOrigins).optional() })
+  .refine(
+    (pin) => Buffer.byteLength(JSON.stringify(pin)) <= pinBytesMax,
+    `It takes at most ${pinBytesMax} bytes`,
+  );
 
 export type PinStatus = Sent<'PinRequestStatus'>;
 

@@ -352,3 +352,36 @@ test('the rows of requests and tokens are read only with the scope admin', async
   for (const key of hidden)
     expect((await read(admin, `/${encodeURIComponent(key)}`)).statusCode).toBe(200);
 });
+
+test("of kubo's many origins 20 are kept, and loopback ones are dropped first", async () => {
+  const origin = (host: string, port: number): string => `/ip4/${host}/tcp/${port}`;
+  const local = Array.from({ length: 4 }, (_, port) => origin('127.0.0.1', port));
+  const others = Array.from({ length: 400 }, (_, port) => origin('192.0.2.1', port));
+  const { pin } = await setUp().request({ cid: a, origins: [...local, ...others] });
+  expect(pin.origins).toEqual(others.slice(0, 20));
+});
+
+test('paging asks for each status at most twice, and leaves out what was removed meanwhile', async () => {
+  const { agent, call, request, remove } = setUp();
+  const made: PinStatus[] = [];
+  for (let i = 0; i < 60; i++) made.unshift(await request({ cid: i % 3 === 0 ? b : a }));
+  const pinned = made.filter(({ status }) => status === 'pinned');
+  const { pin } = agent;
+  let asks = 0;
+  agent.pin = (cid) => {
+    asks += 1;
+    return pin(cid);
+  };
+  const listed: PinStatus[] = [];
+  const counts: number[] = [];
+  for (let query = ''; ; query = `?before=${listed.at(-1)?.created}`) {
+    const { count, results } = (await call('GET', `/pinning/pins${query}`)).json();
+    listed.push(...results);
+    counts.push(count);
+    if (count === results.length) break;
+    if (query === '') await remove(pinned.splice(15, 1)[0] as PinStatus);
+  }
+  expect(listed).toEqual(pinned);
+  expect(counts).toEqual([40, 29, 19, 9]);
+  expect(asks).toBeLessThanOrEqual(2 * made.length);
+});
