@@ -14,7 +14,12 @@ import { bounded } from './bounded.ts';
 import { addContent, getContent, readBytesMax } from './content-tools.ts';
 
 const reads: ToolAnnotations = { readOnlyHint: true };
-const adds: ToolAnnotations = { readOnlyHint: false, destructiveHint: false, idempotentHint: true };
+/** Pinning what is already pinned replaces its name and labels, and may lower its copies. */
+const overwrites: ToolAnnotations = {
+  readOnlyHint: false,
+  destructiveHint: true,
+  idempotentHint: true,
+};
 const destroys: ToolAnnotations = { readOnlyHint: false, destructiveHint: true };
 
 const cid = z.string().min(1).max(2048).describe('The CID of a pin');
@@ -127,7 +132,7 @@ export function createMcpServer(client: Client): McpServer {
   );
   tool(
     'add_content',
-    adds,
+    overwrites,
     'Stores, pins and indexes one file, given as text or as base64. Needs the token.',
     {
       name: z.string().min(1).max(512).describe('A file name, with its extension'),
@@ -146,7 +151,7 @@ export function createMcpServer(client: Client): McpServer {
   );
   tool(
     'pin',
-    adds,
+    overwrites,
     'Pins a CID, or changes its name, labels or copies. Needs the token.',
     {
       cid,

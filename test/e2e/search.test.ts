@@ -183,9 +183,10 @@ test.each([
   expect(await use('daemon_action', { daemon: 'ipfs', action: 'start' })).toMatchObject([
     { text: expect.stringContaining('off') },
   ]);
-  expect((await client.listTools()).tools.map(({ name }) => name).sort()).toEqual(
-    [...called].sort(),
-  );
+  const { tools } = await client.listTools();
+  expect(tools.map(({ name }) => name).sort()).toEqual([...called].sort());
+  // Every write can lower a pin's copies or stop a daemon, so clients must ask first.
+  expect(tools.filter(({ annotations }) => annotations?.destructiveHint === false)).toEqual([]);
 });
 
 test('without the token MCP only reads, other sites are refused, and a leecher has no MCP port', async () => {
