@@ -50,7 +50,7 @@ replication:
 
 content:
   engine: embedded # where copies are stored: embedded, kubo or ipfs-cluster (docs/kubo.md)
-  gateways: [] # trustless gateways that pins may fetch from, such as https://trustless-gateway.link
+  gateways: [] # trustless gateways that pins may fetch from, such as https://gateway.example
   storeBytesMax: null # most bytes of blocks on this node; null: the whole disk
   reserveBytes: 268435456 # disk space that content leaves free; more if the catalog exceeds 96 MiB
   scrubPeriodMs: 604800000 # every stored copy is read and hashed again within this time
