@@ -5,50 +5,37 @@
 
 import { assert } from '../base/assert.ts';
 import type { LogIndex } from '../base/brand.ts';
-import { AgentError, asAgentError, type ErrorCode, systemCode } from '../base/error.ts';
 import type { AppliedResult } from '../catalog/api.ts';
 import type { RowName } from '../catalog/index-changes.ts';
-import type { QueryRequest } from '../catalog/queries.ts';
+import type { QueryName, QueryRequest } from '../catalog/queries.ts';
 import type { RestoreFixup } from '../catalog/restore-fixup.ts';
+import { type SerializedError, serializeError } from '../system/call-protocol.ts';
 import type { Entry } from '../wire/entry.ts';
 import { packEntries } from '../wire/entry-block.ts';
+import type { IndexedResult } from './api.ts';
+import type { SnapshotStats } from './snapshot-file.ts';
 
 export interface WorkerInput {
   readonly role: 'writer' | 'reader';
-  readonly path: string;
 }
 
-export type Request =
-  | { readonly type: 'open' }
-  | { readonly type: 'apply'; readonly previousIndex: LogIndex; readonly block: Uint8Array }
-  | { readonly type: 'revive'; readonly how: RestoreFixup }
-  | { readonly type: 'digest' }
-  | { readonly type: 'checkpoint' }
+/** What a catalog thread serves. It runs one call at a time, in order. */
+export interface CatalogFunctions {
+  /** Closes the open database, if any, and opens this one. Returns its applied index. */
+  open(path: string): LogIndex;
+  /** Applies a block of the entries that follow `previousIndex`. */
+  apply(block: Uint8Array, previousIndex: LogIndex): Applied;
+  revive(how: RestoreFixup): number;
+  digest(): string;
+  checkpoint(): LogIndex;
   /** Reads every row and compares: `damaged` unless all is as it was written. */
-  | { readonly type: 'verify' }
+  verify(): void;
   /** Builds a new database file from a snapshot file; the open one is not touched. */
-  | { readonly type: 'restore'; readonly snapshot: string; readonly path: string }
-  /** Closes the open database and goes on with another file. */
-  | { readonly type: 'switch'; readonly path: string }
-  | ({ readonly type: 'query' } & QueryRequest)
-  | { readonly type: 'snapshot'; readonly dir: string; readonly alone: boolean }
-  | { readonly type: 'close' };
-
-export interface Asked {
-  readonly id: number;
-  readonly request: Request;
+  restore(snapshot: string, path: string): LogIndex;
+  query(request: QueryRequest): IndexedResult<QueryName>;
+  snapshot(dir: string, alone: boolean): SnapshotStats;
+  close(): void;
 }
-
-export type Answered =
-  | { readonly id: number; readonly ok: true; readonly value: unknown }
-  | {
-      readonly id: number;
-      readonly ok: false;
-      readonly code: ErrorCode;
-      readonly message: string;
-      /** The operating system's code, if it was the one that refused. */
-      readonly system: string;
-    };
 
 export interface Applied {
   /** See `packResults`. */
@@ -58,45 +45,28 @@ export interface Applied {
   readonly changedRows: readonly RowName[];
 }
 
-export interface Opened {
-  readonly appliedIndex: LogIndex;
-}
-
 /** The extended result code of a SQLite error, or 0. */
 function sqliteCode(thrown: unknown): number {
   const code = (thrown as { errcode?: unknown } | null)?.errcode;
   return typeof code === 'number' ? code : 0;
 }
 
-/** Errors lose their class between threads; codes and text survive. */
-export function failed(id: number, thrown: unknown): Answered {
+/** Gives SQLite's errors for a full disk, damage and failed I/O their own codes. */
+export function catalogErrorOf(thrown: unknown): SerializedError {
+  const error = serializeError(thrown);
   const primary = sqliteCode(thrown) & 0xff;
-  const full = primary === 13;
-  const damaged = primary === 11 || primary === 26;
-  const refused = primary === 10;
-  const error = asAgentError(thrown);
-  const code: ErrorCode = full ? 'disk-full' : damaged ? 'damaged' : error.code;
-  const system = refused ? 'EIO' : systemCode(error.cause);
-  return { id, ok: false, code, message: error.message, system };
+  if (primary === 13) return { ...error, code: 'disk-full' };
+  if (primary === 11 || primary === 26) return { ...error, code: 'damaged' };
+  return primary === 10 ? { ...error, system: 'EIO' } : error;
 }
 
-export function thrownBy(answer: Answered & { ok: false }): AgentError {
-  return new AgentError(answer.code, answer.message, { cause: { code: answer.system } });
-}
-
-/** A view that owns its whole buffer can be transferred instead of copied. */
-export function transferOf(bytes: Uint8Array): ArrayBuffer[] {
-  const whole = bytes.byteLength > 0 && bytes.byteLength === bytes.buffer.byteLength;
-  return whole && bytes.buffer instanceof ArrayBuffer ? [bytes.buffer] : [];
-}
-
-/** One request for a run of entries; their indexes must be consecutive. */
-export function applyRequest(entries: readonly Entry[]): Request & { type: 'apply' } {
+/** Packs a run of entries; their indexes must be consecutive. */
+export function packRun(entries: readonly Entry[]): { block: Uint8Array; previousIndex: LogIndex } {
   const previousIndex = (entries[0]?.index ?? 1) - 1;
   entries.forEach((entry, i) => {
     assert(entry.index === previousIndex + 1 + i, `entry ${entry.index} at place ${i} of a run`);
   });
-  return { type: 'apply', previousIndex, block: packEntries(entries) };
+  return { previousIndex, block: packEntries(entries) };
 }
 
 export function packResults(results: readonly AppliedResult[]): Uint8Array {

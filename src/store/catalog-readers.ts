@@ -6,7 +6,6 @@
  */
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import type { Request } from './catalog-protocol.ts';
 import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
 
 /** Maximum number of queries that wait for a free reader. */
@@ -15,7 +14,8 @@ const waitingMax = 1024;
 const growAfterMs: Ms = 250;
 
 export interface CatalogReaders {
-  ask(request: Request): Promise<unknown>;
+  /** Gives `work` the next free reader. */
+  run<T>(work: (reader: CatalogThread) => Promise<T>): Promise<T>;
   /** Whether a reader is running; otherwise a query must wait for a thread to start. */
   any(): boolean;
   /** Later queries use the database at `path`. */
@@ -39,13 +39,12 @@ interface Reader {
 }
 
 interface Waiting {
-  readonly request: Request;
-  readonly resolve: (value: unknown) => void;
+  readonly run: (reader: CatalogThread) => Promise<void>;
   readonly reject: (error: unknown) => void;
 }
 
 function startReader(path: string): Reader {
-  const thread = startCatalogThread({ role: 'reader', path });
+  const thread = startCatalogThread({ role: 'reader' });
   return { thread, path, busy: false, opening: true, timer: null };
 }
 
@@ -99,10 +98,10 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
 
   const run = async (reader: Reader, work: Waiting) => {
     try {
-      if (reader.opening) await reader.thread.ask({ type: 'open' });
+      if (reader.opening) await reader.thread.call('open', reader.path);
       reader.opening = false;
       next();
-      work.resolve(await reader.thread.ask(work.request));
+      await work.run(reader.thread);
     } catch (thrown) {
       work.reject(thrown);
     }
@@ -130,14 +129,14 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
   }
 
   return {
-    ask: (request) => {
+    run: (work) => {
       if (closed) return Promise.reject(new AgentError('stopped', 'the catalog is closed'));
       if (waiting.length >= waitingMax)
         return Promise.reject(
           new AgentError('overloaded', `${waiting.length} queries wait for the catalog`),
         );
       return new Promise((resolve, reject) => {
-        waiting.push({ request, resolve, reject });
+        waiting.push({ run: (reader) => work(reader).then(resolve), reject });
         next();
       });
     },

@@ -14,20 +14,14 @@ import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { inlineIfSmall, inlineQueries } from '../catalog/inline-queries.ts';
+import { transferOf } from '../system/call-protocol.ts';
 import type { CatalogStore, IndexedResult, LogStore } from './api.ts';
-import {
-  type Applied,
-  applyRequest,
-  type Opened,
-  transferOf,
-  unpackResults,
-} from './catalog-protocol.ts';
+import { packRun, unpackResults } from './catalog-protocol.ts';
 import { createCatalogReaders } from './catalog-readers.ts';
 import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
 import { createDisk, diskError } from './disk.ts';
 import { createInlineQueries } from './inline-queries.ts';
 import { createRedundantFile, openRedundantFile, type RedundantFile } from './redundant-file.ts';
-import type { SnapshotStats } from './snapshot-file.ts';
 import { unsyncedMark } from './synced-files.ts';
 
 export interface CatalogStoreOptions {
@@ -141,14 +135,22 @@ function checkAgainstLog(
 }
 
 async function startWriter(path: string): Promise<{ writer: CatalogThread; applied: LogIndex }> {
-  const writer = startCatalogThread({ role: 'writer', path });
+  const writer = startCatalogThread({ role: 'writer' });
   try {
-    const { appliedIndex } = (await writer.ask({ type: 'open' })) as Opened;
-    return { writer, applied: appliedIndex };
+    return { writer, applied: await writer.call('open', path) };
   } catch (thrown) {
     await writer.end();
     const { code, message } = asAgentError(thrown);
     throw new AgentError(code, `${path}: ${message}`, { cause: thrown });
+  }
+}
+
+/** Lets the writer finish its calls and close its database, then terminates it. */
+async function closeWriter(writer: CatalogThread): Promise<void> {
+  try {
+    if (writer.failure() === null) await writer.call('close');
+  } finally {
+    await writer.end();
   }
 }
 
@@ -159,10 +161,10 @@ async function startWriter(path: string): Promise<{ writer: CatalogThread; appli
 async function writeAnew(dir: string, current: RedundantFile<Current>, writer: CatalogThread) {
   const number = current.value().number + 1;
   const path = join(dir, fileName(number));
-  const copy = (await writer.ask({ type: 'snapshot', dir, alone: true })) as SnapshotStats;
-  await writer.ask({ type: 'restore', snapshot: copy.path, path });
+  const copy = await writer.call('snapshot', dir, true);
+  await writer.call('restore', copy.path, path);
   await current.write({ number, previous: null });
-  await writer.ask({ type: 'switch', path });
+  await writer.call('open', path);
   await removeOthers(dir, current.value());
   await removeSnapshots(dir);
 }
@@ -210,7 +212,7 @@ async function openNamed(
   try {
     checkAgainstLog(path(), applied, log);
     await measure();
-    if (isSmall) await writer.ask({ type: 'verify' });
+    if (isSmall) await writer.call('verify');
     if (existsSync(unsyncedMark(path()))) await writeAnew(dir, current, writer);
   } catch (thrown) {
     await writer.end();
@@ -231,8 +233,9 @@ async function openNamed(
       if (last === undefined) return [];
       const durable = log.lastIndex();
       assert(last <= durable, `entry ${last} is applied while the log is durable to ${durable}`);
-      const request = applyRequest(entries);
-      const answer = (await writer.ask(request, transferOf(request.block))) as Applied;
+      const { block, previousIndex } = packRun(entries);
+      const transfer = transferOf(block);
+      const answer = await writer.callWith({ transfer }, 'apply', block, previousIndex);
       applied = last;
       unmeasuredBytes += entries.reduce((sum, { data }) => sum + data.length, 0);
       // An entry takes a few times its own size in the database.
@@ -240,7 +243,7 @@ async function openNamed(
       changed = answer.changedIndex;
       control = answer.controlIndex;
       onRowsChanged(answer.changedRows);
-      return unpackResults(answer.results, request.previousIndex + 1);
+      return unpackResults(answer.results, previousIndex + 1);
     });
 
   const install: CatalogStore['install'] = (snapshot) =>
@@ -249,14 +252,10 @@ async function openNamed(
       const { number, previous } = current.value();
       // Databases are never overwritten: one above every number in use.
       const next = Math.max(number, previous?.number ?? 0) + 1;
-      const index = (await writer.ask({
-        type: 'restore',
-        snapshot,
-        path: join(dir, fileName(next)),
-      })) as LogIndex;
+      const index = await writer.call('restore', snapshot, join(dir, fileName(next)));
       const before = previous?.number ?? number;
       await current.write({ number: next, previous: { number: before, installedIndex: index } });
-      const { appliedIndex } = (await writer.ask({ type: 'switch', path: path() })) as Opened;
+      const appliedIndex = await writer.call('open', path());
       assert(appliedIndex === index, `${path()} holds ${appliedIndex} after installing ${index}`);
       applied = index;
       control = index;
@@ -277,29 +276,30 @@ async function openNamed(
     },
     apply,
     query: async (name, args) => {
-      const request = { type: 'query', name, args } as const;
+      const request = { name, args };
       const isInline = inlineQueries.has(name) || (isSmall && inlineIfSmall.has(name));
-      const answer = (isInline ? await inline.ask(request) : null) ?? (await readers.ask(request));
+      const answer =
+        (isInline ? await inline.ask(request) : null) ??
+        (await readers.run((reader) => reader.call('query', request)));
       return answer as IndexedResult<typeof name>;
     },
-    revive: (how) => exclusive(async () => (await writer.ask({ type: 'revive', how })) as number),
-    digest: () => exclusive(async () => (await writer.ask({ type: 'digest' })) as string),
+    revive: (how) => exclusive(() => writer.call('revive', how)),
+    digest: () => exclusive(() => writer.call('digest')),
     checkpoint: () =>
       exclusive(async () => {
-        const index = (await writer.ask({ type: 'checkpoint' })) as LogIndex;
+        const index = await writer.call('checkpoint');
         await settle(false);
         await measure();
         return index;
       }),
-    verify: async () => void (await readers.ask({ type: 'verify' })),
-    snapshot: async ({ alone } = { alone: false }) => {
-      return (await readers.ask({ type: 'snapshot', dir, alone })) as SnapshotStats;
-    },
+    verify: () => readers.run((reader) => reader.call('verify')),
+    snapshot: ({ alone } = { alone: false }) =>
+      readers.run((reader) => reader.call('snapshot', dir, alone)),
     install,
     close: async () => {
       try {
         await readers.close();
-        await exclusive(() => writer.close());
+        await exclusive(() => closeWriter(writer));
       } finally {
         await current.close();
       }

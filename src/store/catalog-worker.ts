@@ -8,18 +8,18 @@ import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { parentPort, workerData } from 'node:worker_threads';
+import { workerData } from 'node:worker_threads';
 import { present } from '../base/assert.ts';
 import { AgentError } from '../base/error.ts';
 import { type CheckedCatalog, openCatalog } from '../catalog/catalog.ts';
 import { type QueryName, type QueryRequest, queries } from '../catalog/queries.ts';
+import { serveThread } from '../system/call-server.ts';
 import { unpackEntries } from '../wire/entry-block.ts';
+import type { IndexedResult } from './api.ts';
 import {
-  type Applied,
-  type Asked,
-  failed,
+  type CatalogFunctions,
+  catalogErrorOf,
   packResults,
-  type Request,
   type WorkerInput,
 } from './catalog-protocol.ts';
 import { readSnapshot, writeSnapshot } from './snapshot-file.ts';
@@ -126,75 +126,56 @@ function restore(snapshot: string, path: string): number {
   }
 }
 
-function createThread(input: WorkerInput) {
-  let path = input.path;
-  let connection: Connection | null = null;
-  const open = (at: string) => {
+const { role } = workerData as WorkerInput;
+let openPath = '';
+let connection: Connection | null = null;
+const opened = (): Connection => present(connection, 'an open catalog');
+
+function query<Name extends QueryName>({ name, args }: QueryRequest<Name>): IndexedResult<Name> {
+  const { db, catalog } = opened();
+  const run = queries[name];
+  if (run === undefined) throw new AgentError('bad-request', `no catalog query '${name}'`);
+  return reading(db, () => {
+    const appliedIndex = catalog.appliedIndex();
+    return { value: run(db, args), appliedIndex };
+  });
+}
+
+const functions: CatalogFunctions = {
+  open: (path) => {
     if (connection !== null) close(connection);
     connection = null;
-    path = at;
-    connection = input.role === 'writer' ? openWriter(path) : openReader(path);
-    return { appliedIndex: connection.catalog.appliedIndex() };
-  };
-  const query = <Name extends QueryName>(
-    { db, catalog }: Connection,
-    { name, args }: QueryRequest<Name>,
-  ) => {
-    const run = queries[name];
-    if (run === undefined) throw new AgentError('bad-request', `no catalog query '${name}'`);
+    openPath = path;
+    connection = role === 'writer' ? openWriter(path) : openReader(path);
+    return connection.catalog.appliedIndex();
+  },
+  apply: (block, previousIndex) => {
+    const { catalog } = opened();
+    return {
+      results: packResults(catalog.apply(unpackEntries(block, previousIndex))),
+      changedIndex: catalog.changedIndex(),
+      controlIndex: catalog.controlIndex(),
+      changedRows: catalog.changedRows(),
+    };
+  },
+  revive: (how) => opened().catalog.revive(how),
+  digest: () => opened().catalog.digest(),
+  checkpoint: () => checkpoint(opened()),
+  verify: () => verify(opened(), openPath),
+  restore,
+  query,
+  snapshot: (dir, alone) => {
+    const { db, catalog } = opened();
     return reading(db, () => {
-      const appliedIndex = catalog.appliedIndex();
-      return { value: run(db, args), appliedIndex };
-    });
-  };
-  const snapshot = ({ db, catalog }: Connection, dir: string, alone: boolean) =>
-    reading(db, () => {
       const index = catalog.appliedIndex();
       const target = join(dir, `${index}-${randomUUID()}.snapshot`);
       return writeSnapshot(target, index, catalog.dump(), alone ? () => Infinity : undefined);
     });
-  return (request: Request): unknown => {
-    if (request.type === 'open') return open(input.path);
-    if (request.type === 'switch') return open(request.path);
-    if (request.type === 'restore') return restore(request.snapshot, request.path);
-    const now = present(connection, 'an open catalog');
-    switch (request.type) {
-      case 'apply': {
-        const entries = unpackEntries(request.block, request.previousIndex);
-        const results = packResults(now.catalog.apply(entries));
-        const { changedIndex, controlIndex, changedRows } = now.catalog;
-        return {
-          results,
-          changedIndex: changedIndex(),
-          controlIndex: controlIndex(),
-          changedRows: changedRows(),
-        } satisfies Applied;
-      }
-      case 'revive':
-        return now.catalog.revive(request.how);
-      case 'digest':
-        return now.catalog.digest();
-      case 'checkpoint':
-        return checkpoint(now);
-      case 'verify':
-        return verify(now, path);
-      case 'query':
-        return query(now, request);
-      case 'snapshot':
-        return snapshot(now, request.dir, request.alone);
-      case 'close':
-        if (now.files !== null) checkpoint(now);
-        return close(now);
-    }
-  };
-}
+  },
+  close: () => {
+    if (role === 'writer') checkpoint(opened());
+    close(opened());
+  },
+};
 
-const port = present(parentPort, 'the port to the main thread');
-const answer = createThread(workerData as WorkerInput);
-port.on('message', ({ id, request }: Asked) => {
-  try {
-    port.postMessage({ id, ok: true, value: answer(request) });
-  } catch (thrown) {
-    port.postMessage(failed(id, thrown));
-  }
-});
+serveThread(functions, catalogErrorOf);

@@ -4,7 +4,8 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Ms } from '../base/brand.ts';
-import type { Request } from './catalog-protocol.ts';
+import type { QueryName, QueryRequest } from '../catalog/queries.ts';
+import type { IndexedResult } from './api.ts';
 import type { CatalogThread } from './catalog-thread.ts';
 
 /** With more concurrent queries than this, reader threads are worth their cost. */
@@ -15,11 +16,11 @@ const pollMs: Ms = 5;
 
 export interface InlineQueries {
   /** The writer's result, or null if the writer is busy and the caller must use a reader. */
-  ask(request: Request): Promise<unknown>;
+  ask(request: QueryRequest): Promise<IndexedResult<QueryName> | null>;
 }
 
 export function createInlineQueries(
-  writer: Pick<CatalogThread, 'ask' | 'pending'>,
+  writer: Pick<CatalogThread, 'call' | 'pending'>,
   /** Whether a reader is running and can answer immediately. */
   hasReader: () => boolean,
 ): InlineQueries {
@@ -33,7 +34,7 @@ export function createInlineQueries(
       }
       asked += 1;
       try {
-        return await writer.ask(request);
+        return await writer.call('query', request);
       } finally {
         asked -= 1;
       }

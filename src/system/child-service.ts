@@ -8,7 +8,8 @@ import { readFile } from 'node:fs/promises';
 import { constants, setPriority } from 'node:os';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
-import type { Call, Functions, Reply } from './child-server.ts';
+import type { Functions } from './call-protocol.ts';
+import { type Caller, type CallOptions, type Calls, createCaller } from './caller.ts';
 
 export interface ChildOptions {
   /** For error messages. */
@@ -24,19 +25,15 @@ export interface ChildOptions {
   readonly megabytesMax?: number;
 }
 
-export interface ChildService<F extends Functions<F>> {
-  call<Name extends keyof F & string>(
-    name: Name,
-    ...args: Parameters<F[Name]>
-  ): Promise<Awaited<ReturnType<F[Name]>>>;
+export interface ChildService<F extends Functions<F>> extends Calls<F> {
   isRunning(): boolean;
   /** Ends the child for good. */
   stop(): Promise<void>;
 }
 
-interface Running {
+interface Running<F extends Functions<F>> {
   readonly child: ChildProcess;
-  readonly pending: Map<number, PromiseWithResolvers<unknown>>;
+  readonly caller: Caller<F>;
   readonly exited: Promise<void>;
   kill(why: AgentError): void;
 }
@@ -52,14 +49,14 @@ async function megabytesOf(pid: number | undefined): Promise<number> {
   return Number(/^VmRSS:\s*(\d+)/m.exec(status)?.[1] ?? 0) / 1024;
 }
 
-function launch({ name, file, input = null, env, megabytesMax }: ChildOptions): Running {
+function launch<F extends Functions<F>>(options: ChildOptions, onIdle: () => void): Running<F> {
+  const { name, file, input = null, env, megabytesMax, callMsMax } = options;
   const child = fork(file, [JSON.stringify(input)], {
     env: { ...process.env, ...env },
     execArgv: megabytesMax === undefined ? [] : [`--max-old-space-size=${megabytesMax}`],
     serialization: 'advanced',
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });
-  const pending: Running['pending'] = new Map();
   const { promise: exited, resolve: onExited } = Promise.withResolvers<void>();
   const tooLarge = new AgentError('too-large', `${name} needed over ${megabytesMax} MB of memory`);
   let cause: AgentError | null = null;
@@ -68,8 +65,21 @@ function launch({ name, file, input = null, env, megabytesMax }: ChildOptions): 
     cause ??= why;
     child.kill('SIGKILL');
   };
+  const late = (): void =>
+    kill(new AgentError('timeout', `${name} took longer than ${callMsMax / 1000} s`));
+  const caller = createCaller<F>({
+    name,
+    pendingMax,
+    onIdle,
+    deadline: { ms: callMsMax, onMissed: late },
+    // One call may crash the child, which must have answered the earlier ones by then.
+    batches: false,
+    // A failed send means that the child has died, and its exit fails the call.
+    send: (requests) => child.send?.(requests, () => undefined),
+  });
   const checkMemory = async (): Promise<void> => {
-    if (pending.size > 0 && (await megabytesOf(child.pid)) > (megabytesMax ?? 0)) kill(tooLarge);
+    if (caller.pending() > 0 && (await megabytesOf(child.pid)) > (megabytesMax ?? 0))
+      kill(tooLarge);
   };
   const watch = megabytesMax === undefined ? undefined : setInterval(checkMemory, memoryCheckMs);
   const end = (how: string): void => {
@@ -77,16 +87,13 @@ function launch({ name, file, input = null, env, megabytesMax }: ChildOptions): 
     if (stderr.includes('out of memory') && megabytesMax !== undefined) cause ??= tooLarge;
     const lastError = /^\w*Error\b.*/m.exec(stderr)?.[0];
     cause ??= new AgentError('unavailable', `${name} ended: ${lastError ?? how}`);
-    for (const call of pending.values()) call.reject(cause);
+    caller.fail(cause);
     onExited();
   };
   child.stderr?.on('data', (text) => {
     stderr = `${stderr}${text}`.slice(-stderrCharactersMax);
   });
-  child.on('message', ({ id, value, error }: Reply) => {
-    if (error === undefined) pending.get(id)?.resolve(value);
-    else pending.get(id)?.reject(new AgentError(error.code, error.message));
-  });
+  child.on('message', caller.receive);
   child.on('error', (error) => {
     if (child.pid === undefined) end(error.message);
   });
@@ -96,17 +103,16 @@ function launch({ name, file, input = null, env, megabytesMax }: ChildOptions): 
   } catch {
     // The agent already runs at a lower priority, which the child inherits.
   }
-  return { child, pending, exited, kill };
+  return { child, caller, exited, kill };
 }
 
 export function createChildService<F extends Functions<F>>(options: ChildOptions): ChildService<F> {
-  const { name, idleMs, callMsMax } = options;
-  let running: Running | null = null;
+  const { name, idleMs } = options;
+  let running: Running<F> | null = null;
   /** Two children must not use the same files, so the next one waits for this. */
   let ending: Promise<void> | null = null;
   let idle: NodeJS.Timeout | undefined;
   let isStopped = false;
-  let lastId = 0;
 
   async function end(): Promise<void> {
     clearTimeout(idle);
@@ -120,42 +126,32 @@ export function createChildService<F extends Functions<F>>(options: ChildOptions
     clearTimeout(slow);
   }
 
-  function start(): Running {
-    const started = launch(options);
+  function start(): Running<F> {
+    const started = launch<F>(options, () => {
+      if (running === started) idle = setTimeout(end, idleMs).unref();
+    });
     void started.exited.then(() => {
       if (running === started) running = null;
     });
     return started;
   }
 
-  async function call(method: string, ...args: unknown[]): Promise<unknown> {
+  async function callWith<Name extends keyof F & string>(
+    how: CallOptions,
+    method: Name,
+    ...args: Parameters<F[Name]>
+  ): Promise<Awaited<ReturnType<F[Name]>>> {
     await ending;
+    how.signal?.throwIfAborted();
     if (isStopped) throw new AgentError('stopped', `${name} was stopped`);
     running ??= start();
-    const { child, pending, kill } = running;
-    if (pending.size >= pendingMax)
-      throw new AgentError('overloaded', `${pendingMax} requests wait for ${name}`);
     clearTimeout(idle);
-    const id = ++lastId;
-    const reply = Promise.withResolvers<unknown>();
-    pending.set(id, reply);
-    const late = (): void =>
-      kill(new AgentError('timeout', `${name} took longer than ${callMsMax / 1000} s`));
-    const deadline = setTimeout(late, callMsMax);
-    // A failed send means that the child has died, and its exit fails the call.
-    child.send?.({ id, method, args } satisfies Call, () => undefined);
-    try {
-      return await reply.promise;
-    } finally {
-      clearTimeout(deadline);
-      pending.delete(id);
-      if (running?.pending === pending && pending.size === 0)
-        idle = setTimeout(end, idleMs).unref();
-    }
+    return running.caller.callWith(how, method, ...args);
   }
 
   return {
-    call: call as ChildService<F>['call'],
+    call: (method, ...args) => callWith({}, method, ...args),
+    callWith,
     isRunning: () => running !== null,
     stop: () => {
       isStopped = true;

@@ -2,24 +2,24 @@
 import { expect, test } from 'vitest';
 import { createInlineQueries } from '../../../src/store/inline-queries.ts';
 
-const stats = { type: 'query', name: 'stats', args: {} } as const;
+const stats = { name: 'stats', args: {} } as const;
 
 function writerThat(isBusy: () => boolean) {
   let asked = 0;
-  const ask = async () => {
+  const call = async () => {
     asked += 1;
     await new Promise(setImmediate);
     asked -= 1;
-    return 'answer';
+    return 'answer' as never;
   };
-  return { ask, pending: () => asked + Number(isBusy()) };
+  return { call, pending: () => asked + Number(isBusy()) };
 }
 
 test('an idle writer answers a few at once, and no more', async () => {
   const idle = writerThat(() => false);
   const brief = createInlineQueries(idle, () => true);
   const answers = await Promise.all(Array.from({ length: 300 }, () => brief.ask(stats)));
-  expect(answers.filter((answer) => answer === 'answer')).toHaveLength(4);
+  expect(answers.filter((answer) => answer !== null)).toHaveLength(4);
   expect(answers.filter((answer) => answer === null)).toHaveLength(296);
 });
 

@@ -2,7 +2,7 @@ import { readdir, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
-import { failed } from '../../../src/store/catalog-protocol.ts';
+import { catalogErrorOf } from '../../../src/store/catalog-protocol.ts';
 import { diskFreeBytesMin } from '../../../src/store/disk.ts';
 import { writeSnapshot } from '../../../src/store/snapshot-file.ts';
 import { needs } from '../../machine.ts';
@@ -19,7 +19,7 @@ test('a disk that fills up meanwhile is told as such between the threads', (cont
     } catch (error) {
       thrown = error;
     }
-    expect(failed(1, thrown)).toMatchObject({ ok: false, code: 'disk-full', system: 'ENOSPC' });
+    expect(catalogErrorOf(thrown)).toMatchObject({ code: 'disk-full', system: 'ENOSPC' });
     expect(await readdir(dir)).toEqual([]);
   }));
 

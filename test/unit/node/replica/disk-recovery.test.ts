@@ -1,4 +1,5 @@
 /** When an agent whose store has failed looks at its disk again, and when it asks for a new start. */
+
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,17 +12,14 @@ import {
   startsInRow,
   takesWrites,
 } from '../../../../src/node/replica/disk-recovery.ts';
-import { failed, thrownBy } from '../../../../src/store/catalog-protocol.ts';
+import { catalogErrorOf } from '../../../../src/store/catalog-protocol.ts';
 import { diskError } from '../../../../src/store/disk.ts';
+import { deserializeError } from '../../../../src/system/call-protocol.ts';
 
 const minute = 60_000;
 const coded = (code: string): Error => Object.assign(new Error(code), { code });
 /** As it arrives from the thread of the catalog. */
-const fromCatalog = (thrown: unknown): AgentError => {
-  const answer = failed(1, thrown);
-  if (answer.ok) throw new Error('an error became an answer');
-  return thrownBy(answer);
-};
+const fromCatalog = (thrown: unknown): AgentError => deserializeError(catalogErrorOf(thrown));
 const sqlite = (errcode: number): Error => Object.assign(new Error('sqlite'), { errcode });
 
 test.each([
