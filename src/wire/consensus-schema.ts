@@ -194,3 +194,11 @@ export const messageSchema = z.discriminatedUnion('type', [
   ...fetching,
   ...handover,
 ]);
+
+/**
+ * zod compiles an object schema when it first parses an object. A failover is the first use of up
+ * to eight of these, one after the other, so a node compiles them at its start.
+ */
+export function compileFailoverSchemas(): void {
+  for (const schema of [...votes, ...replication]) schema.safeParse({});
+}

@@ -5,12 +5,14 @@
  * handler is registered. No exception from the frame or gossip handlers reaches the mesh, where it
  * would end the process. Until the replica exists, only `hello` is answered.
  */
+
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Clock } from '../../base/clock.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
 import type { Event } from '../../consensus/api.ts';
 import type { MeshHandlers } from '../../mesh/api.ts';
 import { decodeMessage } from '../../wire/consensus-message.ts';
+import { compileFailoverSchemas } from '../../wire/consensus-schema.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 import { decodeGossip, type Gossip } from '../../wire/gossip.ts';
 import type { Certificate } from '../../wire/member.ts';
@@ -76,6 +78,7 @@ const introductionMs = 5000;
 
 export function createPeerService(deps: PeerServiceDeps): PeerService {
   const { clock, metrics } = deps;
+  compileFailoverSchemas();
   const answers = new Map<string, { need: Need; answer: RequestHandler }>();
   const greeted = new Map<PeerId, number>();
   let watcher: PeerWatcher | null = null;
