@@ -33,3 +33,6 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'placements.survey',
   'placements.unsettled',
 ]);
+
+/** Queries that read one row by its key. */
+export const lookups: ReadonlySet<QueryName> = new Set(['pins.get', 'tombstones.get', 'index.get']);

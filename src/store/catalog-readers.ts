@@ -12,10 +12,15 @@ import { type CatalogThread, startCatalogThread } from './catalog-thread.ts';
 const waitingMax = 1024;
 /** Most queries finish sooner than this, so only a longer wait starts another thread. */
 const growAfterMs: Ms = 250;
+/** Lookups that a reader takes in one message. */
+const lookupsMax = 64;
 
 export interface CatalogReaders {
-  /** Gives `work` the next free reader. */
-  run<T>(work: (reader: CatalogThread) => Promise<T>): Promise<T>;
+  /**
+   * Gives `work` the next free reader. Lookups, which read one row, share a reader with those that
+   * wait next to them: otherwise each would take a turn of the main thread's event loop.
+   */
+  run<T>(work: (reader: CatalogThread) => Promise<T>, how?: { isLookup: boolean }): Promise<T>;
   /** Whether a reader is running; otherwise a query must wait for a thread to start. */
   any(): boolean;
   /** Later queries use the database at `path`. */
@@ -39,6 +44,7 @@ interface Reader {
 }
 
 interface Waiting {
+  readonly isLookup: boolean;
   readonly run: (reader: CatalogThread) => Promise<void>;
   readonly reject: (error: unknown) => void;
 }
@@ -96,14 +102,14 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
     return null;
   };
 
-  const run = async (reader: Reader, work: Waiting) => {
+  const run = async (reader: Reader, batch: readonly Waiting[]) => {
     try {
       if (reader.opening) await reader.thread.call('open', reader.path);
       reader.opening = false;
       next();
-      await work.run(reader.thread);
+      await Promise.all(batch.map((work) => work.run(reader.thread).catch(work.reject)));
     } catch (thrown) {
-      work.reject(thrown);
+      for (const work of batch) work.reject(thrown);
     }
     free(reader);
   };
@@ -119,24 +125,25 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
         return;
       }
       if (reader === null) return;
-      const work = waiting.shift();
-      if (work === undefined) return;
+      let lookups = 0;
+      while (lookups < lookupsMax && waiting[lookups]?.isLookup) lookups += 1;
+      const batch = waiting.splice(0, Math.max(1, lookups));
       if (reader.timer !== null) clearTimeout(reader.timer);
       reader.timer = null;
       reader.busy = true;
-      void run(reader, work);
+      void run(reader, batch);
     }
   }
 
   return {
-    run: (work) => {
+    run: (work, { isLookup } = { isLookup: false }) => {
       if (closed) return Promise.reject(new AgentError('stopped', 'the catalog is closed'));
       if (waiting.length >= waitingMax)
         return Promise.reject(
           new AgentError('overloaded', `${waiting.length} queries wait for the catalog`),
         );
       return new Promise((resolve, reject) => {
-        waiting.push({ run: (reader) => work(reader).then(resolve), reject });
+        waiting.push({ isLookup, run: (reader) => work(reader).then(resolve), reject });
         next();
       });
     },

@@ -13,7 +13,7 @@ import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import type { LogIndex, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
-import { inlineIfSmall, inlineQueries } from '../catalog/inline-queries.ts';
+import { inlineIfSmall, inlineQueries, lookups } from '../catalog/inline-queries.ts';
 import { transferOf } from '../system/call-protocol.ts';
 import type { CatalogStore, IndexedResult, LogStore } from './api.ts';
 import { packRun, unpackResults } from './catalog-protocol.ts';
@@ -278,9 +278,10 @@ async function openNamed(
     query: async (name, args) => {
       const request = { name, args };
       const isInline = inlineQueries.has(name) || (isSmall && inlineIfSmall.has(name));
+      const how = { isLookup: lookups.has(name) };
       const answer =
         (isInline ? await inline.ask(request) : null) ??
-        (await readers.run((reader) => reader.call('query', request)));
+        (await readers.run((reader) => reader.call('query', request), how));
       return answer as IndexedResult<typeof name>;
     },
     revive: (how) => exclusive(() => writer.call('revive', how)),
