@@ -2,14 +2,16 @@
 import { BlockList, isIP } from 'node:net';
 
 const loopback = new BlockList();
+// Also matches the IPv4-mapped addresses of this subnet.
 loopback.addSubnet('127.0.0.0', 8, 'ipv4');
 loopback.addAddress('::1', 'ipv6');
 
 export function isLoopback(host: string): boolean {
   if (host === 'localhost') return true;
   const family = isIP(host);
-  if (family === 0) return false;
-  return loopback.check(host, family === 4 ? 'ipv4' : 'ipv6');
+  // This runs for every HTTP request, and a BlockList check allocates a native object.
+  if (family === 4) return host.startsWith('127.');
+  return family === 6 && loopback.check(host, 'ipv6');
 }
 
 /** A URL's host name, without the brackets of an IPv6 address. */
