@@ -12,9 +12,9 @@ import { statement } from './query.ts';
 export interface Counters {
   get(name: string): number;
   add(name: string, delta: number): void;
-  /** A copy to return to when a batch is refused. */
-  mark(): ReadonlyMap<string, number>;
-  returnTo(mark: ReadonlyMap<string, number>): void;
+  /** A position to return to when a batch is refused. It is valid until `flush` or `load`. */
+  mark(): number;
+  returnTo(mark: number): void;
   flush(): void;
   load(): void;
   /** Counts everything again from the rows. */
@@ -56,12 +56,15 @@ const countAll = [...sources]
 export function createCounters(db: DatabaseSync): Counters {
   let totals = new Map<string, number>();
   let changed = new Set<string>();
+  /** The value before each unwritten change. */
+  const undo: { readonly name: string; readonly value: number }[] = [];
   const write = db.prepare(
     `INSERT INTO counters (name, value) VALUES (?, ?)
      ON CONFLICT (name) DO UPDATE SET value = excluded.value`,
   );
   const all = db.prepare('SELECT name, value FROM counters ORDER BY name');
   const set = (name: string, value: number): void => {
+    undo.push({ name, value: totals.get(name) ?? 0 });
     totals.set(name, value);
     changed.add(name);
   };
@@ -70,17 +73,19 @@ export function createCounters(db: DatabaseSync): Counters {
     add: (name, delta) => {
       if (delta !== 0) set(name, (totals.get(name) ?? 0) + delta);
     },
-    mark: () => new Map(totals),
+    mark: () => undo.length,
     returnTo: (mark) => {
-      totals = new Map(mark);
+      for (const { name, value } of undo.splice(mark).reverse()) totals.set(name, value);
     },
     flush: () => {
       for (const name of changed) write.run(name, totals.get(name) ?? 0);
       changed = new Set();
+      undo.length = 0;
     },
     load: () => {
       totals = new Map(all.all().map((row) => [String(row.name), Number(row.value)]));
       changed = new Set();
+      undo.length = 0;
       for (const name of sources.keys()) if (!totals.has(name)) set(name, 0);
     },
     recount: () => {
