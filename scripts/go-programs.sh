@@ -67,14 +67,14 @@ folder_of_build() {
   echo "$root/${sum:0:16}"
 }
 
-# build FOLDER [LINKER-FLAGS]: compiles the tools of the module there into the cache folder $dir; a
-# half-built file never shows.
+# build FOLDER [GO-FLAG...]: compiles the tools of the module there into the cache folder $dir; a
+# half-built file never shows. cgo=1 allows C code.
 build() {
   local started=$SECONDS part
   part=$(mktemp -d "$dir/.part-XXXXXX")
   say "building $1 (1 to 4 minutes on 2 cores, the first time with downloads)"
-  (cd "$1" && GOFLAGS='' GOTOOLCHAIN=local GOWORK=off CGO_ENABLED=0 \
-    "$go_command" build -buildvcs=false -trimpath -ldflags="-s -w ${2:-}" -o "$part" tool) >&2 ||
+  (cd "$1" && GOFLAGS='' GOTOOLCHAIN=local GOWORK=off CGO_ENABLED=${cgo:-0} \
+    "$go_command" build -buildvcs=false -trimpath -ldflags='-s -w' "${@:2}" -o "$part" tool) >&2 ||
     { rm -rf "$part"; fail "building $1 failed"; }
   mv -f "$part"/* "$dir/"
   rmdir "$part"

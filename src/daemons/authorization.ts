@@ -33,9 +33,14 @@ export function managedEndpoint(url: string, options: DaemonOptions): Endpoint {
  * Turns a 401 or 403 into a finding, because the daemon answers and a restart would not help.
  * Rethrows any other error. `peerId` is null for an external daemon.
  */
-export function refusalFinding(thrown: unknown, type: DaemonType, peerId: string | null): Finding {
+export function refusalFinding(
+  thrown: unknown,
+  type: DaemonType,
+  peerId: string | null,
+  source = `daemons.${type}.auth`,
+): Finding {
   if (!(thrown instanceof AgentError) || thrown.code !== 'unauthorized') throw thrown;
-  const text = `it refuses the agent's credentials; check daemons.${type}.auth (${thrown.message})`;
+  const text = `it refuses the agent's credentials; check ${source} (${thrown.message})`;
   return {
     ready: true,
     version: null,

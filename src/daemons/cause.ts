@@ -48,7 +48,8 @@ export function failureOf(thrown: unknown): { cause: Cause; detail: string } {
 }
 
 /** Whether this is the line in which a Go program reports why it crashed. */
-export const isCrash = (line: string): boolean => /^(fatal error|panic): /.test(line);
+export const isCrash = (line: string): boolean =>
+  /^(fatal error|panic|runtime\/cgo|SIG[A-Z]+): /.test(line);
 
 const stackFrame = /^\s+\S+\.(go|s):\d+/;
 const logLine = /^\d{4}[-/]\d\d[-/]\d\d[T ]/;

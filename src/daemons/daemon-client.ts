@@ -40,6 +40,7 @@ export interface Ask {
 
 export interface DaemonClient {
   readonly url: string;
+  readonly authorization: Endpoint['authorization'];
   /** One JSON document. */
   json<T>(schema: z.ZodType<T>, ask: Ask): Promise<T>;
   /** The same; null where there is none (404). */
@@ -221,6 +222,7 @@ export function createDaemonClient(endpoint: Endpoint, connections = connections
 
   return {
     url: endpoint.url,
+    authorization: endpoint.authorization,
     json: (schema, ask) => asked(ask, (opened, where) => documentOf(schema, opened, ask, where)),
     found: (schema, ask) =>
       asked(ask, async (opened, where) => {

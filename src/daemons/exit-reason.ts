@@ -25,19 +25,28 @@ export interface Course {
 export const howOf = ({ code, signal }: ProcessEnd): string =>
   signal ?? (code === null ? 'went away' : `exit code ${code}`);
 
+/** Cuts out the middle, because a Go error ends with its innermost cause. */
+function shortened(text: string, max: number): string {
+  if (text.length <= max) return text;
+  const head = `${text.slice(0, max / 4)} ... `;
+  return (head + text.slice(head.length - max)).toWellFormed();
+}
+
 export async function exitReason(
   { adapter, output, outputFrom, oomBefore }: Course,
   end: ProcessEnd,
 ): Promise<{ readonly cause: Cause; readonly detail: string }> {
   const printed = await output.after(outputFrom, linesMax);
-  const lines = printed.lines.map((line) => line.slice(0, charactersMax));
+  const lines = printed.lines.map((line) => shortened(line, charactersMax));
   // A crashing Go program prints the reason before its stack traces, which may be long.
-  const crash = lines.findLast(isCrash);
+  // A signal's name may follow the line that explains it.
+  const crashes = lines.filter(isCrash);
+  const crash = crashes.findLast((line) => !line.startsWith('SIG')) ?? crashes.at(-1);
   const tail = [...(crash === undefined ? [] : [crash]), ...lines.slice(-tailLines)];
   const exit = { ...end, logTail: tail.join('\n') };
   const oomKilled = oomBefore !== null && (oomKills() ?? 0) > oomBefore;
   const known = end.signal === null ? adapter.classify(exit) : null;
   const lastLine = crash ?? lastOutput(tail);
   const detail = lastLine === null ? howOf(end) : `${howOf(end)}; last output: ${lastLine}`;
-  return { cause: known ?? causeOfExit(exit, oomKilled), detail: detail.slice(0, detailMax) };
+  return { cause: known ?? causeOfExit(exit, oomKilled), detail: shortened(detail, detailMax) };
 }

@@ -7,7 +7,7 @@ import type { Clock } from '../base/clock.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import { hideCredentials } from '../base/secrets.ts';
 import type { EmitEvent } from '../wire/event.ts';
-import type { Daemon, DaemonAdapter, DaemonView, Endpoint } from './api.ts';
+import type { Daemon, DaemonAdapter, DaemonType, DaemonView, Endpoint } from './api.ts';
 import { authorizationOf, readSecret } from './authorization.ts';
 import type { DaemonOptions } from './options.ts';
 import { createProber } from './prober.ts';
@@ -26,12 +26,18 @@ export interface ExternalDeps {
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
+/** The paths that the adapters append themselves, and that people copy along with an address. */
+const apiPaths: Partial<Record<DaemonType, RegExp>> = { ipfs: /\/api\/v0$/, lotus: /\/rpc\/v\d$/ };
+
 /** Builds the endpoint with its credentials. Throws if one of the files cannot be read. */
-export function externalEndpoint(options: DaemonOptions): Endpoint {
+export function externalEndpoint(type: DaemonType, options: DaemonOptions): Endpoint {
   const { url = '', tls } = options;
   return {
     // A login in the URL is never sent, and errors would show it.
-    url: url.replace(/\/\/[^/]*@/, '//').replace(/\/+$/, ''),
+    url: url
+      .replace(/\/\/[^/]*@/, '//')
+      .replace(/\/+$/, '')
+      .replace(apiPaths[type] ?? '', ''),
     authorization: authorizationOf(options),
     tls:
       tls === undefined
@@ -63,7 +69,7 @@ export function createExternalDaemon(deps: ExternalDeps): Daemon {
   function endpoint(): Endpoint | null {
     try {
       broken = null;
-      return externalEndpoint(options);
+      return externalEndpoint(type, options);
     } catch (thrown) {
       broken = errorText(thrown);
       return null;

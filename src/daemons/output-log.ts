@@ -77,6 +77,10 @@ function wholeLines(text: string): { lines: string[]; rest: string } {
   return { lines, rest };
 }
 
+/** A progress bar redraws itself after carriage returns. Only its last state is shown. */
+const shownLine = (line: string): string =>
+  hideCredentials(line.split('\r').findLast((part) => part.trim() !== '') ?? '');
+
 export function createOutputLog(folder: string): OutputLog {
   async function tail(count: number): Promise<OutputPart> {
     const parts = await partsIn(folder);
@@ -89,7 +93,7 @@ export function createOutputLog(folder: string): OutputLog {
     }
     const { lines, rest } = wholeLines(text);
     const shown = rest === '' ? lines : [...lines, rest];
-    const newestLines = shown.slice(-count).map(hideCredentials);
+    const newestLines = shown.slice(-count).map(shownLine);
     return { lines: newestLines, cursor: cursorAt(newest, newest?.bytes ?? 0) };
   }
 
@@ -106,10 +110,12 @@ export function createOutputLog(folder: string): OutputLog {
       const taken = found.lines.slice(0, count - lines.length);
       lines.push(...taken);
       const readBytes = Buffer.byteLength(taken.map((line) => `${line}\n`).join(''));
-      next = cursorAt(part, start + readBytes);
+      // A line that fills a whole read is skipped, or the cursor would never get past it.
+      const isEndless = found.lines.length === 0 && end < part.bytes;
+      next = cursorAt(part, isEndless ? end : start + readBytes);
       if (lines.length >= count || end < part.bytes) break;
     }
-    return { lines: lines.map(hideCredentials), cursor: next };
+    return { lines: lines.map(shownLine), cursor: next };
   }
 
   return { tail, after };

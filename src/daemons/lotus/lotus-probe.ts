@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { Finding } from '../api.ts';
 import { filText } from './fil.ts';
-import { isUnauthorized, type LotusRpc, type RpcAnswer, resultOf } from './lotus-rpc.ts';
+import { type LotusRpc, type RpcAnswer, resultOf } from './lotus-rpc.ts';
 import { type SyncView, syncViewOf } from './sync-status.ts';
 
 /** Limit on the wallets whose balance is queried. */
@@ -59,28 +59,23 @@ export interface LotusStock {
   readonly peerId: string;
   /** null: the wallets are unavailable. */
   readonly wallets: readonly Wallet[] | null;
-  readonly unauthorized: string | null;
 }
 
-async function walletsOf(rpc: LotusRpc): Promise<Pick<LotusStock, 'wallets' | 'unauthorized'>> {
-  const [list, chosen] = await Promise.all([
-    rpc.ask('Filecoin.WalletList', [], addresses),
-    rpc.ask('Filecoin.WalletDefaultAddress', [], text.nullable()),
-  ]);
-  const unauthorized = isUnauthorized(list)
-    ? 'the wallets need a token with more rights than the one that is used'
-    : null;
-  if (list.type !== 'value') return { wallets: null, unauthorized };
+/** null if they cannot be listed, as with a read-only token. */
+async function walletsOf(rpc: LotusRpc): Promise<Wallet[] | null> {
+  const list = await rpc.ask('Filecoin.WalletList', [], addresses);
+  if (list.type !== 'value') return null;
   const known = (list.value ?? []).slice(0, walletsMax);
+  if (known.length === 0) return [];
+  const chosen = await rpc.ask('Filecoin.WalletDefaultAddress', [], text.nullable());
   const balances = await Promise.all(
     known.map((address) => rpc.ask('Filecoin.WalletBalance', [address], text)),
   );
-  const wallets = known.map((address, i) => {
+  return known.map((address, i) => {
     const atto = balances[i] === undefined ? null : resultOf(balances[i] as RpcAnswer<string>);
     const balance = (atto === null ? null : filText(atto)) ?? unavailable;
     return { address, balance, default: address === resultOf(chosen) };
   });
-  return { wallets, unauthorized };
 }
 
 export async function takeLotusStock(rpc: LotusRpc): Promise<LotusStock> {
@@ -99,7 +94,7 @@ export async function takeLotusStock(rpc: LotusRpc): Promise<LotusStock> {
     blockDelayS: reported?.BlockDelay ?? blockDelayDefaultS,
     network: resultOf(network) ?? unavailable,
     peerId: resultOf(listen)?.ID ?? unavailable,
-    ...wallets,
+    wallets,
   };
 }
 
@@ -117,15 +112,20 @@ export interface LotusProbe {
   readonly bytesOut: number | null;
 }
 
+type HeadAnswer = RpcAnswer<z.infer<typeof headSchema> | null>;
+
+export const probeHead = (rpc: LotusRpc): Promise<HeadAnswer> =>
+  rpc.need('Filecoin.ChainHead', [], headSchema.nullable());
+
 export async function probeLotus(
   rpc: LotusRpc,
+  headAnswer: HeadAnswer,
   { blockDelayS, nodeType, nowS }: Pick<LotusStock, 'blockDelayS' | 'nodeType'> & { nowS: number },
 ): Promise<LotusProbe> {
   // Lotus logs an error for every unknown method.
   const askForest = async <T>(method: string, schema: z.ZodType<T>): Promise<T | null> =>
     nodeType === 'forest' ? resultOf(await rpc.ask(method, [], schema)) : null;
-  const [headAnswer, sync, node, forest, snapshot, peers, bandwidth] = await Promise.all([
-    rpc.need('Filecoin.ChainHead', [], headSchema.nullable()),
+  const [sync, node, forest, snapshot, peers, bandwidth] = await Promise.all([
     rpc.ask('Filecoin.SyncState', [], syncSchema),
     rpc.ask('Filecoin.NodeStatus', [false], nodeStatusSchema),
     askForest('Forest.SyncStatus', forestSyncSchema),
@@ -191,8 +191,6 @@ export function lotusFinding(probe: LotusProbe, stock: LotusStock, apiAddress: s
     problems.push({ code: 'behind', text });
   }
   if (sync.status === 'error') problems.push({ code: 'check-failed', text: 'its sync failed' });
-  if (stock.unauthorized !== null)
-    problems.push({ code: 'unauthorized', text: stock.unauthorized });
   return {
     ready: true,
     version: stock.version,

@@ -77,7 +77,3 @@ export function createLotusRpc(client: DaemonClient, signal: AbortSignal): Lotus
 
 export const resultOf = <T>(answer: RpcAnswer<T>): T | null =>
   answer.type === 'value' ? answer.value : null;
-
-/** Whether the call was refused because the token lacks permission. */
-export const isUnauthorized = (answer: RpcAnswer<unknown>): boolean =>
-  answer.type === 'refused' && (answer.code === -32003 || /permission/i.test(answer.text));

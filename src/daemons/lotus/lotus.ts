@@ -3,25 +3,19 @@
  * that the node writes, but they are launched differently. Identity, network and wallets are
  * queried every few seconds, head and peers at every probe.
  */
-import { basename } from 'node:path';
+import { basename, join } from 'node:path';
+import { AgentError, errorText } from '../../base/error.ts';
 import type { DaemonAdapter, DaemonContext, Finding } from '../api.ts';
+import { refusalFinding } from '../authorization.ts';
 import type { BinaryChoice } from '../binaries.ts';
 import type { DaemonClient } from '../daemon-client.ts';
 import type { Cause } from '../supervise/api.ts';
 import { filecoinStopMs } from '../timeouts.ts';
 import { finishImports, isImporting } from './first-start.ts';
 import { prepareNode, programOf } from './launch.ts';
-import {
-  type LotusProbe,
-  type LotusStock,
-  lotusFinding,
-  probeLotus,
-  takeLotusStock,
-} from './lotus-probe.ts';
-import { createLotusRpc } from './lotus-rpc.ts';
+import { type LotusProbe, lotusFinding, probeLotus } from './lotus-probe.ts';
 import { endpointOf, programsIn } from './node-folder.ts';
-
-const stockEveryMs = 5000;
+import { createSession, type Session } from './session.ts';
 
 const knownTexts: readonly (readonly [RegExp, Cause])[] = [
   [
@@ -30,11 +24,32 @@ const knownTexts: readonly (readonly [RegExp, Cause])[] = [
   ],
   [/toml|invalid config|unknown field|invalid value|unexpected (argument|value)/i, 'bad-config'],
   [/flag provided but not defined|invalid boolean value|requires a snapshot/, 'bad-config'],
+  [/envconfig\.Process|processing env vars/, 'bad-config'],
 ];
 
+/** Explains why a node did not answer. Throws unless it only refused the token. */
+function unansweredFinding(thrown: unknown, context: DaemonContext | null): Finding {
+  if (context === null) return refusalFinding(thrown, 'lotus', null);
+  const { folder, binary } = context;
+  const isClosed = errorText(thrown).includes('ECONNREFUSED');
+  if (isClosed && programOf(binary) === 'lotus' && isImporting(folder)) {
+    const text = "it is importing its chain and opens its API afterwards; see 'daemon logs lotus'";
+    throw new AgentError('unavailable', text, { cause: thrown });
+  }
+  return refusalFinding(thrown, 'lotus', null, join(folder, 'token'));
+}
+
+/** A starting node may write its token between our reading of that file and our call. */
+function checkToken(client: DaemonClient, context: DaemonContext | null): void {
+  if (context === null) return;
+  const { authorization } = endpointOf(programOf(context.binary), context);
+  if (authorization !== null && authorization !== client.authorization)
+    throw new AgentError('unavailable', 'it has just written its token');
+}
+
 export function createLotus(): DaemonAdapter & BinaryChoice {
-  let stock: LotusStock | null = null;
-  let stockMs = Number.NEGATIVE_INFINITY;
+  /** Another process, address or token comes with another client. */
+  const sessions = new WeakMap<DaemonClient, Session>();
   /** The first height that the current process reported. */
   let firstHeight: number | null = null;
 
@@ -51,12 +66,14 @@ export function createLotus(): DaemonAdapter & BinaryChoice {
     signal: AbortSignal,
     context: DaemonContext | null,
   ): Promise<Finding> {
-    const rpc = createLotusRpc(client, signal);
-    const isDue = performance.now() - stockMs >= stockEveryMs;
-    const known = stock === null || isDue ? await takeLotusStock(rpc) : stock;
-    const probe = await probeLotus(rpc, { ...known, nowS: Math.floor(Date.now() / 1000) });
-    // Cache the values only after a successful probe.
-    if (known !== stock) [stock, stockMs] = [known, performance.now()];
+    const session = sessions.get(client) ?? createSession(client);
+    sessions.set(client, session);
+    const opened = await session.open(signal).catch((thrown) => unansweredFinding(thrown, context));
+    checkToken(client, context);
+    if (!('rpc' in opened)) return opened;
+    const { rpc, head } = opened;
+    const known = await session.stock(rpc);
+    const probe = await probeLotus(rpc, head, { ...known, nowS: Math.floor(Date.now() / 1000) });
     const finding = lotusFinding(probe, known, `${client.url}/rpc/v1`);
     if (context === null || !isImporting(context.folder)) return finding;
     if (hasImported(context, probe)) await finishImports(context.folder);

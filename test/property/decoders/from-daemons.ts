@@ -8,7 +8,7 @@ import { exitReason } from '../../../src/daemons/exit-reason.ts';
 import { createKubo } from '../../../src/daemons/kubo/kubo.ts';
 import { probeKubo, takeStock } from '../../../src/daemons/kubo/kubo-rpc.ts';
 import { createLotus } from '../../../src/daemons/lotus/lotus.ts';
-import { probeLotus, takeLotusStock } from '../../../src/daemons/lotus/lotus-probe.ts';
+import { probeHead, probeLotus, takeLotusStock } from '../../../src/daemons/lotus/lotus-probe.ts';
 import { createLotusRpc } from '../../../src/daemons/lotus/lotus-rpc.ts';
 import { gpusOf } from '../../../src/health/gpu.ts';
 import type { Decode, Decoders } from './decoder.ts';
@@ -20,6 +20,7 @@ const { signal } = new AbortController();
 let answer = '';
 const client: DaemonClient = {
   url: 'http://127.0.0.1:1',
+  authorization: null,
   json: async (schema) => readAnswer(schema, answer, 'GET /'),
   found: async (schema) => readAnswer(schema, answer, 'GET /'),
   lines: async (schema) =>
@@ -70,8 +71,12 @@ export const fromDaemons: Decoders = {
   clusterPins: answered(() => cluster.ownPins(client, 'own', signal)),
   clusterAllocations: answered(() => cluster.allocations(client, signal)),
   clusterMetrics: answered(() => cluster.pingingPeers(client, signal)),
-  lotusHead: answered(() =>
-    probeLotus(rpc, { blockDelayS: 30, nodeType: 'forest', nowS: 1_800_000_000 }),
+  lotusHead: answered(async () =>
+    probeLotus(rpc, await probeHead(rpc), {
+      blockDelayS: 30,
+      nodeType: 'forest',
+      nowS: 1_800_000_000,
+    }),
   ),
   lotusStock: answered(() => takeLotusStock(rpc)),
 };

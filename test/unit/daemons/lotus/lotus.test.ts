@@ -214,10 +214,11 @@ describe('a method that is missing costs its one field', () => {
         'Filecoin.WalletList': { result },
       });
       expect((await node.look()).facts.wallet_balance).toBe('no wallet');
+      expect(node.server.asked).not.toContain('Filecoin.WalletDefaultAddress');
     }
   });
 
-  test('a token without the right for wallets is told, and costs no more', async () => {
+  test('a token without the right for wallets costs only the wallets', async () => {
     const node = await startNode(lotusMethods(), {
       ...synced,
       'Filecoin.WalletList': refused,
@@ -225,7 +226,7 @@ describe('a method that is missing costs its one field', () => {
     });
     const finding = await node.look();
     expect(finding.facts).toMatchObject({ wallet_balance: 'unavailable', sync_status: 'synced' });
-    expect(finding.problems).toMatchObject([{ code: 'unauthorized' }]);
+    expect(finding.problems).toEqual([]);
   });
 });
 
@@ -255,9 +256,10 @@ describe('a node that can not be asked', () => {
   test.each([
     ['without a token', null],
     ['with a wrong token', 'wrong'],
-  ])('%s is an error that says so', async (_, token) => {
+  ])('%s is a problem that no restart cures', async (_, token) => {
     const node = await startNode(lotusMethods(), synced, token);
-    await expect(node.look()).rejects.toMatchObject({ code: 'unauthorized' });
+    for (const finding of [await node.look(), await node.look()])
+      expect(finding).toMatchObject({ ready: true, problems: [{ code: 'unauthorized' }] });
   });
 
   test('an answer that is none of ours is an error', async () => {

@@ -71,17 +71,16 @@ test('it imports once, keeps its chain and stays up', async () => {
   expect(steps()).toEqual(['import', 'closed']);
 });
 
-test('a SIGTERM that it discards while it starts is repeated', async () => {
+test('a running import is named, and a stop interrupts it', async () => {
   await startImport();
-  const stopped = daemon.stop({ leave: false });
-  await expect.poll(steps).toContain('signal discarded');
-  rmSync(join(home, 'hold'));
-  await stopped;
-  expect([daemon.view().state, steps().at(-1)]).toEqual(['stopped', 'closed']);
+  await expect.poll(() => daemon.view().checkError).toContain('it is importing');
+  await daemon.stop({ leave: false });
+  expect([daemon.view().state, steps().at(-1)]).toEqual(['stopped', 'interrupted']);
 });
 
 test('one that never answered is killed long before its five minutes are over', async () => {
   await startImport();
+  process.kill(daemon.view().pid ?? Number.NaN, 'SIGSTOP');
   await daemon.stop({ leave: false });
   expect(daemon.view()).toMatchObject({ state: 'stopped', pid: null });
   expect(steps()).not.toContain('closed');

@@ -1,6 +1,6 @@
 /**
  * A program that starts as `lotus daemon` does (cli/lotus/daemon.go): Go's flag syntax, the removal
- * of the chain, the import, and a SIGTERM that is discarded until the API is up. It logs what it
+ * of the chain, the import, and an exit at once on SIGTERM. It logs what it
  * does to `steps` in its repo, and its import lasts while the file `hold` exists there.
  */
 import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
@@ -22,8 +22,8 @@ while (words[0]?.startsWith('--')) {
 
 let serves = false;
 process.on('SIGTERM', () => {
-  step(serves ? 'closed' : 'signal discarded');
-  if (serves) process.exit(0);
+  step(serves ? 'closed' : 'interrupted');
+  process.exit(serves ? 0 : 1);
 });
 mkdirSync(join(repo, 'keystore'), { recursive: true });
 if (flags.get('remove-existing-chain') === 'true') step('chain removed');
