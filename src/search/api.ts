@@ -88,6 +88,8 @@ export interface Path {
 }
 
 export interface IndexTotals {
+  /** What this node's index lacks, if anything. */
+  readonly notice?: string;
   readonly collections: readonly {
     readonly name: string;
     readonly dimensions: number;

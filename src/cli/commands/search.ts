@@ -40,6 +40,7 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
       `graph: ${totals.graph.nodes} nodes, ${totals.graph.edges} edges`,
       `rows with an unusable vector: ${totals.unusable.count}`,
       `search index on this node: ${sizeOf(totals.bytes)}`,
+      ...(totals.notice ? [clean(totals.notice)] : []),
     );
   const problems = (list: readonly IndexingProblem[]) =>
     list.map((one) => [placeOf(one), one.error]);

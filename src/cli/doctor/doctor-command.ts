@@ -14,6 +14,7 @@ import { findInstalls, type Install, proposalOf } from './adopt.ts';
 import { checkCluster } from './cluster.ts';
 import { engineFinding, engineFor } from './engine-advice.ts';
 import { checkMachine, type Finding } from './machine.ts';
+import { checkNativeLibraries } from './native-libraries.ts';
 
 const findingsText = (findings: readonly Finding[]): string =>
   tableOf(
@@ -80,7 +81,7 @@ export function addDoctorCommand(program: Command, act: Act): void {
           client.getStatus().catch(() => null),
         ]);
         const engine = engineFinding(engineFor(installs), page?.content?.engine ?? null);
-        const findings = [...machine, engine, ...cluster];
+        const findings = [...machine, ...(await checkNativeLibraries()), engine, ...cluster];
         const problems = findings.filter(({ state }) => state === 'problem').length;
         print({ problems, findings }, () => findingsText(findings));
       }),

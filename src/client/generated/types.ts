@@ -3050,6 +3050,8 @@ export interface IndexingReport {
       edges: number;
     };
     bytes: number;
+    /** What this node's index lacks */
+    notice?: string;
   } | null;
   /** The last log entry that this node has applied */
   appliedIndex: number;

@@ -64,6 +64,7 @@ export const IndexingReport = IndexingProgress.extend({
       unusable: z.object({ count: int, rows: z.array(z.object({ key: text, error: text })) }),
       graph: z.object({ nodes: int, edges: int }),
       bytes: int,
+      notice: text.optional().describe("What this node's index lacks"),
     })
     .nullable(),
   ...freshness,

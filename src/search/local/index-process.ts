@@ -19,6 +19,7 @@ import { createVectorSpaces } from './vector-spaces.ts';
 
 const location = parentInput<IndexLocation>();
 const usearch = await import('#native/usearch').catch(() => null);
+const notice = "usearch does not load, so every vector search scans all vectors; see 'doctor'";
 
 function openIndex(catalogPath: string) {
   const db = openIndexDatabase(location, catalogPath);
@@ -78,7 +79,7 @@ const functions = {
   vectors: (query: VectorQuery) => using(({ db, spaces }) => findVectors(db, spaces, query)),
   neighbors: (query: NeighborsQuery) => using(({ db }) => findNeighbors(db, query)),
   path: (query: PathQuery) => using(({ db }) => findPath(db, query)),
-  totals: () => using(({ totals }) => totals()),
+  totals: () => using(({ totals }) => ({ ...totals(), ...(usearch === null && { notice }) })),
 };
 export type IndexFunctions = typeof functions;
 
