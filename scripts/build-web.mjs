@@ -2,8 +2,9 @@
 import { join } from 'node:path';
 import { build } from 'vite';
 
-export const buildWeb = (root, outdir) =>
-  build({
+/** Returns the paths of the modules that went into it. */
+export async function buildWeb(root, outdir) {
+  const { output } = await build({
     configFile: false,
     root: join(root, 'web'),
     logLevel: 'warn',
@@ -25,3 +26,5 @@ export const buildWeb = (root, outdir) =>
       },
     },
   });
+  return output.flatMap(({ moduleIds = [] }) => moduleIds);
+}

@@ -20,7 +20,8 @@ import { build } from 'esbuild';
 import { buildClient } from './build-client.mjs';
 import { buildWeb } from './build-web.mjs';
 import { fillCache } from './code-cache.mjs';
-import { copyNative } from './copy-native.mjs';
+import { copyNative, nativeManifests } from './copy-native.mjs';
+import { writeNotices } from './notices.mjs';
 import { planting } from './planting.mjs';
 import { agentRuns, sweep } from './sweep.ts';
 
@@ -188,7 +189,14 @@ const { metafile, outputFiles } = await build({
   ],
 });
 planted?.check();
-if (outdir === 'dist') await Promise.all([buildWeb(root, made), buildClient(root, made)]);
+if (outdir === 'dist') {
+  const [ofWeb] = await Promise.all([buildWeb(root, made), buildClient(root, made)]);
+  const ofAgent = Object.values(metafile.outputs)
+    .flatMap(({ inputs }) => Object.entries(inputs))
+    .filter(([, { bytesInOutput }]) => bytesInOutput > 0)
+    .map(([path]) => resolve(root, path));
+  writeNotices(root, made, [...ofAgent, ...ofWeb, ...nativeManifests(root)]);
+}
 // A full disk must not leave half a program under a good one's name; the entry comes last.
 mkdirSync(made, { recursive: true });
 const entry = join(made, 'bellwether.mjs');

@@ -1,9 +1,9 @@
-// Copies search's native packages beside the bundle, with the binaries of this platform only. An
-// installed package or an image then needs nothing but dist/.
+// Copies search's native packages beside the bundle, so that an installed package or an image needs
+// nothing but dist/. A build takes this platform's binaries, and a package those of all platforms.
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 
-const { platform, arch } = process;
+export const packagedPlatforms = ['linux-x64', 'linux-arm64', 'darwin-arm64'];
 const packages = [
   'onnxruntime-node',
   'onnxruntime-common',
@@ -14,7 +14,7 @@ const packages = [
 ];
 
 /** `path` is relative to node_modules. */
-function isNeeded(path) {
+function isNeeded(path, [platform, arch]) {
   const [name, folder, ...rest] = path.split('/');
   if (name === 'onnxruntime-node' && folder === 'bin')
     return (rest[1] ?? platform) === platform && (rest[2] ?? arch) === arch;
@@ -24,13 +24,19 @@ function isNeeded(path) {
   return !/\.(map|ts|md)$/.test(path);
 }
 
-export function copyNative(root, outdir) {
-  const [from, to] = [join(root, 'native/node_modules'), join(outdir, 'node_modules')];
+/** A file of each package that is copied. */
+export const nativeManifests = (root) =>
+  packages.map((name) => join(root, 'native/node_modules', name, 'package.json'));
+
+export function copyNative(root, outdir, platforms = [`${process.platform}-${process.arch}`]) {
+  const from = join(root, 'native/node_modules');
+  if (!existsSync(from)) return;
+  const to = join(outdir, 'node_modules');
   const stamp = join(to, 'copied-from');
-  const wanted = `${platform} ${arch}\n${readFileSync(join(root, 'native/package.json'), 'utf8')}`;
-  if (!existsSync(from) || (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted)) return;
+  const wanted = `${platforms.join(' ')}\n${readFileSync(join(root, 'native/package.json'), 'utf8')}`;
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return;
   rmSync(to, { recursive: true, force: true });
-  const filter = (path) => isNeeded(relative(from, path));
+  const filter = (path) => platforms.some((one) => isNeeded(relative(from, path), one.split('-')));
   for (const name of packages)
     cpSync(join(from, name), join(to, name), { recursive: true, filter });
   writeFileSync(stamp, wanted);

@@ -1,7 +1,16 @@
 // npm's `prepare`: builds the bundle for `npm pack` and for an install from a git URL.
-import { cpSync, existsSync, mkdirSync, readFileSync, realpathSync, unlinkSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { copyNative, packagedPlatforms } from './copy-native.mjs';
 
 const root = realpathSync(join(dirname(fileURLToPath(import.meta.url)), '..'));
 
@@ -31,5 +40,9 @@ function undoGlobalLink({ _PACOTE_NO_PREPARE_: gitUrl, npm_config_global_prefix:
 if (process.env.BELLWETHER_SETTING_UP !== root) {
   process.argv.push('--build');
   await import('./setup.mjs');
+  copyNative(root, join(root, 'dist'), packagedPlatforms);
+  // The code cache itself is not packed, but an agent fills it only if its folder exists.
+  mkdirSync(join(root, 'dist/cache'), { recursive: true });
+  writeFileSync(join(root, 'dist/cache/README'), 'Node keeps compiled code here.\n');
   undoGlobalLink(process.env);
 }

@@ -34,6 +34,8 @@ export function sweep(
     basename(list),
     'cache',
     'client',
+    'components.cdx.json',
+    'THIRD_PARTY_NOTICES',
     'node_modules',
     'web',
   ]);
