@@ -5,6 +5,8 @@ cd "$(dirname "$0")/.." || exit 1
 export NO_COLOR=1
 
 names=()
+# The stages that run when none is named; empty: all.
+default_stages=()
 declare -A descriptions commands
 
 # stage NAME DESCRIPTION COMMAND: declares a stage. COMMAND is shell code; it runs with `set -e`.
@@ -51,6 +53,7 @@ failure_lines+='|^ *(repeat|again|not so|not as claimed): |Check failed|two acte
 list_stages() {
   local name
   for name in "${names[@]}"; do printf '%-18s %s\n' "$name" "${descriptions[$name]}"; done
+  [ ${#default_stages[@]} -eq 0 ] || printf '\nWithout arguments: %s\n' "${default_stages[*]}"
 }
 
 # run_stage NAME: runs one stage with its output in a log, and prints its result and time.
@@ -77,8 +80,8 @@ run_stage() {
   fi
 }
 
-# run_stages [--list | STAGE...]: runs the named stages, or all, one at a time. The last line of
-# the output counts the stages. Exits with 1 if one failed and with 2 for an unknown name.
+# run_stages [--list | STAGE...]: runs the named or the default stages, one at a time. The last line
+# of the output counts the stages. Exits with 1 if one failed and with 2 for an unknown name.
 run_stages() {
   local name logs passed=0 failed=0
   if [ "${1:-}" = --list ]; then
@@ -90,6 +93,7 @@ run_stages() {
     { echo "usage: $0 [--list | STAGE...]"; list_stages; } >&2
     exit 2
   done
+  [ $# -gt 0 ] || set -- "${default_stages[@]}"
   [ $# -gt 0 ] || set -- "${names[@]}"
 
   logs=$(mktemp -d -t bellwether-ci-XXXXXX)

@@ -1,0 +1,39 @@
+name: CI
+
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    # The gate runs on every change, and the long stages every night.
+    name: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 'gate' || 'long' }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 240
+    # The tests need root on Debian, for namespaces, packet filters and disk images.
+    container:
+      image: node:24-bookworm
+      options: --privileged --init
+    env:
+      CI: 'true'
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade tests build earlier releases from the history.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory '*'
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/bellwether
+          key: programs-${{ github.event_name }}-${{ hashFiles('daemons/**', 'test/upgrade/releases.ts') }}
+          restore-keys: programs-
+      - if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: .ci/long
