@@ -31,7 +31,7 @@ export async function startAgents(say) {
     const answer = await pool.request({ method: 'POST', path, headers, body });
     const { cid, code, ...rest } = await answer.body.json();
     if (answer.statusCode === 503) return null;
-    if (answer.statusCode === 400 && asksWait && pins === 0) {
+    if (asksWait && rest.detail?.includes('Unrecognized key: "wait"')) {
       if (canWait) say('No `wait=true`: the time runs until the leader counts every copy.');
       canWait = false;
       return add(body, { copies, waits });
