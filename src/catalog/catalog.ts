@@ -133,7 +133,10 @@ export function openCatalog(
 
 export interface Meta {
   applied(): LogIndex;
-  /** The applied index when the counters were last saved. Release 0.1.0 keeps fewer of them. */
+  /**
+   * The applied index when the counters were last saved. Earlier releases keep fewer of them, so
+   * its key changes whenever a counter is added.
+   */
   counted(): LogIndex;
   digest(): string;
   set(applied: LogIndex, digest: string): void;
@@ -142,13 +145,13 @@ export interface Meta {
 function createMeta(db: DatabaseSync): Meta {
   const get = db.prepare('SELECT value FROM meta WHERE key = ?');
   const put = db.prepare(
-    `INSERT INTO meta (key, value) VALUES ('applied', ?1), ('counted', ?1), ('digest', ?2)
+    `INSERT INTO meta (key, value) VALUES ('applied', ?1), ('counted-2', ?1), ('digest', ?2)
      ON CONFLICT (key) DO UPDATE SET value = excluded.value`,
   );
   const text = (key: string): string | null => (get.get(key)?.value as string | undefined) ?? null;
   return {
     applied: () => Number(text('applied') ?? 0),
-    counted: () => Number(text('counted') ?? 0),
+    counted: () => Number(text('counted-2') ?? 0),
     digest: () => text('digest') ?? emptyDigest,
     set: (applied, digest) => {
       put.run(String(applied), digest);

@@ -150,12 +150,12 @@ describe('reserved rows', () => {
     expect(listed({ prefix: '$bw/' })).toEqual(['$bw/edge/c/0', '$bw/edge/c/1']);
   });
 
-  test('are counted apart, also if release 0.1.0 applied them', () => {
+  test('are counted apart, also if an earlier release applied them', () => {
     const { db } = filled();
     const counts = () => [ask(db, 'index.counts'), ask(db, 'indexing.counts')];
     expect(counts()).toMatchObject([{ knowledge_graph: 5 }, { edge: 2, file: 0 }]);
     db.exec(`DELETE FROM counters WHERE name LIKE 'reserved.%' OR name LIKE 'indexing.%';
-      DELETE FROM meta WHERE key = 'counted'`);
+      DELETE FROM meta WHERE key = 'counted-2'`);
     const { log } = createBench();
     openCatalog(db).apply([{ ...log.raw('empty', new Uint8Array()), index: keys.length + 2 }]);
     expect(counts()).toMatchObject([{ knowledge_graph: 5 }, { edge: 2 }]);
