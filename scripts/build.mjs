@@ -20,6 +20,7 @@ import { build } from 'esbuild';
 import { buildClient } from './build-client.mjs';
 import { buildWeb } from './build-web.mjs';
 import { fillCache } from './code-cache.mjs';
+import { copyCMaps } from './copy-cmaps.mjs';
 import { copyNative, nativeManifests } from './copy-native.mjs';
 import { writeNotices } from './notices.mjs';
 import { planting } from './planting.mjs';
@@ -219,4 +220,5 @@ sweep(
 );
 emptyCache(made);
 if (outdir === 'dist') copyNative(root, made);
+copyCMaps(root, made);
 if (outdir === 'dist') await fillCache(made);

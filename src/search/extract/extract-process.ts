@@ -3,12 +3,12 @@
  */
 import { serveParent } from '../../system/child-server.ts';
 import { extract } from './extract-text.ts';
-import { hasText, mediaTypeOf } from './media-type.ts';
+import { formatOf, mediaTypeOf } from './media-type.ts';
 
 const functions = {
   identify: async (name: string, head: Uint8Array) => {
     const mediaType = await mediaTypeOf(name, head);
-    return { mediaType, hasText: hasText(mediaType) };
+    return { mediaType, hasText: formatOf(mediaType) !== null };
   },
   extract,
 };

@@ -1,114 +1,106 @@
-/** Extracts the text and the link targets of a file, by its media type. */
+/**
+ * Extracts the text and the link targets of a file, by its media type. The reader of a format, with
+ * its library, is loaded when the first such file comes.
+ */
 import { AgentError, errorText } from '../../base/error.ts';
 import { cut, sectionCharactersMax } from '../plan/chunks.ts';
 import { cidPattern } from '../plan/links.ts';
+import { normalizeText } from '../plan/normalize.ts';
 import { decodeText } from './decode-text.ts';
-import { linksMax, nestingMax, textCharactersMax } from './limits.ts';
+import { attachmentDepthMax, headBytes } from './limits.ts';
+import { type Format, formatOf, mediaTypeOf } from './media-type.ts';
+import { createTextSink, type TextSink, unreadable } from './text-sink.ts';
 
 export interface Extracted {
+  /** The whole file may show another type than its first bytes. */
+  readonly mediaType: string;
+  /** The file is UTF-8 text that can be read as it is. */
+  readonly isPlain: boolean;
   readonly sections: readonly string[];
   readonly links: readonly string[];
 }
 
-type Links = Set<string>;
-
-const unreadable = (why: string): AgentError => new AgentError('bad-request', why);
-
-async function fromHtml(html: string, links: Links): Promise<string> {
-  const { convert } = await import('html-to-text');
-  const tooDeep = '\0deep\0';
-  const plain = { uppercase: false };
-  const text = convert(html, {
-    wordwrap: false,
-    baseElements: { selectors: [] },
-    limits: { maxDepth: nestingMax, maxInputLength: html.length + 1, ellipsis: tooDeep },
-    formatters: {
-      link: (element, walk, builder) => {
-        const { href } = element.attribs as { href?: string };
-        if (href !== undefined) links.add(href);
-        walk(element.children, builder);
-      },
-      image: (element, _walk, builder) => {
-        const { src, alt = '' } = element.attribs as { src?: string; alt?: string };
-        if (src !== undefined) links.add(src);
-        builder.addInline(` ${alt} `);
-      },
-    },
-    selectors: [
-      { selector: 'a', format: 'link' },
-      ...['script', 'style', 'template', 'hr'].map((selector) => ({ selector, format: 'skip' })),
-      ...['title', 'td', 'th', 'dt', 'dd', 'option', 'button', 'label', 'figcaption', 'summary']
-        // The default formats of lists and quotes add marks, and glue table cells together.
-        .concat('ul', 'ol', 'li', 'blockquote')
-        .map((selector) => ({ selector, format: 'block' })),
-      ...[1, 2, 3, 4, 5, 6].map((level) => ({ selector: `h${level}`, options: plain })),
-    ],
-  });
-  if (text.includes(tooDeep)) throw unreadable(`the HTML is nested over ${nestingMax} levels deep`);
-  return text;
+interface Source {
+  readonly bytes: Uint8Array;
+  readonly mediaType: string;
+  /** How many mails it is attached to. */
+  readonly depth: number;
 }
 
-/** Markdown goes through HTML, which also covers its reference links and embedded tags. */
-async function fromMarkdown(markdown: string, links: Links): Promise<string> {
-  const { marked } = await import('marked');
-  return fromHtml(marked.parse(markdown, { async: false }), links);
-}
+/** Resolves with what it has learned about the file. */
+type Reader = (source: Source, sink: TextSink) => Promise<Partial<Extracted> | undefined>;
 
-/** Keys and values, without the syntax. Text that is not one JSON value stays as it is. */
-function fromJson(json: string): string {
-  const lines: string[] = [];
+const decoding =
+  (load: () => Promise<(text: string, sink: TextSink) => void>): Reader =>
+  async ({ bytes }, sink) => {
+    const { text, charset } = decodeText(bytes);
+    (await load())(text.replace(/\0+/g, ' '), sink);
+    return { isPlain: charset === 'utf-8' && !text.includes('\0') };
+  };
+
+const mailReader =
+  (name: 'readMail' | 'readMailbox'): Reader =>
+  async ({ bytes, depth }, sink) => {
+    const readAttachment = async (file: string, attached: Uint8Array): Promise<void> => {
+      if (depth >= attachmentDepthMax) return;
+      const mediaType = await mediaTypeOf(file, attached.subarray(0, headBytes));
+      const own = createTextSink();
+      // An attachment that cannot be read must not cost the mail its text.
+      await read({ bytes: attached, mediaType, depth: depth + 1 }, own).catch(() => undefined);
+      sink.add(own.text());
+    };
+    return void (await (await import('./formats/mail.ts'))[name](bytes, sink, readAttachment));
+  };
+
+/** The reader of each format, and what an error calls its files. */
+const readers: Readonly<Record<Format, readonly [string, Reader]>> = {
+  plain: ['text', decoding(async () => (text, sink) => sink.add(text))],
+  html: ['HTML', decoding(async () => (await import('./formats/html.ts')).readHtml)],
+  markdown: [
+    'Markdown',
+    decoding(async () => (await import('./formats/markdown.ts')).readMarkdown),
+  ],
+  json: ['JSON', decoding(async () => (await import('./formats/json.ts')).readJson)],
+  xml: ['XML', decoding(async () => (await import('./formats/xml.ts')).readXml)],
+  mail: ['mail', mailReader('readMail')],
+  mailbox: ['mailbox', mailReader('readMailbox')],
+  pdf: [
+    'PDF',
+    async ({ bytes }, sink) => void (await (await import('./formats/pdf.ts')).readPdf(bytes, sink)),
+  ],
+  rtf: [
+    'RTF',
+    async ({ bytes }, sink) => void (await import('./formats/rtf.ts')).readRtf(bytes, sink),
+  ],
+  zipped: [
+    'document',
+    async ({ bytes, mediaType }, sink) => ({
+      mediaType: await (await import('./formats/zipped.ts')).readZipped(bytes, mediaType, sink),
+    }),
+  ],
+};
+
+async function read(source: Source, sink: TextSink): ReturnType<Reader> {
+  const format = formatOf(source.mediaType);
+  if (format === null) return undefined;
+  const [noun, reader] = readers[format];
   try {
-    JSON.parse(json, (key, value: unknown) => {
-      const label = /^\d*$/.test(key) ? '' : `${key}: `;
-      lines.push(typeof value === 'object' ? label : `${label}${value}`);
-    });
-    return lines.filter(Boolean).join('\n');
-  } catch {
-    return json;
-  }
-}
-
-async function fromPdf(bytes: Uint8Array, links: Links): Promise<string> {
-  const { extractLinks, extractText, getDocumentProxy } = await import('unpdf');
-  try {
-    const pdf = await getDocumentProxy(new Uint8Array(bytes), { verbosity: 0 });
-    try {
-      const { text: pages } = await extractText(pdf);
-      for (const link of (await extractLinks(pdf)).links.flat()) links.add(link);
-      return pages.join('\n\n');
-    } finally {
-      await pdf.loadingTask.destroy();
-    }
+    return await reader(source, sink);
   } catch (thrown) {
-    throw unreadable(`the PDF cannot be read: ${errorText(thrown)}`);
+    if (thrown instanceof AgentError && thrown.code === 'too-large') throw thrown;
+    throw unreadable(`the ${noun} cannot be read: ${errorText(thrown).slice(0, 300)}`);
   }
-}
-
-function textOf(bytes: Uint8Array, mediaType: string, links: Links): string | Promise<string> {
-  if (mediaType === 'application/pdf') return fromPdf(bytes, links);
-  const text = decodeText(bytes);
-  if (/html/.test(mediaType)) return fromHtml(text, links);
-  if (mediaType === 'text/markdown') return fromMarkdown(text, links);
-  return mediaType.endsWith('json') ? fromJson(text) : text;
 }
 
 /** A CID in running text, with the path that follows it. */
 const mentions = new RegExp(`${cidPattern.source}(?:/[^\\s<>"')\\]]{0,1000}[\\w/])?`, 'g');
 
+/** Throws `bad-request` or `too-large` for a file that cannot be read. */
 export async function extract(bytes: Uint8Array, mediaType: string): Promise<Extracted> {
-  const links: Links = new Set();
-  const found = await textOf(bytes, mediaType, links);
-  if (found.length > textCharactersMax)
-    throw unreadable(`the text has ${found.length} characters; the limit is ${textCharactersMax}`);
-  const text = found
-    .toWellFormed()
-    .normalize('NFKC')
-    .replace(/\r\n?/g, '\n')
-    .replace(/[^\P{Cc}\n\t]/gu, ' ')
-    .trim();
-  for (const [mention] of text.matchAll(mentions)) if (links.add(mention).size > linksMax) break;
-  return {
-    sections: cut(text, sectionCharactersMax).map((piece) => piece.text),
-    links: [...links].filter((link) => link.length <= 2048).slice(0, linksMax),
-  };
+  const sink = createTextSink();
+  const learned = bytes.length === 0 ? {} : await read({ bytes, mediaType, depth: 0 }, sink);
+  const text = normalizeText(sink.text()).trim();
+  for (const [mention] of text.matchAll(mentions)) sink.link(mention);
+  const sections = cut(text, sectionCharactersMax).map((piece) => piece.text);
+  return { mediaType, isPlain: false, ...learned, sections, links: sink.links() };
 }

@@ -18,9 +18,10 @@ export interface SourceFile {
 }
 
 export interface FileText extends Extracted {
-  readonly mediaType: string;
   /** Why the text could not be extracted, or null. */
   readonly error: string | null;
+  /** Why a file that has no error gave no text, or null. */
+  readonly whyNoText: string | null;
 }
 
 export interface Extractor {
@@ -45,6 +46,12 @@ async function bytesOf(file: SourceFile, span?: Span): Promise<Buffer> {
   return bytes.subarray(0, filled);
 }
 
+function whyEmpty(file: SourceFile, mediaType: string): string {
+  if (file.bytes === 0) return 'the file is empty';
+  if (mediaType !== 'application/pdf') return 'the file holds no text';
+  return 'the PDF holds no text; scanned pages are not read';
+}
+
 export function createExtractor(fileBytesMax: number): Extractor {
   const child = createChildService<ExtractFunctions>({
     name: 'text extraction',
@@ -58,22 +65,21 @@ export function createExtractor(fileBytesMax: number): Extractor {
   async function textOf(file: SourceFile, head: Buffer): Promise<FileText> {
     const start = head.subarray(0, headBytes);
     const { mediaType, hasText } = await child.call('identify', file.name, start);
-    const without = (error: string | null): FileText => ({
-      mediaType,
-      sections: [],
-      links: [],
-      error,
-    });
-    if (!hasText) return without(null);
+    const nothing = { mediaType, isPlain: false, sections: [], links: [] };
+    const failed = (error: string): FileText => ({ ...nothing, error, whyNoText: null });
+    if (!hasText)
+      return { ...nothing, error: null, whyNoText: `no text is read from the type ${mediaType}` };
     if (file.bytes > fileBytesMax)
-      return without(`the file has ${file.bytes} bytes; index.fileBytesMax is ${fileBytesMax}`);
+      return failed(`the file has ${file.bytes} bytes; index.fileBytesMax is ${fileBytesMax}`);
     const bytes = head.length === file.bytes ? head : await bytesOf(file);
     try {
-      return { mediaType, error: null, ...(await child.call('extract', bytes, mediaType)) };
+      const extracted = await child.call('extract', bytes, mediaType);
+      const whyNoText = extracted.sections.length > 0 ? null : whyEmpty(file, mediaType);
+      return { ...extracted, error: null, whyNoText };
     } catch (thrown) {
       const { code, message } = asAgentError(thrown);
       if (code === 'stopped' || code === 'unavailable') throw thrown;
-      return without(message);
+      return failed(message);
     }
   }
 

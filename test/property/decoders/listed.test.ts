@@ -57,7 +57,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'replication/plan/metadata.ts': 'readContent',
   'cli/lines.ts': 'readLines',
   'search/extract/decode-text.ts': 'extractText',
-  'search/extract/extract-text.ts': 'extractText',
+  'search/extract/formats/zip-parts.ts': 'extractText',
   'search/plan/links.ts': 'readLinks',
   'store/backup-file.ts': 'readBackup',
   'store/event-line.ts': 'readEvent',

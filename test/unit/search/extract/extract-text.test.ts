@@ -32,9 +32,9 @@ test('Markdown loses its syntax, and gives inline links, references and mentione
   });
 });
 
-test('JSON gives its keys and decoded values; JSON Lines stay as they are', async () => {
-  expect((await read('x.json', '{"city":"K\\u00f6ln","n":[1]}')).text).toBe('city: Köln 1 n:');
-  expect((await read('x.json', '{"a":1}\n{"b":2}')).text).toBe('{"a":1} {"b":2}');
+test('JSON gives its keys and decoded values, and so do JSON Lines', async () => {
+  expect((await read('x.json', '{"city":"K\\u00f6ln","n":[1]}')).text).toBe('city: Köln n: 1');
+  expect((await read('x.json', '{"a":1}\n{"b":2}')).text).toBe('a: 1 b: 2');
 });
 
 test('a PDF gives its text whatever its name, and a broken one says so', async () => {
@@ -46,8 +46,8 @@ test('a PDF gives its text whatever its name, and a broken one says so', async (
   await expect(read('x.pdf', pdf.subarray(0, 60))).rejects.toThrow(/the PDF cannot be read/);
 });
 
-test('HTML that is nested too deep is refused', async () => {
-  await expect(read('x.html', `${'<div>'.repeat(20_000)}x`)).rejects.toThrow(/nested over 512/);
+test('HTML may be nested to any depth', async () => {
+  expect((await read('x.html', `${'<div><font>'.repeat(20_000)}x`)).text).toBe('x');
 });
 
 const words = 'Grüße aus Köln, à bientôt';

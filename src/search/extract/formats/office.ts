@@ -1,0 +1,95 @@
+/** Reads Word and PowerPoint documents (docx, pptx), and what all Office Open XML has in common. */
+import { posix } from 'node:path';
+import { addLine, type Separator, type TextSink } from '../text-sink.ts';
+import { type MarkupHandler, namesOf } from './markup.ts';
+import { resolvePart, type ZipParts } from './zip-parts.ts';
+
+export interface Relationship {
+  readonly id: string;
+  /** The last segment of its type, such as `slide`. */
+  readonly type: string;
+  /** A part, or the address of a hyperlink. */
+  readonly target: string;
+}
+
+/** `part` is empty for the relationships of the whole document. */
+export async function relationshipsOf(parts: ZipParts, part: string): Promise<Relationship[]> {
+  const list = posix.join(posix.dirname(part), '_rels', `${posix.basename(part)}.rels`);
+  return (await parts.elements(list, 'Relationship')).map((attributes) => {
+    const { Id: id = '', Type: type = '', Target: target = '', TargetMode: mode } = attributes;
+    const resolved = mode === 'External' ? target : resolvePart(part, target);
+    return { id, type: posix.basename(type), target: resolved };
+  });
+}
+
+/** A second form of the same content, text that was moved away, and readings of CJK text. */
+const skipped = namesOf('Fallback moveFrom rPh rt fld');
+const separators = new Map<string, Separator>([
+  ['p', '\n'],
+  ['br', '\n'],
+  ['cr', '\n'],
+  ['comment', '\n'],
+  ['tab', '\t'],
+  ['footnoteReference', ' '],
+  ['endnoteReference', ' '],
+]);
+/** The parts with more text that a part may refer to. */
+const attached = namesOf(`header footer footnotes endnotes comments notesSlide diagramData chart
+  drawing`);
+
+/** Word, PowerPoint, comments and drawings all keep text in `t`, within paragraphs `p`. */
+function textHandler(sink: TextSink): MarkupHandler {
+  let skipDepth = 0;
+  let isText = false;
+  return {
+    open: (name, { descr, val }) => {
+      if (skipped.has(name)) skipDepth += 1;
+      if (skipDepth > 0) return;
+      // `text` is a comment on a slide, and `v` a label of a chart.
+      isText = name === 't' || name === 'text' || name === 'v';
+      sink.separate(separators.get(name) ?? (name === 'v' ? '\t' : ''));
+      if (name === 'noBreakHyphen') sink.add('-');
+      if (name === 'vertAlign' && val === 'superscript') sink.separate(' ');
+      if (descr) addLine(sink, descr);
+    },
+    close: (name) => {
+      if (skipped.has(name)) skipDepth = Math.max(0, skipDepth - 1);
+      isText = false;
+      if (name === 'p' && skipDepth === 0) sink.separate('\n');
+    },
+    text: (text) => {
+      if (isText) sink.add(text);
+    },
+  };
+}
+
+/** Reads the notes, comments, headers and drawings of a part, and its hyperlinks. */
+export async function readAttached(
+  parts: ZipParts,
+  part: string,
+  sink: TextSink,
+  seen = new Set<string>(),
+): Promise<void> {
+  for (const { type, target } of await relationshipsOf(parts, part)) {
+    if (type === 'hyperlink') sink.link(target);
+    if (!attached.has(type) || seen.has(target)) continue;
+    seen.add(target);
+    sink.separate('\n\n');
+    await parts.read(target, textHandler(sink));
+    await readAttached(parts, target, sink, seen);
+  }
+}
+
+export async function readTextPart(parts: ZipParts, part: string, sink: TextSink): Promise<void> {
+  sink.separate('\n\n');
+  await parts.read(part, textHandler(sink));
+  await readAttached(parts, part, sink);
+}
+
+export async function readSlides(parts: ZipParts, main: string, sink: TextSink): Promise<void> {
+  const targets = new Map(
+    (await relationshipsOf(parts, main)).map(({ id, target }) => [id, target]),
+  );
+  for (const { id = '' } of await parts.elements(main, 'sldId'))
+    await readTextPart(parts, targets.get(id) ?? '', sink);
+}

@@ -1,0 +1,63 @@
+/** Streams the parts of a zipped document, within a limit on what they unpack to in all. */
+import { posix } from 'node:path';
+import { unescape as decodePercents } from 'node:querystring';
+import { type Entry, fromBufferPromise } from 'yauzl';
+import { AgentError } from '../../../base/error.ts';
+import { declaredCharset, wideCharsetOf } from '../decode-text.ts';
+import { unpackedBytesMax, zipEntriesMax } from '../limits.ts';
+import { unreadable } from '../text-sink.ts';
+import { type Attributes, createMarkupReader, type MarkupHandler } from './markup.ts';
+
+export interface ZipParts {
+  /** In the order of their names, with numbers by value. */
+  readonly names: readonly string[];
+  has(name: string): boolean;
+  /** Does nothing if there is no such part. */
+  read(name: string, handler: MarkupHandler, syntax?: 'html' | 'xml'): Promise<void>;
+  /** The attributes of each such element in a part. */
+  elements(name: string, element: string): Promise<Attributes[]>;
+}
+
+/** The name of the part that a reference in the part `from` leads to. */
+export const resolvePart = (from: string, reference: string): string =>
+  posix.resolve('/', posix.dirname(from), decodePercents(reference)).slice(1);
+
+export async function openZipParts(bytes: Uint8Array): Promise<ZipParts> {
+  const zip = await fromBufferPromise(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
+  if (zip.entryCount > zipEntriesMax)
+    throw unreadable(`it has ${zip.entryCount} parts; the limit is ${zipEntriesMax}`);
+  const entries = new Map<string, Entry>();
+  for await (const entry of zip.eachEntry()) {
+    // Many programs write names in UTF-8 without saying so.
+    entries.set(entry.fileNameRaw.toString().replaceAll('\\', '/'), entry);
+  }
+  let unpackedBytes = 0;
+
+  const read: ZipParts['read'] = async (name, handler, syntax = 'xml') => {
+    const entry = entries.get(name);
+    if (entry === undefined) return;
+    if (entry.isEncrypted()) throw unreadable('it is encrypted');
+    // The stream fails as soon as a part is larger than its entry says.
+    unpackedBytes += entry.uncompressedSize;
+    if (unpackedBytes > unpackedBytesMax)
+      throw new AgentError('too-large', `it unpacks to over ${unpackedBytesMax} bytes`);
+    const reader = createMarkupReader(syntax, handler);
+    let decoder: InstanceType<typeof TextDecoder> | null = null;
+    for await (const chunk of await zip.openReadStreamPromise(entry)) {
+      decoder ??= new TextDecoder(wideCharsetOf(chunk) ?? declaredCharset(chunk) ?? 'utf-8');
+      reader.write(decoder.decode(chunk, { stream: true }));
+    }
+    reader.end();
+  };
+
+  return {
+    names: [...entries.keys()].sort(new Intl.Collator('en', { numeric: true }).compare),
+    has: (name) => entries.has(name),
+    read,
+    elements: async (name, element) => {
+      const found: Attributes[] = [];
+      await read(name, { open: (tag, attributes) => tag === element && found.push(attributes) });
+      return found;
+    },
+  };
+}
