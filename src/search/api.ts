@@ -120,6 +120,8 @@ export interface IndexingStatus {
   readonly indexed: number;
   /** Files that could not be read or embedded. */
   readonly failed: number;
+  /** Those of the indexed files that gave no text, and can be found only by their path. */
+  readonly withoutText: number;
   /** Why the pending pins are not being indexed, or null. */
   readonly waiting: string | null;
   readonly embedder: EmbedderStatus;
@@ -135,6 +137,7 @@ export interface IndexingProblems {
   readonly failures: readonly Problem[];
   /** Pins whose last attempt failed and that will be tried again. */
   readonly retrying: readonly Problem[];
+  readonly filesWithoutText: readonly (Omit<Problem, 'error'> & { readonly reason: string })[];
 }
 
 export interface ReadOptions {

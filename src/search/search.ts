@@ -13,7 +13,11 @@ import { freeBytesOf } from '../store/disk.ts';
 import { createReconcileLoop, type ReconcileLoop } from '../system/reconcile-loop.ts';
 import type { Command } from '../wire/command.ts';
 import type { EmitEvent } from '../wire/event.ts';
-import { indexerAnswerSchema, indexerRequest } from '../wire/indexer-message.ts';
+import {
+  type IndexerAnswer,
+  indexerAnswerSchema,
+  indexerRequest,
+} from '../wire/indexer-message.ts';
 import type { Role } from '../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import type { Problem, SearchApi } from './api.ts';
@@ -24,7 +28,7 @@ import { createIndexer, type IndexerDeps } from './jobs/indexer.ts';
 import { createRowReader } from './jobs/row-reader.ts';
 import { createScheduler } from './jobs/scheduler.ts';
 import { createLocalIndex } from './local/local-index.ts';
-import { cidIn, type Row } from './plan/rows.ts';
+import { cidIn, indexerVersion, type Row } from './plan/rows.ts';
 import { createQueries } from './queries.ts';
 
 export interface SearchDeps {
@@ -76,11 +80,12 @@ export function startSearch(deps: SearchDeps): Search {
     onFailure: (error) => deps.onFailure('the search index did not catch up', error),
   });
 
-  const ownModel = (): string | null => (embedder.isUsable() ? embedder.model : null);
+  const ownAnswer = (): IndexerAnswer => ({
+    model: embedder.isUsable() ? embedder.model : null,
+    indexer: indexerVersion,
+  });
   if (config.enabled)
-    node.peers.serve(indexerRequest, 'member', async () =>
-      encodeNodeMessage({ model: ownModel() }),
-    );
+    node.peers.serve(indexerRequest, 'member', async () => encodeNodeMessage(ownAnswer()));
 
   const isUp = (peer: PeerId): boolean => !['failed', 'left'].includes(deps.health.of(peer).state);
   const members = () => node.directory.configuration().members;
@@ -113,11 +118,11 @@ export function startSearch(deps: SearchDeps): Search {
         .filter(({ role, peerId }) => indexes(role) && !deps.isDraining(peerId))
         .map(({ peerId }) => peerId)
         .filter((peer) => (peer === self ? config.enabled : isUp(peer))),
-    askModel: async (peer) => {
-      if (peer === self) return ownModel();
+    ask: async (peer) => {
+      if (peer === self) return ownAnswer();
       const options = { timeoutMs: askTimeoutMs };
       const answer = await node.mesh.request(peer, indexerRequest, new Uint8Array(), options);
-      return decodeNodeMessage('indexer answer', indexerAnswerSchema, answer).model;
+      return decodeNodeMessage('indexer answer', indexerAnswerSchema, answer);
     },
     propose,
   });
@@ -170,11 +175,18 @@ export function startSearch(deps: SearchDeps): Search {
     ...createQueries({ replica, reader, local, embedder, whyOff }),
     isEnabled: config.enabled,
     status: async () => {
-      const { queue, embed, job, file, failed } = await reader.counts();
+      const { queue, embed, job, file, failed, textless } = await reader.counts();
       const indexed = Math.max(0, file - failed);
       const pending = queue + embed + job;
       const waiting = pending > 0 ? await room.whyWaiting() : null;
-      return { pending, indexed, failed, waiting, embedder: embedder.status() };
+      return {
+        pending,
+        indexed,
+        failed,
+        withoutText: textless,
+        waiting,
+        embedder: embedder.status(),
+      };
     },
     problems: async (limit) => {
       const of = async (kind: 'failed' | 'queue' | 'embed'): Promise<Problem[]> =>
@@ -182,7 +194,9 @@ export function startSearch(deps: SearchDeps): Search {
           problemOf,
         );
       const retrying = [...(await of('queue')), ...(await of('embed'))].slice(0, limit);
-      return { failures: await of('failed'), retrying };
+      const { entries } = await reader.list('textless', { limit });
+      const filesWithoutText = entries.map(({ key, value }) => ({ cid: cidIn(key), ...value }));
+      return { failures: await of('failed'), retrying, filesWithoutText };
     },
     onApplied,
     stop: async () => {

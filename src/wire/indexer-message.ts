@@ -6,5 +6,7 @@ export const indexerRequest = 'search.indexer';
 export const indexerAnswerSchema = z.looseObject({
   /** The model that the node can embed with now. */
   model: z.string().max(200).nullable(),
+  /** The version of its extraction. Release 0.2.0, which has version 1, leaves it out. */
+  indexer: z.int().optional(),
 });
 export type IndexerAnswer = z.infer<typeof indexerAnswerSchema>;

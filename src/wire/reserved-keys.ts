@@ -28,6 +28,8 @@ export const indexingKinds = {
   pin: 'content_metadata',
   file: 'content_metadata',
   failed: 'content_metadata',
+  /** A file that has not failed, but gave no text. */
+  textless: 'content_metadata',
   text: 'content_metadata',
   vector: 'embeddings',
   edge: 'knowledge_graph',

@@ -94,6 +94,7 @@ test('what is added is found from a leecher, by text and by meaning; bad files f
   expect(out).toMatch(
     /broken\.pdf +the PDF cannot be read.*\n.*huge\.txt +the file has 55000 bytes/,
   );
+  expect(out).toMatch(/1 of the indexed files gave no text.*WITHOUT TEXT.*photo\.bin +no text/s);
   expect((await cli('leecher-1', 'graph', 'path', cid, `${cid}/food.html`)).out).toBe(
     `${cid}\n${cid}/food.html\n`,
   );
@@ -210,7 +211,7 @@ test('removing a pin removes what was derived, once a pause has ended; own rows 
   await cli('master-1', 'resume');
   await untilIndexing(
     'no files',
-    ({ pending, indexed, failed }) => pending + indexed + failed === 0,
+    ({ pending, indexed, failed, withoutText }) => pending + indexed + failed + withoutText === 0,
   );
   for (const type of ['content_metadata', 'embeddings', 'knowledge_graph'])
     expect(await derivedKeys(type, '')).toEqual([]);

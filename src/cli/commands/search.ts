@@ -7,7 +7,7 @@ import type { Act, Context } from '../command.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
-const placeOf = ({ cid, path }: IndexingProblem | FileHit): string =>
+const placeOf = ({ cid, path }: Pick<FileHit, 'cid' | 'path'>): string =>
   path === '' ? cid : `${cid}/${path}`;
 
 export function hitsText(hits: readonly FileHit[]): string {
@@ -32,6 +32,7 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
   const model = [embedder.name, embedder.state, embedder.detail].filter(Boolean).join(', ');
   const lines = [
     `${report.indexed} files indexed, ${report.failed} failed, ${report.pending} pins pending`,
+    ...(report.withoutText > 0 ? [`${report.withoutText} of the indexed files gave no text`] : []),
     ...(report.waiting ? [`waiting: ${clean(report.waiting)}`] : []),
     `embedder: ${clean(model)}`,
   ];
@@ -51,6 +52,11 @@ function statusText({ embedder, totals, ...report }: IndexingReport): string {
     ],
     [['FAILED', 'WHY'], problems(report.failures)],
     [['TO BE RETRIED', 'WHY'], problems(report.retrying)],
+    // An agent of release 0.2.0 has no such list.
+    [
+      ['WITHOUT TEXT', 'WHY'],
+      report.filesWithoutText?.map((one) => [placeOf(one), one.reason]) ?? [],
+    ],
     [['UNUSABLE VECTOR', 'WHY'], totals?.unusable.rows.map(({ key, error }) => [key, error]) ?? []],
   ];
   const filled = tables.filter(([, rows]) => rows.length > 0).map((table) => tableOf(...table));

@@ -2608,6 +2608,8 @@ export interface IndexingProgress {
   /** Files that can be found */
   indexed: number;
   failed: number;
+  /** Indexed files that gave no text, and are found only by their path */
+  withoutText: number;
   /** Why the pending pins are not being indexed */
   waiting: string | null;
   embedder: {
@@ -3022,6 +3024,8 @@ export interface IndexingReport {
   /** Files that can be found */
   indexed: number;
   failed: number;
+  /** Indexed files that gave no text, and are found only by their path */
+  withoutText: number;
   /** Why the pending pins are not being indexed */
   waiting: string | null;
   embedder: {
@@ -3031,6 +3035,11 @@ export interface IndexingReport {
   };
   failures: IndexingProblem[];
   retrying: IndexingProblem[];
+  filesWithoutText: {
+    cid: string;
+    path: string;
+    reason: string;
+  }[];
   totals: {
     collections: {
       name: string;

@@ -47,6 +47,7 @@ export const IndexingProgress = z.object({
   pending: int.describe('Pins whose text or embeddings are not done'),
   indexed: int.describe('Files that can be found'),
   failed: int,
+  withoutText: int.describe('Indexed files that gave no text, and are found only by their path'),
   waiting: text.nullable().describe('Why the pending pins are not being indexed'),
   embedder: z.object({
     name: text.nullable(),
@@ -58,6 +59,7 @@ export const IndexingProblem = z.object({ cid: text, path: text, error: text });
 export const IndexingReport = IndexingProgress.extend({
   failures: z.array(IndexingProblem),
   retrying: z.array(IndexingProblem),
+  filesWithoutText: z.array(z.object({ cid: text, path: text, reason: text })),
   totals: z
     .object({
       collections: z.array(z.object({ name: text, dimensions: int, vectors: int, backlog: int })),

@@ -98,7 +98,11 @@ export function createIndexer(deps: IndexerDeps): Indexer {
         });
     const [current] = await reader.rows('job', [cid]);
     if (current?.value.node !== deps.self || current.value.stage !== job.value.stage) return;
-    await propose({ type: 'batch', commands: [removeRow('job', job.key, current.version), next] });
+    const [marker] = await reader.rows('pin', [cid]);
+    // A pin that cannot be indexed again keeps what it has.
+    const keepsRows = givesUp && marker?.value.hasText === true;
+    const ended = removeRow('job', job.key, current.version);
+    await propose({ type: 'batch', commands: keepsRows ? [ended] : [ended, next] });
     if (givesUp) deps.onGaveUp(cid, error);
   }
 

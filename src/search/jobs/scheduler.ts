@@ -5,8 +5,10 @@
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { IndexerAnswer } from '../../wire/indexer-message.ts';
 import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
-import { cidIn, type Row, requestIndexing } from '../plan/rows.ts';
+import { cidIn, indexerVersion, type Row, requestIndexing } from '../plan/rows.ts';
+import { createOutdatedPins, type OutdatedPins, queuedMax } from './outdated-pins.ts';
 import { createRemovedPins, type RemovedPins } from './removed-pins.ts';
 import type { RowReader } from './row-reader.ts';
 
@@ -24,27 +26,32 @@ export interface SchedulerDeps {
   /** The masters and workers that are alive and not draining. */
   readonly candidates: () => readonly PeerId[];
   /** Throws if the node takes no jobs. */
-  readonly askModel: (peer: PeerId) => Promise<string | null>;
+  readonly ask: (peer: PeerId) => Promise<IndexerAnswer>;
   readonly propose: (command: Command) => Promise<CommandResult>;
 }
 
 const answerLastsMs: Ms = 2000;
 const groupsPerBatch = 200;
 
+const isCurrent = ({ indexer = 1 }: IndexerAnswer): boolean => indexer >= indexerVersion;
+
 /** Returns the round. It resolves with true if another one should follow soon. */
 export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
   const { reader } = deps;
   let leading: { term: Term; removed: RemovedPins; sweptIndex: LogIndex | null } | null = null;
-  let answers: { atMs: Ms; indexers: Indexer[] } | null = null;
+  let answers: { atMs: Ms; indexers: (Indexer & IndexerAnswer)[] } | null = null;
+  let outdated: { term: Term; pins: OutdatedPins } | null = null;
   /** Reading resumes here, so that pins that cannot be assigned never hide the others. */
   const cursors: Record<'queue' | 'embed', string | null> = { queue: null, embed: null };
 
-  async function indexers(): Promise<Indexer[]> {
+  async function indexers(): Promise<(Indexer & IndexerAnswer)[]> {
     if (answers === null || performance.now() - answers.atMs > answerLastsMs) {
-      const ask = async (peer: PeerId) => ({ peer, model: await deps.askModel(peer) });
+      const ask = async (peer: PeerId) => ({ ...(await deps.ask(peer)), peer });
       const asked = await Promise.allSettled(deps.candidates().map(ask));
       const found = asked.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
       answers = { atMs: performance.now(), indexers: found };
+      // What such a node does now has to be done again after its upgrade.
+      if (!found.every(isCurrent)) outdated = null;
     }
     return answers.indexers;
   }
@@ -92,11 +99,26 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
     return hasMore;
   }
 
+  /** Queues some of the pins that an earlier release indexed, once no node would do the same. */
+  async function refresh(term: Term): Promise<boolean> {
+    if (outdated?.term === term && outdated.pins.isDone()) return false;
+    const able = await indexers();
+    if (able.length === 0 || !able.every(isCurrent) || (await deps.lacksRoom())) return false;
+    if (outdated?.term !== term) outdated = { term, pins: createOutdatedPins(reader) };
+    await outdated.pins.next(
+      async (commands) =>
+        deps.actingTerm() === term && (await deps.propose({ type: 'batch', commands })).ok,
+    );
+    return true;
+  }
+
   return async () => {
     const term = deps.actingTerm();
     if (term === null) return false;
     const counts = await reader.counts();
-    const sweeps = counts.pin > 0 && (await sweep(term));
+    const isQuiet = counts.pin + counts.textless > 0 && counts.queue + counts.job < queuedMax;
+    const refreshes = isQuiet && (await refresh(term));
+    const sweeps = (counts.pin > 0 && (await sweep(term))) || refreshes;
     if (counts.queue + counts.embed + counts.job === 0) return sweeps;
     const { entries: jobs } = await reader.list('job', { limit: 1000 });
     const texts = jobs.filter(({ value }) => value.stage === 'text').length;

@@ -1,6 +1,7 @@
 /**
  * The first stage of indexing a pin: delete its old derived rows, then write a row for each file,
- * each section of text and each edge. For a removed pin, only the deletion remains.
+ * each section of text and each edge. For a removed pin, only the deletion remains. A pin that an
+ * earlier release indexed keeps its rows, and only those that differ are replaced.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
@@ -9,6 +10,7 @@ import type { Semaphore } from '../../system/semaphore.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
 import { linkTarget, nodeOf } from '../plan/links.ts';
 import { idOf, indexerVersion, keyOf, putRow, removeRow, type Values } from '../plan/rows.ts';
+import { rowsBelow, writeEntry } from './file-rows.ts';
 import type { JobLog } from './job-log.ts';
 import type { RowReader } from './row-reader.ts';
 
@@ -32,7 +34,7 @@ const smallEntriesMax = 10_000;
 const charactersMax = 1024 ** 3;
 const jobMsMax: Ms = 24 * 3_600_000;
 const readAhead = 8;
-const derivedKinds = ['file', 'text', 'failed', 'vector', 'edge'] as const;
+const derivedKinds = ['file', 'text', 'failed', 'textless', 'vector', 'edge'] as const;
 
 async function deleteDerived(reader: RowReader, log: JobLog): Promise<void> {
   for (const kind of derivedKinds) {
@@ -72,9 +74,14 @@ interface Written {
 
 /** Writes the rows of the entries. Throws `too-large` where it reaches a limit. */
 async function writeEntries(
-  { content, extractor }: TextJobDeps,
+  { reader, content, extractor }: TextJobDeps,
   log: JobLog,
-  { name, all, written }: { name: string; all: readonly Listing[]; written: Written },
+  {
+    name,
+    all,
+    written,
+    keepsRows,
+  }: { name: string; all: readonly Listing[]; written: Written; keepsRows: boolean },
 ): Promise<void> {
   const { cid } = log;
   const entries = all.slice(0, entriesMax);
@@ -91,16 +98,10 @@ async function writeEntries(
   }
 
   async function write(number: number, { path, bytes }: Listing, text: FileText | null) {
-    for (const [at, edge] of edgesOf(cid, path, text?.links ?? [], paths).entries())
-      await log.add(putRow('edge', idOf(cid, number, at), edge));
-    if (text === null) return;
-    const { mediaType, sections, error } = text;
-    for (const [at, body] of sections.entries())
-      await log.add(putRow('text', idOf(cid, number, at), { path, mediaType, body }));
-    for (const body of sections) characters += body.length;
-    written.hasSections ||= sections.length > 0;
-    await log.add(putRow('file', idOf(cid, number), { path, mediaType, bytes }));
-    if (error !== null) await log.add(putRow('failed', idOf(cid, number), { path, error }));
+    const edges = edgesOf(cid, path, text?.links ?? [], paths);
+    await writeEntry(log, keepsRows ? reader : null, { number, path, bytes, text, edges });
+    for (const body of text?.sections ?? []) characters += body.length;
+    written.hasSections ||= characters > 0;
   }
 
   while (written.next < entries.length) {
@@ -123,6 +124,15 @@ async function shortListingOf(content: ContentSource, cid: CidText) {
   return all.length > smallEntriesMax ? null : all;
 }
 
+/** The version of the files up to a cursor, which a node of an earlier release may have written. */
+async function versionUpTo(reader: RowReader, cid: CidText, cursor: string): Promise<number> {
+  const last = keyOf('file', idOf(cid, Number(cursor)));
+  const files = await rowsBelow(reader, 'file', `${cid}/`);
+  return files.some(({ key, value }) => key <= last && value.indexer === undefined)
+    ? 1
+    : indexerVersion;
+}
+
 /** A pin beyond a limit is finished like any other, with the reason, so it is not tried again. */
 export async function runTextJob(
   deps: TextJobDeps,
@@ -131,10 +141,16 @@ export async function runTextJob(
 ): Promise<void> {
   const { reader, content } = deps;
   const { cid, resumeAfter } = log;
-  if (resumeAfter === null || name === null) await deleteDerived(reader, log);
+  const [marker] = await reader.rows('pin', [cid]);
+  const keepsRows = marker?.value.hasText === true;
+  if ((resumeAfter === null && !keepsRows) || name === null) await deleteDerived(reader, log);
   if (name === null) return log.finish(removeRow('pin', keyOf('pin', cid)));
-  const written = { hasSections: resumeAfter !== null, next: Number(resumeAfter ?? -1) + 1 };
-  const write = (all: readonly Listing[]) => writeEntries(deps, log, { name, all, written });
+  const written = {
+    hasSections: resumeAfter !== null || keepsRows,
+    next: Number(resumeAfter ?? -1) + 1,
+  };
+  const write = (all: readonly Listing[]) =>
+    writeEntries(deps, log, { name, all, written, keepsRows });
   let error: string | null = null;
   try {
     const short = await shortListingOf(content, cid);
@@ -144,8 +160,10 @@ export async function runTextJob(
     if (asAgentError(thrown).code !== 'too-large') throw thrown;
     error = asAgentError(thrown).message;
   }
+  const indexer =
+    resumeAfter === null ? indexerVersion : await versionUpTo(reader, cid, resumeAfter);
   await log.finish(
-    putRow('pin', cid, { indexer: indexerVersion, hasText: true, model: null }),
+    putRow('pin', cid, { indexer, hasText: true, model: null }),
     ...(error === null ? [] : [putRow('failed', idOf(cid, written.next), { path: '', error })]),
     ...(deps.embeds && written.hasSections ? [putRow('embed', cid, {})] : []),
   );

@@ -2,7 +2,7 @@
 import { asAgentError } from '../../base/error.ts';
 import type { Embedder } from '../embed/embedder.ts';
 import { chunkCharactersMax, cut } from '../plan/chunks.ts';
-import { collectionOf, idOf, indexerVersion, numbersIn, putRow, type Row } from '../plan/rows.ts';
+import { collectionOf, idOf, numbersIn, putRow, type Row } from '../plan/rows.ts';
 import { bytesOf } from '../plan/vectors.ts';
 import type { JobLog } from './job-log.ts';
 import type { RowReader } from './row-reader.ts';
@@ -54,5 +54,8 @@ export async function runVectorJob(
     after = page.next;
     if (after !== null) await log.reach(after);
   } while (after !== null);
-  await log.finish(putRow('pin', cid, { indexer: indexerVersion, hasText: true, model }));
+  const [marker] = await reader.rows('pin', [cid]);
+  await log.finish(
+    putRow('pin', cid, { indexer: marker?.value.indexer ?? 1, hasText: true, model }),
+  );
 }

@@ -78,8 +78,8 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
     const cid = cidIn(key);
     const { holders, marker, embed } = pinOf(cid);
     const taken = removeRow('queue', key, version);
-    const isIndexed = marker?.value.hasText === true && marker.value.indexer === indexerVersion;
-    if (holders === null ? marker === null : isIndexed && value.rebuild !== true) {
+    const keepsRows = marker?.value.hasText === true && value.rebuild !== true;
+    if (holders === null ? marker === null : keepsRows && marker.value.indexer >= indexerVersion) {
       groups.push([taken]);
       continue;
     }
@@ -89,7 +89,8 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
     if (job === null) continue;
     const begun = putRow('pin', cid, { indexer: indexerVersion, hasText: false, model: null });
     const outdated = embed === null ? [] : [removeRow('embed', embed.key, embed.version)];
-    groups.push([taken, job, begun, ...outdated]);
+    // A job whose pin is still marked as indexed replaces only the rows that differ.
+    groups.push([taken, job, ...(keepsRows ? [] : [begun]), ...outdated]);
   }
 
   for (const [cid, { value, version }] of jobs) {

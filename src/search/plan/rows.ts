@@ -7,8 +7,8 @@ import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { type IndexingKind, indexingKinds, prefixOf } from '../../wire/reserved-keys.ts';
 
-/** Raise it when extraction changes, so that adding the same content again indexes it again. */
-export const indexerVersion = 1;
+/** Raise it when extraction changes, so that the leader has older content indexed again. */
+export const indexerVersion = 2;
 
 export type Stage = 'text' | 'vectors';
 
@@ -40,7 +40,9 @@ export interface Values {
   job: Job;
   /** `model` is null while the pin has no embeddings. */
   pin: { readonly indexer: number; readonly hasText: boolean; readonly model: string | null };
-  file: File & { readonly bytes: number };
+  /** Release 0.2.0 wrote neither `indexer` nor `isPlain`, which marks UTF-8 text. */
+  file: File & { readonly bytes: number; readonly indexer?: number; readonly isPlain?: boolean };
+  textless: { readonly path: string; readonly reason: string };
   failed: { readonly path: string; readonly error: string };
   /** One section of a file's text. */
   text: File & { readonly body: string };

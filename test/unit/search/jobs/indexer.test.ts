@@ -25,7 +25,13 @@ function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infi
   const batches: Written[][] = [];
   const isFull = (): boolean => batches.length >= batchesThatFit;
   const ended = Promise.withResolvers<void>();
-  const text = { mediaType: 'text/plain', sections: ['x'.repeat(100_000)], links: [], error: null };
+  const text = {
+    mediaType: 'text/plain',
+    sections: ['x'.repeat(100_000)],
+    links: [],
+    error: null,
+    whyNoText: null,
+  };
   const indexer = createIndexer({
     self: 'self',
     reader: {

@@ -1,0 +1,63 @@
+/**
+ * Finds what earlier releases have left to do: pins that they indexed, and rows of the kind
+ * `textless`, which they do not delete with a pin. It walks both once, a page in each round.
+ */
+import type { SimpleCommand } from '../../wire/command.ts';
+import { cidIn, indexerVersion, putRow, removeRow } from '../plan/rows.ts';
+import type { RowReader } from './row-reader.ts';
+
+export interface OutdatedPins {
+  isDone(): boolean;
+  /** Passes the next commands to `commit`. They come again unless it resolves with true. */
+  next(commit: (commands: SimpleCommand[]) => Promise<boolean>): Promise<void>;
+}
+
+interface Page {
+  readonly commands: SimpleCommand[];
+  readonly next: string | null;
+}
+
+const limit = 400;
+/** So few pins are queued at a time that new content does not wait behind them. */
+export const queuedMax = 20;
+
+export function createOutdatedPins(reader: RowReader): OutdatedPins {
+  async function requests(after: string | null): Promise<Page> {
+    const page = await reader.list('pin', { after, limit });
+    const outdated = page.entries
+      .filter(({ value }) => value.hasText && value.indexer < indexerVersion)
+      .slice(0, queuedMax);
+    const cids = outdated.map(({ key }) => cidIn(key));
+    const queued = await reader.rows('queue', cids);
+    return {
+      commands: cids.filter((_, at) => !queued[at]).map((cid) => putRow('queue', cid, {}, 0)),
+      next: outdated[queuedMax - 1]?.key ?? page.next,
+    };
+  }
+
+  async function removals(after: string | null): Promise<Page> {
+    const { entries, next } = await reader.list('textless', { after, limit });
+    const markers = await reader.rows(
+      'pin',
+      entries.map(({ key }) => cidIn(key)),
+    );
+    const orphans = entries.filter((_, at) => !markers[at]);
+    return {
+      commands: orphans.map(({ key, version }) => removeRow('textless', key, version)),
+      next,
+    };
+  }
+
+  const walks = [requests, removals];
+  let after: string | null = null;
+  return {
+    isDone: () => walks.length === 0,
+    next: async (commit) => {
+      const page = await walks[0]?.(after);
+      if (page === undefined) return;
+      if (page.commands.length > 0 && !(await commit(page.commands))) return;
+      after = page.next;
+      if (after === null) walks.shift();
+    },
+  };
+}
