@@ -1,0 +1,112 @@
+/**
+ * Splits text into words and folds them. Files and queries go through the same rules, so an index
+ * needs no analyzer of its own: it splits the terms at spaces.
+ */
+import { stemmer } from 'stemmer';
+import { joinBrokenWords, normalizeText, softHyphen } from './normalize.ts';
+
+export interface Word {
+  /** Folded, and without its English ending. */
+  readonly term: string;
+  readonly folded: string;
+  readonly start: number;
+  readonly end: number;
+  /** The terms of its parts, if it is in camelCase or was hyphenated at the end of a line. */
+  readonly parts: readonly string[];
+}
+
+/** Each letter of these scripts is a word, so that any run of them can be found as a phrase. */
+export const unspaced =
+  '[[\\p{L}\\p{Nl}]&&[\\p{scx=Han}\\p{scx=Hira}\\p{scx=Kana}\\p{sc=Hang}\\p{sc=Thai}\\p{sc=Laoo}' +
+  '\\p{sc=Khmr}\\p{sc=Mymr}]]';
+export const spacedLetter = `[[\\p{L}\\p{Nd}]--${unspaced}]`;
+const joiners = '[\\p{M}\\u00ad\\u200c\\u200d\\u2060]';
+const wordPattern = new RegExp(
+  `${unspaced}\\p{M}{0,9}|${spacedLetter}[${spacedLetter}${joiners}]{0,255}|\\p{No}`,
+  'gv',
+);
+
+/** Letters that do not decompose, and the spellings that Arabic script leaves to the writer. */
+const letters = new Map(
+  "ßss łl øo œoe æae đd ðd þth ıi ħh ςσ ىي یي کك ةه ٱا ’' ‘' ‐- –- −-"
+    .split(' ')
+    .map((pair) => [pair.charAt(0), pair.slice(1)]),
+);
+const replaced = new RegExp(`[${[...letters.keys()].join('')}]`, 'g');
+/** In other scripts, marks are vowels or make another letter, and so do those of й, ї and ў. */
+const accented =
+  /(?![йїў])[[\p{sc=Latn}\p{sc=Grek}\p{sc=Cyrl}\p{sc=Arab}\p{sc=Hebr}]--\p{ASCII}]\p{M}*|[a-zйїў]\p{M}+/gv;
+const ignored = /[\u00ad\u0640\u200c\u200e\u200f\u2060]|\u200d|\p{Variation_Selector}/gu;
+const isAscii = (text: string): boolean => !/[^\0-\x7f]/.test(text);
+
+/** Drops case and accents. */
+export function fold(text: string): string {
+  if (isAscii(text)) return text.toLowerCase();
+  return text
+    .toLowerCase()
+    .replace(accented, (letter) =>
+      /^[йїў]/.test(letter) ? letter.charAt(0) : letter.normalize('NFD').replace(/\p{M}/gu, ''),
+    )
+    .replace(ignored, '')
+    .replace(replaced, (letter) => letters.get(letter) ?? letter)
+    .replace(/\p{No}/gu, (digit) => digit.normalize('NFKC'))
+    .replace(/[٠-٩۰-۹]/g, (digit) => String(digit.charCodeAt(0) % 16));
+}
+
+const stemsMax = 50_000;
+const stems = new Map<string, string>();
+
+function termOf(folded: string): string {
+  let stem = stems.get(folded);
+  if (stem === undefined) {
+    stem = /^[a-z]{3,40}$/.test(folded) ? stemmer(folded) : folded;
+    if (stems.size >= stemsMax) stems.clear();
+    stems.set(folded, stem);
+  }
+  return stem;
+}
+
+const partBreak = new RegExp(
+  `${softHyphen}|(?<=\\p{Ll})(?=\\p{Lu})|(?<=\\p{Lu})(?=\\p{Lu}\\p{Ll}{2})`,
+  'u',
+);
+/** A word with more changes between letters and digits is a hash or a CID, and stays whole. */
+const piecesMax = 4;
+
+/** The form in which text is split, and to which the positions of its words refer. */
+export const searchable = (text: string): string => joinBrokenWords(normalizeText(text));
+
+/** The words of searchable text. Digits are apart from letters, so `v1.2` holds `1.2`. */
+export function wordsOf(text: string): Word[] {
+  const words: Word[] = [];
+  for (const { 0: run, index } of text.matchAll(wordPattern)) {
+    const split = /\d/.test(run) ? (run.match(/\d+|\D+/g) ?? []) : [run];
+    let start = index;
+    for (const piece of split.length > piecesMax ? [run] : split) {
+      const folded = fold(piece);
+      const hasParts = piece !== folded && split.length <= piecesMax && partBreak.test(piece);
+      const parts = hasParts ? piece.split(partBreak).map((part) => termOf(fold(part))) : [];
+      const end = start + piece.length;
+      if (folded !== '') words.push({ term: termOf(folded), folded, start, end, parts });
+      start = end;
+    }
+  }
+  return words;
+}
+
+export interface IndexedTerms {
+  /** One for each word, in order. */
+  readonly words: string;
+  /** The parts of words, and the forms that a prefix needs. Those end in `_`, as no term does. */
+  readonly extras: string;
+}
+
+export function indexedTermsOf(text: string): IndexedTerms {
+  const words = wordsOf(searchable(text));
+  const forms = new Set<string>();
+  for (const { term, folded } of words) if (term !== folded) forms.add(`${folded}_`);
+  return {
+    words: words.map(({ term }) => term).join(' '),
+    extras: [...words.flatMap(({ parts }) => parts), ...forms].join(' '),
+  };
+}

@@ -1,0 +1,30 @@
+/** One text and one table as LibreOffice, pandoc and Python's mailbox module saved them. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { extract } from '../../../../src/search/extract/extract-text.ts';
+import { mediaTypeOf } from '../../../../src/search/extract/media-type.ts';
+
+const folder = join(import.meta.dirname, '../../../fixtures/search/made-by-tools');
+const report = [
+  'Quarterly report',
+  'flamingo budget',
+  'Köln, Москва and 東京',
+  'otter 12',
+  'heron',
+];
+const table = ['toucan 2024-11-03 12.5', 'Москва 2020-01-02 0.1 7'];
+
+test.each([
+  ...['docx', 'odt', 'odp', 'rtf'].map((type) => [`libreoffice.${type}`, report] as const),
+  ...['xlsx', 'ods'].map((type) => [`libreoffice.${type}`, table] as const),
+  ...['pptx', 'epub'].map((type) => [`pandoc.${type}`, report] as const),
+  ['py.mbox', ['Prüfbericht', 'Grüße vom albatross', ...report]] as const,
+])('%s gives its text, with and without its name', async (file, passages) => {
+  const bytes = readFileSync(join(folder, file));
+  for (const name of [file, '']) {
+    const { sections } = await extract(bytes, await mediaTypeOf(name, bytes.subarray(0, 8192)));
+    const text = sections.join('').replace(/\s+/g, ' ');
+    for (const passage of passages) expect(text).toContain(passage);
+  }
+});
