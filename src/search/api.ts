@@ -18,6 +18,8 @@ export interface FileQuery extends FileFilter {
   readonly words: string;
   readonly mode: SearchMode;
   readonly limit: number;
+  /** `"a phrase"`, `-word` and `prefix*` filter. @default false */
+  readonly operators?: boolean;
 }
 
 export interface Hit {
@@ -25,10 +27,13 @@ export interface Hit {
   /** Empty for the pin itself. */
   readonly path: string;
   readonly name: string;
+  readonly pinName: string;
   /** null for a pin whose content is not indexed. */
   readonly mediaType: string | null;
   readonly score: number;
   readonly snippet: string;
+  /** The matches in the snippet, in UTF-16 code units. */
+  readonly marks: readonly { readonly start: number; readonly end: number }[];
 }
 
 export interface FileHits {

@@ -70,8 +70,11 @@ export function createQueries({ replica, reader, local, embedder, whyOff }: Quer
   return {
     files: async (query, options) => {
       await prepare(options);
-      const meaning =
-        query.mode === 'text' ? null : await meaningOf(query.words, options.timeoutMs);
+      const { parseQuery } = await import('./plan/query.ts');
+      const prose = query.operators
+        ? parseQuery(query.words, true).prose || query.words
+        : query.words;
+      const meaning = query.mode === 'text' ? null : await meaningOf(prose, options.timeoutMs);
       const usable = typeof meaning === 'string' ? null : meaning;
       const answer = await ask(options, (call) => call('files', query, usable));
       if (answer.value.mode === query.mode) return answer;

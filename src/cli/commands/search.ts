@@ -13,7 +13,8 @@ const placeOf = ({ cid, path }: Pick<FileHit, 'cid' | 'path'>): string =>
 export function hitsText(hits: readonly FileHit[]): string {
   const lines = hits.map((hit, at) => {
     const type = hit.mediaType === null ? '' : `  (${hit.mediaType})`;
-    const title = `${at + 1}. ${hit.name || '(no name)'}${type}`;
+    const pin = hit.path !== '' && hit.pinName ? `  in ${hit.pinName}` : '';
+    const title = `${at + 1}. ${hit.name || '(no name)'}${type}${pin}`;
     return [title, placeOf(hit), hit.snippet].filter(Boolean).map(clean).join('\n   ');
   });
   return `${lines.join('\n\n') || 'no hits'}\n`;
@@ -23,7 +24,16 @@ async function search({ client, io, args, options, print }: Context): Promise<vo
   const { mode, limit, mediaType, label } = options as Partial<InputOf<'searchFiles'>>;
   const consistency = options.linearizable === true ? 'linearizable' : undefined;
   const q = args.join(' ');
-  const answer = await client.searchFiles({ q, mode, limit, mediaType, label, consistency });
+  const operators = options.operators === true || undefined;
+  const answer = await client.searchFiles({
+    q,
+    operators,
+    mode,
+    limit,
+    mediaType,
+    label,
+    consistency,
+  });
   if (answer.notice !== null) io.err(`bellwether: ${clean(answer.notice)}\n`);
   print(answer, () => hitsText(answer.hits));
 }
@@ -83,6 +93,7 @@ export function addSearchCommand(program: Command, act: Act): void {
     .option('--limit <count>', 'maximum number of hits, up to 200 (default: 10)', wholeNumber)
     .option('--media-type <type>', "only this type, such as application/pdf or 'text/*'")
     .option('--label <key=value>', 'only pins with this label; repeat for each', repeated)
+    .option('--operators', 'filter by "a phrase", -word and prefix*; quote the whole query')
     .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
     .action(act(search));
 }

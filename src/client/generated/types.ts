@@ -1583,6 +1583,7 @@ export interface Operations {
       q: string;
       mode?: 'hybrid' | 'text' | 'semantic';
       limit?: number;
+      operators?: boolean;
       mediaType?: string;
       label?: string[];
       consistency?: 'local' | 'linearizable';
@@ -2972,9 +2973,15 @@ export interface FileHit {
   cid: string;
   path: string;
   name: string;
+  pinName: string;
   mediaType: string | null;
   score: number;
   snippet: string;
+  /** The matches in the snippet, in UTF-16 code units */
+  marks: {
+    start: number;
+    end: number;
+  }[];
 }
 export interface VectorHits {
   hits: VectorHit[];

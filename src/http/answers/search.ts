@@ -26,9 +26,13 @@ export const FileHit = z.object({
   cid: text,
   path: text,
   name: text,
+  pinName: text,
   mediaType: text.nullable(),
   score: number,
   snippet: text,
+  marks: z
+    .array(z.object({ start: int, end: int }))
+    .describe('The matches in the snippet, in UTF-16 code units'),
 });
 export const FileHits = z.object({ mode: z.enum(searchModes), hits: z.array(FileHit), ...noted });
 export const VectorHit = z.object({ key: text, score: number, value: foreignJson });

@@ -21,6 +21,7 @@ const filesQuery = z.strictObject({
   q: z.string().trim().min(1).max(2000),
   mode: z.enum(searchModes).default('hybrid'),
   limit: wholeNumber(1, hitsMax).default(10),
+  operators: z.stringbool().default(false),
   mediaType: z
     .string()
     .regex(/^[\w.+-]+\/([\w.+-]+|\*)$/, 'It takes a media type such as text/html, or text/*')
@@ -72,8 +73,10 @@ export function createSearchRoutes(agent: Agent): Route[] {
         ...notHere,
       },
       handle: async ({ query }, { reply }) => {
-        const { q: words, mode, limit, mediaType, label: labels = [] } = query;
-        const answer = await agent.search().files({ words, mode, limit, mediaType, labels }, query);
+        const { q: words, mode, limit, mediaType, operators, label: labels = [] } = query;
+        const answer = await agent
+          .search()
+          .files({ words, mode, limit, mediaType, labels, operators }, query);
         return replyWith(reply, answer, answer.value);
       },
     }),

@@ -8,10 +8,12 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
 import { statement } from '../../catalog/query.ts';
+import { holds } from '../plan/query.ts';
 
 /** Raise it with any change of the schema, or of what is derived from a row. */
-const format = 1;
-const tokenizer = "tokenize='porter unicode61 remove_diacritics 2'";
+const format = 2;
+/** The terms come from plan/words.ts, and FTS5 only splits them at spaces. */
+const terms = `words, extras, content='', contentless_delete=1, tokenize="ascii tokenchars '_'"`;
 
 /** `sources` lists the rows and pins that have been read. Its id is the id in all other tables. */
 const schema = `
@@ -21,8 +23,10 @@ CREATE TABLE sources (id INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT NOT NULL, 
 CREATE TABLE parts (id INTEGER PRIMARY KEY, cid TEXT NOT NULL, path TEXT NOT NULL, media_type TEXT)
   STRICT;
 CREATE INDEX parts_of_root ON parts (cid) WHERE path = '' AND media_type IS NOT NULL;
-CREATE VIRTUAL TABLE names USING fts5 (words, ${tokenizer});
-CREATE VIRTUAL TABLE texts USING fts5 (words, ${tokenizer});
+CREATE INDEX parts_of_file ON parts (cid, path);
+CREATE TABLE bodies (id INTEGER PRIMARY KEY, body TEXT NOT NULL) STRICT;
+CREATE VIRTUAL TABLE names USING fts5 (${terms});
+CREATE VIRTUAL TABLE texts USING fts5 (${terms});
 CREATE TABLE spaces (id INTEGER PRIMARY KEY, collection TEXT NOT NULL, dimensions INTEGER NOT NULL,
   size INTEGER NOT NULL, saved_id INTEGER NOT NULL, UNIQUE (collection, dimensions)) STRICT;
 CREATE TABLE vectors (id INTEGER PRIMARY KEY, space INTEGER NOT NULL, fields TEXT NOT NULL,
@@ -98,6 +102,9 @@ export function openIndexDatabase(location: IndexLocation, catalogPath: string):
   }
   db.exec(`PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; PRAGMA temp_store = MEMORY;
     PRAGMA journal_size_limit = 67108864`);
+  db.function('holds', { deterministic: true }, (text, pattern) =>
+    Number(holds(String(text), String(pattern))),
+  );
   db.prepare('ATTACH ? AS catalog').run(`${pathToFileURL(catalogPath).href}?mode=ro`);
   db.exec('PRAGMA catalog.cache_size = -16000');
   return db;

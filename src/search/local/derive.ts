@@ -4,9 +4,9 @@ import { showGiven } from '../../catalog/given-cid.ts';
 import { statement } from '../../catalog/query.ts';
 import { decode as decodeCbor } from '../../wire/cbor.ts';
 import { kindOf } from '../../wire/reserved-keys.ts';
-import { withWordBreaks } from '../plan/ranking.ts';
 import { cidIn } from '../plan/rows.ts';
 import { defaultCollection, vectorIn } from '../plan/vectors.ts';
+import { indexedTermsOf } from '../plan/words.ts';
 import type { VectorSpaces } from './vector-spaces.ts';
 
 type Value = Readonly<Record<string, unknown>>;
@@ -16,8 +16,8 @@ export const pinType = 'pins';
 
 /** The tables that a source of each type has rows in, besides `vectors`. */
 const tablesOf: Readonly<Record<string, readonly string[]>> = {
-  [pinType]: ['parts', 'names'],
-  content_metadata: ['parts', 'names', 'texts'],
+  [pinType]: ['parts', 'bodies', 'names'],
+  content_metadata: ['parts', 'bodies', 'names', 'texts'],
   embeddings: ['parts', 'unusable'],
   knowledge_graph: ['edges'],
 };
@@ -34,9 +34,11 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces) {
     get('INSERT INTO parts VALUES (?, ?, ?, ?)', id, cid, String(path), type);
   }
 
-  function addWords(table: 'names' | 'texts', id: number, words: string): void {
-    const text = withWordBreaks(words.normalize('NFKC'));
-    if (text !== '') get(`INSERT INTO ${table} (rowid, words) VALUES (?, ?)`, id, text);
+  function addWords(table: 'names' | 'texts', id: number, text: string): void {
+    if (text === '') return;
+    const { words, extras } = indexedTermsOf(text);
+    get('INSERT INTO bodies VALUES (?, ?)', id, text);
+    get(`INSERT INTO ${table} (rowid, words, extras) VALUES (?, ?, ?)`, id, words, extras);
   }
 
   function addPin(id: number, cid: string, { name, labels }: Value): void {

@@ -1,33 +1,5 @@
-/** Turns a user's words into a full-text query, and merges ranked lists of files. */
+/** Merges ranked lists of files. */
 import type { Hit } from '../api.ts';
-
-const wordsMax = 64;
-
-/** They match nearly every English text, which costs time and says nothing. */
-const stopWords = new Set(
-  `a an and are as at be by for from has have how in is it of on or that the to was what when
-  with`.split(/\s+/),
-);
-
-const unspaced = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Thai}]/gu;
-export const wordBreak = '\u200b';
-
-/** Makes each character of a script without spaces a word, so that a phrase can be found in it. */
-export const withWordBreaks = (text: string): string =>
-  text.replace(unspaced, `${wordBreak}$&${wordBreak}`);
-
-/**
- * An FTS5 query for any of the words, or null if there are none. Each word is quoted, so nothing
- * that a user types is syntax. Repeated words stay, because they weigh more.
- */
-export function matchOf(query: string): string | null {
-  const words = query.normalize('NFKC').match(/[\p{L}\p{N}][\p{L}\p{N}\p{M}]*/gu) ?? [];
-  const telling = words.filter((word) => !stopWords.has(word.toLowerCase()));
-  const quoted = (telling.length > 0 ? telling : words)
-    .slice(0, wordsMax)
-    .map((word) => `"${withWordBreaks(word)}"`);
-  return quoted.length === 0 ? null : quoted.join(' OR ');
-}
 
 const fileOf = ({ cid, path }: Pick<Hit, 'cid' | 'path'>): string => `${cid}/${path}`;
 
@@ -59,3 +31,18 @@ export const fuseByRank = <T extends Scored>(lists: readonly (readonly T[])[]): 
   sumScores(
     lists.map((list) => list.map((hit, rank) => ({ ...hit, score: 1 / (rankOffset + rank + 1) }))),
   );
+
+/**
+ * Puts the files that hold the most literals first. Each literal adds the best score of all, so
+ * scores still fall along the list.
+ */
+export function holdersFirst<T extends Scored>(
+  ranked: readonly T[],
+  holders: readonly (readonly T[])[],
+): T[] {
+  const bonus = ranked[0]?.score || 1;
+  return sumScores([
+    ...holders.map((list) => list.map((hit) => ({ ...hit, score: bonus }))),
+    ranked,
+  ]);
+}

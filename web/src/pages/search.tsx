@@ -22,25 +22,19 @@ const mediaTypes = [
 
 const nodeOf = ({ cid, path }: Hit): string => (path === '' ? cid : `${cid}/${path}`);
 
-/** Marks the words that begin like a word of the query. */
-function marked(snippet: string, query: string): ComponentChildren {
-  const word = /([\p{L}\p{N}]+)/u;
-  const stems = query
-    .toLowerCase()
-    .split(word)
-    .filter((part, at) => at % 2 === 1 && part.length > 3)
-    .map((part) => part.slice(0, Math.max(4, part.length - 3)));
-  const isWanted = (part: string): boolean =>
-    stems.some((stem) => part.toLowerCase().startsWith(stem));
-  return snippet
-    .split(word)
-    .map((part, at) => (isWanted(part) ? <mark key={at}>{part}</mark> : part));
+function marked({ snippet, marks }: Hit): ComponentChildren {
+  const pieces = marks.flatMap(({ start, end }, at) => [
+    snippet.slice(marks[at - 1]?.end ?? 0, start),
+    <mark key={start}>{snippet.slice(start, end)}</mark>,
+  ]);
+  return [...pieces, snippet.slice(marks.at(-1)?.end ?? 0)];
 }
 
 export function Search({ status, params }: PageProps): VNode {
   const { q = '', mode, mediaType } = params;
   const query = { q, mode, mediaType };
-  const url = q.trim() === '' ? null : urlOf(['v1', 'search'], { ...query, limit: 20 });
+  const url =
+    q.trim() === '' ? null : urlOf(['v1', 'search'], { ...query, limit: 20, operators: 'true' });
   const live = useLive<FileHits & { notice: string | null }>(url, 10_000);
   const [best] = live.data?.hits ?? [];
   const around = params.around ?? (best && nodeOf(best));
@@ -85,11 +79,11 @@ export function Search({ status, params }: PageProps): VNode {
                           </a>
                           {hit.mediaType && <Badge>{hit.mediaType}</Badge>}
                         </h3>
-                        <p>{marked(hit.snippet, q)}</p>
+                        <p>{marked(hit)}</p>
                         <div class="buttons">
                           <Download cid={hit.cid} path={hit.path} name={hit.name} />
                           <a href={linkTo('content', { cid: hit.cid })}>
-                            In pin {shortCid(hit.cid)}
+                            In pin {hit.pinName || shortCid(hit.cid)}
                           </a>
                         </div>
                       </li>

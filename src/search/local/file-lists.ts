@@ -1,0 +1,168 @@
+/**
+ * The ranked lists of files from which an answer is made: by terms and by a vector, within the
+ * query's filters. Every file is joined with the catalog's pins, so a removed pin is gone from the
+ * results before its derived rows are.
+ */
+import type { DatabaseSync } from 'node:sqlite';
+import { statement } from '../../catalog/query.ts';
+import type { FileQuery, Hit } from '../api.ts';
+import { chunkCharactersMax } from '../plan/chunks.ts';
+import type { Clause, ParsedQuery, Phrase, Requirement } from '../plan/query.ts';
+import { onePerFile, sumScores } from '../plan/ranking.ts';
+import { cidIn, idOf, keyOf, numbersIn } from '../plan/rows.ts';
+import type { Space } from './vector-graph.ts';
+import type { Condition, VectorSpaces } from './vector-spaces.ts';
+
+/** A hit whose snippet has yet to be made. */
+export interface Found extends Omit<Hit, 'snippet' | 'marks'> {
+  /** Of the section, name or vector that was found. */
+  readonly id: number;
+  text(): string;
+}
+
+export interface FileLists {
+  byTerms(clauses: readonly Clause[]): Found[];
+  holding(literal: Requirement): Found[];
+  byVector(space: Space, vector: Float32Array): Found[];
+}
+
+/** Each ranking is this long before they are fused. */
+const rankedMax = 100;
+/** A file has many sections and chunks, so more of those are read. */
+const sectionsMax = 2000;
+const chunksMax = 400;
+const tables = ['texts', 'names'] as const;
+
+/** A pin's own part has no media type. It takes that of the file at its root. */
+const mediaType = `coalesce(parts.media_type, (SELECT media_type FROM parts AS root
+  WHERE root.cid = parts.cid AND root.path = '' AND root.media_type IS NOT NULL))`;
+const columns = `parts.id, parts.cid, parts.path, pins.name, ${mediaType} AS type`;
+const withPin = 'parts CROSS JOIN pins ON pins.cid = parts.cid';
+
+/** Each phrase is quoted, so nothing that a user types is syntax. */
+function matchOf(clauses: readonly Clause[]): string {
+  const quoted = ({ terms, isPrefix }: Phrase): string =>
+    `"${terms.join(' ').replaceAll('"', '')}"${isPrefix ? '*' : ''}`;
+  return clauses
+    .flat()
+    .map((all) => `(${all.map(quoted).join(' AND ')})`)
+    .join(' OR ');
+}
+
+/** Whether the file meets the requirement in the parameters of this name, in any of its parts. */
+const meets = (name: string): string =>
+  `(parts.cid, parts.path) IN (${tables
+    .map(
+      (table) => `SELECT own.cid, own.path FROM ${table} CROSS JOIN parts AS own
+        WHERE ${table} MATCH $${name} AND own.id = ${table}.rowid AND ($${name}Pattern IS NULL
+          OR holds((SELECT body FROM bodies WHERE id = own.id), $${name}Pattern))`,
+    )
+    .join(' UNION ALL ')})`;
+
+function conditionOf({ mediaType: type, labels }: FileQuery, parsed: ParsedQuery): Condition {
+  const pairs = labels.map((label) => /^([^=]*)(?:=(.*))?$/s.exec(label)?.slice(1));
+  const filters = [...parsed.required, ...parsed.excluded];
+  const tests = filters.map(
+    (_, at) => `AND ${at < parsed.required.length ? '' : 'NOT'} ${meets(`filter${at}`)}`,
+  );
+  const args = filters.flatMap(({ clause, pattern }, at) => [
+    [`filter${at}`, matchOf([clause])],
+    [`filter${at}Pattern`, pattern],
+  ]);
+  return {
+    sql: `($type IS NULL
+        OR $type IN (${mediaType}, substr(${mediaType}, 1, length($type) - 1) || '*'))
+      AND NOT EXISTS (SELECT 1 FROM json_each($labels) AS wanted WHERE NOT EXISTS (
+        SELECT 1 FROM json_each(pins.labels) AS label WHERE label.key = wanted.value ->> 0
+          AND label.value = coalesce(wanted.value ->> 1, label.value))) ${tests.join(' ')}`,
+    args: {
+      type: type?.toLowerCase() ?? null,
+      labels: JSON.stringify(pairs),
+      ...Object.fromEntries(args),
+    },
+  };
+}
+
+function foundIn(row: Record<string, unknown>, score: number, text: () => string): Found {
+  const path = String(row.path);
+  const pinName = String(row.name);
+  const name = path.split('/').at(-1) || pinName;
+  const type = row.type as string | null;
+  return {
+    id: Number(row.id),
+    cid: String(row.cid),
+    path,
+    name,
+    pinName,
+    mediaType: type,
+    score,
+    text,
+  };
+}
+
+const bodyOf = (db: DatabaseSync, id: number): string =>
+  String(statement(db, 'SELECT body FROM bodies WHERE id = ?').get(id)?.body ?? '');
+
+/** The start of the chunk that a vector was made from. */
+function chunkText(db: DatabaseSync, id: number): string {
+  const row = statement(
+    db,
+    "SELECT key, fields ->> 'start' AS start FROM sources JOIN vectors USING (id) WHERE id = ?",
+  ).get(id);
+  const key = String(row?.key);
+  const section = statement(
+    db,
+    "SELECT id FROM sources WHERE type = 'content_metadata' AND key = ?",
+  ).get(keyOf('text', idOf(cidIn(key), ...numbersIn(key).slice(0, 2))));
+  const start = Number(row?.start);
+  return bodyOf(db, Number(section?.id ?? 0)).slice(start, start + chunkCharactersMax);
+}
+
+export function createFileLists(
+  db: DatabaseSync,
+  spaces: VectorSpaces,
+  query: FileQuery,
+  parsed: ParsedQuery,
+): FileLists {
+  const { sql, args } = conditionOf(query, parsed);
+  const filesMax = Math.max(rankedMax, query.limit);
+
+  function ranked(table: (typeof tables)[number], match: string, pattern: string | null): Found[] {
+    const rows = statement(
+      db,
+      `SELECT ${columns}, -rank AS score FROM ${table} CROSS JOIN ${withPin}
+       WHERE ${table} MATCH $match AND parts.id = ${table}.rowid AND ${sql}
+         AND ($pattern IS NULL OR holds((SELECT body FROM bodies WHERE id = parts.id), $pattern))
+       ORDER BY rank LIMIT ${sectionsMax}`,
+    ).iterate({ ...args, match, pattern });
+    const files = new Map<string, Found>();
+    for (const row of rows) {
+      const file = `${row.cid}/${row.path}`;
+      const text = (): string => bodyOf(db, Number(row.id));
+      if (!files.has(file)) files.set(file, foundIn(row, Number(row.score), text));
+      if (files.size >= filesMax) break;
+    }
+    return [...files.values()];
+  }
+
+  const inBoth = (match: string, pattern: string | null): Found[] =>
+    sumScores(tables.map((table) => ranked(table, match, pattern))).slice(0, filesMax);
+
+  return {
+    byTerms: (clauses) => (clauses.length === 0 ? [] : inBoth(matchOf(clauses), null)),
+    holding: ({ clause, pattern }) => inBoth(matchOf([clause]), pattern),
+    byVector: (space, vector) => {
+      const where = {
+        sql: `EXISTS (SELECT 1 FROM ${withPin} WHERE parts.id = vectors.id AND ${sql})`,
+        args,
+      };
+      const partOf = statement(db, `SELECT ${columns} FROM ${withPin} WHERE parts.id = ?`);
+      const chunks = spaces.nearest(space, { vector, count: chunksMax, exact: false, where });
+      const found = chunks.flatMap(({ id, score }) => {
+        const row = partOf.get(id);
+        return row === undefined ? [] : [foundIn(row, score, () => chunkText(db, id))];
+      });
+      return onePerFile(found).slice(0, filesMax);
+    },
+  };
+}
