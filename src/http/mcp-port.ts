@@ -30,6 +30,7 @@ function createApp(options: McpPortOptions): FastifyInstance {
   const app = Fastify({
     bodyLimit: bodyBytesMax,
     forceCloseConnections: true,
+    routerOptions: { ignoreTrailingSlash: true },
     ...tlsOptions(certificate),
   });
   followCertificate(app, certificate);

@@ -1,7 +1,7 @@
 /** Reads and adds content for the MCP tools, in pieces that fit into a message. */
 
 import { isUtf8 } from 'node:buffer';
-import { AgentError } from '../base/error.ts';
+import { AgentError, asAgentError } from '../base/error.ts';
 import type { Client } from '../client/index.ts';
 
 /** JSON may need six characters for a byte. */
@@ -13,6 +13,8 @@ export interface ContentPlace {
   readonly path: string;
   readonly offset: number;
   readonly length: number;
+  /** The bytes are wanted, even if text has been extracted from them. */
+  readonly raw: boolean;
 }
 
 /** The longest start of the bytes that is UTF-8 text, if at most one character is cut off. */
@@ -21,6 +23,21 @@ function textIn(bytes: Buffer, isEnd: boolean): Buffer | null {
   return bytes.includes(0)
     ? null
     : (starts.find((start) => start.length > 0 && isUtf8(start)) ?? null);
+}
+
+/** null if the file can be read as it is, or this node has no text of it. */
+async function extractedOf(
+  client: Client,
+  place: Omit<ContentPlace, 'raw'>,
+): Promise<object | null> {
+  try {
+    const { isPlain, characters, text, nextOffset } = await client.getExtractedText(place);
+    return isPlain ? null : { extracted: true, characters, text, nextOffset };
+  } catch (thrown) {
+    // Other failures pass, and an offset into the text must not be taken for one into the bytes.
+    if (['not-found', 'forbidden'].includes(asAgentError(thrown).code)) return null;
+    throw thrown;
+  }
 }
 
 export async function getContent(client: Client, place: ContentPlace): Promise<object> {
@@ -39,6 +56,8 @@ export async function getContent(client: Client, place: ContentPlace): Promise<o
     };
   }
   const about = { type: 'file', bytes: file.bytes, offset };
+  const extracted = place.raw ? null : await extractedOf(client, { ...at, offset, length });
+  if (extracted !== null) return { ...about, ...extracted };
   if (offset >= file.bytes) return { ...about, text: '', nextOffset: null };
   const headers = { range: `bytes=${offset}-${offset + length - 1}` };
   const bytes = Buffer.from(await (await client.getContentPath(at, { headers })).bytes());

@@ -12,6 +12,7 @@ import { directions, searchModes } from '../search/api.ts';
 import { version } from '../system/version.ts';
 import { bounded } from './bounded.ts';
 import { addContent, getContent, readBytesMax } from './content-tools.ts';
+import { lenientObject } from './lenient-input.ts';
 
 const reads: ToolAnnotations = { readOnlyHint: true };
 /** Pinning what is already pinned replaces its name and labels, and may lower its copies. */
@@ -39,7 +40,7 @@ export function createMcpServer(client: Client): McpServer {
     shape: Shape,
     run: (input: z.infer<z.ZodObject<Shape>>) => Promise<object>,
   ): void {
-    const inputSchema: z.ZodObject = z.strictObject(shape);
+    const inputSchema = lenientObject(shape);
     server.registerTool(name, { description, inputSchema, annotations }, async (input) => {
       try {
         const answer = bounded(await run(input as Parameters<typeof run>[0]));
@@ -95,6 +96,7 @@ export function createMcpServer(client: Client): McpServer {
       query: z.string().min(1).max(2000),
       mode: z.enum(searchModes).optional().describe('Default: hybrid'),
       limit: z.int().min(1).max(50).optional().describe('Default: 10'),
+      operators: z.boolean().optional().describe('Filter by "a phrase", -word and prefix*'),
       mediaType: z.string().max(200).optional().describe('Such as application/pdf or text/*'),
       label: z.string().max(320).optional().describe('Only pins with this KEY=VALUE'),
     },
@@ -121,12 +123,17 @@ export function createMcpServer(client: Client): McpServer {
   tool(
     'get_content',
     reads,
-    'Reads a part of a file, as text or base64, or lists a folder. Continue at nextOffset.',
+    'Reads a part of a file, or lists a folder. A document such as a PDF comes as its extracted ' +
+      'text, and other binary files as base64. Continue at nextOffset.',
     {
       cid,
       path: z.string().max(4096).default('').describe('A path within a folder'),
       offset: z.int().min(0).default(0).describe("Bytes of a file, or a folder's entries, to skip"),
       length: z.int().min(1).max(readBytesMax).default(readBytesMax).describe('Bytes to read'),
+      raw: z
+        .boolean()
+        .default(false)
+        .describe('Bytes instead of extracted text, where offset and length count characters'),
     },
     (place) => getContent(client, place),
   );

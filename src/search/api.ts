@@ -42,6 +42,24 @@ export interface FileHits {
   readonly hits: readonly Hit[];
 }
 
+/** `offset` and `length` count UTF-16 code units. */
+export interface TextQuery {
+  readonly cid: CidText;
+  readonly path: string;
+  readonly offset: number;
+  readonly length: number;
+}
+
+export interface TextPart {
+  readonly mediaType: string;
+  /** The file itself is UTF-8 text. */
+  readonly isPlain: boolean;
+  /** Of the whole text. */
+  readonly characters: number;
+  readonly text: string;
+  readonly nextOffset: number | null;
+}
+
 export interface VectorQuery {
   readonly vector: readonly number[];
   readonly collection?: string | undefined;
@@ -162,6 +180,8 @@ export interface SearchApi {
   /** False if `index.enabled` is off. */
   readonly isEnabled: boolean;
   files(query: FileQuery, options: ReadOptions): Promise<Answer<FileHits>>;
+  /** Throws `not-found` if no text has been extracted from the file. */
+  text(query: TextQuery, options: ReadOptions): Promise<Answer<TextPart>>;
   vectors(query: VectorQuery, options: ReadOptions): Promise<Answer<VectorHit[]>>;
   neighbors(query: NeighborsQuery, options: ReadOptions): Promise<Answer<Neighbors>>;
   path(query: PathQuery, options: ReadOptions): Promise<Answer<Path>>;

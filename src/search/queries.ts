@@ -18,7 +18,7 @@ export interface QueriesDeps {
   readonly whyOff: () => string | null;
 }
 
-type Queries = Pick<SearchApi, 'files' | 'vectors' | 'neighbors' | 'path' | 'totals'>;
+type Queries = Pick<SearchApi, 'files' | 'text' | 'vectors' | 'neighbors' | 'path' | 'totals'>;
 
 const totalsWaitMs: Ms = 5000;
 
@@ -85,6 +85,7 @@ export function createQueries({ replica, reader, local, embedder, whyOff }: Quer
       const notices = [`searched by text only: ${why}`, answer.notice];
       return { ...answer, notice: notices.filter(Boolean).join('. ') };
     },
+    text: prepared((call, query) => call('text', query)),
     vectors: prepared((call, query) => call('vectors', query)),
     neighbors: prepared((call, query) => call('neighbors', query)),
     path: prepared((call, query) => call('path', query)),

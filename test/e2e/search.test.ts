@@ -190,6 +190,60 @@ test.each([
   expect(tools.filter(({ annotations }) => annotations?.destructiveHint === false)).toEqual([]);
 });
 
+test('MCP gives the extracted text of documents, and takes arguments as models write them', async () => {
+  const folder = join(import.meta.dirname, '../fixtures/search/mcp-hit-unreadable');
+  const added = jsonOf<{ cid: string }>(await cli('master-1', 'add', folder, '--json'));
+  await untilIndexing('three more files', ({ pending, indexed }) => pending === 0 && indexed === 7);
+  await search('walrus', 'master-1');
+  const client = await mcpClient('http', cluster.token('master-1'));
+  const use = async (name: string, input: Record<string, unknown>): Promise<Json> =>
+    (await client.callTool({ name, arguments: input })).structuredContent;
+  for (const query of ['walrus', 'Möwe', 'platypus']) {
+    const { hits } = await use('search', {
+      query,
+      limit: '3',
+      mode: null,
+      mediaType: '',
+      label: '',
+    });
+    const place = { cid: hits[0].cid, path: hits[0].path };
+    expect(await use('get_content', place)).toMatchObject({
+      extracted: true,
+      text: expect.stringContaining(query),
+    });
+  }
+  expect(await use('get_content', { cid: added.cid, path: 'b.csv', raw: true })).toHaveProperty(
+    'base64',
+  );
+  const note = await use('add_content', { name: 'n.txt', text: 'alpaca', base64: '' });
+  for (const pin of [note, added]) await use('unpin', { cid: pin.cid });
+  const { tools } = await client.listTools();
+  expect(tools.find(({ name }) => name === 'search')?.inputSchema).toMatchObject({
+    required: ['query'],
+    properties: { limit: { type: 'integer' } },
+  });
+
+  const { mcp } = await call('master-1', '/status');
+  for (const accept of ['application/json', '*/*']) {
+    const params = { name: 'members', arguments: null };
+    const response = await fetch(`http://127.0.0.1:${mcp.port}/mcp/`, {
+      method: 'POST',
+      headers: { accept, 'content-type': 'application/json' },
+      body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params }),
+    });
+    expect(((await response.json()) as Json).result.structuredContent.members).toHaveLength(4);
+  }
+});
+
+test('an import says how many rows have no usable vector', async () => {
+  const values = [{ embedding: [0.1, 0.9] }, { values: [0.1, 0.9] }, { vector: ['0.1', '0.9'] }];
+  const lines = values.map((value, at) => JSON.stringify({ key: `e${at}`, value }));
+  const file = join(folderOf('rows', { 'other.jsonl': lines.join('\n') }), 'other.jsonl');
+  const { exit, err } = await cli('master-1', 'index', 'import', 'embeddings', file);
+  expect([exit, err]).toEqual([0, expect.stringMatching(/3 rows have no usable vector.*"vector"/)]);
+  for (const at of values.keys()) await cli('master-1', 'index', 'rm', 'embeddings', `e${at}`);
+});
+
 test('without the token MCP only reads, other sites are refused, and a leecher has no MCP port', async () => {
   const client = await mcpClient('http', null);
   expect((await client.callTool({ name: 'status' })).isError).toBeFalsy();

@@ -6,6 +6,7 @@ import type { Command } from 'commander';
 import { AgentError, errorText } from '../../base/error.ts';
 import { systemReason } from '../../base/system-reason.ts';
 import { type Client, type IndexEntry, type IndexType, jsonText } from '../../client/index.ts';
+import { vectorIn } from '../../search/plan/vectors.ts';
 import { indexTypes } from '../../wire/command.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
@@ -29,6 +30,7 @@ interface Operation {
   readonly key: string;
   /** The line's own text is sent, since parsing it here would round large numbers. */
   readonly json: string;
+  readonly value: Readonly<Record<string, unknown>>;
 }
 
 /** The operation of a line, or what is wrong with it. */
@@ -46,7 +48,7 @@ function operationOf({ number, text, error }: Line): Operation | string {
     return 'it needs a "value" that is an object';
   const [other] = Object.keys(others);
   if (other !== undefined) return `it has the field ${JSON.stringify(other)} beside key and value`;
-  return { line: number, key, json: `{"op":"put",${text.trim().slice(1)}` };
+  return { line: number, key, value, json: `{"op":"put",${text.trim().slice(1)}` };
 }
 
 async function commit(client: Client, type: IndexType, batch: readonly Operation[]): Promise<void> {
@@ -86,11 +88,21 @@ async function importRows({ client, io, args, print }: Context) {
     io.err(`bellwether: line ${line}: ${clean(error)}\n`);
   };
 
+  let withoutVector = 0;
+  let firstWithout = { line: Number.POSITIVE_INFINITY, why: '' };
+  function checkVector({ line, value }: Operation): void {
+    const why = vectorIn(value) ?? 'it has no such field';
+    if (typeof why !== 'string') return;
+    withoutVector += 1;
+    if (line < firstWithout.line) firstWithout = { line, why };
+  }
+
   /** A refused batch is halved until the lines at fault are found. */
   async function send(batch: readonly Operation[]): Promise<void> {
     try {
       await commit(client, type, batch);
       total.imported += batch.length;
+      if (type === 'embeddings') batch.forEach(checkVector);
     } catch (thrown) {
       if (!(thrown instanceof AgentError) || !['bad-request', 'too-large'].includes(thrown.code))
         throw thrown;
@@ -132,7 +144,14 @@ async function importRows({ client, io, args, print }: Context) {
   } finally {
     progress.end();
   }
-  if (total.failed === 0) return print(total, () => `${total.imported} rows imported\n`);
+  if (withoutVector > 0)
+    io.err(
+      `bellwether: ${withoutVector} rows have no usable vector, and no search finds them. ` +
+        `It belongs in the field "vector" or "vectorBase64". ` +
+        `Line ${firstWithout.line}: ${firstWithout.why}\n`,
+    );
+  if (total.failed === 0)
+    return print({ ...total, withoutVector }, () => `${total.imported} rows imported\n`);
   throw new ExitError('usage', `${total.imported} rows imported; ${total.failed} lines refused`);
 }
 

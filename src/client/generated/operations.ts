@@ -63,6 +63,7 @@ export const operations = {
     keyed: true,
   },
   searchFiles: { method: 'GET', path: '/v1/search', effect: 'none' },
+  getExtractedText: { method: 'GET', path: '/v1/search/text', effect: 'none' },
   searchVectors: { method: 'POST', path: '/v1/search/vector', effect: 'none' },
   getGraphNeighbors: { method: 'GET', path: '/v1/graph/neighbors', effect: 'none' },
   getGraphPath: { method: 'GET', path: '/v1/graph/path', effect: 'none' },

@@ -1591,6 +1591,18 @@ export interface Operations {
     };
     answer: FileHits;
   };
+  /** A part of the text that was extracted from a file of a pin */
+  getExtractedText: {
+    input: {
+      cid: string;
+      path?: string;
+      offset?: number;
+      length?: number;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+    };
+    answer: ExtractedText;
+  };
   /** The rows of `embeddings` that are nearest to a vector, by cosine */
   searchVectors: {
     input: {
@@ -2982,6 +2994,20 @@ export interface FileHit {
     start: number;
     end: number;
   }[];
+}
+export interface ExtractedText {
+  mediaType: string;
+  /** The file itself is UTF-8 text */
+  isPlain: boolean;
+  /** Of the whole text */
+  characters: number;
+  text: string;
+  nextOffset: number | null;
+  /** The last log entry that this node has applied */
+  appliedIndex: number;
+  /** Time since this node was known to have every entry */
+  staleMs: number | null;
+  notice: string | null;
 }
 export interface VectorHits {
   hits: VectorHit[];

@@ -35,6 +35,14 @@ export const FileHit = z.object({
     .describe('The matches in the snippet, in UTF-16 code units'),
 });
 export const FileHits = z.object({ mode: z.enum(searchModes), hits: z.array(FileHit), ...noted });
+export const ExtractedText = z.object({
+  mediaType: text,
+  isPlain: flag.describe('The file itself is UTF-8 text'),
+  characters: int.describe('Of the whole text'),
+  text,
+  nextOffset: int.nullable(),
+  ...noted,
+});
 export const VectorHit = z.object({ key: text, score: number, value: foreignJson });
 export const VectorHits = z.object({ hits: z.array(VectorHit), ...noted });
 

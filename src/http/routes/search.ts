@@ -4,7 +4,8 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { type Answer, directions, searchModes } from '../../search/api.ts';
 import { dimensionsMax } from '../../search/plan/vectors.ts';
-import { consistency, timeoutMs, wholeNumber, withFreshness } from '../fields.ts';
+import { cidOf } from '../cid-reference.ts';
+import { cidField, consistency, timeoutMs, wholeNumber, withFreshness } from '../fields.ts';
 import { type Route, route } from '../route.ts';
 
 const hitsMax = 200;
@@ -77,6 +78,35 @@ export function createSearchRoutes(agent: Agent): Route[] {
         const answer = await agent
           .search()
           .files({ words, mode, limit, mediaType, labels, operators }, query);
+        return replyWith(reply, answer, answer.value);
+      },
+    }),
+    route({
+      operationId: 'getExtractedText',
+      method: 'GET',
+      url: '/v1/search/text',
+      summary: 'A part of the text that was extracted from a file of a pin',
+      access: 'read',
+      query: z.strictObject({
+        cid: cidField,
+        path: z.string().max(4096).default(''),
+        offset: wholeNumber(0).default(0),
+        length: wholeNumber(1, 1_000_000).default(100_000),
+        ...reading,
+      }),
+      answers: {
+        200: {
+          description: '`offset` and `length` count UTF-16 code units',
+          schema: 'ExtractedText',
+        },
+        404: { description: 'No text has been extracted from that file' },
+        ...notHere,
+      },
+      handle: async ({ query }, { reply }) => {
+        const { path, offset, length } = query;
+        const answer = await agent
+          .search()
+          .text({ cid: cidOf(query.cid), path, offset, length }, query);
         return replyWith(reply, answer, answer.value);
       },
     }),

@@ -6,11 +6,17 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Tokenizer } from '@huggingface/tokenizers';
 import { AgentError, errorText } from '../../base/error.ts';
 import { parentInput, serveParent } from '../../system/child-server.ts';
+import { chunksOf, type Piece } from '../plan/chunks.ts';
 import { type ModelSource, readModel } from './model-files.ts';
 
 const tokensMax = 256;
 
-async function load(source: ModelSource): Promise<(text: string) => Promise<Float32Array>> {
+interface Model {
+  embed(text: string): Promise<Float32Array>;
+  countTokens(text: string): number;
+}
+
+async function load(source: ModelSource): Promise<Model> {
   const { default: ort } = await import('#native/onnxruntime').catch((thrown: unknown) => {
     const why = errorText(thrown).split('\n', 1).join();
     throw new AgentError('unavailable', `the package onnxruntime-node cannot be loaded: ${why}`);
@@ -18,7 +24,7 @@ async function load(source: ModelSource): Promise<(text: string) => Promise<Floa
   const files = await readModel(source);
   const tokenizer = new Tokenizer(files.tokenizer, files.tokenizerConfig);
   const session = await ort.InferenceSession.create(files.weights, { intraOpNumThreads: 1 });
-  return async (text) => {
+  const embed: Model['embed'] = async (text) => {
     const all = tokenizer.encode(text).ids;
     // The last token marks the end, so it stays.
     const ids = all.length > tokensMax ? [...all.slice(0, tokensMax - 1), ...all.slice(-1)] : all;
@@ -37,17 +43,26 @@ async function load(source: ModelSource): Promise<(text: string) => Promise<Floa
       sum[i % sum.length] = (sum[i % sum.length] as number) + (states[i] as number);
     return sum;
   };
+  return { embed, countTokens: (text) => tokenizer.encode(text).ids.length };
 }
 
 let model: ReturnType<typeof load> | null = null;
 
+function loaded(): Promise<Model> {
+  model ??= load(parentInput<ModelSource>()).catch((thrown: unknown) => {
+    model = null;
+    throw thrown;
+  });
+  return model;
+}
+
 const functions = {
+  chunk: async (sections: readonly string[]): Promise<Piece[][]> => {
+    const { countTokens } = await loaded();
+    return sections.map((section) => chunksOf(section, tokensMax, countTokens));
+  },
   embed: async (texts: readonly string[]): Promise<Float32Array[]> => {
-    model ??= load(parentInput<ModelSource>());
-    const embed = await model.catch((thrown: unknown) => {
-      model = null;
-      throw thrown;
-    });
+    const { embed } = await loaded();
     const vectors: Float32Array[] = [];
     for (const text of texts) {
       vectors.push(await embed(text));

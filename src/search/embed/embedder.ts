@@ -11,6 +11,7 @@ import { childMegabytes } from '../../system/cgroup.ts';
 import { createChildService } from '../../system/child-service.ts';
 import { homeFolder } from '../../system/home.ts';
 import type { EmbedderStatus } from '../api.ts';
+import { chunksOf, estimateTokens, type Piece } from '../plan/chunks.ts';
 import { unitVector } from '../plan/vectors.ts';
 import type { EmbedFunctions } from './embed-process.ts';
 import { embedAt } from './endpoint.ts';
@@ -24,17 +25,22 @@ export interface Embedder {
   status(): EmbedderStatus;
   /** False while it is switched off, or waits after a failure. */
   isUsable(): boolean;
+  /** Cuts each section into the texts to embed. */
+  chunk(sections: readonly string[]): Promise<Piece[][]>;
   /** Unit vectors. Throws `bad-request` if these texts are refused, but others work. */
   embed(texts: readonly string[]): Promise<Float32Array[]>;
   stop(): Promise<void>;
 }
 
 interface Backend {
+  chunk: Embedder['chunk'];
   embed(texts: readonly string[]): Promise<ArrayLike<number>[]>;
   isLoaded(): boolean;
   stop(): Promise<void>;
 }
 
+/** The least that the usual models behind an endpoint read. */
+const endpointTokensMax = 512;
 const retryMsMin: Ms = 5000;
 const retryMsMax: Ms = 300_000;
 
@@ -57,6 +63,7 @@ function localBackend(source: ModelSource): Backend {
     megabytesMax: childMegabytes(2048, 0.3),
   });
   return {
+    chunk: (sections) => child.call('chunk', sections),
     embed: (texts) => child.call('embed', texts),
     isLoaded: child.isRunning,
     stop: child.stop,
@@ -66,6 +73,8 @@ function localBackend(source: ModelSource): Backend {
 function remoteBackend(url: string, model: string, apiKeyFile: string | null): Backend {
   const aborter = new AbortController();
   return {
+    chunk: async (sections) =>
+      sections.map((section) => chunksOf(section, endpointTokensMax, estimateTokens)),
     embed: (texts) => embedAt({ url, model, apiKeyFile }, texts, aborter.signal),
     isLoaded: () => true,
     stop: async () => aborter.abort(),
@@ -101,33 +110,52 @@ export function createEmbedder(config: IndexConfig, dataDir: string): Embedder {
     return { name, state: active > 0 ? 'loading' : 'idle', detail: null };
   }
 
+  /** Throws `bad-request` only for texts that are refused before and after another one works. */
+  async function checkedVectorsOf(texts: readonly string[]): Promise<Float32Array[]> {
+    try {
+      return await vectorsOf(texts);
+    } catch (thrown) {
+      const { code, message } = asAgentError(thrown);
+      if (code !== 'bad-request') throw thrown;
+      if (!(await vectorsOf(['test']).then(Boolean, () => false)))
+        throw new AgentError('unavailable', message);
+      return vectorsOf(texts);
+    }
+  }
+
+  /** Runs work on the backend, and keeps track of its state. */
+  async function using<T>(work: () => Promise<T>): Promise<T> {
+    if (!isUsable()) throw new AgentError('unavailable', status().detail ?? name);
+    hasWorked &&= backend.isLoaded();
+    active += 1;
+    try {
+      return await work();
+    } catch (thrown) {
+      const { code, message } = asAgentError(thrown);
+      if (code === 'overloaded' || code === 'bad-request') throw thrown;
+      if (isUsable()) {
+        const retryMs = Math.min(retryMsMax, failure === null ? retryMsMin : failure.retryMs * 2);
+        failure = { detail: message, retryMs, untilMs: performance.now() + retryMs };
+      }
+      throw new AgentError('unavailable', message);
+    } finally {
+      active -= 1;
+    }
+  }
+
   return {
     model: isOff ? null : name,
     similarityMin: name === defaultModel ? 0.15 : 0,
     status,
     isUsable,
-    embed: async (texts) => {
-      if (!isUsable()) throw new AgentError('unavailable', status().detail ?? name);
-      hasWorked &&= backend.isLoaded();
-      active += 1;
-      try {
-        const vectors = await vectorsOf(texts);
+    chunk: (sections) => using(() => backend.chunk(sections)),
+    embed: (texts) =>
+      using(async () => {
+        const vectors = await checkedVectorsOf(texts);
         hasWorked = true;
         failure = null;
         return vectors;
-      } catch (thrown) {
-        const { code, message } = asAgentError(thrown);
-        const othersWork = (): Promise<boolean> => vectorsOf(['test']).then(Boolean, () => false);
-        if (code === 'overloaded' || (code === 'bad-request' && (await othersWork()))) throw thrown;
-        if (isUsable()) {
-          const retryMs = Math.min(retryMsMax, failure === null ? retryMsMin : failure.retryMs * 2);
-          failure = { detail: message, retryMs, untilMs: performance.now() + retryMs };
-        }
-        throw new AgentError('unavailable', message);
-      } finally {
-        active -= 1;
-      }
-    },
+      }),
     stop: backend.stop,
   };
 }

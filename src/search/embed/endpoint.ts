@@ -48,7 +48,7 @@ async function authorizationOf({ url, apiKeyFile }: Endpoint): Promise<string | 
   throw new AgentError('unavailable', `index.apiKeyFile: ${apiKeyFile} must hold just the key`);
 }
 
-/** Throws `bad-request` if the endpoint refuses the input, and `unavailable` for anything else. */
+/** Throws `bad-request` for an error status, which the input may cause, or else `unavailable`. */
 export async function embedAt(
   endpoint: Endpoint,
   texts: readonly string[],
@@ -84,8 +84,8 @@ export async function embedAt(
       // The answer to a wrong key may quote a part of it, which no mask would find.
       why =
         `HTTP ${status} ${status === 401 || status === 403 ? STATUS_CODES[status] : text}`.trim();
-      if ([400, 413, 422].includes(status)) throw failure(why, 'bad-request');
-      if (status < 500 && status !== 408 && status !== 429) throw failure(why);
+      const isBusy = [408, 429, 502, 503, 504].includes(status);
+      if (!isBusy || attempt === attemptsMax) throw failure(why, 'bad-request');
       pauseMs = Number(response.headers['retry-after']) * 1000 || pauseMs;
     } catch (thrown) {
       if (thrown instanceof AgentError) throw thrown;

@@ -1,7 +1,7 @@
 /** The entry point of the process that keeps this node's search index and answers its queries. */
 import { AgentError } from '../../base/error.ts';
 import { parentInput, serveParent } from '../../system/child-server.ts';
-import type { FileQuery, NeighborsQuery, PathQuery, VectorQuery } from '../api.ts';
+import type { FileQuery, NeighborsQuery, PathQuery, TextQuery, VectorQuery } from '../api.ts';
 import { type Changes, catchUp } from './catch-up.ts';
 import {
   discard,
@@ -13,6 +13,7 @@ import {
 import { createDerive } from './derive.ts';
 import { findFiles, type Meaning } from './file-query.ts';
 import { findNeighbors, findPath } from './graph-query.ts';
+import { readText } from './text-query.ts';
 import { createTotals } from './totals.ts';
 import { findVectors } from './vector-query.ts';
 import { createVectorSpaces } from './vector-spaces.ts';
@@ -76,6 +77,7 @@ const functions = {
   },
   files: (query: FileQuery, meaning: Meaning | null) =>
     using(({ db, spaces }) => findFiles(db, spaces, query, meaning)),
+  text: (query: TextQuery) => using(({ db }) => readText(db, query)),
   vectors: (query: VectorQuery) => using(({ db, spaces }) => findVectors(db, spaces, query)),
   neighbors: (query: NeighborsQuery) => using(({ db }) => findNeighbors(db, query)),
   path: (query: PathQuery) => using(({ db }) => findPath(db, query)),

@@ -37,3 +37,29 @@ export function cut(text: string, charactersMax: number): Piece[] {
   }
   return pieces;
 }
+
+/** For a model whose tokenizer is not at hand. It errs on the high side. */
+export const estimateTokens = (text: string): number =>
+  text.match(/[a-z]{1,5}|\d{1,2}|\S/giu)?.length ?? 0;
+
+/** Cuts a section into chunks of which the model reads every token. */
+export function chunksOf(
+  text: string,
+  tokensMax: number,
+  countTokens: (text: string) => number,
+  charactersMax = chunkCharactersMax,
+): Piece[] {
+  return cut(text, charactersMax).flatMap((piece) => {
+    const tokens = countTokens(piece.text);
+    if (tokens <= tokensMax || piece.text.length <= 4) return [piece];
+    // Parts of about the same size, rather than a full one and a few words.
+    const share = Math.min(tokensMax / tokens, 1.3 / Math.ceil(tokens / tokensMax));
+    const parts = chunksOf(
+      piece.text,
+      tokensMax,
+      countTokens,
+      Math.max(4, Math.floor(piece.text.length * share)),
+    );
+    return parts.map((part) => ({ ...part, start: piece.start + part.start }));
+  });
+}

@@ -34,8 +34,8 @@ const letters = new Map(
 );
 const replaced = new RegExp(`[${[...letters.keys()].join('')}]`, 'g');
 /** In other scripts, marks are vowels or make another letter, and so do those of й, ї and ў. */
-const accented =
-  /(?![йїў])[[\p{sc=Latn}\p{sc=Grek}\p{sc=Cyrl}\p{sc=Arab}\p{sc=Hebr}]--\p{ASCII}]\p{M}*|[a-zйїў]\p{M}+/gv;
+const scripts = '[\\p{sc=Latn}\\p{sc=Grek}\\p{sc=Cyrl}\\p{sc=Arab}\\p{sc=Hebr}]';
+const accented = new RegExp(`${scripts}\\p{M}+|[${scripts}--\\p{ASCII}]`, 'gv');
 const ignored = /[\u00ad\u0640\u200c\u200e\u200f\u2060]|\u200d|\p{Variation_Selector}/gu;
 const isAscii = (text: string): boolean => !/[^\0-\x7f]/.test(text);
 

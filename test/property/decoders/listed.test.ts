@@ -83,6 +83,7 @@ const own: Readonly<Record<string, string>> = {
   'catalog/query-records.ts': 'rows of this catalog',
   'catalog/tables.ts': 'rows of this catalog',
   'search/local/derive.ts': 'rows of this catalog',
+  'search/local/text-query.ts': 'rows of this catalog',
   'search/local/vector-query.ts': 'rows of this catalog',
   'search/embed/model-files.ts': 'a model with a pinned hash, or one that the operator named',
   'system/child-server.ts': 'the input from its parent',

@@ -15,7 +15,8 @@ const addressText = (address: Address): string =>
 /** A mail that was saved by an editor, or names no charset, is decoded like other text. */
 function sourceOf(bytes: Uint8Array): Uint8Array | string {
   const { text, charset } = decodeText(bytes, { detects: false });
-  if (charset.startsWith('utf') && !text.includes('\ufffd')) return text.trimStart();
+  if (charset.startsWith('utf') && !text.includes('\ufffd'))
+    return text.trimStart().replace(/\r(?!\n)/g, '\n');
   return /charset\s*=/i.test(text) ? bytes : decodeText(bytes).text.trimStart();
 }
 

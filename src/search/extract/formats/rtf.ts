@@ -1,4 +1,5 @@
 /** Reads the text of RTF, in the code page of each font, with its notes, headers and links. */
+import { isUtf8 } from 'node:buffer';
 import { charsetOf, decodeAs } from '../decode-text.ts';
 import { type Separator, type TextSink, unreadable } from '../text-sink.ts';
 import { namesOf } from './markup.ts';
@@ -67,7 +68,13 @@ const charsetOfPage = (page: number): string =>
   namedCodePages[page] ?? charsetOf(`windows-${page}`) ?? 'windows-1252';
 
 export function readRtf(bytes: Uint8Array, sink: TextSink): void {
-  const source = Buffer.from(bytes).toString('latin1');
+  // A script may have put UTF-8 into a template, where only escapes belong.
+  const escaped = (unit: string): string => `{\\uc0\\u${unit.charCodeAt(0)} }`;
+  const source = isUtf8(bytes)
+    ? Buffer.from(bytes)
+        .toString()
+        .replace(/[\u0080-\uffff]/g, escaped)
+    : Buffer.from(bytes).toString('latin1');
   const tokens = /\\([a-zA-Z]{1,32})(-?\d{1,10})? ?|\\'([\da-fA-F]{2})|\\(.)|[{}]|[^\\{}\r\n]+/gs;
   const fontPages = new Map<number | null, number | undefined>();
   const outer: Group[] = [];

@@ -9,6 +9,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { indexSchema } from '../../../../src/node/config/search-schema.ts';
 import { createEmbedder } from '../../../../src/search/embed/embedder.ts';
 import { defaultModel, readModel } from '../../../../src/search/embed/model-files.ts';
+import type { RowReader } from '../../../../src/search/jobs/row-reader.ts';
+import { runVectorJob } from '../../../../src/search/jobs/vector-job.ts';
 
 async function serve(answer: (body: string, request: IncomingMessage) => [number, unknown]) {
   const server = createServer(async (request, response) => {
@@ -57,14 +59,17 @@ test('an endpoint gets one batch with the key, is asked again after 429, and its
   expect(embedder.status()).toEqual({ name: 'm', state: 'ready', detail: null });
 });
 
-test('a refused text fails alone', async () => {
-  const { url } = await serve((body) =>
-    body.includes('long') ? [400, 'too long'] : [200, vectorsFor(body)],
-  );
-  const embedder = embedderAt(`${url}/v1/embeddings`);
-  await expect(embedder.embed(['long'])).rejects.toMatchObject({ code: 'bad-request' });
-  expect(await embedder.embed(['short'])).toHaveLength(1);
-});
+test.each([400, 403, 429, 500, 503])(
+  'a text that is refused with %i fails alone',
+  async (status) => {
+    const { url } = await serve((body) =>
+      body.includes('long') ? [status, 'too long'] : [200, vectorsFor(body)],
+    );
+    const embedder = embedderAt(`${url}/v1/embeddings`);
+    await expect(embedder.embed(['long'])).rejects.toMatchObject({ code: 'bad-request' });
+    expect(await embedder.embed(['short'])).toHaveLength(1);
+  },
+);
 
 test.each([
   [400, 'no such model', /HTTP 400 "no such model"/],
@@ -115,3 +120,34 @@ test.each([200, 400, 401, 403, 500])(
     }
   },
 );
+
+test('a job embeds every text but the one that is refused, and names its file', async () => {
+  const { url } = await serve((body) =>
+    body.includes('long') ? [500, 'too large'] : [200, vectorsFor(body)],
+  );
+  const entries = ['long', 'short'].map((body, at) => ({
+    key: `$bw/text/c/00000${at}/000000`,
+    value: { path: `${body}.txt`, mediaType: 'text/plain', body },
+  }));
+  const reader = {
+    list: async (kind: string) => ({ entries: kind === 'text' ? entries : [], next: null }),
+    rows: async () => [],
+  };
+  const written: unknown[] = [];
+  const add = async (command: unknown): Promise<void> => void written.push(command);
+  await runVectorJob(reader as unknown as RowReader, embedderAt(url), {
+    cid: 'c',
+    resumeAfter: null,
+    add,
+    reach: add,
+    finish: add,
+  });
+  expect(written).toMatchObject([
+    {
+      key: '$bw/failed/c/000000',
+      value: { path: 'long.txt', error: expect.stringMatching('500') },
+    },
+    { key: '$bw/vector/c/000001/000000/000000' },
+    { key: '$bw/pin/c' },
+  ]);
+});

@@ -78,3 +78,36 @@ test.each([
 ])('the media type of %s', async (name, head, type) => {
   expect(await mediaTypeOf(name, head)).toBe(type);
 });
+
+test.each([
+  [
+    'a.eml',
+    'From: a@example.org\rSubject: Hi\r\rThe body',
+    'Subject: Hi From: a@example.org The body',
+  ],
+  ['a.rtf', '{\\rtf1\\ansi Köln 東京}', 'Köln 東京'],
+  [
+    'a.rtf',
+    "{\\rtf1{\\fonttbl{\\f1\\fcharset204 Arial;}}\\f1 \\'ec\\'e8\\'f0 \\u26481?}",
+    'мир 東',
+  ],
+  [
+    'a.md',
+    'A note[^1]\n\n[^1]: heron\n\n<div>\nList<Item>\n</div>',
+    'A note[^1] [^1]: heron List<Item>',
+  ],
+])('%s loses no text: %j', async (name, content, text) => {
+  expect((await read(name, content)).text).toBe(text);
+});
+
+test.each([
+  [
+    'windows-1250',
+    '5a61bff3b3e62067ea9c6cb9206a619ff12e204269757266207720a3f3645a69',
+    'Zażółć gęślą jaźń',
+  ],
+  ['koi8-r', 'f0d2c9d7c5d42c20cbc1cb20c4c5ccc13f', 'Привет, как дела'],
+  ['windows-1252', '50726569733a203520a3', 'Preis: 5 £'],
+])('%s is detected', async (_, hex, text) => {
+  expect((await read('a.txt', Buffer.from(hex, 'hex'))).text).toContain(text);
+});

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { cut } from '../../../../src/search/plan/chunks.ts';
+import { chunksOf, cut, estimateTokens } from '../../../../src/search/plan/chunks.ts';
 import { linkTarget } from '../../../../src/search/plan/links.ts';
 
 test('pieces keep every word, fit the limit and never split a character', () => {
@@ -18,6 +18,16 @@ test('pieces keep every word, fit the limit and never split a character', () => 
       },
     ),
   );
+});
+
+test('chunks of dense text keep all of it, within the limit of tokens', () => {
+  const text = `${'id: 8f3a-77, '.repeat(300)}${'数据'.repeat(700)}`;
+  const chunks = chunksOf(text, 256, estimateTokens);
+  expect(chunks.map((chunk) => chunk.text).join('')).toBe(text);
+  for (const chunk of chunks) {
+    expect(estimateTokens(chunk.text)).toBeLessThanOrEqual(256);
+    expect(text.startsWith(chunk.text, chunk.start)).toBe(true);
+  }
 });
 
 const v0 = 'QmbWqxBEKC3P8tqsKc98xmWNzrzDtRLMiMPL8wBuTGsMnR';
