@@ -13,7 +13,7 @@ import { holds } from '../plan/query.ts';
 /** Raise it with any change of the schema, or of what is derived from a row. */
 const format = 2;
 /** The terms come from plan/words.ts, and FTS5 only splits them at spaces. */
-const terms = `words, extras, content='', contentless_delete=1, tokenize="ascii tokenchars '_'"`;
+const terms = "words, word_parts, content='', contentless_delete=1, tokenize='ascii'";
 
 /** `sources` lists the rows and pins that have been read. Its id is the id in all other tables. */
 const schema = `
@@ -27,6 +27,7 @@ CREATE INDEX parts_of_file ON parts (cid, path);
 CREATE TABLE bodies (id INTEGER PRIMARY KEY, body TEXT NOT NULL) STRICT;
 CREATE VIRTUAL TABLE names USING fts5 (${terms});
 CREATE VIRTUAL TABLE texts USING fts5 (${terms});
+CREATE VIRTUAL TABLE vocabulary USING fts5vocab (texts, row);
 CREATE TABLE spaces (id INTEGER PRIMARY KEY, collection TEXT NOT NULL, dimensions INTEGER NOT NULL,
   size INTEGER NOT NULL, saved_id INTEGER NOT NULL, UNIQUE (collection, dimensions)) STRICT;
 CREATE TABLE vectors (id INTEGER PRIMARY KEY, space INTEGER NOT NULL, fields TEXT NOT NULL,

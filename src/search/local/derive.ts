@@ -36,9 +36,9 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces) {
 
   function addWords(table: 'names' | 'texts', id: number, text: string): void {
     if (text === '') return;
-    const { words, extras } = indexedTermsOf(text);
+    const { words, parts } = indexedTermsOf(text);
     get('INSERT INTO bodies VALUES (?, ?)', id, text);
-    get(`INSERT INTO ${table} (rowid, words, extras) VALUES (?, ?, ?)`, id, words, extras);
+    get(`INSERT INTO ${table} (rowid, words, word_parts) VALUES (?, ?, ?)`, id, words, parts);
   }
 
   function addPin(id: number, cid: string, { name, labels }: Value): void {

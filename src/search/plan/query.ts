@@ -1,5 +1,5 @@
 /** Reads what a user typed as terms, literals and filters. No text is a syntax error. */
-import { fold, searchable, spacedLetter, unspaced, wordsOf } from './words.ts';
+import { fold, searchable, spacedLetter, stemsWithin, unspaced, wordsOf } from './words.ts';
 
 /** Terms that follow each other. With `isPrefix`, the last one is only the start of a word. */
 export interface Phrase {
@@ -42,7 +42,8 @@ const termsOf = (text: string): string[] => wordsOf(text).map(({ term }) => term
 const phraseOf = (text: string): Phrase => ({ terms: termsOf(text) });
 
 const runs = new RegExp(`(?:${unspaced}\\p{M}*)+|[${spacedLetter}\\p{M}\\p{No}\\p{Cf}]+`, 'gv');
-const isUnspaced = (text: string): boolean => new RegExp(`^${unspaced}`, 'v').test(text);
+const unspacedStart = new RegExp(`^${unspaced}`, 'v');
+const isUnspaced = (text: string): boolean => unspacedStart.test(text);
 const particles = /^[\p{sc=Hira}的了是在和与吗呢]$/u;
 const koreanEnding =
   /(?<=..)(에서는?|으로|에게|까지|부터|합니다|입니다|하는|하다|[은는이가을를의에와과도로])$/;
@@ -88,13 +89,15 @@ function isIdentifier(text: string): boolean {
 const trimmed = (text: string): string =>
   text.replace(/^[^\p{L}\p{N}]+|[^\p{L}\p{N}\p{M}]+$/gu, '');
 
+/** A line may end after a hyphen, and anywhere in a script without spaces. */
+function escaped(character: string): string {
+  const code = `\\u{${character.codePointAt(0)?.toString(16)}}`;
+  return character === '-' || isUnspaced(character) ? `${code}\\n?` : code;
+}
+
 /** Punctuation within a word must be as typed. Between words, any is allowed. */
 function literalOf(text: string): Requirement {
   const chunks = fold(text).split(/\s+/).map(trimmed).filter(Boolean);
-  const escaped = (character: string): string => {
-    const code = `\\u{${character.codePointAt(0)?.toString(16)}}`;
-    return character === '-' || isUnspaced(character) ? `${code}\\n?` : code;
-  };
   const body = chunks.map((chunk) => [...chunk].map(escaped).join('')).join('[^\\p{L}\\p{N}]+');
   const all = chunks.join(' ');
   const letter = `[\\p{L}--${unspaced}]`;
@@ -105,13 +108,13 @@ function literalOf(text: string): Requirement {
 
 function prefixOf(text: string): Requirement {
   const words = wordsOf(text);
-  const terms = words.map((word, at) => (at === words.length - 1 ? word.folded : word.term));
+  const leading = words.slice(0, -1).map(({ term }) => term);
+  const start = words.at(-1)?.folded ?? '';
   // A CID is indexed whole, although its start alone would be split.
-  const whole = /^[a-z\d]+$/i.test(text) && terms.length > 1 ? [[fold(text)]] : [];
-  return {
-    clause: [terms, ...whole].map((each) => [{ terms: each, isPrefix: true }]),
-    pattern: null,
-  };
+  const whole = /^[a-z\d]+$/i.test(text) && leading.length > 0 ? [[fold(text)]] : [];
+  const longer = [[...leading, start], ...whole].map((terms) => [{ terms, isPrefix: true }]);
+  const shorter = stemsWithin(start).map((stem) => [{ terms: [...leading, stem] }]);
+  return { clause: [...longer, ...shorter], pattern: [...fold(text)].map(escaped).join('') };
 }
 
 /** Whether text that has the terms of a pattern also has them as typed. */

@@ -49,6 +49,7 @@ export function snippetOf(body: string, query: ParsedQuery): Pick<Hit, 'snippet'
     clause
       .flat()
       .flatMap((phrase) => matchesOf(words, phrase, literalWeight))
+      .slice(0, matchesMax)
       .filter(({ start, end }) =>
         new RegExp(pattern ?? '', 'v').test(fold(text.slice(start, end))),
       ),

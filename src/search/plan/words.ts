@@ -66,6 +66,18 @@ function termOf(folded: string): string {
   return stem;
 }
 
+const endingCharactersMax = 12;
+
+/** The terms that a word with this start may have, if its ending began within the start. */
+export function stemsWithin(prefix: string): string[] {
+  if (!/^[a-z]+$/.test(prefix)) return [];
+  const found: string[] = [];
+  for (let end = Math.max(2, prefix.length - endingCharactersMax); end < prefix.length; end++)
+    // Porter's rules leave one of these letters in place of some endings.
+    found.push(...['', 'e', 'i', 'l'].map((letter) => prefix.slice(0, end) + letter));
+  return [...new Set(found)];
+}
+
 const partBreak = new RegExp(
   `${softHyphen}|(?<=\\p{Ll})(?=\\p{Lu})|(?<=\\p{Lu})(?=\\p{Lu}\\p{Ll}{2})`,
   'u',
@@ -97,16 +109,14 @@ export function wordsOf(text: string): Word[] {
 export interface IndexedTerms {
   /** One for each word, in order. */
   readonly words: string;
-  /** The parts of words, and the forms that a prefix needs. Those end in `_`, as no term does. */
-  readonly extras: string;
+  /** The parts of those words that have any. */
+  readonly parts: string;
 }
 
 export function indexedTermsOf(text: string): IndexedTerms {
   const words = wordsOf(searchable(text));
-  const forms = new Set<string>();
-  for (const { term, folded } of words) if (term !== folded) forms.add(`${folded}_`);
   return {
     words: words.map(({ term }) => term).join(' '),
-    extras: [...words.flatMap(({ parts }) => parts), ...forms].join(' '),
+    parts: words.flatMap(({ parts }) => parts).join(' '),
   };
 }

@@ -160,6 +160,11 @@ test('operators filter whole files, and only when they are asked for', async () 
   expect(filtered('cooling -draft')).toEqual(['a', 'c']);
   expect(filtered('cooling -"cooling costs"')).toEqual(['b', 'c']);
   expect(filtered('cost refrigerat*')).toEqual(['a']);
+  expect([filtered('refr*'), filtered('cooli*'), filtered('coolx*')]).toEqual([
+    ['a'],
+    ['a', 'b'],
+    [],
+  ]);
   expect(found('cooling -draft')).toHaveLength(3);
   for (const text of [
     '"',
