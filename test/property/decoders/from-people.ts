@@ -10,6 +10,7 @@ import { isTooDeep, lossOf } from '../../../src/http/json-body.ts';
 import { createHttpServer } from '../../../src/http/server.ts';
 import { readTar } from '../../../src/http/tar-folder.ts';
 import { metadataCommand } from '../../../src/replication/plan/metadata.ts';
+import { decodeText } from '../../../src/search/extract/decode-text.ts';
 import { extract } from '../../../src/search/extract/extract-text.ts';
 import { mediaTypeOf } from '../../../src/search/extract/media-type.ts';
 import { linkTarget } from '../../../src/search/plan/links.ts';
@@ -55,6 +56,9 @@ const contentOf = (head: Uint8Array) =>
     head,
     paths: [],
   });
+
+// The charset detector unpacks its model when it is first used, which is no cost of an input.
+decodeText(Uint8Array.of(0xff, 0x20, 0x20));
 
 export const fromPeople: Decoders = {
   readContent: contentOf,

@@ -54,6 +54,12 @@ test('an indexed pin is indexed again only by a rebuild, which starts over', () 
   expect(asked({ rebuild: true }).jobs).toMatchObject([{ value: { stage: 'text', cursor: null } }]);
 });
 
+test('a pin of an earlier release gets a job, and stays marked as indexed', () => {
+  const marker = row('pin', 'x', { indexer: 1, hasText: true, model: 'm' });
+  const { commands } = plan({ queue: [row('queue', 'x', {})] }, { marker });
+  expect(commands.map(({ key }) => key)).toEqual(['$bw/queue/x', '$bw/job/x']);
+});
+
 test('a removed pin gets a job only if it has derived rows', () => {
   const queue = [row('queue', 'x', {})];
   expect(plan({ queue }, { holders: null }).jobs).toEqual([]);
