@@ -52,6 +52,7 @@ test('the answers of an agent are as /openapi.json says', async () => {
   await at.createApiToken({ body: { scope: 'read' } });
   await at.setMemberRole({ name, body: { role: 'worker' } });
   await at.transferLeadership({ body: { dryRun: true } });
+  await until('extracted text', () => at.getExtractedText({ cid }).catch(() => null), patience);
   await at.pauseCluster();
   await until('a verified copy', async () => (await at.getPin({ cid })).verified || null, patience);
 
@@ -65,7 +66,6 @@ test('the answers of an agent are as /openapi.json says', async () => {
   await at.getIndexEntry({ type, key: 'edge' });
   await at.listIndexEntries({ type: 'content_metadata', derived: true });
   await at.searchFiles({ q: 'leader', mode: 'text' });
-  await until('extracted text', () => at.getExtractedText({ cid }).catch(() => null), patience);
   await at.searchVectors({ body: { vector: [1, 0] } });
   await at.getGraphNeighbors({ node: 'a' });
   await at.getGraphPath({ from: 'a', to: 'b' });
