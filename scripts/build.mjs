@@ -196,7 +196,12 @@ if (outdir === 'dist') {
     .flatMap(({ inputs }) => Object.entries(inputs))
     .filter(([, { bytesInOutput }]) => bytesInOutput > 0)
     .map(([path]) => resolve(root, path));
-  writeNotices(root, made, [...ofAgent, ...ofWeb, ...nativeManifests(root)]);
+  writeNotices(root, made, [
+    ...ofAgent,
+    ...ofWeb,
+    join(root, 'node_modules/pdfjs-dist/package.json'),
+    ...nativeManifests(root),
+  ]);
 }
 // A full disk must not leave half a program under a good one's name; the entry comes last.
 mkdirSync(made, { recursive: true });
