@@ -10,7 +10,7 @@ import { median, row } from './figures.mjs';
 
 export const indexes = true;
 
-const ndcgMin = { text: 0.35, semantic: 0.36, hybrid: 0.4 };
+const ndcgMin = { text: 0.35, semantic: 0.36, hybrid: 0.43 };
 const textSecondsMax = 15;
 const clients = 8;
 
