@@ -18,6 +18,10 @@ test('20 fixed seeds find nothing, although they add, show and delete copies', (
     expect(reports.reduce((sum, { copies }) => sum + (copies?.[key] ?? 0), 0)).toBeGreaterThan(200);
 });
 
+test('a wiped store ends the listing of a copy that was not allocated to its node', () => {
+  expect(runReplicationSeed(321466037).failure).toBeNull();
+});
+
 test('a seed takes the same course twice', () => {
   expect(runReplicationSeed(7, { keepTrace: true }).hash).toBe(runReplicationSeed(7).hash);
 });

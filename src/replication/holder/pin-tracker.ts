@@ -202,7 +202,11 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
     isBusy = false;
     // A fast scan advances in every round, however many copies are open.
     for (let page = 0; page < pages && (page === 0 || open.size < limits.checks); page++)
-      if (yield* compare(current)) return true;
+      if (yield* compare(current)) {
+        // A listed copy that has vanished and is not allocated here is on neither side of a page.
+        if (current.isFast) for (const { cid } of exceptions.all()) open.add(cid);
+        return true;
+      }
     return false;
   }
 
