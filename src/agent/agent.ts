@@ -413,6 +413,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     },
     pins: async (after, limit) => content().pins(after, limit),
     tasks: () => replication?.tasks() ?? [],
+    replication: () => replication?.summary() ?? null,
     token: folder.token,
     access,
     get role() {

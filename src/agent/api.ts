@@ -18,6 +18,7 @@ import type { Operations } from '../operations/api.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
 import type { WhatIf } from '../operations/what-if.ts';
 import type { AddOptions, AddResult } from '../replication/add.ts';
+import type { ReplicationSummary } from '../replication/api.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { Task } from '../replication/tasks.ts';
 import type { SearchApi } from '../search/api.ts';
@@ -108,6 +109,8 @@ export interface Agent {
   /** Delivers events in order. Those from before the event store opened come once it has. */
   onEvent(listener: (event: AgentEvent) => void): () => void;
   tasks(): Task[];
+  /** The cluster's counts of pins and copies, as in the status; null while they are unknown. */
+  replication(): ReplicationSummary | null;
   /** The daemons on this machine; its views come from memory. */
   readonly daemons: Pick<DaemonServices, 'views' | 'one' | 'follows' | 'followTemplate'>;
   /** This machine's resource usage as last read; null before the first reading. */

@@ -27,6 +27,11 @@ const itemsMax = 1000;
 const runningMax = 8;
 /** How often a batch is proposed if other clients remove its pins at the same time. */
 const attemptsMax = 3;
+/**
+ * Batches create no pins while both counts are exceeded. The cluster then works on content that
+ * nobody has, and every failed copy takes memory on its node and on the leader.
+ */
+const backlogMax = { underReplicated: 50_000, failed: 15_000 };
 
 const pinItem = z.strictObject({ cid: cidField, ...policy });
 const batchBody = z.strictObject({
@@ -111,6 +116,23 @@ async function withRemovalsChecked(items: Item[], agent: Agent, query: Query): P
   });
 }
 
+/** Throws `overloaded` if the batch would add to a backlog of pins that cannot be fetched. */
+async function checkBacklog(items: readonly Item[], agent: Agent, query: Query): Promise<void> {
+  const cids = items.flatMap(({ cid, action, change }) =>
+    action === 'pin' && !(change instanceof AgentError) ? [cid] : [],
+  );
+  if (cids.length === 0) return;
+  const { underReplicated = 0, failed = 0 } = agent.replication() ?? {};
+  if (underReplicated <= backlogMax.underReplicated || failed <= backlogMax.failed) return;
+  const how = { consistency: 'local', timeoutMs: query.timeoutMs } as const;
+  if (!(await agent.query('pins.getMany', { cids }, how)).value.pins.includes(null)) return;
+  throw new AgentError(
+    'overloaded',
+    `${underReplicated} pins lack copies and ${failed} copies cannot be fetched; make their ` +
+      'content available or remove those pins (`pin ls --state under-replicated`), then try again',
+  );
+}
+
 const answerOf = (items: readonly Item[], index: number | null): Sent<'PinBatchResult'> => ({
   index,
   results: items.map(({ cid, action, change }) => {
@@ -122,6 +144,7 @@ const answerOf = (items: readonly Item[], index: number | null): Sent<'PinBatchR
 
 async function commit(agent: Agent, body: Body, query: Query, { request }: Exchange) {
   const asked = itemsOf(body, agent);
+  await checkBacklog(asked, agent, query);
   // The catalog stores a refusal under the key, so another attempt would get the same answer.
   const attempts = idempotencyKeyOf(request) === null ? attemptsMax : 1;
   for (let attempt = 1; ; attempt++) {
@@ -156,6 +179,7 @@ export function createPinBatchRoutes(agent: Agent): Route[] {
         },
         409: { description: '`needs-confirmation`: too many removals; nothing was changed' },
         413: { description: 'Too many CIDs or bytes; nothing was changed' },
+        503: { description: '`overloaded`: too many pins cannot be fetched; nothing was changed' },
       },
       handle: async ({ query, body }, exchange) => {
         const count = body.pin.length + body.unpin.length;

@@ -288,6 +288,7 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       const item = { cid, bytes, blocks: files.size, files: files.size };
       return { task: 't1', item, roots: [cid], result };
     },
+    replication: () => null,
     addCar: () => Promise.reject(new AgentError('not-built', 'no CARs here')),
     block: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
     async *cat(cid, path, { offset, length } = { offset: 0, length: Infinity }) {

@@ -28,7 +28,13 @@ function setUp() {
       headers: { authorization: `Bearer ${token}` },
       payload,
     });
-  return { post, propose, pinned, commands: () => propose.mock.calls.map(([command]) => command) };
+  return {
+    agent,
+    post,
+    propose,
+    pinned,
+    commands: () => propose.mock.calls.map(([command]) => command),
+  };
 }
 
 test('valid items share one entry, and each invalid one gets its own error', async () => {
@@ -92,4 +98,18 @@ test('too many batches at once get `overloaded` with Retry-After', async () => {
   resolve();
   const codes = (await Promise.all(answers)).map(({ statusCode }) => statusCode);
   expect(codes.filter((code) => code === 200)).toHaveLength(8);
+});
+
+test('a large backlog of content that nobody has refuses new pins, but no other change', async () => {
+  const { agent, post, commands } = setUp();
+  const counts = vi.spyOn(agent, 'replication');
+  counts.mockReturnValue({ underReplicated: 50_001, failed: 15_001 } as never);
+  const refused = await post({ pin: [a, c] });
+  expect(refused.json()).toMatchObject({ status: 503, code: 'overloaded' });
+  expect(refused.json().detail).toContain('15001 copies cannot be fetched');
+  expect(commands()).toEqual([]);
+  expect((await post({ pin: [{ cid: c, name: 'renamed' }] })).statusCode).toBe(200);
+  expect((await post({ unpin: [c] })).statusCode).toBe(200);
+  counts.mockReturnValue({ underReplicated: 900_000, failed: 15_000 } as never);
+  expect((await post({ pin: [a] })).statusCode).toBe(200);
 });
