@@ -27,12 +27,12 @@ export function createFolders(prng: Prng) {
     createCipheriv('aes-128-ctr', prng.hex(8), Buffer.alloc(16)).update(Buffer.alloc(bytes));
   const shared = Array.from({ length: 12 }, () => random(prng.pick(sizes)));
 
-  async function next(): Promise<Folder> {
+  async function next(hasTwoCodecs = prng.chance(0.4)): Promise<Folder> {
     const files = new Map([['own', random(prng.pick(sizes))]]);
     for (const [i, content] of shared.entries())
       if (prng.chance(0.3)) files.set(`${prng.pick(['', 'sub/'])}shared-${i}`, content);
     // The same bytes are then a raw leaf in one place and a node with links in another.
-    if (prng.chance(0.4)) {
+    if (hasTwoCodecs) {
       const large = random(1_100_000);
       files.set('large', large).set('a-root.block', await rootBlockOf(large));
     }

@@ -27,12 +27,13 @@ const engines = {
 type Name = keyof typeof engines;
 const names = Object.keys(engines) as Name[];
 const keptMax = 8;
-const min = 2;
+const minUsual = 2;
 const settleMsMax = 150_000;
 
 interface Kept {
   readonly folder: Folder;
   readonly blocks: readonly CID[];
+  readonly min: number;
 }
 
 interface Allocated {
@@ -91,17 +92,18 @@ async function call(method: string, path: string, body?: { type: string; data: B
   return answer.status >= 200 && answer.status < 300 ? answer.text : null;
 }
 
-async function add(folder: Folder): Promise<void> {
+async function add(folder: Folder, min = minUsual): Promise<boolean> {
   for (const [cid, one] of removed) if (one.folder === folder) removed.delete(cid);
   const query = `name=folder&min=${min}&max=${min + prng.int(3)}`;
   const data = await folder.tar();
   const text = await call('POST', `/v1/content?${query}`, { type: 'application/x-tar', data });
-  if (text === null) return;
+  if (text === null) return false;
   acknowledged += 1;
   const { cid } = JSON.parse(text) as { cid: string };
   const blocks = blocksOf(cid, stores);
   if (blocks === null) findings.push(`lost: the add of ${cid} was acknowledged without its blocks`);
-  else kept.set(cid, { folder, blocks });
+  else kept.set(cid, { folder, blocks, min });
+  return true;
 }
 
 async function remove([cid, one]: [string, Kept]): Promise<void> {
@@ -177,7 +179,7 @@ function checkNothingIsLost(): void {
 function unrest(): string | null {
   for (const [cid, one] of kept) {
     const holders = names.filter((name) => isWhole(name, one));
-    if (holders.length < min) return `short: ${cid} is whole only on [${holders}]`;
+    if (holders.length < one.min) return `short: ${cid} is whole only on [${holders}]`;
   }
   for (const [cid, { blocks }] of removed) {
     const holder = names.find((name) => blocks.slice(0, 1).some(storeOf(name).has));
@@ -202,6 +204,10 @@ async function play(): Promise<number> {
     operations += 1;
   }
   await killing;
+  // With two copies, the adder's and one in kubo would hide a fault of the embedded fetch.
+  const last = await folders.next(true);
+  const addLast = async () => (await add(last, names.length)) || null;
+  await until('a folder is added for every node', addLast, { deadlineMs: 60_000, everyMs: 500 });
   const isAtRest = (): true | null => {
     checkNothingIsLost();
     return findings.length > 0 || unrest() === null || null;
