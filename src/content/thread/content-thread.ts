@@ -15,11 +15,14 @@ export function spawnContentWorker(options: EmbeddedOptions): Worker {
   // V8 reads these flags when it creates a heap, so they do not affect the main thread's.
   setFlagsFromString('--external-memory-accounted-in-global-limit');
   setFlagsFromString(`--initial-heap-size=${heapMbFirst}`);
-  return new Worker(workerFile('content-worker', import.meta.url), {
+  const worker = new Worker(workerFile('content-worker', import.meta.url), {
     workerData: options,
     name: 'content',
     execArgv: [],
     // A small nursery: blocks are large and outside the heap, and it saves 35 MB when idle.
     resourceLimits: { maxYoungGenerationSizeMb: 4 },
   });
+  // The catalog's reader threads start later, and each would keep as much garbage.
+  worker.once('online', () => setFlagsFromString('--initial-heap-size=0'));
+  return worker;
 }
