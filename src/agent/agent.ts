@@ -404,6 +404,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     },
     add: async (entries, how) => content().add(entries, how),
     addCar: async (car, how) => content().addCar(car, how),
+    waitForCopies: async (wanted) => content().waitForCopies(wanted),
     block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),
     ls: async (cid, path, signal) => content().ls(cid, path, signal),

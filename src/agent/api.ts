@@ -19,6 +19,7 @@ import type { Recovery } from '../operations/recovery/api.ts';
 import type { WhatIf } from '../operations/what-if.ts';
 import type { AddOptions, AddResult } from '../replication/add.ts';
 import type { ReplicationSummary } from '../replication/api.ts';
+import type { WaitForCopies } from '../replication/copy-waits.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { Task } from '../replication/tasks.ts';
 import type { SearchApi } from '../search/api.ts';
@@ -83,6 +84,7 @@ export interface Agent {
   /** Stores content here, then pins it in the cluster. */
   add(entries: AsyncIterable<AddEntry>, options: AddOptions): Promise<AddResult>;
   addCar(car: AsyncIterable<Uint8Array>, options: AddOptions): Promise<AddResult>;
+  readonly waitForCopies: WaitForCopies;
   /** One verified block; see `ContentEngine.block`. */
   block(where: BlockPlace): Promise<Uint8Array>;
   /** A file's bytes, or a part of them. */

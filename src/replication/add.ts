@@ -24,8 +24,8 @@ import { metadataCommand, pathsMax } from './plan/metadata.ts';
 import type { Tasks } from './tasks.ts';
 
 const proposeTimeoutMs = 30_000;
-/** The limit on concurrent adds. */
-const addsMax = 16;
+/** The limit on adds that run or wait. One that waits keeps about 200 kB of its content. */
+const addsMax = 512;
 /** Bytes of a file's beginning that its metadata is made from. */
 const headBytesMax = 32 * 1024;
 
@@ -159,7 +159,10 @@ export function createAdding(deps: AddingDeps): Adding {
     store: (seen: Seen, onProgress: (bytes: number) => void) => Promise<StoredItem[]>,
   ): Promise<AddResult> {
     if (active >= addsMax)
-      throw new AgentError('overloaded', `${addsMax} adds are running already; try later`);
+      throw new AgentError(
+        'overloaded',
+        `${addsMax} adds are running or waiting already; try later`,
+      );
     active += 1;
     try {
       return await tasks.run({ kind: 'add', bytesTotal: options.bytesTotal }, async (task) => {

@@ -14,6 +14,7 @@ import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { EmitEvent } from '../wire/event.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
 import type { Adding } from './add.ts';
+import type { WaitForCopies } from './copy-waits.ts';
 import type { StopImpact } from './leader/api.ts';
 import type { PinReport } from './pin-reports.ts';
 import type { Task } from './tasks.ts';
@@ -60,6 +61,7 @@ export interface Replication {
   onApplied(): void;
   readonly add: Adding['add'];
   readonly addCar: Adding['addCar'];
+  readonly waitForCopies: WaitForCopies;
   block(where: BlockPlace): Promise<Uint8Array>;
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
   car(cid: CidText): AsyncIterable<Uint8Array>;

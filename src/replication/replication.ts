@@ -16,6 +16,7 @@ import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import type { Summary } from '../wire/node-message.ts';
 import { createAdding, metadataFrom } from './add.ts';
 import type { Replication, ReplicationDeps, ReplicationSummary } from './api.ts';
+import { createCopyWaits } from './copy-waits.ts';
 import { createHolderDriver } from './drivers/holder-driver.ts';
 import { createLeaderDriver } from './drivers/leader-driver.ts';
 import { createPeerRequests } from './drivers/peer-requests.ts';
@@ -222,6 +223,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       return adding.add(entries, options);
     },
     addCar: (car, options) => started().then(() => adding.addCar(car, options)),
+    waitForCopies: createCopyWaits(requests.copies),
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),
     cat,
     car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }),

@@ -1268,6 +1268,8 @@ export interface Operations {
       profile?: 'unixfs-v1-2025' | 'unixfs-v0-2015' | 'kubo-cidv1';
       index?: boolean;
       bytes?: number;
+      wait?: boolean;
+      waitMs?: number;
       contentType?: 'application/octet-stream' | 'application/x-tar' | 'application/vnd.ipld.car';
     };
     upload: true;

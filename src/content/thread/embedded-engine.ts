@@ -1,5 +1,5 @@
 /**
- * The main thread's proxy for the embedded engine. Hashing, disk access and bitswap run in one
+ * The main thread's proxy for the embedded engine. Hashing, disk access and transfers run in one
  * worker thread. This file forwards calls and byte streams and supervises that thread. If the
  * thread dies, it rejects all pending calls, reports the death and restarts the thread with
  * exponential backoff.
@@ -13,11 +13,12 @@ import {
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
 import type { AddEntry, ContentEngine, Listing, PinStatus, Provider, StoredItem } from '../api.ts';
 import type { BackendEvent } from '../backend.ts';
 import { cidText, parseCid } from '../formats/cid-text.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
-import type { RefusedPeer } from '../transfer/bitswap/content-host.ts';
+import type { RefusedPeer } from '../transfer/transport.ts';
 import { spawnContentWorker } from './content-thread.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
@@ -32,6 +33,8 @@ import {
 } from './worker-protocol.ts';
 
 const pendingMax = 10_000;
+/** Each streamed add has megabytes in flight. Further ones wait, and are not read meanwhile. */
+const streamedAddsMax = 16;
 const deathWindowMs: Ms = 600_000;
 const restartPauseMsMin: Ms = 500;
 const restartPauseMsMax: Ms = 300_000;
@@ -86,6 +89,7 @@ export function createEmbeddedEngine(
   const pending = new Map<number, Pending>();
   const listeners = new Set<(status: PinStatus) => void>();
   const deathsMs: Ms[] = [];
+  const streamedAdds = createSemaphore(streamedAddsMax);
   const toPin = new Set<CidText>();
   let worker: Worker | null = null;
   let ready: Promise<void> | null = null;
@@ -220,7 +224,7 @@ export function createEmbeddedEngine(
   }
 
   /** Streams the entries to the call that `ask` makes. */
-  async function send<T extends StoredItem | StoredItem[]>(
+  async function sendNow<T extends StoredItem | StoredItem[]>(
     entries: AsyncIterable<AddEntry>,
     onProgress: (bytes: number) => void,
     ask: (port: MessagePort) => Promise<T>,
@@ -243,6 +247,8 @@ export function createEmbeddedEngine(
     releaseAdded([answered.value].flat().map(({ cid }) => cid));
     throw sending.reason;
   }
+
+  const send: typeof sendNow = (...how) => streamedAdds.run(() => sendNow(...how));
 
   /** The bytes that the content thread sends through the port it is handed. */
   async function* received(

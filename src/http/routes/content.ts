@@ -6,6 +6,7 @@ import { PassThrough, Readable } from 'node:stream';
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
+import type { Copies } from '../../catalog/pin-request.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import { importProfiles } from '../../content/formats/import-profile.ts';
 import { createPace } from '../../content/formats/pace.ts';
@@ -30,8 +31,13 @@ import { wrongField } from '../validation.ts';
 const fileType = 'application/octet-stream';
 const tarType = 'application/x-tar';
 const jsonType = 'application/json; charset=utf-8';
+const clientGone = new AgentError('stopped', 'the client has gone');
 const pageEntries = 1000;
 const bodyTypes = [fileType, tarType, carType];
+
+const waitMsMax = 3_000_000;
+/** By default an add waits a minute for its copies, and a second more for each megabyte. */
+const waitMsFor = (bytes: number): number => Math.min(waitMsMax, 60_000 + Math.ceil(bytes / 1000));
 
 const copies = wholeNumber(1, 100).optional();
 const addQuery = z.strictObject({
@@ -42,6 +48,9 @@ const addQuery = z.strictObject({
   index: z.stringbool().default(true),
   /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
   bytes: wholeNumber(0).optional(),
+  /** Answers only once `min` copies are verified. */
+  wait: z.stringbool().default(false),
+  waitMs: wholeNumber(1, waitMsMax).optional(),
 });
 const getQuery = z.strictObject({ list: z.enum(['true', 'false']).default('false') });
 const getHeaders = { Range: 'One range of a file, such as bytes=0-99, bytes=100- or bytes=-100' };
@@ -143,7 +152,17 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
   ).catch(withoutWrapper);
   const { version, index, value } = appliedOf(result);
   // An existing pin keeps the fields that were left out; the batch's first result has them.
-  const [policy] = (value as { values: [{ min: number; max: number }] }).values;
+  const { values } = value as { values: [Copies, ...(Partial<Copies> | null)[]] };
+  const [policy] = values;
+  if (query.wait) {
+    const gone = new AbortController();
+    reply.raw.once('close', () => gone.abort(clientGone));
+    const how = { timeoutMs: query.waitMs ?? waitMsFor(stored.bytes), signal: gone.signal };
+    const mins = values.flatMap((one) => one?.min ?? []);
+    const wait = (cid: string, i: number): Promise<void> =>
+      agent.waitForCopies({ cid, min: mins[i] ?? policy.min, ...how });
+    await Promise.all(roots.map(wait));
+  }
   reply.code(201).header('location', `/v1/pins/${stored.cid}`);
   return { given: stored.cid, ...stored, roots, name, ...policy, version, index, task };
 }
@@ -212,6 +231,9 @@ export function createContentRoutes(agent: Agent): Route[] {
       headers: { 'Idempotency-Key': 'A repeat with the same content pins it only once' },
       answers: {
         201: { description: 'Stored here and its pin is committed', schema: 'AddedContent' },
+        504: {
+          description: 'With `wait=true`: pinned, but `min` copies were not verified in time',
+        },
         507: { description: 'Not enough free space on this node' },
       },
       handle: ({ query }, exchange) => add(agent, query, exchange),

@@ -289,6 +289,7 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       return { task: 't1', item, roots: [cid], result };
     },
     replication: () => null,
+    waitForCopies: () => Promise.reject(new AgentError('not-built', 'no copies here')),
     addCar: () => Promise.reject(new AgentError('not-built', 'no CARs here')),
     block: () => Promise.reject(new AgentError('not-found', 'no blocks here')),
     async *cat(cid, path, { offset, length } = { offset: 0, length: Infinity }) {

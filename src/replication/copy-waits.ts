@@ -1,0 +1,86 @@
+/**
+ * Waits until pins have their minimum of verified copies. All waits of a node share their questions
+ * to the leader, and a wait that lasts long is asked about less often.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { CidText, Ms } from '../base/brand.ts';
+import { AgentError } from '../base/error.ts';
+import type { CopiesAnswer } from '../wire/node-message.ts';
+
+const waitsMax = 10_000;
+/** The most pins that one question names. */
+const askedMax = 1000;
+const apartMsMin: Ms = 25;
+const apartMsMax: Ms = 1000;
+/** The pause between two questions about a pin is this share of the time waited. */
+const apartShare = 1 / 20;
+
+export interface WantedCopies {
+  readonly cid: CidText;
+  readonly min: number;
+  readonly timeoutMs: Ms;
+  readonly signal: AbortSignal;
+}
+
+/** Rejects with `timeout`, or with the signal's reason. */
+export type WaitForCopies = (wanted: WantedCopies) => Promise<void>;
+
+interface Wait extends WantedCopies {
+  readonly ended: PromiseWithResolvers<void>;
+  readonly begunMs: Ms;
+  dueMs: Ms;
+}
+
+/** `askLeader` gives null if no leader answers. */
+export function createCopyWaits(
+  askLeader: (cids: readonly CidText[]) => Promise<CopiesAnswer | null>,
+): WaitForCopies {
+  const waits = new Set<Wait>();
+  let isRunning = false;
+
+  /** `verified` is undefined if the leader has not told. Returns whether the wait has ended. */
+  function judge(wait: Wait, verified: number | undefined): boolean {
+    const nowMs = performance.now();
+    const waitedMs = nowMs - wait.begunMs;
+    wait.dueMs = nowMs + Math.min(apartMsMax, waitedMs * apartShare);
+    if (verified !== undefined && verified >= wait.min) wait.ended.resolve();
+    else if (wait.signal.aborted) wait.ended.reject(wait.signal.reason);
+    else if (waitedMs < wait.timeoutMs) return false;
+    else {
+      const seen = verified === undefined ? 'the leader has not told how many' : `${verified}`;
+      const why = `after ${wait.timeoutMs} ms, ${seen} of its ${wait.min} copies are verified`;
+      wait.ended.reject(new AgentError('timeout', `${wait.cid} is stored and pinned, but ${why}`));
+    }
+    return true;
+  }
+
+  async function ask(due: readonly Wait[]): Promise<void> {
+    const answer = await askLeader([...new Set(due.map(({ cid }) => cid))]);
+    const counts = new Map<CidText, number>();
+    for (const { cid, copies } of answer?.pins ?? [])
+      counts.set(cid, copies.filter(({ verified }) => verified).length);
+    for (const wait of due) if (judge(wait, counts.get(wait.cid))) waits.delete(wait);
+  }
+
+  async function run(): Promise<void> {
+    isRunning = true;
+    while (waits.size > 0) {
+      await sleep(apartMsMin, undefined, { ref: false });
+      const nowMs = performance.now();
+      const due = [...waits].filter(({ dueMs }) => dueMs <= nowMs);
+      for (let at = 0; at < due.length; at += askedMax) await ask(due.slice(at, at + askedMax));
+    }
+    isRunning = false;
+  }
+
+  return async (wanted) => {
+    if (waits.size >= waitsMax) {
+      const why = `${waitsMax} adds wait for their copies already`;
+      throw new AgentError('timeout', `${wanted.cid} is stored and pinned, but ${why}`);
+    }
+    const ended = Promise.withResolvers<void>();
+    waits.add({ ...wanted, ended, begunMs: performance.now(), dueMs: 0 });
+    if (!isRunning) void run();
+    return ended.promise;
+  };
+}
