@@ -1,7 +1,7 @@
 /**
  * The interface of a content engine. Every engine passes the same conformance suite. Content never
  * shares an event loop or a connection with consensus: the embedded engine runs in its own thread
- * with its own libp2p host, and the node gossips that host's key and addresses.
+ * with its own host, and the node gossips that host's key and addresses.
  */
 import type { CidText, Ms } from '../base/brand.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
@@ -54,6 +54,8 @@ export interface BlockPlace {
 export interface Provider {
   readonly peerId: string;
   readonly addresses: readonly string[];
+  /** Releases up to 0.2.0 do not say this, and speak only bitswap. */
+  readonly tls?: boolean | undefined;
 }
 
 export type PinState = 'queued' | 'fetching' | 'pinned' | 'failed' | 'unavailable';

@@ -23,9 +23,9 @@ import type { BlockStore } from './stores/block-store.ts';
 import { createKuboApi, type KuboApi } from './stores/kubo/kubo-api.ts';
 import { type KuboLink, kuboFolder } from './stores/kubo/kubo-link.ts';
 import type { Damage, EmbeddedOptions } from './thread/worker-protocol.ts';
-import type { BlockRequests } from './transfer/bitswap/block-requests.ts';
 import type { BlockExchange } from './transfer/block-exchange.ts';
 import { createSources, type OldBlocks } from './transfer/sources/sources.ts';
+import type { BlockRequests } from './transfer/transport.ts';
 
 /** What the backend reports to the agent. */
 export type BackendEvent =
@@ -131,6 +131,7 @@ export function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
       read: (key) => (inKubo === null ? sound.read(key) : sound.read(key).catch(() => null)),
     }),
     exchanges: (members: BlockExchange, requests: BlockRequests) => sources.open(members, requests),
+    onRequest: sources.onRequest,
     setKubo: (link: KuboLink): void => kubo?.setLink(link),
     /** Resolves when the store can take an add. Throws `unavailable` if it is down. */
     ready: async (): Promise<void> => {

@@ -45,14 +45,14 @@ import { watchStore } from './stores/embedded/store-watch.ts';
 import type { KuboLink } from './stores/kubo/kubo-link.ts';
 import type { SmallFile } from './thread/small-file.ts';
 import type { EmbeddedOptions } from './thread/worker-protocol.ts';
-import { createContentHost, type RefusedPeer } from './transfer/bitswap/content-host.ts';
 import { createBlockExchange } from './transfer/block-exchange.ts';
+import { createContentHost } from './transfer/content-host.ts';
 import { openHostKey } from './transfer/host-key.ts';
+import type { RefusedPeer } from './transfer/transport.ts';
 
 /** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
 const stallMsDefault = 120_000;
 const backoffMsMaxDefault = 300_000;
-const addsMax = 16;
 /** Gossip carries at most this many addresses per host. */
 const addressesMax = 16;
 /** The machine may get its address after the agent starts, and it may change at any time. */
@@ -146,7 +146,7 @@ export async function openContentService(
     store.release(holder);
   }
 
-  const host = await createContentHost(
+  const host = createContentHost(
     { store: { bytesOf: backend.served.bytesOf, get: serve }, onRefused: deps.onRefused },
     {
       privateKey: await openHostKey(options.dir, (detail) =>
@@ -158,7 +158,7 @@ export async function openContentService(
     },
   );
   const exchange = createBlockExchange({ host, monoMs, random: Math.random });
-  const { forPins, forReads } = await backend.exchanges(exchange, host.requests);
+  const { forPins, forReads } = backend.exchanges(exchange, host.requests);
   const runner = createPinRunner(
     {
       table,
@@ -175,7 +175,7 @@ export async function openContentService(
       backoffMsMax: options.backoffMsMax ?? backoffMsMaxDefault,
     },
   );
-  await host.start(exchange.handlers);
+  await host.start({ handlers: exchange.handlers, onRequest: backend.onRequest });
   runner.kick();
   // It fails while the store is down. A collection reports that, and the timer tries again.
   const auditLists = (): void => void listAudit.run().catch(() => undefined);
@@ -184,6 +184,7 @@ export async function openContentService(
   const provider = (): Provider => ({
     peerId: host.peerId,
     addresses: host.addresses().slice(0, addressesMax),
+    tls: true,
   });
   let current = provider();
   const addressTimer = setInterval(() => {
@@ -210,7 +211,6 @@ export async function openContentService(
     ...createSharedByReads(),
   };
   const addedRoots = createAddedRoots();
-  let adds = 0;
   let lastHolder = 0;
   /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
   const exporting = new Set<number>();
@@ -290,8 +290,6 @@ export async function openContentService(
   /** Runs an import under a holder of its own. If it fails, its blocks are discarded. */
   async function holding<T>(work: (holder: number) => Promise<T>): Promise<T> {
     await backend.ready();
-    if (adds >= addsMax) throw new AgentError('overloaded', `${addsMax} adds are under way`);
-    adds += 1;
     lastHolder -= 1; // holders of adds and exports are negative, those of pins positive
     const holder = lastHolder;
     try {
@@ -302,8 +300,6 @@ export async function openContentService(
       watch.check(); // if the store is gone, that is the cause
       await discard(holder);
       throw thrown;
-    } finally {
-      adds -= 1;
     }
   }
 
@@ -352,7 +348,7 @@ export async function openContentService(
     provider,
     setKubo: backend.setKubo,
     setProviders: (providers) => {
-      host.setMembers(providers.map(({ peerId }) => peerId));
+      host.setMembers(providers);
       if (exchange.setProviders(providers)) runner.hurry();
     },
     setNetworkKeys: (next) => {

@@ -29,7 +29,7 @@ export function announce(
     zone,
     addresses: node.mesh.addresses().slice(0, 16),
     statusUrl,
-    content: provider && { peerId: provider.peerId, addresses: [...provider.addresses] },
+    content: provider && { ...provider, addresses: [...provider.addresses] },
     version,
     release: ownRelease,
     incarnation: node.mesh.incarnation,

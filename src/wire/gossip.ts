@@ -23,7 +23,9 @@ export const memberGossipSchema = z.looseObject({
   addresses: z.array(address).max(16),
   statusUrl: z.string().max(512).nullable(),
   /** Where the node's content host listens; null while it has none. */
-  content: z.looseObject({ peerId, addresses: z.array(address).max(16) }).nullable(),
+  content: z
+    .looseObject({ peerId, addresses: z.array(address).max(16), tls: z.boolean().optional() })
+    .nullable(),
   /** The publisher's certificate, by which nodes without a link to it accept its records. */
   certificate: z.string().min(1).max(statementCharactersMax).optional(),
 });

@@ -11,7 +11,7 @@ import { swept } from '../../system/buffer-sweeper.ts';
 import type { PinStatus } from '../api.ts';
 import { type ContentService, openContentService } from '../content-service.ts';
 import type { ImportEntry } from '../formats/unixfs-import.ts';
-import type { RefusedPeer } from '../transfer/bitswap/content-host.ts';
+import type { RefusedPeer } from '../transfer/transport.ts';
 import {
   createPartReader,
   createPartWriter,

@@ -13,7 +13,7 @@ import type { BackendEvent } from '../backend.ts';
 import type { ImportProfile } from '../formats/import-profile.ts';
 import type { FilePart } from '../reads.ts';
 import type { KuboLink, KuboOptions } from '../stores/kubo/kubo-link.ts';
-import type { RefusedPeer } from '../transfer/bitswap/content-host.ts';
+import type { RefusedPeer } from '../transfer/transport.ts';
 import type { SmallFile } from './small-file.ts';
 
 /** The free space needed to rebuild the largest database in `dir` at any time. */

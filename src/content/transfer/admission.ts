@@ -15,33 +15,38 @@ export interface Admission {
   has(peer: string): boolean;
   /** Resolves to true if the peer is a member now or becomes one within the wait. */
   admits(peer: string): Promise<boolean>;
+  /** Likewise for any condition, which is checked whenever the set is replaced. */
+  until(holds: () => boolean): Promise<boolean>;
   /** Refuses all waiting peers. */
   stop(): void;
 }
 
 export function createAdmission(waitMs: Ms = waitMsDefault): Admission {
   let members = new Set<string>();
-  const waiting = new Map<() => void, string>();
+  const waiting = new Map<() => void, () => boolean>();
+
+  function until(holds: () => boolean): Promise<boolean> {
+    if (holds()) return Promise.resolve(true);
+    if (waiting.size >= waitingMax) return Promise.resolve(false);
+    return new Promise((resolve) => {
+      const settle = (): void => {
+        clearTimeout(timer);
+        waiting.delete(settle);
+        resolve(holds());
+      };
+      const timer = setTimeout(settle, waitMs);
+      waiting.set(settle, holds);
+    });
+  }
 
   return {
     set: (peers) => {
       members = new Set(peers);
-      for (const [settle, peer] of [...waiting]) if (members.has(peer)) settle();
+      for (const [settle, holds] of [...waiting]) if (holds()) settle();
     },
     has: (peer) => members.has(peer),
-    admits: (peer) => {
-      if (members.has(peer)) return Promise.resolve(true);
-      if (waiting.size >= waitingMax) return Promise.resolve(false);
-      return new Promise((resolve) => {
-        const settle = (): void => {
-          clearTimeout(timer);
-          waiting.delete(settle);
-          resolve(members.has(peer));
-        };
-        const timer = setTimeout(settle, waitMs);
-        waiting.set(settle, peer);
-      });
-    },
+    admits: (peer) => until(() => members.has(peer)),
+    until,
     stop: () => {
       members = new Set();
       for (const settle of [...waiting.keys()]) settle();

@@ -1,21 +1,22 @@
 /**
- * Fetches blocks over bitswap. A lookup asks all providers for a root. A fetch then asks one
+ * Fetches blocks from members. A lookup asks all providers for a root. A fetch then asks one
  * provider at a time, preferring the least loaded, and moves on if that provider lacks the block,
  * disconnects or stops responding.
  *
  * Wants go out in batches within a byte window per provider. The window shrinks on a slow link,
  * because a new want waits behind all outstanding ones. Every want ends with a block, `unavailable`
- * or an abort. It is then cancelled at the provider, which would otherwise remember it and not
- * answer a second time.
+ * or an abort. It is then cancelled at the provider. One that speaks bitswap would otherwise
+ * remember it and not answer a second time.
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Provider } from '../api.ts';
 import { type BlockKey, blockKey, cidText, inlineBytes, rawCode } from '../formats/cid-text.ts';
-import type { ContentHost, HostHandlers } from './bitswap/content-host.ts';
+import type { ContentHost } from './content-host.ts';
 import { createLookups, type Lookups } from './lookups.ts';
 import { createProviderLinks, type ProviderLinks } from './provider-links.ts';
+import type { HostHandlers } from './transport.ts';
 import { createWantOutbox, type WantOutbox } from './want-outbox.ts';
 import { createWantQueue } from './want-queue.ts';
 

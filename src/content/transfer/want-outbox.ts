@@ -4,7 +4,8 @@
  */
 import type { CID } from 'multiformats/cid';
 import { type BlockKey, blockKey } from '../formats/cid-text.ts';
-import type { ContentHost, Want } from './bitswap/content-host.ts';
+import type { ContentHost } from './content-host.ts';
+import type { Want } from './transport.ts';
 
 const pendingMax = 4096;
 

@@ -192,16 +192,21 @@ export function createDirectory(self: PeerId, own: () => Certificate): Directory
       }));
     },
     providers: (counts) => {
-      const out = new Map<PeerId, readonly string[]>();
+      const out = new Map<PeerId, Provider>();
       for (const peerId of members.keys()) {
         const content = nodes.get(peerId)?.content ?? null;
         if (peerId === self || content === null || !counts(peerId)) continue;
         // Two members may name the same host, and one may lie. The dial verifies the host's key.
-        const known = out.get(content.peerId) ?? [];
-        const all = [...new Set([...known, ...content.addresses])];
-        out.set(content.peerId, all.slice(0, contentAddressesMax));
+        const known = out.get(content.peerId);
+        const all = [...new Set([...(known?.addresses ?? []), ...content.addresses])];
+        out.set(content.peerId, {
+          peerId: content.peerId,
+          addresses: all.slice(0, contentAddressesMax),
+          // Every release speaks bitswap, so a false claim of TLS cannot cut a host off.
+          tls: content.tls && (known === undefined || known.tls),
+        });
       }
-      return [...out].map(([peerId, addresses]) => ({ peerId, addresses }));
+      return [...out.values()];
     },
     onChange: (listener) => {
       listeners.push(listener);

@@ -14,7 +14,7 @@ import {
   type EngineEvent,
 } from '../../../src/content/thread/embedded-engine.ts';
 import type { Damage, EmbeddedOptions } from '../../../src/content/thread/worker-protocol.ts';
-import type { RefusedPeer } from '../../../src/content/transfer/bitswap/content-host.ts';
+import type { RefusedPeer } from '../../../src/content/transfer/transport.ts';
 import { listingOf } from '../../conformance/content.ts';
 
 export interface Open {

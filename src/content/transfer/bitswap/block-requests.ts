@@ -1,34 +1,24 @@
-/**
- * Single requests between content hosts, one per stream, beside bitswap. Only nodes with a kubo
- * answer them (sources/member-kubos.ts).
- */
+/** Single requests beside bitswap, one per stream. */
 import type { Libp2p, Stream } from '@libp2p/interface';
 import { peerIdFromString } from '@libp2p/peer-id';
 import { lpStream } from '@libp2p/utils';
-import type { Ms } from '../../../base/brand.ts';
 import { blockBytesMax } from '../../stores/block-source.ts';
+import {
+  type BlockRequests,
+  type RequestHandler,
+  requestBytesMax,
+  requestMsMax,
+  requestsMax,
+} from '../transport.ts';
 
 const protocol = '/bellwether/kubo-block/1.0.0';
-const streamsMax = 1024;
-const requestBytesMax = 256;
-/** A request and its answer must end within this time. */
-const streamMsMax: Ms = 120_000;
-
-type Answer = (request: Uint8Array, gone: AbortSignal) => Promise<Uint8Array>;
-
-export interface BlockRequests {
-  /** The connected members that answer requests. */
-  peers(): string[];
-  ask(peer: string, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
-  serve(answer: Answer): Promise<void>;
-}
 
 const asError = (thrown: unknown): Error =>
   thrown instanceof Error ? thrown : new Error(String(thrown));
 
-async function answerOn(stream: Stream, answer: Answer): Promise<void> {
+async function answerOn(stream: Stream, answer: RequestHandler): Promise<void> {
   const gone = new AbortController();
-  const late = setTimeout(() => gone.abort(), streamMsMax);
+  const late = setTimeout(() => gone.abort(), requestMsMax);
   stream.addEventListener('close', () => gone.abort());
   const { signal } = gone;
   try {
@@ -43,7 +33,15 @@ async function answerOn(stream: Stream, answer: Answer): Promise<void> {
   }
 }
 
-export function createBlockRequests(libp2p: Libp2p): BlockRequests {
+export async function createBlockRequests(
+  libp2p: Libp2p,
+  onRequest: RequestHandler | null,
+): Promise<BlockRequests> {
+  if (onRequest !== null)
+    await libp2p.handle(protocol, (stream) => answerOn(stream, onRequest), {
+      maxInboundStreams: requestsMax,
+      maxOutboundStreams: requestsMax,
+    });
   const answering = new Set<string>();
   libp2p.addEventListener('peer:identify', ({ detail: { peerId, protocols } }) => {
     if (protocols.includes(protocol)) answering.add(peerId.toString());
@@ -53,7 +51,7 @@ export function createBlockRequests(libp2p: Libp2p): BlockRequests {
   return {
     peers: () => [...answering],
     ask: async (peer, request, signal) => {
-      const how = { signal, maxOutboundStreams: streamsMax };
+      const how = { signal, maxOutboundStreams: requestsMax };
       const stream = await libp2p.dialProtocol(peerIdFromString(peer), protocol, how);
       try {
         const limits = { maxDataLength: blockBytesMax + 1, maxBufferSize: 2 * blockBytesMax };
@@ -67,10 +65,5 @@ export function createBlockRequests(libp2p: Libp2p): BlockRequests {
         throw thrown;
       }
     },
-    serve: (answer) =>
-      libp2p.handle(protocol, (stream) => answerOn(stream, answer), {
-        maxInboundStreams: streamsMax,
-        maxOutboundStreams: streamsMax,
-      }),
   };
 }

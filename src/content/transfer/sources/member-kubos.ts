@@ -7,7 +7,7 @@ import { CID } from 'multiformats/cid';
 import type { Ms } from '../../../base/brand.ts';
 import { withDeadline } from '../../../system/deadline.ts';
 import type { BlockSource } from '../../stores/block-source.ts';
-import type { BlockRequests } from '../bitswap/block-requests.ts';
+import type { BlockRequests } from '../transport.ts';
 
 export const reaches = { repo: 0, network: 1 } as const;
 type Reach = keyof typeof reaches;
@@ -33,7 +33,7 @@ export async function answerMember(
 }
 
 export function createMemberKubos(
-  requests: Pick<BlockRequests, 'peers' | 'ask'>,
+  requests: BlockRequests,
   reach: Reach,
   isSound: (cid: CID, bytes: Uint8Array) => Promise<boolean>,
 ): BlockSource {

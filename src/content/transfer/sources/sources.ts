@@ -7,8 +7,8 @@ import { blockKey } from '../../formats/cid-text.ts';
 import type { BlockSource } from '../../stores/block-source.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
-import type { BlockRequests } from '../bitswap/block-requests.ts';
 import type { BlockExchange } from '../block-exchange.ts';
+import type { BlockRequests } from '../transport.ts';
 import { createGatewaySource } from './gateway-source.ts';
 import { answerMember, createMemberKubos } from './member-kubos.ts';
 import { createQuickLimit, createSlowLimit } from './search-limits.ts';
@@ -49,9 +49,10 @@ export function createSources({ kubo, isStore, old }: SourcesDeps, urls: readonl
   const local = own === null ? [] : [own.repo];
 
   return {
-    /** Returns the exchanges for pins and for reads. Call it before the host starts. */
-    open: async (members: BlockExchange, requests: BlockRequests) => {
-      if (own !== null) await requests.serve((request, gone) => answerMember(own, request, gone));
+    onRequest:
+      own && ((request: Uint8Array, gone: AbortSignal) => answerMember(own, request, gone)),
+    /** Returns the exchanges for pins and for reads. */
+    open: (members: BlockExchange, requests: BlockRequests) => {
       const before = [
         { sources: old === null ? [] : [oldSource(old)] },
         { sources: isStore ? local : [] },

@@ -4,11 +4,12 @@ import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { rawCode } from '../../../../src/content/formats/cid-text.ts';
-import type { ContentHost, Want } from '../../../../src/content/transfer/bitswap/content-host.ts';
 import {
   type BlockExchange,
   createBlockExchange,
 } from '../../../../src/content/transfer/block-exchange.ts';
+import type { ContentHost } from '../../../../src/content/transfer/content-host.ts';
+import type { Want } from '../../../../src/content/transfer/transport.ts';
 
 const block = new Uint8Array(1);
 let nowMs = 0;

@@ -1,20 +1,21 @@
 /**
- * The content thread's libp2p host, which runs bitswap with its own key and connections. The
- * private network key protects it as it protects the mesh, and only content hosts of certified
- * members are admitted (admission.ts).
+ * Bitswap on a libp2p host, for members of release 0.2.0 and older. The private network key
+ * protects it as it protects the mesh. Its inbound connections come from the content port.
  *
  * Bitswap's server answers wants, but block-server.ts sends the blocks. Of bitswap's client only
  * sending and receiving are used (`network` and `wantList`, public on the class in 3.2.3 but absent
  * from its interface). Its own want list broadcasts to every peer and never cancels, so every peer
  * would send every block.
  */
+import type { Server, Socket } from 'node:net';
 import { yamux } from '@chainsafe/libp2p-yamux';
 import { type BitswapComponents, createBitswap } from '@helia/bitswap';
 import { type Identify, identify } from '@libp2p/identify';
-import type { Connection, Libp2p, PeerId, PrivateKey } from '@libp2p/interface';
-import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id';
+import type { Connection, Libp2p, Listener, PeerId } from '@libp2p/interface';
+import { peerIdFromString } from '@libp2p/peer-id';
 import { tcp } from '@libp2p/tcp';
 import type { AbstractStream } from '@libp2p/utils';
+import { multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import type { CID } from 'multiformats/cid';
 import { assert } from '../../../base/assert.ts';
@@ -22,16 +23,13 @@ import { AgentError } from '../../../base/error.ts';
 import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-options.ts';
 import { createHandshakeLimiter } from '../../../mesh/pnet/handshake-limiter.ts';
 import { quietNoise } from '../../../mesh/pnet/noise.ts';
-import { type OwnAddresses, ownAddresses } from '../../../mesh/pnet/own-addresses.ts';
 import { createProtector } from '../../../mesh/pnet/protector.ts';
 import { membersMax } from '../../../wire/configuration.ts';
 import { createHandshakeWatch } from '../../../wire/handshake-watch.ts';
-import type { NetworkKeys } from '../../../wire/network-key.ts';
 import { blockKey } from '../../formats/cid-text.ts';
 import { hasherOf } from '../../formats/hashers.ts';
-import type { BlockStore } from '../../stores/block-store.ts';
-import { type Admission, createAdmission } from '../admission.ts';
-import { type BlockRequests, createBlockRequests } from './block-requests.ts';
+import type { HostHandlers, ServedBlocks, Transport, TransportDeps, Want } from '../transport.ts';
+import { createBlockRequests } from './block-requests.ts';
 import type { WireBlock } from './block-sender.ts';
 import { type BlockServer, createBlockServer } from './block-server.ts';
 import { reusingStreams } from './stream-reuse.ts';
@@ -46,45 +44,6 @@ const messageTimeoutMs = 60_000;
  */
 const sendingMax = 1024 * connectionsMax;
 const questionBytesMax = 64 * 1024; // more than this is block data, not just wants
-
-type Served = Pick<BlockStore, 'bytesOf' | 'get'>;
-
-export type WantKind = 'have' | 'block' | 'cancel';
-
-export interface Want {
-  readonly cid: CID;
-  readonly kind: WantKind;
-}
-
-export interface HostHandlers {
-  /** Part of a block arrived. On a slow link, complete blocks arrive far apart. */
-  onBytes(from: string): void;
-  /** `cid` was computed from the bytes: they are verified. */
-  onBlock(from: string, cid: CID, bytes: Uint8Array): void;
-  onPresence(from: string, cid: CID, has: boolean): void;
-  onLink(peer: string, connected: boolean): void;
-}
-
-/** A peer whose connection was refused. */
-export interface RefusedPeer {
-  readonly code: 'handshake-failed' | 'not-a-member';
-  readonly address: string;
-  readonly peer: string | null;
-}
-
-export interface ContentHost {
-  readonly peerId: string;
-  readonly requests: BlockRequests;
-  start(handlers: HostHandlers): Promise<void>;
-  stop(): Promise<void>;
-  addresses(): string[];
-  dial(peerId: string, addresses: readonly string[], timeoutMs: number): Promise<void>;
-  connected(peerId: string): boolean;
-  /** Sets the content hosts of certified members and disconnects all other peers. */
-  setMembers(peers: readonly string[]): void;
-  /** One message; rejects when it could not be sent. */
-  send(peerId: string, wants: readonly Want[]): Promise<void>;
-}
 
 interface WantEntry {
   readonly cid: Uint8Array;
@@ -117,27 +76,30 @@ interface BitswapInside {
 type BlockEvent = CustomEvent<{ sender: { toString(): string }; cid: CID; block: Uint8Array }>;
 type PresenceEvent = CustomEvent<{ sender: { toString(): string }; cid: CID; has: boolean }>;
 
-interface InboundGate {
-  readonly admission: Admission;
-  readonly onRefused: (refused: RefusedPeer) => void;
+interface Services extends Record<string, unknown> {
+  readonly identify: Identify;
+  readonly listener: Listener;
 }
 
-async function createHost(
-  options: HostOptions,
-  { admission, onRefused }: InboundGate,
-): Promise<Libp2p<{ identify: Identify; ownAddresses: OwnAddresses }>> {
+/** What we use of the class behind a TCP listener. */
+interface ListenerInside {
+  readonly server: Server;
+  onSocket(socket: Socket): void;
+}
+
+function createHost(deps: TransportDeps): Promise<Libp2p<Services>> {
+  const { admission, onRefused } = deps;
   const watch = createHandshakeWatch((address) =>
     onRefused({ code: 'handshake-failed', address, peer: null }),
   );
   const handshakes = createHandshakeLimiter();
-  return createLibp2p({
+  return createLibp2p<Services>({
     start: false,
-    privateKey: options.privateKey,
-    addresses: { listen: [...options.listen], announce: [...options.announce] },
+    privateKey: deps.privateKey,
     transports: [tcp({ dialOpts })],
     connectionEncrypters: [quietNoise()],
     streamMuxers: [yamux()],
-    connectionProtector: createProtector(options.networkKeys, { watch }),
+    connectionProtector: createProtector(deps.networkKeys, { watch }),
     connectionManager: {
       maxConnections: connectionsMax,
       inboundConnectionThreshold: inboundPerSecondMax,
@@ -145,7 +107,10 @@ async function createHost(
       addressSorter,
     },
     connectionMonitor: { enabled: false },
-    services: { identify: identify(), ownAddresses },
+    services: {
+      identify: identify(),
+      listener: (components) => tcp()(components).createListener({ upgrader: components.upgrader }),
+    },
     // In a private network every address comes from a member, so none is filtered.
     connectionGater: {
       denyDialMultiaddr: () => false,
@@ -165,7 +130,7 @@ async function createHost(
   });
 }
 
-function startBitswap(libp2p: Libp2p, store: Served): BitswapInside {
+function startBitswap(libp2p: Libp2p, store: ServedBlocks): BitswapInside {
   libp2p.dialProtocol = reusingStreams(libp2p.dialProtocol.bind(libp2p));
   const server = createBlockServer({ libp2p, store });
   const components = {
@@ -207,14 +172,6 @@ function sendBlocksApart({ network }: BitswapInside, server: BlockServer): void 
   };
 }
 
-export interface HostOptions {
-  readonly privateKey: PrivateKey;
-  readonly listen: readonly string[];
-  readonly announce: readonly string[];
-  /** Called for every connection, because the keys may change while the host runs. */
-  readonly networkKeys: () => NetworkKeys;
-}
-
 function messageOf(wants: readonly Want[], missing: readonly CID[] = []): Message {
   const wantlist = new Map<string, WantEntry>();
   for (const { cid, kind } of wants) {
@@ -243,12 +200,18 @@ export function noticeBytes(stream: Pick<AbstractStream, 'onData'>, onBytes: () 
   };
 }
 
-export async function createContentHost(
-  deps: { store: Served; onRefused: (refused: RefusedPeer) => void },
-  options: HostOptions,
-): Promise<ContentHost> {
-  const admission = createAdmission();
-  const libp2p = await createHost(options, { admission, onRefused: deps.onRefused });
+/** A listener takes sockets only once it has listened, so it does that briefly on loopback. */
+async function activate(listener: Listener): Promise<ListenerInside> {
+  const inside = listener as unknown as ListenerInside;
+  assert(typeof inside.onSocket === 'function', 'a TCP listener takes sockets');
+  await listener.listen(multiaddr('/ip4/127.0.0.1/tcp/0'));
+  inside.server.close();
+  return inside;
+}
+
+export async function startBitswapTransport(deps: TransportDeps): Promise<Transport> {
+  const { admission } = deps;
+  const libp2p = await createHost(deps);
   const bitswap = startBitswap(libp2p, deps.store);
   /** Keyed by text, because peer ids come from gossip and may be malformed. */
   const linked = new Set<string>();
@@ -279,26 +242,29 @@ export async function createContentHost(
     });
   }
 
+  const requests = await createBlockRequests(libp2p, deps.onRequest);
+  listenTo(deps.handlers);
+  await libp2p.start();
+  await bitswap.start();
+  const listener = await activate(libp2p.services.listener);
+
   return {
-    peerId: peerIdFromPrivateKey(options.privateKey).toString(),
-    requests: createBlockRequests(libp2p),
-    start: async (handlers) => {
-      listenTo(handlers);
-      await libp2p.start();
-      await bitswap.start();
+    ...requests,
+    // libp2p limits its pending handshakes itself.
+    accept: async (socket) => {
+      listener.onSocket(socket);
+      socket.resume();
     },
-    setMembers: (peers) => {
-      admission.set(peers);
+    dropStrangers: () => {
       for (const connection of libp2p.getConnections())
         if (!admission.has(connection.remotePeer.toString()))
           connection.abort(new Error('no certified member has this content host any more'));
     },
     stop: async () => {
-      admission.stop();
+      await libp2p.services.listener.close();
       await bitswap.stop();
       await libp2p.stop();
     },
-    addresses: libp2p.services.ownAddresses.list,
     dial: async (peerId, addresses, timeoutMs) => {
       const targets = addresses.flatMap((address) => dialTargets(address, peerId));
       await libp2p.dial(targets, { signal: AbortSignal.timeout(timeoutMs) });

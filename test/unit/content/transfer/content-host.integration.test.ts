@@ -8,19 +8,19 @@ import { generateKeyPair } from '@libp2p/crypto/keys';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { type BlockKey, blockKey, rawCode } from '../../../../../src/content/formats/cid-text.ts';
-import type { BlockStore } from '../../../../../src/content/stores/block-store.ts';
+import { type BlockKey, blockKey, rawCode } from '../../../../src/content/formats/cid-text.ts';
+import type { BlockStore } from '../../../../src/content/stores/block-store.ts';
+import { noticeBytes } from '../../../../src/content/transfer/bitswap/bitswap-host.ts';
 import {
   type ContentHost,
   createContentHost,
-  noticeBytes,
-  type Want,
-} from '../../../../../src/content/transfer/bitswap/content-host.ts';
-import { encodeGossip } from '../../../../../src/wire/gossip.ts';
-import { onlyNetworkKey } from '../../../../../src/wire/network-key.ts';
-import { bytesOf, entriesOf, readAll } from '../../../../conformance/content.ts';
-import { onCard, silentAddresses, silentNetwork } from '../../../mesh/network.ts';
-import { createEnginePlace, type EngineFixture, meet, whenAll } from '../../engine-fixture.ts';
+} from '../../../../src/content/transfer/content-host.ts';
+import type { Want } from '../../../../src/content/transfer/transport.ts';
+import { encodeGossip } from '../../../../src/wire/gossip.ts';
+import { onlyNetworkKey } from '../../../../src/wire/network-key.ts';
+import { bytesOf, entriesOf, readAll } from '../../../conformance/content.ts';
+import { onCard, silentAddresses, silentNetwork } from '../../mesh/network.ts';
+import { createEnginePlace, type EngineFixture, meet, whenAll } from '../engine-fixture.ts';
 
 let place: EngineFixture;
 beforeEach(async () => {
@@ -34,7 +34,7 @@ async function openHost(
   onBlock: (cid: CID) => void = () => undefined,
 ): Promise<ContentHost> {
   const networkKeys = onlyNetworkKey('ef'.repeat(32));
-  const host = await createContentHost(
+  const host = createContentHost(
     {
       store: { bytesOf: () => 1024 * 1024, get } as unknown as BlockStore,
       onRefused: () => undefined,
@@ -46,11 +46,11 @@ async function openHost(
       networkKeys: () => networkKeys,
     },
   );
+  const ignore = () => undefined;
+  const handlers = { onBytes: ignore, onPresence: ignore, onLink: ignore };
   await host.start({
-    onBlock: (_, cid) => onBlock(cid),
-    onBytes: () => undefined,
-    onPresence: () => undefined,
-    onLink: () => undefined,
+    handlers: { ...handlers, onBlock: (_, cid) => onBlock(cid) },
+    onRequest: null,
   });
   return host;
 }
@@ -108,9 +108,9 @@ test('content is fetched also where the first addresses of its host are silent',
     const source = await place.openHere('a');
     const item = await source.engine.add(entriesOf({ f: bytesOf(1, 10) }), () => undefined);
     const reader = await place.openHere('b');
-    const { peerId, addresses } = source.engine.provider();
+    const { addresses, ...host } = source.engine.provider();
     source.engine.setProviders([reader.engine.provider()]);
-    reader.engine.setProviders([{ peerId, addresses: [...silentAddresses, ...addresses] }]);
+    reader.engine.setProviders([{ ...host, addresses: [...silentAddresses, ...addresses] }]);
     const read = reader.engine.cat(item.cid, '', { timeoutMs: 10_000 });
     expect(await readAll(read)).toEqual(bytesOf(1, 10));
   } finally {
@@ -134,7 +134,12 @@ test('a block that a provider has lost comes from the next one, at once', async 
   expect(read.equals(tree.f)).toBe(true);
 });
 
-test('blocks are read as they go out, and not all before the first one', async () => {
+const protocols = [
+  { protocol: 'TLS', tls: true },
+  { protocol: 'bitswap', tls: undefined },
+];
+
+test.each(protocols)('$protocol: blocks are read as they go out', async ({ tls }) => {
   const bytes = new Map<BlockKey, Uint8Array>();
   const wants: Want[] = [];
   for (let i = 0; i < 64; i++) {
@@ -155,8 +160,8 @@ test('blocks are read as they go out, and not all before the first one', async (
   const asker = await openHost(undefined, (cid) => {
     if (arrived.add(blockKey(cid)).size === wants.length) resolve();
   });
-  source.setMembers([asker.peerId]);
-  asker.setMembers([source.peerId]);
+  source.setMembers([{ peerId: asker.peerId, tls }]);
+  asker.setMembers([{ peerId: source.peerId, tls }]);
   await asker.dial(source.peerId, source.addresses(), 5000);
   await asker.send(source.peerId, wants);
   await all;
@@ -164,7 +169,7 @@ test('blocks are read as they go out, and not all before the first one', async (
   await Promise.all([source.stop(), asker.stop()]);
 });
 
-test('a machine that stands still keeps no others waiting', async () => {
+test.each(protocols)('$protocol: a frozen machine keeps no others waiting', async ({ tls }) => {
   const block = new Uint8Array(1);
   const cid = CID.createV1(rawCode, await sha256.digest(block));
   const { promise: arrived, resolve } = Promise.withResolvers<void>();
@@ -173,15 +178,17 @@ test('a machine that stands still keeps no others waiting', async () => {
     await openHost(async () => block),
     await openHost(),
   ];
-  for (const host of [living, still]) host.setMembers([asker.peerId]);
-  asker.setMembers([living.peerId, still.peerId]);
+  for (const host of [living, still]) host.setMembers([{ peerId: asker.peerId, tls }]);
+  asker.setMembers([living, still].map(({ peerId }) => ({ peerId, tls })));
   await asker.dial(living.peerId, living.addresses(), 5000);
   const link = await relayTo(still.addresses()[0] ?? '');
   await asker.dial(still.peerId, [link.address], 5000);
   link.stop();
   const lost: Promise<unknown>[] = [];
   for (let i = 0; i < 100; i++) {
-    lost.push(asker.send(still.peerId, [{ cid, kind: 'have' }]).catch(() => undefined));
+    const sent = asker.send(still.peerId, [{ cid, kind: 'have' }]).catch(() => undefined);
+    // Over TLS a send ends when the socket has taken it.
+    if (!tls) lost.push(sent);
     await nextTurn(); // or they would go out as one
   }
   void asker.send(living.peerId, [{ cid, kind: 'block' }]);
@@ -198,9 +205,9 @@ test('what a member makes up of content hosts keeps nobody from the real ones', 
     const item = await source.engine.add(entriesOf({ f: bytesOf(1, 10) }), () => undefined);
     const reader = await place.openHere('b');
     source.engine.setProviders([reader.engine.provider()]);
-    const { peerId, addresses } = source.engine.provider();
+    const { addresses, ...host } = source.engine.provider();
     const madeUp = ['/x', '/ip6/::ffff:999.1.1.1/tcp/1', '/ip4/5.5.5.5/tcp/1/p2p/x'];
-    const real = { peerId, addresses: [...madeUp, ...addresses] };
+    const real = { ...host, addresses: [...madeUp, ...addresses] };
     reader.engine.setProviders([{ peerId: 'x', addresses: madeUp }, real]);
     vi.advanceTimersByTime(60_000);
     const read = reader.engine.cat(item.cid, '', { timeoutMs: 10_000 });
@@ -237,7 +244,9 @@ test('addresses that come later are told when they are there, once', async () =>
     const fromDhcp = onCard('10.0.0.5');
     vi.advanceTimersByTime(60_000);
     fromDhcp.mockRestore();
-    expect(moved).toEqual([{ peerId: expect.any(String), addresses: [expect.any(String)] }]);
+    expect(moved).toEqual([
+      { peerId: expect.any(String), addresses: [expect.any(String)], tls: true },
+    ]);
     expect(moved[0]?.addresses[0]).toContain('/ip4/10.0.0.5/tcp/');
   } finally {
     vi.useRealTimers();

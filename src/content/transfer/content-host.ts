@@ -1,0 +1,112 @@
+/**
+ * This node's content host, with a key and connections of its own. Members exchange blocks over
+ * TLS. Bitswap is loaded only once a member of release 0.2.0 or older is known. Either way a peer
+ * needs the network key, and must be the content host of a certified member (admission.ts).
+ */
+import type { Socket } from 'node:net';
+import { peerIdFromPrivateKey } from '@libp2p/peer-id';
+import { present } from '../../base/assert.ts';
+import { AgentError } from '../../base/error.ts';
+import type { Provider } from '../api.ts';
+import { createAdmission } from './admission.ts';
+import {
+  type ContentPort,
+  openContentPort,
+  type PortOptions,
+  remoteAddressOf,
+} from './content-port.ts';
+import { createTlsTransport } from './tls/tls-transport.ts';
+import type { BlockRequests, Transport, TransportDeps } from './transport.ts';
+
+export interface ContentHost extends Pick<Transport, 'dial' | 'connected' | 'send' | 'stop'> {
+  readonly peerId: string;
+  readonly requests: BlockRequests;
+  start(serving: Pick<TransportDeps, 'handlers' | 'onRequest'>): Promise<void>;
+  addresses(): string[];
+  /** Sets the content hosts of certified members and disconnects all other peers. */
+  setMembers(members: readonly Pick<Provider, 'peerId' | 'tls'>[]): void;
+}
+
+export function createContentHost(
+  deps: Pick<TransportDeps, 'store' | 'onRefused'>,
+  options: PortOptions & Pick<TransportDeps, 'privateKey' | 'networkKeys'>,
+): ContentHost {
+  const peerId = peerIdFromPrivateKey(options.privateKey).toString();
+  const admission = createAdmission();
+  /** TLS first, then bitswap if it has been loaded. */
+  const transports: Transport[] = [];
+  let started: { readonly shared: TransportDeps; readonly port: ContentPort } | null = null;
+  let bitswap: Promise<Transport> | null = null;
+  let olderPeers = new Set<string>();
+
+  const tls = (): Transport => present(transports[0], 'a started host');
+
+  function loadBitswap(): Promise<Transport> {
+    const { shared } = present(started, 'a started host');
+    bitswap ??= import('./bitswap/bitswap-host.ts')
+      .then(({ startBitswapTransport }) => startBitswapTransport(shared))
+      .then(
+        (transport) => {
+          transports.push(transport);
+          return transport;
+        },
+        (thrown: unknown) => {
+          bitswap = null;
+          throw thrown;
+        },
+      );
+    return bitswap;
+  }
+
+  async function onConnection(socket: Socket, isTls: boolean): Promise<void> {
+    if (isTls) return tls().accept(socket);
+    const address = remoteAddressOf(socket);
+    // The gossip of an older member may arrive just after its first dial.
+    if (await admission.until(() => olderPeers.size > 0))
+      return (await loadBitswap()).accept(socket);
+    deps.onRefused({ code: 'handshake-failed', address, peer: null });
+    socket.destroy();
+  }
+
+  function linkTo(peer: string): Transport {
+    const transport = transports.find((one) => one.connected(peer));
+    if (transport === undefined) throw new AgentError('unavailable', `${peer} is not connected`);
+    return transport;
+  }
+
+  return {
+    peerId,
+    requests: {
+      peers: () => transports.flatMap((transport) => transport.peers()),
+      ask: async (peer, request, signal) => linkTo(peer).ask(peer, request, signal),
+    },
+    start: async (serving) => {
+      const shared = { ...deps, ...options, ...serving, admission };
+      transports.push(createTlsTransport(shared));
+      started = { shared, port: await openContentPort(options, onConnection) };
+    },
+    setMembers: (members) => {
+      olderPeers = new Set(members.flatMap((one) => (one.tls === true ? [] : one.peerId)));
+      admission.set(members.map((one) => one.peerId));
+      for (const transport of transports) transport.dropStrangers();
+    },
+    stop: async () => {
+      started?.port.close();
+      olderPeers = new Set();
+      admission.stop();
+      await Promise.allSettled([bitswap]);
+      await Promise.all(transports.map((transport) => transport.stop()));
+    },
+    addresses: () => {
+      const end = `/p2p/${peerId}`;
+      const texts = started?.port.addresses() ?? [];
+      return [...new Set(texts.map((text) => (text.endsWith(end) ? text : text + end)))];
+    },
+    dial: async (peer, addresses, timeoutMs) => {
+      const transport = olderPeers.has(peer) ? await loadBitswap() : tls();
+      await transport.dial(peer, addresses, timeoutMs);
+    },
+    connected: (peer) => transports.some((transport) => transport.connected(peer)),
+    send: async (peer, wants) => linkTo(peer).send(peer, wants),
+  };
+}

@@ -1,0 +1,72 @@
+/**
+ * Answers the wants of one connection. Blocks are read as the socket takes them, so a slow or
+ * stalled peer keeps only a few of them in memory.
+ */
+import type { CID } from 'multiformats/cid';
+import { type BlockKey, blockKey } from '../../formats/cid-text.ts';
+import type { ServedBlocks } from '../transport.ts';
+import { type Entry, encodeEntries, frameTypes, protocolError, wantKinds } from './frames.ts';
+
+/** Limits on what is read and not yet written to the socket. */
+const readingBytesMax = 2 * 1024 * 1024;
+const readingMax = 64;
+/** Limit on the blocks that one peer waits for. Our own nodes request far fewer at once. */
+const owedMax = 4096;
+
+export interface FrameWriter {
+  write(type: number, parts: readonly Uint8Array[]): void;
+  /** Whether the socket has enough to send, or is closed. */
+  isFull(): boolean;
+}
+
+export interface BlockFeed {
+  /** Throws if the peer asks for too much. */
+  take(wants: Iterable<Entry>): void;
+  /** The socket can take more. */
+  resume(): void;
+}
+
+export function createBlockFeed(store: ServedBlocks, writer: FrameWriter): BlockFeed {
+  const owed = new Map<BlockKey, { readonly cid: CID; readonly bytes: number }>();
+  let reading = 0;
+  let readingBytes = 0;
+
+  async function send(key: BlockKey, cid: CID, bytes: number): Promise<void> {
+    reading += 1;
+    readingBytes += bytes;
+    // If the block was collected or is damaged, the peer tries another provider.
+    const data = await store.get(key).catch(() => null);
+    reading -= 1;
+    readingBytes -= bytes;
+    const entry = encodeEntries([{ code: 0, cid }]);
+    if (data === null) writer.write(frameTypes.presences, [entry]);
+    else writer.write(frameTypes.block, [entry, data]);
+    resume();
+  }
+
+  function resume(): void {
+    for (const [key, { cid, bytes }] of owed) {
+      if (reading >= readingMax || readingBytes >= readingBytesMax || writer.isFull()) return;
+      owed.delete(key);
+      void send(key, cid, bytes);
+    }
+  }
+
+  function take(wants: Iterable<Entry>): void {
+    const presences: Entry[] = [];
+    for (const { code, cid } of wants) {
+      const kind = wantKinds[code];
+      const key = blockKey(cid);
+      if (kind === 'cancel') owed.delete(key);
+      if (kind !== 'have' && kind !== 'block') continue;
+      const bytes = store.bytesOf(key);
+      if (kind === 'block' && bytes !== null) owed.set(key, { cid, bytes });
+      else presences.push({ code: Number(bytes !== null), cid });
+      if (owed.size > owedMax) throw protocolError(`it waits for more than ${owedMax} blocks`);
+    }
+    if (presences.length > 0) writer.write(frameTypes.presences, [encodeEntries(presences)]);
+    resume();
+  }
+
+  return { take, resume };
+}

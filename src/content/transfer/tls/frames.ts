@@ -1,0 +1,117 @@
+/**
+ * The frames of a TLS connection between content hosts. A frame is its type (1 byte), the length of
+ * its body (4 bytes, big endian) and the body. A frame of an unknown type is skipped.
+ *
+ * An entry is a code (1 byte), the length of a CID (2 bytes) and the CID.
+ */
+import { CID } from 'multiformats/cid';
+import { AgentError } from '../../../base/error.ts';
+import { blockBytesMax } from '../../stores/block-source.ts';
+
+export const frameTypes = {
+  /** The first frame of each side (handshake.ts). */
+  hello: 1,
+  /** Entries whose code is an index into `wantKinds`. */
+  wants: 2,
+  /** Entries with the code 1 if the block is here, and 0 if not. */
+  presences: 3,
+  /** One entry, and then the block. */
+  block: 4,
+  /** The other three begin with the request's number (4 bytes). */
+  request: 5,
+  answer: 6,
+  cancel: 7,
+} as const;
+
+export const wantKinds = ['have', 'block', 'cancel'] as const;
+
+const headBytes = 5;
+const entryHeadBytes = 3;
+const bodyBytesMax = blockBytesMax + 1024;
+
+export interface Frame {
+  readonly type: number;
+  readonly body: Buffer;
+}
+
+export interface Entry {
+  readonly code: number;
+  readonly cid: CID;
+}
+
+export const protocolError = (why: string): AgentError =>
+  new AgentError('bad-request', `the peer broke the protocol: ${why}`);
+
+/** The frame as pieces to write. The parts are not copied. */
+export function encodeFrame(type: number, parts: readonly Uint8Array[]): Uint8Array[] {
+  const head = Buffer.allocUnsafe(headBytes);
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  head.writeUInt8(type, 0);
+  head.writeUInt32BE(length, 1);
+  return [head, ...parts];
+}
+
+export function encodeEntries(entries: readonly Entry[]): Buffer {
+  const length = entries.reduce((sum, { cid }) => sum + entryHeadBytes + cid.bytes.length, 0);
+  const bytes = Buffer.allocUnsafe(length);
+  let at = 0;
+  for (const { code, cid } of entries) {
+    bytes.writeUInt8(code, at);
+    bytes.writeUInt16BE(cid.bytes.length, at + 1);
+    bytes.set(cid.bytes, at + entryHeadBytes);
+    at += entryHeadBytes + cid.bytes.length;
+  }
+  return bytes;
+}
+
+/** The first entry and the bytes after it. Throws if it is malformed. */
+export function decodeEntry(body: Buffer): Entry & { readonly rest: Buffer } {
+  const end = body.length < entryHeadBytes ? Infinity : entryHeadBytes + body.readUInt16BE(1);
+  if (end > body.length) throw protocolError('an entry is cut off');
+  // A copy, so that a CID that is kept does not keep the whole frame.
+  const cid = CID.decode(new Uint8Array(body.subarray(entryHeadBytes, end)));
+  return { code: body.readUInt8(0), cid, rest: body.subarray(end) };
+}
+
+export function* decodeEntries(body: Buffer): Generator<Entry> {
+  for (let rest = body; rest.length > 0; ) {
+    const entry = decodeEntry(rest);
+    yield entry;
+    rest = entry.rest;
+  }
+}
+
+export interface FrameReader {
+  /** Returns the frames that the chunk completes. Throws if one claims to be too long. */
+  push(chunk: Buffer): Frame[];
+  /** The type of the frame whose body is incomplete, or null. */
+  unfinished(): number | null;
+}
+
+export function createFrameReader(): FrameReader {
+  const head = Buffer.alloc(headBytes);
+  let body: Buffer | null = null;
+  let filled = 0;
+
+  function push(chunk: Buffer): Frame[] {
+    const frames: Frame[] = [];
+    for (let at = 0; at < chunk.length; ) {
+      const copied = chunk.copy(body ?? head, filled, at);
+      filled += copied;
+      at += copied;
+      if (body === null && filled === headBytes) {
+        const length = head.readUInt32BE(1);
+        if (length > bodyBytesMax) throw protocolError(`a frame has ${length} bytes`);
+        body = Buffer.allocUnsafeSlow(length);
+        filled = 0;
+      }
+      if (body === null || filled < body.length) continue;
+      frames.push({ type: head.readUInt8(0), body });
+      body = null;
+      filled = 0;
+    }
+    return frames;
+  }
+
+  return { push, unfinished: () => (body === null ? null : head.readUInt8(0)) };
+}

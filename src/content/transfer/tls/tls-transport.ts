@@ -1,0 +1,122 @@
+/** Makes and keeps the TLS connections to other members' content hosts. */
+import net, { type Socket } from 'node:net';
+import { getNetConfig } from '@libp2p/utils';
+import type { Multiaddr } from '@multiformats/multiaddr';
+import type { Ms } from '../../../base/brand.ts';
+import { AgentError, errorText } from '../../../base/error.ts';
+import { addressSorter, dialOpts, dialTargets } from '../../../mesh/pnet/dial-options.ts';
+import { remoteAddressOf, socketOptions } from '../content-port.ts';
+import type { Transport, TransportDeps } from '../transport.ts';
+import { type Secured, secureInbound, secureOutbound } from './handshake.ts';
+import { type Link, openLink } from './link.ts';
+
+/** Two hosts may dial each other at once. Beyond this, the oldest connection is closed. */
+const linksPerPeerMax = 3;
+
+function connectTo(address: Multiaddr): { socket: Socket; connected: Promise<unknown> } {
+  const { host, port = 0 } = getNetConfig(address);
+  const socket = net.connect({ ...socketOptions, ...dialOpts, host, port });
+  const connected = new Promise((resolve, reject) => {
+    socket.once('timeout', () => socket.destroy(new Error('no answer')));
+    socket.once('connect', () => resolve(socket.setTimeout(0)));
+    socket.on('error', reject);
+    socket.once('close', () => reject(new Error('no answer')));
+  });
+  return { socket, connected };
+}
+
+export function createTlsTransport(deps: TransportDeps): Transport {
+  const { admission, handlers, onRefused } = deps;
+  /** Oldest first. Wants go to the newest, because an older one may lead to a dead process. */
+  const links = new Map<string, Link[]>();
+  const dialling = new Set<Socket>();
+
+  function add(secured: Secured): void {
+    const { socket, peer } = secured;
+    if (socket.destroyed || !admission.has(peer))
+      throw new AgentError('unavailable', 'the connection was closed after the handshake');
+    const link = openLink(secured, deps);
+    const all = [...(links.get(peer) ?? []), link];
+    links.set(peer, all);
+    if (all.length > linksPerPeerMax) all[0]?.close();
+    socket.once('close', () => {
+      const left = (links.get(peer) ?? []).filter((one) => one !== link);
+      // The wants on this connection are lost, even if another one remains.
+      links.delete(peer);
+      handlers.onLink(peer, false);
+      if (left.length === 0) return;
+      links.set(peer, left);
+      handlers.onLink(peer, true);
+    });
+    if (all.length === 1) handlers.onLink(peer, true);
+  }
+
+  async function accept(socket: Socket): Promise<void> {
+    const address = remoteAddressOf(socket);
+    const secured = await secureInbound(deps, socket).catch(() => null);
+    if (secured !== null && (await admission.admits(secured.peer))) return add(secured);
+    socket.destroy();
+    if (secured === null) onRefused({ code: 'handshake-failed', address, peer: null });
+    else onRefused({ code: 'not-a-member', address, peer: secured.peer });
+  }
+
+  async function dialAt(address: Multiaddr, peerId: string, timeoutMs: Ms): Promise<void> {
+    const { socket, connected } = connectTo(address);
+    const late = setTimeout(() => socket.destroy(), timeoutMs);
+    dialling.add(socket);
+    try {
+      await connected;
+      const secured = await secureOutbound(deps, socket);
+      if (secured.peer !== peerId) throw new Error(`${secured.peer} answered there`);
+      add(secured);
+    } catch (thrown) {
+      socket.destroy();
+      throw thrown;
+    } finally {
+      clearTimeout(late);
+      dialling.delete(socket);
+    }
+  }
+
+  async function dial(peerId: string, addresses: readonly string[], timeoutMs: Ms): Promise<void> {
+    const endMs = performance.now() + timeoutMs;
+    const targets = addresses
+      .flatMap((address) => dialTargets(address, peerId))
+      .map((multiaddr) => ({ multiaddr, isCertified: false }));
+    let why = 'it has no valid address';
+    for (const { multiaddr } of targets.sort(addressSorter)) {
+      const leftMs = endMs - performance.now();
+      if (leftMs <= 0 || !admission.has(peerId)) break;
+      try {
+        return await dialAt(multiaddr, peerId, leftMs);
+      } catch (thrown) {
+        why = `${`${multiaddr}`.replace(/\/p2p\/.*/, '')}: ${errorText(thrown)}`;
+      }
+    }
+    throw new AgentError('unavailable', why);
+  }
+
+  function newest(peer: string): Link {
+    const link = links.get(peer)?.at(-1);
+    if (link === undefined) throw new AgentError('unavailable', `${peer} is not connected`);
+    return link;
+  }
+
+  function dropStrangers(): void {
+    for (const [peer, all] of links) if (!admission.has(peer)) for (const one of all) one.close();
+  }
+
+  return {
+    accept,
+    dial,
+    connected: (peer) => links.has(peer),
+    send: async (peer, wants) => newest(peer).send(wants),
+    peers: () => [...links.keys()].filter((peer) => newest(peer).answersRequests),
+    ask: async (peer, request, signal) => newest(peer).ask(request, signal),
+    dropStrangers,
+    stop: async () => {
+      for (const socket of dialling) socket.destroy();
+      for (const link of [...links.values()].flat()) link.close();
+    },
+  };
+}

@@ -1,0 +1,70 @@
+/** What the block exchange needs of a protocol between members: `tls/`, or `bitswap/`. */
+import type { Socket } from 'node:net';
+import type { PrivateKey } from '@libp2p/interface';
+import type { CID } from 'multiformats/cid';
+import type { Ms } from '../../base/brand.ts';
+import type { NetworkKeys } from '../../wire/network-key.ts';
+import type { BlockStore } from '../stores/block-store.ts';
+import type { Admission } from './admission.ts';
+
+export type ServedBlocks = Pick<BlockStore, 'bytesOf' | 'get'>;
+
+export interface Want {
+  readonly cid: CID;
+  readonly kind: 'have' | 'block' | 'cancel';
+}
+
+export interface HostHandlers {
+  /** Part of a block arrived. On a slow link, complete blocks arrive far apart. */
+  onBytes(from: string): void;
+  /** The bytes match `cid`. */
+  onBlock(from: string, cid: CID, bytes: Uint8Array): void;
+  onPresence(from: string, cid: CID, has: boolean): void;
+  onLink(peer: string, connected: boolean): void;
+}
+
+/** A peer whose connection was refused. */
+export interface RefusedPeer {
+  readonly code: 'handshake-failed' | 'not-a-member';
+  readonly address: string;
+  readonly peer: string | null;
+}
+
+export type RequestHandler = (request: Uint8Array, gone: AbortSignal) => Promise<Uint8Array>;
+
+/** A request and its answer must end within this time. */
+export const requestMsMax: Ms = 120_000;
+export const requestBytesMax = 256;
+/** The limit on one peer's open requests. */
+export const requestsMax = 1024;
+
+/** Single requests beside the wants. Only nodes with a kubo answer (sources/member-kubos.ts). */
+export interface BlockRequests {
+  /** The connected members that answer requests. */
+  peers(): string[];
+  ask(peer: string, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+}
+
+export interface TransportDeps {
+  readonly privateKey: PrivateKey;
+  /** Called for every connection, because the keys may change while the host runs. */
+  readonly networkKeys: () => NetworkKeys;
+  readonly admission: Admission;
+  readonly store: ServedBlocks;
+  readonly handlers: HostHandlers;
+  /** null if this node answers no requests. */
+  readonly onRequest: RequestHandler | null;
+  readonly onRefused: (refused: RefusedPeer) => void;
+}
+
+export interface Transport extends BlockRequests {
+  /** Takes over an inbound connection. Resolves when its handshake has passed or failed. */
+  accept(socket: Socket): Promise<void>;
+  dial(peerId: string, addresses: readonly string[], timeoutMs: Ms): Promise<void>;
+  connected(peerId: string): boolean;
+  /** One message; rejects if it could not be sent. */
+  send(peerId: string, wants: readonly Want[]): Promise<void>;
+  /** Disconnects the peers that are no longer admitted. */
+  dropStrangers(): void;
+  stop(): Promise<void>;
+}
