@@ -1,4 +1,5 @@
 /** The messages between a caller (caller.ts) and the thread or process that serves it. */
+import type { Transferable } from 'node:worker_threads';
 import { AgentError, asAgentError, type ErrorCode, systemCode } from '../base/error.ts';
 
 export type Functions<F> = { [Name in keyof F]: (...args: never[]) => unknown };
@@ -22,7 +23,7 @@ export interface Reply {
 }
 
 /** Posts one message. Throws if the message cannot be cloned. */
-export type Send<Item> = (items: readonly Item[], transfer: readonly ArrayBuffer[]) => void;
+export type Send<Item> = (items: readonly Item[], transfer: readonly Transferable[]) => void;
 
 export function serializeError(thrown: unknown): SerializedError {
   const { code, message, cause } = asAgentError(thrown);
@@ -40,7 +41,7 @@ export function transferOf(bytes: Uint8Array): ArrayBuffer[] {
 
 export interface Outbox<Item> {
   /** Queues an item until the current callback and its promise reactions have run. */
-  push(item: Item, transfer?: readonly ArrayBuffer[]): void;
+  push(item: Item, transfer?: readonly Transferable[]): void;
   flush(): void;
 }
 
@@ -49,7 +50,7 @@ export function createOutbox<Item>(
   send: Send<Item>,
   onUnsent: (item: Item, thrown: unknown) => void,
 ): Outbox<Item> {
-  let queued: { item: Item; transfer: readonly ArrayBuffer[] }[] = [];
+  let queued: { item: Item; transfer: readonly Transferable[] }[] = [];
 
   function post(batch: typeof queued): void {
     try {

@@ -2,6 +2,7 @@
  * Typed calls to the functions of another thread or process, over any message channel. Every call
  * settles: with its result, with the function's AgentError, or with the failure of the channel.
  */
+import type { Transferable } from 'node:worker_threads';
 import type { Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import {
@@ -16,8 +17,8 @@ import {
 export interface CallOptions {
   /** Rejects the call at once with the signal's reason, and aborts the function's own signal. */
   readonly signal?: AbortSignal | undefined;
-  /** Buffers in the arguments that move to a thread instead of being copied. */
-  readonly transfer?: readonly ArrayBuffer[];
+  /** Buffers and ports in the arguments that move to a thread instead of being copied. */
+  readonly transfer?: readonly Transferable[];
 }
 
 /** Arguments may be cloned after the call returns, so they must not change until it settles. */
@@ -80,7 +81,7 @@ export function createCaller<F extends Functions<F>>(options: CallerOptions): Ca
     return call;
   }
 
-  function send(request: Request, transfer?: readonly ArrayBuffer[]): void {
+  function send(request: Request, transfer?: readonly Transferable[]): void {
     outbox.push(request, transfer);
     if (!options.batches) outbox.flush();
   }

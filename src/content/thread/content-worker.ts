@@ -8,6 +8,8 @@ import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
+import { type Reply, type Send, serializeError } from '../../system/call-protocol.ts';
+import { createCallServer } from '../../system/call-server.ts';
 import type { PinStatus } from '../api.ts';
 import { type ContentService, openContentService } from '../content-service.ts';
 import type { ImportEntry } from '../formats/unixfs-import.ts';
@@ -18,13 +20,7 @@ import {
   type PartReader,
   partBytesMax,
 } from './part-stream.ts';
-import {
-  type Call,
-  type EmbeddedOptions,
-  errorData,
-  type FromWorker,
-  type OperationHandlers,
-} from './worker-protocol.ts';
+import type { EmbeddedOptions, FromWorker, OperationHandlers } from './worker-protocol.ts';
 
 const port = present(parentPort, 'the port to the main thread');
 const pinEventMs = 20;
@@ -224,16 +220,6 @@ function done(work: () => void): null {
   return null;
 }
 
-async function answer(handlers: OperationHandlers, { id, op, args }: Call): Promise<void> {
-  try {
-    const handler = handlers[op] as (...args: readonly unknown[]) => unknown;
-    post({ type: 'answer', id, value: await handler(...args) });
-  } catch (thrown) {
-    post({ type: 'error', id, error: errorData(thrown) });
-  }
-  if (op === 'stop') port.close();
-}
-
 async function run(): Promise<void> {
   try {
     const service = await openContentService(
@@ -247,11 +233,11 @@ async function run(): Promise<void> {
       },
       workerData as EmbeddedOptions,
     );
-    const handlers = handlersOf(service);
-    port.on('message', (call: Call & { port?: MessagePort }) => void answer(handlers, call));
+    const send: Send<Reply> = (replies) => post({ type: 'replies', replies });
+    port.on('message', createCallServer(handlersOf(service), { send, batches: true }));
     post({ type: 'ready', provider: service.provider() });
   } catch (thrown) {
-    post({ type: 'refused', error: errorData(thrown) });
+    post({ type: 'refused', error: serializeError(thrown) });
     port.close();
   }
 }

@@ -13,6 +13,8 @@ import {
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
+import { deserializeError } from '../../system/call-protocol.ts';
+import { type Caller, createCaller } from '../../system/caller.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { AddEntry, ContentEngine, Listing, PinStatus, Provider, StoredItem } from '../api.ts';
 import type { BackendEvent } from '../backend.ts';
@@ -22,15 +24,7 @@ import type { RefusedPeer } from '../transfer/transport.ts';
 import { spawnContentWorker } from './content-thread.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
-import type { Damage } from './worker-protocol.ts';
-import {
-  type Call,
-  type EmbeddedOptions,
-  errorFrom,
-  type FromWorker,
-  type OperationName,
-  type Operations,
-} from './worker-protocol.ts';
+import type { Damage, EmbeddedOptions, FromWorker, Operations } from './worker-protocol.ts';
 
 const pendingMax = 10_000;
 /** Each streamed add has megabytes in flight. Further ones wait, and are not read meanwhile. */
@@ -55,10 +49,7 @@ export interface EngineDeps {
   readonly spawn?: (options: EmbeddedOptions) => Worker;
 }
 
-interface Pending {
-  resolve(value: unknown): void;
-  reject(reason: unknown): void;
-}
+type Opened = Pick<PromiseWithResolvers<Provider>, 'resolve' | 'reject'>;
 
 async function* bytesFrom(port: MessagePort): AsyncGenerator<Uint8Array> {
   const reader = createPartReader(port);
@@ -86,42 +77,34 @@ export function createEmbeddedEngine(
   deps: EngineDeps,
   options: EmbeddedOptions,
 ): ContentEngine & { setKubo(link: KuboLink): void } {
-  const pending = new Map<number, Pending>();
   const listeners = new Set<(status: PinStatus) => void>();
   const deathsMs: Ms[] = [];
   const streamedAdds = createSemaphore(streamedAddsMax);
   const toPin = new Set<CidText>();
   let worker: Worker | null = null;
+  let caller: Caller<Operations> | null = null;
   let ready: Promise<void> | null = null;
   let provider: Provider | null = null;
   let providers: readonly Provider[] = [];
   let { networkKey, kubo } = options;
-  let lastId = 0;
   let stopping = false;
   let refusal: AgentError | null = null;
   let restartTimer: NodeJS.Timeout | null = null;
 
-  function call<K extends OperationName>(
+  async function call<K extends keyof Operations>(
     op: K,
     args: Parameters<Operations[K]>,
-    moved: readonly Transferable[] = [],
+    transfer: readonly Transferable[] = [],
   ): Promise<ReturnType<Operations[K]>> {
-    return new Promise((resolve, reject) => {
-      const target = worker;
-      if (target === null || provider === null)
-        return reject(
-          new AgentError(stopping ? 'stopped' : 'unavailable', 'content is not running'),
-        );
-      // A claim that is not given back would keep its copy for ever.
-      if (pending.size >= pendingMax && op !== 'releaseAdded')
-        return reject(new AgentError('overloaded', `${pendingMax} content calls are pending`));
-      lastId += 1;
-      pending.set(lastId, { resolve: resolve as (value: unknown) => void, reject });
-      target.postMessage({ id: lastId, op, args } satisfies Call, moved);
-    });
+    if (caller === null || provider === null)
+      throw new AgentError(stopping ? 'stopped' : 'unavailable', 'content is not running');
+    // A claim that is not given back would keep its copy for ever.
+    if (caller.pending() >= pendingMax && op !== 'releaseAdded')
+      throw new AgentError('overloaded', `${pendingMax} content calls are pending`);
+    return caller.callWith({ transfer }, op, ...args);
   }
 
-  function onMessage(message: FromWorker, opened: Pending): void {
+  function onMessage(message: FromWorker, opened: Opened): void {
     if (message.type === 'pins') {
       for (const status of message.statuses) for (const listener of listeners) listener(status);
     } else if (message.type === 'strangers') {
@@ -138,13 +121,10 @@ export function createEmbeddedEngine(
     } else if (message.type === 'ready') {
       opened.resolve(message.provider);
     } else if (message.type === 'refused') {
-      refusal = errorFrom(message.error);
+      refusal = deserializeError(message.error);
       opened.reject(refusal);
     } else {
-      const waiter = pending.get(message.id);
-      pending.delete(message.id);
-      if (message.type === 'answer') waiter?.resolve(message.value);
-      else waiter?.reject(errorFrom(message.error));
+      caller?.receive(message.replies);
     }
   }
 
@@ -153,8 +133,8 @@ export function createEmbeddedEngine(
     worker = null;
     provider = null;
     const lost = new AgentError('unavailable', `the content thread ended: ${error}`);
-    for (const waiter of pending.values()) waiter.reject(lost);
-    pending.clear();
+    caller?.fail(lost);
+    caller = null;
     // A restart of the thread cannot fix a configuration error.
     if (stopping || refusal?.code === 'bad-request') return;
     const nowMs = performance.now();
@@ -188,7 +168,7 @@ export function createEmbeddedEngine(
       throw thrown;
     }
     provider = await new Promise<Provider>((resolve, reject) => {
-      const opened = { resolve: resolve as (value: unknown) => void, reject };
+      const opened = { resolve, reject };
       made.on('message', (message: FromWorker) => onMessage(message, opened));
       made.on('error', (error) => {
         reject(
@@ -201,6 +181,12 @@ export function createEmbeddedEngine(
         dead(`exit code ${code}`);
       });
       worker = made;
+      caller = createCaller({
+        name: 'the content thread',
+        send: (requests, transfer) => made.postMessage(requests, transfer),
+        batches: true,
+        pendingMax: Infinity,
+      });
     });
     if (kubo !== undefined) await call('setKubo', [kubo.link]);
     if (providers.length > 0) await call('setProviders', [providers]);

@@ -6,8 +6,12 @@
  */
 import type { MessagePort, Transferable } from 'node:worker_threads';
 import { AgentError } from '../../base/error.ts';
+import {
+  deserializeError,
+  type SerializedError,
+  serializeError,
+} from '../../system/call-protocol.ts';
 import type { AddEntry } from '../api.ts';
-import { type ErrorData, errorData, errorFrom } from './worker-protocol.ts';
 
 export const partBytesMax = 1024 * 1024;
 const windowBytesDefault = 4 * 1024 * 1024;
@@ -25,7 +29,7 @@ export interface Part {
 type ToReader =
   | { readonly type: 'part'; readonly part: Part }
   | { readonly type: 'end' }
-  | { readonly type: 'error'; readonly error: ErrorData };
+  | { readonly type: 'error'; readonly error: SerializedError };
 type ToWriter =
   | { readonly type: 'credit'; readonly bytes: number }
   | { readonly type: 'progress'; readonly bytes: number };
@@ -84,7 +88,7 @@ export function createPartWriter(
     ready,
     write,
     end: () => finish({ type: 'end' }),
-    fail: (thrown) => finish({ type: 'error', error: errorData(thrown) }),
+    fail: (thrown) => finish({ type: 'error', error: serializeError(thrown) }),
   };
 }
 
@@ -120,7 +124,7 @@ export function createPartReader(port: MessagePort): PartReader {
     const message = queue.shift();
     if (message === undefined) throw new AgentError('stopped', 'the stream was cut');
     if (message.type === 'end') return null;
-    if (message.type === 'error') throw errorFrom(message.error);
+    if (message.type === 'error') throw deserializeError(message.error);
     port.postMessage({ type: 'credit', bytes: costOf(message.part) } satisfies ToWriter);
     return message.part;
   }

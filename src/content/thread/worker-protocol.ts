@@ -6,7 +6,7 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
-import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
+import type { Reply, SerializedError } from '../../system/call-protocol.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
 import type { BlockPlace, LooseRoots, PinStatus, Provider, StoredItem } from '../api.ts';
 import type { BackendEvent } from '../backend.ts';
@@ -79,25 +79,12 @@ export interface Operations {
   stop(): null;
 }
 
-export type OperationName = keyof Operations;
-
 /** The handlers in the content thread. */
 export type OperationHandlers = {
-  [K in OperationName]: (
+  [K in keyof Operations]: (
     ...args: Parameters<Operations[K]>
   ) => ReturnType<Operations[K]> | Promise<ReturnType<Operations[K]>>;
 };
-
-export interface Call {
-  readonly id: number;
-  readonly op: OperationName;
-  readonly args: readonly unknown[];
-}
-
-export interface ErrorData {
-  readonly code: ErrorCode;
-  readonly message: string;
-}
 
 /** Stored data that was found damaged, and is fetched or made anew. */
 export interface Damage {
@@ -107,11 +94,10 @@ export interface Damage {
 
 export type FromWorker =
   | { readonly type: 'ready'; readonly provider: Provider }
-  | { readonly type: 'refused'; readonly error: ErrorData }
+  | { readonly type: 'refused'; readonly error: SerializedError }
   /** Its addresses changed. */
   | { readonly type: 'moved'; readonly provider: Provider }
-  | { readonly type: 'answer'; readonly id: number; readonly value: unknown }
-  | { readonly type: 'error'; readonly id: number; readonly error: ErrorData }
+  | { readonly type: 'replies'; readonly replies: readonly Reply[] }
   /** The number of connections refused since the last such message, and the latest one. */
   | { readonly type: 'strangers'; readonly count: number; readonly last: RefusedPeer }
   /** The block table was lost or outdated, and this many block files were re-indexed. */
@@ -119,12 +105,3 @@ export type FromWorker =
   | { readonly type: 'backend'; readonly event: BackendEvent }
   | { readonly type: 'damage'; readonly damage: Damage }
   | { readonly type: 'pins'; readonly statuses: readonly PinStatus[] };
-
-export function errorData(thrown: unknown): ErrorData {
-  const { code, message } = asAgentError(thrown);
-  return { code, message };
-}
-
-export function errorFrom({ code, message }: ErrorData): AgentError {
-  return new AgentError(code, message);
-}
