@@ -151,6 +151,24 @@ test('imports go down only', () => {
   expect(wrong).toEqual([]);
 });
 
+test('the folders of content/ import only from those below them', () => {
+  const order = ['formats', 'stores', 'transfer', 'pins', 'top level', 'thread'];
+  const rankOf = (path: string) =>
+    order.indexOf(/^src\/content\/(\w+)\//.exec(path)?.[1] ?? 'top level');
+  const wrong = sources
+    .filter(({ layer }) => layer === 'content')
+    .flatMap(({ path, text }) =>
+      importsOf(text)
+        .filter((target) => target.startsWith('.'))
+        .map((target) => join(dirname(path), target))
+        // The engine's interface has the types that all folders share.
+        .filter((target) => isBelow(target, 'content') && target !== 'src/content/api.ts')
+        .filter((target) => rankOf(target) > rankOf(path))
+        .map((target) => `${path} imports ${target}`),
+    );
+  expect(wrong).toEqual([]);
+});
+
 test('pure code has no I/O, clock or randomness', () => {
   const wrong: string[] = [];
   for (const source of sources) {

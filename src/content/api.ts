@@ -13,6 +13,12 @@ export interface AddEntry {
   readonly content: AsyncIterable<Uint8Array> | null; // null: an empty directory
 }
 
+/** The only entry of an add, whole in memory. */
+export interface SmallFile {
+  readonly path: string;
+  readonly bytes: Uint8Array;
+}
+
 /** A byte range of a file. Bytes beyond the end of the file are omitted. */
 export interface Span {
   readonly offset: number;
@@ -76,6 +82,19 @@ export interface LooseRoots {
   readonly cids: readonly CidText[];
   readonly next: number | null;
 }
+
+/** Stored data that was found damaged, and is fetched or made anew. */
+export interface Damage {
+  readonly what: 'block' | 'host-key';
+  readonly detail: string;
+}
+
+/** What the backend reports to the agent. */
+export type BackendEvent =
+  | { readonly type: 'content-pin-lost'; readonly cid: CidText }
+  | { readonly type: 'content-engine-changed'; readonly copies: number }
+  | { readonly type: 'damage-repaired'; readonly what: 'block'; readonly detail: string }
+  | { readonly type: 'content-failure'; readonly error: string };
 
 /** Default number of pins in a page. */
 export const pinPageMax = 1000;

@@ -7,8 +7,7 @@ import { execFile } from 'node:child_process';
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { CidText } from '../base/brand.ts';
-import type { PinStatus } from './api.ts';
+import type { BackendEvent, Damage, PinStatus } from './api.ts';
 import type { ContentService } from './content-service.ts';
 import { blockKey, parseCid } from './formats/cid-text.ts';
 import { withKubo } from './kubo-service.ts';
@@ -22,17 +21,10 @@ import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { BlockStore } from './stores/block-store.ts';
 import { createKuboApi, type KuboApi } from './stores/kubo/kubo-api.ts';
 import { type KuboLink, kuboFolder } from './stores/kubo/kubo-link.ts';
-import type { Damage, EmbeddedOptions } from './thread/worker-protocol.ts';
+import type { EmbeddedOptions } from './stores/options.ts';
 import type { BlockExchange } from './transfer/block-exchange.ts';
 import { createSources, type OldBlocks } from './transfer/sources/sources.ts';
 import type { BlockRequests } from './transfer/transport.ts';
-
-/** What the backend reports to the agent. */
-export type BackendEvent =
-  | { readonly type: 'content-pin-lost'; readonly cid: CidText }
-  | { readonly type: 'content-engine-changed'; readonly copies: number }
-  | { readonly type: 'damage-repaired'; readonly what: 'block'; readonly detail: string }
-  | { readonly type: 'content-failure'; readonly error: string };
 
 export interface BackendDeps extends StorageDeps {
   readonly onPinChange: (status: PinStatus) => void;

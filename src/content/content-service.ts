@@ -8,6 +8,7 @@ import { present } from '../base/assert.ts';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
+import type { SmallFile } from './api.ts';
 import {
   type BlockPlace,
   type LooseRoots,
@@ -43,8 +44,7 @@ import {
 } from './reads.ts';
 import { watchStore } from './stores/embedded/store-watch.ts';
 import type { KuboLink } from './stores/kubo/kubo-link.ts';
-import type { SmallFile } from './thread/small-file.ts';
-import type { EmbeddedOptions } from './thread/worker-protocol.ts';
+import type { EmbeddedOptions } from './stores/options.ts';
 import { createBlockExchange } from './transfer/block-exchange.ts';
 import { createContentHost } from './transfer/content-host.ts';
 import { openHostKey } from './transfer/host-key.ts';

@@ -10,21 +10,17 @@ import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
-import type { PinTable } from '../pins/pin-table.ts';
-import { createVerifiedBlocks } from '../pins/verified-blocks.ts';
-import type { BlockStore } from '../stores/block-store.ts';
 import {
   type BlockKey,
   blockKey,
   cidText,
   inlineBytes,
   matchesKey,
-  parseCid,
   pinnableCid,
   rawCode,
   whyUnsupported,
 } from './cid-text.ts';
-import { linksOf, listDag } from './dag.ts';
+import { linksOf } from './dag.ts';
 import { cidOfWalkKey, createDagWalk, type DagLink, type WalkKey, walkKey } from './dag-walk.ts';
 import { createPace } from './pace.ts';
 
@@ -248,24 +244,4 @@ export async function readWholeCar(
       );
   }
   return [...new Map(roots.map((root) => [cidText(root), root])).values()];
-}
-
-/** Stores all blocks of a CAR and pins the roots that are whole; durable when it resolves. */
-export async function importCar(
-  { store, table }: { readonly store: BlockStore; readonly table: PinTable },
-  source: AsyncIterable<Uint8Array>,
-  nowMs: number,
-): Promise<CarStats> {
-  const holder = -1;
-  // The folder may have blocks already. They count only if they are sound.
-  const sound = createVerifiedBlocks({ table, store, onLost: () => undefined });
-  const stats = await readCar(source, (key, bytes) => sound.put(holder, key, bytes));
-  await store.flush(holder);
-  for (const text of stats.roots) {
-    const list = await listDag(parseCid(text, 'cid'), { store, sound });
-    const [row] = table.ensure([text], nowMs);
-    if (row !== undefined) await table.complete(row.id, list.keys, list.bytes, nowMs);
-  }
-  store.release(holder);
-  return stats;
 }

@@ -8,8 +8,6 @@ import { decode as decodeJson } from '@ipld/dag-json';
 import { decode as decodePb } from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
 import { AgentError, errorText, systemCode } from '../../base/error.ts';
-import type { VerifiedBlocks } from '../pins/verified-blocks.ts';
-import type { BlockStore } from '../stores/block-store.ts';
 import {
   type BlockKey,
   blockKey,
@@ -87,8 +85,9 @@ export interface DagList {
 }
 
 export interface ListDeps {
-  readonly store: Pick<BlockStore, 'bytesOf'> & { isLeaf?(key: BlockKey): boolean };
-  readonly sound: Pick<VerifiedBlocks, 'read'>;
+  readonly store: { bytesOf(key: BlockKey): number | null; isLeaf?(key: BlockKey): boolean };
+  /** Gives a verified block, or null. */
+  readonly sound: { read(key: BlockKey): Promise<Uint8Array | null> };
 }
 
 export interface ListOptions {
@@ -145,10 +144,16 @@ export async function listDag(
 /** The errors of a block that is gone, unreadable or invalid, and of a DAG that no pin can have. */
 const deadEnds = new Set(['not-found', 'EIO', 'bad-request', 'too-large']);
 
+interface HoldingStore {
+  has(key: BlockKey): boolean;
+  get(key: BlockKey): Promise<Uint8Array>;
+  hold(holder: number, key: BlockKey): void;
+}
+
 /** Holds the locally stored blocks of a DAG that may be incomplete. */
 export async function holdPart(
   root: CID,
-  store: Pick<BlockStore, 'has' | 'get' | 'hold'>,
+  store: HoldingStore,
   holder: number,
   signal?: AbortSignal,
 ): Promise<void> {

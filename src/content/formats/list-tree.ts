@@ -7,8 +7,7 @@ import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Listing } from '../api.ts';
-import type { BlockStore } from '../stores/block-store.ts';
-import { blockKey, cidText, rawCode, wantedCid } from './cid-text.ts';
+import { type BlockKey, blockKey, cidText, rawCode, wantedCid } from './cid-text.ts';
 import { type WalkKey, walkKey } from './dag-walk.ts';
 import { sizeOf } from './file-bytes.ts';
 import { childrenOf, type Directory, type Source } from './folder-entries.ts';
@@ -29,7 +28,7 @@ const pageEntries = 2000;
 export type OnPage = (page: Listing[]) => Promise<void>;
 
 export interface TreeDeps {
-  readonly store: Pick<BlockStore, 'bytesOf'>;
+  readonly store: { bytesOf(key: BlockKey): number | null };
   readonly source: Source;
   readonly load: (cid: CID) => Promise<Entry>;
   readonly pace: Pace;

@@ -16,9 +16,8 @@ import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
-import type { VerifiedBlocks } from '../pins/verified-blocks.ts';
-import type { SmallFile } from '../thread/small-file.ts';
-import { blockKey, rawCode } from './cid-text.ts';
+import type { SmallFile } from '../api.ts';
+import { type BlockKey, blockKey, rawCode } from './cid-text.ts';
 import { entryNames } from './entry-path.ts';
 import { type ImportProfile, importProfileDefault } from './import-profile.ts';
 
@@ -33,7 +32,7 @@ export interface ImportEntry {
 }
 
 export interface ImportDeps {
-  readonly sound: Pick<VerifiedBlocks, 'put'>;
+  readonly sound: { put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void> };
 }
 
 export interface Imported {

@@ -6,14 +6,17 @@
 import { mkdirSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSemaphore } from '../../system/semaphore.ts';
-import { type CarStats, importCar } from '../formats/car-file.ts';
+import { type CarStats, readCar } from '../formats/car-file.ts';
+import { parseCid } from '../formats/cid-text.ts';
+import { listDag } from '../formats/dag.ts';
 import { createBlockStore } from '../stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../stores/content-db.ts';
 import { type BlockFiles, createBlockFiles } from '../stores/embedded/block-files.ts';
 import { matchFiles } from '../stores/embedded/store-watch.ts';
 import { createGeneration } from '../stores/generation.ts';
-import type { EmbeddedOptions } from '../thread/worker-protocol.ts';
+import type { EmbeddedOptions } from '../stores/options.ts';
 import { createPinTable } from './pin-table.ts';
+import { createVerifiedBlocks } from './verified-blocks.ts';
 
 const diskLanesMax = 2; // of libuv's four threads; the others are the consensus log's
 const reserveBytesDefault = 256 * 1024 * 1024;
@@ -73,7 +76,18 @@ export async function importBlocks(
 ): Promise<CarStats> {
   const { db, store, table } = openStorage({}, { dir });
   try {
-    return await importCar({ store, table }, source, nowMs);
+    const holder = -1;
+    // The folder may have blocks already. They count only if they are sound.
+    const sound = createVerifiedBlocks({ table, store, onLost: () => undefined });
+    const stats = await readCar(source, (key, bytes) => sound.put(holder, key, bytes));
+    await store.flush(holder);
+    for (const text of stats.roots) {
+      const list = await listDag(parseCid(text, 'cid'), { store, sound });
+      const [row] = table.ensure([text], nowMs);
+      if (row !== undefined) await table.complete(row.id, list.keys, list.bytes, nowMs);
+    }
+    store.release(holder);
+    return stats;
   } finally {
     await store.settle(0);
     db.close();

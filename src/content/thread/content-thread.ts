@@ -6,7 +6,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { workerFile } from '../../base/worker-file.ts';
-import type { EmbeddedOptions } from './worker-protocol.ts';
+import type { EmbeddedOptions } from '../stores/options.ts';
 
 /** Heap and buffers may grow to about this many MB before the first full collection. */
 const heapMbFirst = 64;

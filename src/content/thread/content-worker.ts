@@ -13,6 +13,7 @@ import { createCallServer } from '../../system/call-server.ts';
 import type { PinStatus } from '../api.ts';
 import { type ContentService, openContentService } from '../content-service.ts';
 import type { ImportEntry } from '../formats/unixfs-import.ts';
+import type { EmbeddedOptions } from '../stores/options.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
 import {
   createPartReader,
@@ -20,7 +21,7 @@ import {
   type PartReader,
   partBytesMax,
 } from './part-stream.ts';
-import type { EmbeddedOptions, FromWorker, OperationHandlers } from './worker-protocol.ts';
+import type { FromWorker, OperationHandlers } from './worker-protocol.ts';
 
 const port = present(parentPort, 'the port to the main thread');
 const pinEventMs = 20;

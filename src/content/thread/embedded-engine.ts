@@ -16,15 +16,24 @@ import { AgentError, errorText } from '../../base/error.ts';
 import { deserializeError } from '../../system/call-protocol.ts';
 import { type Caller, createCaller } from '../../system/caller.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
-import type { AddEntry, ContentEngine, Listing, PinStatus, Provider, StoredItem } from '../api.ts';
-import type { BackendEvent } from '../backend.ts';
+import type {
+  AddEntry,
+  BackendEvent,
+  ContentEngine,
+  Damage,
+  Listing,
+  PinStatus,
+  Provider,
+  StoredItem,
+} from '../api.ts';
 import { cidText, parseCid } from '../formats/cid-text.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
+import type { EmbeddedOptions } from '../stores/options.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
 import { spawnContentWorker } from './content-thread.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
-import type { Damage, EmbeddedOptions, FromWorker, Operations } from './worker-protocol.ts';
+import type { FromWorker, Operations } from './worker-protocol.ts';
 
 const pendingMax = 10_000;
 /** Each streamed add has megabytes in flight. Further ones wait, and are not read meanwhile. */

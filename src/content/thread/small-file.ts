@@ -2,14 +2,9 @@
  * Recognizes an add of one small file. It can go to the content thread in one message, which costs
  * a fraction of a stream with its own ports.
  */
-import type { AddEntry } from '../api.ts';
+import type { AddEntry, SmallFile } from '../api.ts';
 
 const smallBytesMax = 64 * 1024;
-
-export interface SmallFile {
-  readonly path: string;
-  readonly bytes: Uint8Array;
-}
 
 /** Yields what was read ahead, and then the rest. */
 async function* rejoined<T>(read: readonly T[], rest: AsyncIterator<T>): AsyncGenerator<T> {

@@ -8,47 +8,20 @@ import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { Reply, SerializedError } from '../../system/call-protocol.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
-import type { BlockPlace, LooseRoots, PinStatus, Provider, StoredItem } from '../api.ts';
-import type { BackendEvent } from '../backend.ts';
+import type {
+  BackendEvent,
+  BlockPlace,
+  Damage,
+  LooseRoots,
+  PinStatus,
+  Provider,
+  SmallFile,
+  StoredItem,
+} from '../api.ts';
 import type { ImportProfile } from '../formats/import-profile.ts';
 import type { FilePart } from '../reads.ts';
-import type { KuboLink, KuboOptions } from '../stores/kubo/kubo-link.ts';
+import type { KuboLink } from '../stores/kubo/kubo-link.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
-import type { SmallFile } from './small-file.ts';
-
-/** The free space needed to rebuild the largest database in `dir` at any time. */
-export interface DatabaseSpace {
-  readonly dir: string;
-  /** Fixed part, in bytes. */
-  readonly leastBytes: number;
-  /** Additional part, as a multiple of the database's size. */
-  readonly times: number;
-}
-
-export interface EmbeddedOptions {
-  /** Folder of this engine alone; made if missing. */
-  readonly dir: string;
-  /** Multiaddrs to listen on; port 0 takes a free one. */
-  readonly listen: readonly string[];
-  /** Multiaddrs to announce; empty: the listen addresses. */
-  readonly announce?: readonly string[];
-  /** Swarm key file's text, or its 64 hex digits; or several of them. */
-  readonly networkKey: string | NetworkKeys;
-  /** Bytes of the disk that content leaves free. @default 256 MiB */
-  readonly reserveBytes?: number;
-  /** Raises the reserve if this database needs more. */
-  readonly roomFor?: DatabaseSpace;
-  /** Limit on the bytes of all blocks; null: only the disk limits them. @default null */
-  readonly storeBytesMax?: number | null;
-  /** Set if this machine has a kubo. */
-  readonly kubo?: KuboOptions | undefined;
-  /** Base URLs of trustless gateways that pins may fetch from. @default none */
-  readonly gateways?: readonly string[];
-  /** A pin's attempt ends after this long without a block. @default 120_000 */
-  readonly stallMs?: Ms;
-  /** Longest pause between attempts. @default 300_000 */
-  readonly backoffMsMax?: Ms;
-}
 
 /** The operations of the content thread. On the main thread each returns a promise. */
 export interface Operations {
@@ -85,12 +58,6 @@ export type OperationHandlers = {
     ...args: Parameters<Operations[K]>
   ) => ReturnType<Operations[K]> | Promise<ReturnType<Operations[K]>>;
 };
-
-/** Stored data that was found damaged, and is fetched or made anew. */
-export interface Damage {
-  readonly what: 'block' | 'host-key';
-  readonly detail: string;
-}
 
 export type FromWorker =
   | { readonly type: 'ready'; readonly provider: Provider }

@@ -6,14 +6,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Worker } from 'node:worker_threads';
-import type { ContentEngine, PinStatus, Provider } from '../../../src/content/api.ts';
+import type { ContentEngine, Damage, PinStatus, Provider } from '../../../src/content/api.ts';
 import { type ContentService, openContentService } from '../../../src/content/content-service.ts';
+import type { EmbeddedOptions } from '../../../src/content/stores/options.ts';
 import { spawnContentWorker } from '../../../src/content/thread/content-thread.ts';
 import {
   createEmbeddedEngine,
   type EngineEvent,
 } from '../../../src/content/thread/embedded-engine.ts';
-import type { Damage, EmbeddedOptions } from '../../../src/content/thread/worker-protocol.ts';
 import type { RefusedPeer } from '../../../src/content/transfer/transport.ts';
 import { listingOf } from '../../conformance/content.ts';
 

@@ -5,13 +5,11 @@
  * read back.
  */
 import type { CidText } from '../../../base/brand.ts';
-import type { PinStatus } from '../../api.ts';
-import type { BackendEvent } from '../../backend.ts';
+import type { BackendEvent, Damage, PinStatus } from '../../api.ts';
 import { type BlockKey, parseCid } from '../../formats/cid-text.ts';
 import type { BlockStore } from '../../stores/block-store.ts';
 import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import type { TableQueries } from '../../stores/kubo/table-queries.ts';
-import type { Damage } from '../../thread/worker-protocol.ts';
 import { type PinRow, type PinTable, statusOf } from '../pin-table.ts';
 
 /** The repairs of further blocks are not reported. */

@@ -26,7 +26,7 @@ import { createKuboSpace } from '../../stores/kubo/kubo-space.ts';
 import { createKuboSweeper } from '../../stores/kubo/kubo-sweeper.ts';
 import { createPinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import { createTableQueries } from '../../stores/kubo/table-queries.ts';
-import type { EmbeddedOptions } from '../../thread/worker-protocol.ts';
+import type { EmbeddedOptions } from '../../stores/options.ts';
 import { openStorage, type StorageDeps } from '../content-storage.ts';
 import type { Shortcuts } from '../dag-fetch.ts';
 import type { PinTable } from '../pin-table.ts';
