@@ -139,3 +139,20 @@ test('every node is safe to stop while adds go on at all of them', async () => {
     await Promise.all(adding);
   }
 });
+
+test('64 adds at once are all taken, and each answer comes after its copies', async () => {
+  const addAndCount = async (bytes: number) => {
+    const cid = await add('master-2', randomBytes(bytes), 'min=2&max=2&index=false&wait=true');
+    return names.filter((name) => isWhole(name, cid)).length;
+  };
+  const sizes = Array.from({ length: 64 }, (_, i) => (i % 2 === 0 ? 1000 : 100_000));
+  expect((await Promise.all(sizes.map(addAndCount))).filter((copies) => copies < 2)).toEqual([]);
+});
+
+test('an add that waits for more copies than there are nodes ends with 504, and stays', async () => {
+  const path = '/v1/content?name=file&min=4&wait=true&waitMs=1s';
+  const { status, text } = await call('master-1', 'POST', path, randomBytes(100));
+  expect(status).toBe(504);
+  const [, cid = ''] = /(baf\w+) is stored and pinned, but .* of its 4 copies/.exec(text) ?? [];
+  expect(await pinOf(cluster, 'master-1', cid)).toMatchObject({ min: 4 });
+});

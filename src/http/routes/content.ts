@@ -19,6 +19,7 @@ import {
   checkCopies,
   cidField,
   idempotencyKeyOf,
+  orDuration,
   pinName,
   wholeNumber,
 } from '../fields.ts';
@@ -50,7 +51,7 @@ const addQuery = z.strictObject({
   bytes: wholeNumber(0).optional(),
   /** Answers only once `min` copies are verified. */
   wait: z.stringbool().default(false),
-  waitMs: wholeNumber(1, waitMsMax).optional(),
+  waitMs: orDuration(wholeNumber(1, waitMsMax)).optional(),
 });
 const getQuery = z.strictObject({ list: z.enum(['true', 'false']).default('false') });
 const getHeaders = { Range: 'One range of a file, such as bytes=0-99, bytes=100- or bytes=-100' };
