@@ -31,7 +31,7 @@ const attemptsMax = 3;
  * Batches create no pins while both counts are exceeded. The cluster then works on content that
  * nobody has, and every failed copy takes memory on its node and on the leader.
  */
-const backlogMax = { underReplicated: 50_000, failed: 15_000 };
+const backlogMax = { underReplicated: 20_000, failed: 15_000 };
 
 const pinItem = z.strictObject({ cid: cidField, ...policy });
 const batchBody = z.strictObject({

@@ -103,7 +103,7 @@ test('too many batches at once get `overloaded` with Retry-After', async () => {
 test('a large backlog of content that nobody has refuses new pins, but no other change', async () => {
   const { agent, post, commands } = setUp();
   const counts = vi.spyOn(agent, 'replication');
-  counts.mockReturnValue({ underReplicated: 50_001, failed: 15_001 } as never);
+  counts.mockReturnValue({ underReplicated: 20_001, failed: 15_001 } as never);
   const refused = await post({ pin: [a, c] });
   expect(refused.json()).toMatchObject({ status: 503, code: 'overloaded' });
   expect(refused.json().detail).toContain('15001 copies cannot be fetched');
