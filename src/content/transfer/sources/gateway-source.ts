@@ -6,7 +6,7 @@ import { type BlockSource, blockBytesMax } from '../../stores/block-source.ts';
 export function createGatewaySource(base: string): BlockSource & { close(): Promise<void> } {
   const { origin, pathname } = new URL(base);
   const url = `${origin}${pathname.replace(/(\/ipfs)?\/*$/, '')}`;
-  const client = createDaemonClient({ url, authorization: null, tls: null });
+  const client = createDaemonClient({ url, authorization: null, tls: null, isOutside: true });
   return {
     name: `the gateway ${url}`,
     get: (cid, signal) =>
