@@ -8,6 +8,7 @@ import { openCatalog } from '../../../src/catalog/catalog.ts';
 import { readCar } from '../../../src/content/formats/car-file.ts';
 import { dagPbCode } from '../../../src/content/formats/cid-text.ts';
 import { linksOf } from '../../../src/content/formats/dag.ts';
+import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
 import {
@@ -64,6 +65,17 @@ const statements = {
   successionSchema,
 };
 
+function decodeContentFrames(bytes: Uint8Array): unknown[] {
+  const { createFrameReader, decodeEntries, decodeEntry, decodeNumbered, frameTypes } =
+    contentFrames;
+  return createFrameReader()
+    .push(Buffer.from(bytes))
+    .map(({ type, body }) => {
+      if (type === frameTypes.block) return decodeEntry(body);
+      return type < frameTypes.block ? [...decodeEntries(body)] : decodeNumbered(body);
+    });
+}
+
 /** Pieces as small as the first byte says, each in memory of its own, as they come from a socket. */
 function decodeFrames(bytes: Uint8Array): Uint8Array[] {
   const decoder = createFrameDecoder();
@@ -101,6 +113,7 @@ export const fromPeers: Decoders = {
   decodeResult,
   decodeCall,
   decodeFrames,
+  decodeContentFrames,
   decodeSnapshotHeader,
   decodeTokenBody,
   readIndexWrites,

@@ -41,6 +41,7 @@ const fuzzed: Readonly<Record<string, string>> = {
   'content/formats/car-file.ts': 'readCar',
   'content/formats/cid-text.ts': 'parseCid',
   'content/formats/dag.ts': 'linksOf',
+  'content/transfer/tls/frames.ts': 'decodeContentFrames',
   'content/transfer/host-key.ts': 'openHostKey',
   'daemons/cluster/follow-source.ts': 'readSource',
   'daemons/cluster/home.ts': 'readClusterIdentity',

@@ -25,6 +25,7 @@ export const frameTypes = {
 
 export const wantKinds = ['have', 'block', 'cancel'] as const;
 
+export const numberBytes = 4;
 const headBytes = 5;
 const entryHeadBytes = 3;
 const bodyBytesMax = blockBytesMax + 1024;
@@ -68,9 +69,19 @@ export function encodeEntries(entries: readonly Entry[]): Buffer {
 export function decodeEntry(body: Buffer): Entry & { readonly rest: Buffer } {
   const end = body.length < entryHeadBytes ? Infinity : entryHeadBytes + body.readUInt16BE(1);
   if (end > body.length) throw protocolError('an entry is cut off');
-  // A copy, so that a CID that is kept does not keep the whole frame.
-  const cid = CID.decode(new Uint8Array(body.subarray(entryHeadBytes, end)));
-  return { code: body.readUInt8(0), cid, rest: body.subarray(end) };
+  try {
+    // A copy, so that a CID that is kept does not keep the whole frame.
+    const cid = CID.decode(new Uint8Array(body.subarray(entryHeadBytes, end)));
+    return { code: body.readUInt8(0), cid, rest: body.subarray(end) };
+  } catch {
+    throw protocolError('an entry has no valid CID');
+  }
+}
+
+/** Splits the body of a request, an answer or a cancel. Throws if it has no number. */
+export function decodeNumbered(body: Buffer): { readonly number: number; readonly rest: Buffer } {
+  if (body.length < numberBytes) throw protocolError('a frame lacks its number');
+  return { number: body.readUInt32BE(), rest: body.subarray(numberBytes) };
 }
 
 export function* decodeEntries(body: Buffer): Generator<Entry> {

@@ -3,9 +3,7 @@ import { AgentError } from '../../../base/error.ts';
 import { withDeadline } from '../../../system/deadline.ts';
 import { type RequestHandler, requestBytesMax, requestMsMax, requestsMax } from '../transport.ts';
 import type { FrameWriter } from './block-feed.ts';
-import { type Frame, frameTypes, protocolError } from './frames.ts';
-
-const numberBytes = 4;
+import { decodeNumbered, type Frame, frameTypes, numberBytes, protocolError } from './frames.ts';
 
 export interface LinkRequests {
   ask(request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
@@ -63,8 +61,7 @@ export function createLinkRequests(
   return {
     ask,
     take: ({ type, body }) => {
-      const number = body.readUInt32BE();
-      const rest = body.subarray(numberBytes);
+      const { number, rest } = decodeNumbered(body);
       if (type === frameTypes.answer) asked.get(number)?.resolve(rest);
       else if (type === frameTypes.cancel) answering.get(number)?.abort();
       else if (rest.length > requestBytesMax) throw protocolError('a request is too long');
