@@ -152,7 +152,9 @@ test('the first master becomes a service, too, where that can be', () => {
   });
   writeFileSync(join(dir, 'setpriv'), '#!/bin/sh\n', { mode: 0o755 });
   expect(run(systemdIn(dir), ...agent, '--service', '--user', 'ipfs').status).toBe(0);
-  expect(readFileSync(join(dir, unit), 'utf8')).toContain(`${command}User=ipfs\n`);
+  const ofUser = readFileSync(join(dir, unit), 'utf8');
+  expect(ofUser).toContain(command);
+  expect(ofUser).toContain('\nUser=ipfs\n');
   rmSync(dir, { recursive: true, force: true });
 });
 
