@@ -10,18 +10,23 @@ const patience = { deadlineMs: 60_000 };
 let cluster: Cluster;
 let client: bellwether.Client;
 
-beforeAll(async () => {
-  cluster = await createCluster({ names: ['master-1', 'master-2', 'worker-1', 'leecher-1'] });
-  cluster.startAll();
-  await cluster.voters(3);
+/** A client whose first address refuses writes, and whose second is the leader's. */
+async function connect(leader: string): Promise<bellwether.Client> {
   const built: typeof bellwether = await import(join(dirname(cluster.program), 'client/index.js'));
-  const first = ['leecher-1', await cluster.leader()];
+  const first = ['leecher-1', leader];
   const names = new Set([...first, ...cluster.nodes.map(({ name }) => name)]);
   const urls = [...names].map((name) => ({
     url: cluster.node(name).url,
     token: cluster.token(name),
   }));
-  client = built.createClient({ urls, retryMs: 120_000 });
+  return built.createClient({ urls, retryMs: 120_000 });
+}
+
+beforeAll(async () => {
+  cluster = await createCluster({ names: ['master-1', 'master-2', 'worker-1', 'leecher-1'] });
+  cluster.startAll();
+  await cluster.voters(3);
+  client = await connect(await cluster.leader());
 });
 
 afterAll(async () => {
@@ -87,6 +92,9 @@ test('the answers of an agent are as /openapi.json says', async () => {
 
 test('writes go on while the leader is killed, and each is applied once', async () => {
   const leader = await cluster.leader();
+  // Another node may lead by now.
+  await client.close();
+  client = await connect(leader);
   const counts = [0, 0, 0, 0];
   let targets = counts.map(() => Number.POSITIVE_INFINITY);
   // A write that was applied twice would meet another version than it expects.
