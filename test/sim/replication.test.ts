@@ -18,8 +18,11 @@ test('20 fixed seeds find nothing, although they add, show and delete copies', (
     expect(reports.reduce((sum, { copies }) => sum + (copies?.[key] ?? 0), 0)).toBeGreaterThan(200);
 });
 
-test('a wiped store ends the listing of a copy that was not allocated to its node', () => {
-  expect(runReplicationSeed(321466037).failure).toBeNull();
+test.each([
+  ['a wiped store ends the listing of a copy that was not allocated to its node', 321466037],
+  ['a node does not vouch for a pin whose later change is still ahead of it', 329483407],
+])('%s', (_, seed) => {
+  expect(runReplicationSeed(seed).failure).toBeNull();
 });
 
 test('a seed takes the same course twice', () => {

@@ -7,7 +7,7 @@
  * The node vouches for its unlisted copies only after a whole scan has fitted into the list. The
  * scan is fast after a start, after an outage of the store, and when a copy has vanished.
  */
-import { assert } from '../../base/assert.ts';
+import { assert, present } from '../../base/assert.ts';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
@@ -83,6 +83,11 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   const open = new Set<CidText>();
   let scan = newScan(true);
   let through: LogIndex | null = null;
+  /**
+   * The index at the last end of the list of changes. Before that end, a pin that has changed twice
+   * may still be ahead of the cursor although its allocation is behind it.
+   */
+  let caughtUp: LogIndex | null = null;
   let overflowed = false;
   /** A copy stayed because of a pause, so a fast scan must find it again. */
   let postponed = false;
@@ -194,9 +199,11 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   /** Finds the copies to check. Returns true if the scan has reached its end. */
   function* gather(current: Scan): Procedure<boolean> {
     const before = open.size;
+    caughtUp ??= changes.through();
     for (const cid of added.settle(context.appliedIndex())) open.add(cid);
     do for (const cid of yield* changes.next(limits.page)) open.add(cid);
     while (changes.more() && open.size < limits.checks);
+    if (!changes.more()) caughtUp = changes.through();
     // A slow scan yields to a burst of changes.
     const pages = current.isFast ? limits.scanPages : Number(open.size === before && !isBusy);
     isBusy = false;
@@ -214,7 +221,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   function advance(isScanComplete: boolean, concernsSelf: boolean): void {
     if (through === null && !isScanComplete) return;
     const before = through;
-    through = changes.through();
+    through = present(caughtUp, 'the index of the checked changes');
     overflowed = false;
     assert(through >= (before ?? 0), 'a node vouches for ever newer entries');
     if (through !== before && (concernsSelf || before === null)) deps.onVouched();
