@@ -27,6 +27,8 @@ export interface ModelDisk {
   isFull: boolean;
   /** The daemon that keeps the blocks is gone. */
   isDown: boolean;
+  /** The agent has noticed that. It tells the store and the holder in one step. */
+  isKnownDown: boolean;
   isStuck: boolean;
   /** How long a call takes at most. */
   callMs: Ms;
@@ -48,6 +50,7 @@ export function createModelDisk(blocksOf: BlocksOf): ModelDisk {
     scrub: null,
     isFull: false,
     isDown: false,
+    isKnownDown: false,
     isStuck: false,
     callMs: usualCallMs,
     hasBlocks: (cid) => blocksOf(cid).every((block) => disk.blocks.get(block) === 'whole'),

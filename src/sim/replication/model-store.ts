@@ -78,7 +78,7 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
   function statusOf(cid: CidText, { state, attempts }: Row): CopyStatus {
     const count = blocksOf(cid).length;
     const bytesDone = state === 'pinned' ? count * blockBytes : 0;
-    const shown = state === 'pinned' && disk.isDown ? 'unavailable' : state;
+    const shown = state === 'pinned' && disk.isKnownDown ? 'unavailable' : state;
     const sizes = { bytesDone, bytesTotal: bytesDone || null, blocks: count };
     return { cid, state: shown, sinceMs: 0, attempts, ...sizes, lastError: null };
   }

@@ -92,6 +92,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
   let status: Status = core.status(node.now());
   let seenIndex = -1;
   let isLinked = true;
+  disk.isKnownDown = false;
   /** When the store found the last damage that the holder has heard of. */
   let damageMs: Ms = -Infinity;
   let leading: Leading | null = null;
@@ -244,6 +245,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       holder.post({ type: 'leader-changed' });
     if (isLinked === disk.isDown) {
       isLinked = !disk.isDown;
+      disk.isKnownDown = disk.isDown;
       holder.post({ type: 'store-link', isUp: isLinked });
     }
     if (seenIndex === node.catalog.appliedIndex()) return;
