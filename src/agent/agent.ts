@@ -407,6 +407,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     waitForCopies: async (wanted) => content().waitForCopies(wanted),
     block: async (where) => content().block(where),
     cat: (cid, path, span) => content().cat(cid, path, span),
+    catEach: (files) => content().catEach(files),
     ls: async (cid, path, signal) => content().ls(cid, path, signal),
     pin: async (cid) => {
       const pin = await content().pin(cid);

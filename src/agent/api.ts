@@ -6,7 +6,7 @@
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
 import type { Copies } from '../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
-import type { AddEntry, BlockPlace, Span } from '../content/api.ts';
+import type { AddEntry, BlockPlace, ListedFile, Span } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Monitoring } from '../monitoring/api.ts';
@@ -89,6 +89,8 @@ export interface Agent {
   block(where: BlockPlace): Promise<Uint8Array>;
   /** A file's bytes, or a part of them. */
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
+  /** Small files, each in one piece. */
+  catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
   ls(
     cid: CidText,
     path: string,

@@ -3,6 +3,7 @@
  * Downloaded names cannot escape their folder.
  */
 import { isUtf8 } from 'node:buffer';
+import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { lstat, mkdir, readdir, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
@@ -158,6 +159,16 @@ export const writeFileWhole = (
     await rename(draft, path);
   });
 
+/** It blocks, because a small file takes less time than its three trips to the thread pool. */
+async function unpackFile(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+  const file = openSync(path, 'wx');
+  try {
+    for await (const chunk of content) writeFileSync(file, chunk);
+  } finally {
+    closeSync(file);
+  }
+}
+
 /** Unpacks a tar stream into a new folder, which appears only when it is complete. */
 export const writeFolderWhole = (
   path: string,
@@ -166,10 +177,13 @@ export const writeFolderWhole = (
 ): Promise<void> =>
   writeAtomically(path, async (draft) => {
     await mkdir(draft);
+    let made = draft;
     for await (const { path: below, content } of readTar(source)) {
       const target = join(draft, below);
-      await mkdir(content === null ? target : dirname(target), { recursive: true });
-      if (content !== null) await intoFile(target, counted(content, onBytes));
+      const folder = content === null ? target : dirname(target);
+      if (folder !== made) mkdirSync(folder, { recursive: true });
+      made = folder;
+      if (content !== null) await unpackFile(target, counted(content, onBytes));
     }
     await rename(draft, path);
   });

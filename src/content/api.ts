@@ -34,6 +34,12 @@ export interface Listing {
   readonly cid?: CidText | undefined;
 }
 
+/** A file that is small enough to be read in one piece, with the size that its listing gave. */
+export interface ListedFile {
+  readonly cid: CidText;
+  readonly bytes: number;
+}
+
 export interface AddedItem {
   readonly cid: CidText;
   /** The `Qm…` spelling, if the root is a CIDv0. */
@@ -141,6 +147,11 @@ export interface ContentEngine {
     path: string,
     options: { timeoutMs: Ms; span?: Span | undefined },
   ): AsyncIterable<Uint8Array>;
+  /**
+   * Yields each file whole, in order, at a fraction of the cost of a `cat` for each. A file that
+   * has another size than the given one is refused with `bad-request`.
+   */
+  catEach(files: readonly ListedFile[], options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
   /** The whole DAG as a CAR stream, for another engine; fetches what is missing, as `cat` does. */
   car(cid: CidText, options: { timeoutMs: Ms }): AsyncIterable<Uint8Array>;
   /** Lists the tree below `path` in order, or throws `too-large`. Use `cat` to read the files. */

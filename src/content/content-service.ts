@@ -11,6 +11,7 @@ import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
 import type { SmallFile } from './api.ts';
 import {
   type BlockPlace,
+  type ListedFile,
   type LooseRoots,
   type PinStatus,
   type Provider,
@@ -40,6 +41,7 @@ import {
   type ReadOptions,
   readBlock,
   readCar,
+  readEach,
   readFile,
 } from './reads.ts';
 import { watchStore } from './stores/embedded/store-watch.ts';
@@ -78,6 +80,7 @@ export interface ContentService {
   releaseAdded(cids: readonly CidText[]): void;
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
+  catEach(files: readonly ListedFile[], options: ReadOptions): AsyncGenerator<Uint8Array>;
   car(cid: CidText, options: ReadOptions): AsyncGenerator<Uint8Array>;
   ls(where: { cid: CidText; path: string }, options: ReadOptions, onPage: OnPage): Promise<void>;
   exportCar(cids: readonly CidText[], options: ReadOptions): AsyncGenerator<Uint8Array>;
@@ -360,6 +363,7 @@ export async function openContentService(
     releaseAdded: addedRoots.release,
     block: (where, read) => readBlock({ ...reading, table }, where, read),
     cat: (where, read) => readFile(reading, where, read),
+    catEach: (files, read) => readEach(reading, files, read),
     car: (cid, read) => readCar(reading, cid, read),
     ls: (where, read, onPage) => listTree(reading, where, read, onPage),
     exportCar: exportPins,

@@ -9,7 +9,7 @@ import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { withDeadline } from '../system/deadline.ts';
 import { createSemaphore, type Semaphore } from '../system/semaphore.ts';
-import type { BlockPlace, Span } from './api.ts';
+import type { BlockPlace, ListedFile, Span } from './api.ts';
 import { type BlockLoader, carOf } from './formats/car-file.ts';
 import {
   type BlockKey,
@@ -200,6 +200,25 @@ export async function* readFile(
     throw readError(thrown, shown);
   } finally {
     share.close();
+  }
+}
+
+/** Each file in one piece. A listed size may be a false claim, so it also bounds the read. */
+export async function* readEach(
+  deps: ReadDeps,
+  files: readonly ListedFile[],
+  options: ReadOptions,
+): AsyncGenerator<Uint8Array> {
+  const pace = createPace(options.signal);
+  for (const { cid, bytes } of files) {
+    await pace();
+    const span = { offset: 0, length: bytes + 1 };
+    const pieces: Uint8Array[] = [];
+    for await (const piece of readFile(deps, { cid, path: '', span }, options)) pieces.push(piece);
+    const whole = Buffer.concat(pieces);
+    if (whole.length !== bytes)
+      throw new AgentError('bad-request', `${cid} does not have the ${bytes} bytes listed for it`);
+    yield whole;
   }
 }
 

@@ -196,8 +196,14 @@ export interface TarItem {
 }
 
 /** The bytes of a file; they must be as many as its item says. */
-type ReadItem<Item> = (item: Item) => AsyncIterable<Uint8Array>;
+type ReadItem<Item> = (item: Item) => Uint8Array | AsyncIterable<Uint8Array>;
 type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
+
+/** Resolves once the pack has room for more. */
+const packWhole = (pack: tar.Pack, header: Parameters<tar.Pack['entry']>[0], bytes: Uint8Array) =>
+  new Promise<void>((resolve, reject) => {
+    pack.entry(header, bytes, (error) => (error ? reject(error) : resolve()));
+  });
 
 async function packInto<Item extends TarItem>(
   pack: tar.Pack,
@@ -217,8 +223,10 @@ async function packInto<Item extends TarItem>(
       pack.entry({ name: `${path}/`, type: 'directory', mode: 0o755 });
       continue;
     }
-    const entry = pack.entry({ name: path, type: 'file', size: bytes, mode: 0o644 });
-    await pipeline(read(item), entry as unknown as NodeJS.WritableStream);
+    const header = { name: path, type: 'file', size: bytes, mode: 0o644 } as const;
+    const content = read(item);
+    if (content instanceof Uint8Array) await packWhole(pack, header, content);
+    else await pipeline(content, pack.entry(header) as unknown as NodeJS.WritableStream);
   }
   pack.finalize();
 }

@@ -2,7 +2,7 @@
 
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
-import type { BlockPlace, ContentEngine, Provider, Span } from '../content/api.ts';
+import type { BlockPlace, ContentEngine, ListedFile, Provider, Span } from '../content/api.ts';
 import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
 import type { EngineEvent } from '../content/thread/embedded-engine.ts';
 import type { Daemons } from '../daemons/local-daemons.ts';
@@ -64,6 +64,7 @@ export interface Replication {
   readonly waitForCopies: WaitForCopies;
   block(where: BlockPlace): Promise<Uint8Array>;
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
+  catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
   car(cid: CidText): AsyncIterable<Uint8Array>;
   ls(cid: CidText, path: string, signal?: AbortSignal): ReturnType<ContentEngine['ls']>;
   pin(cid: CidText): Promise<PinReport>;

@@ -226,6 +226,10 @@ export function createReplication(deps: ReplicationDeps): Replication {
     waitForCopies: createCopyWaits(requests.copies),
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),
     cat,
+    async *catEach(files) {
+      await started();
+      yield* engine.catEach(files, { timeoutMs: readTimeoutMs });
+    },
     car: (cid) => engine.car(cid, { timeoutMs: readTimeoutMs }),
     ls: async (cid, path, signal) => {
       await started();

@@ -158,6 +158,22 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       expect(listed.filter((entry) => entry.type === 'file')).toHaveLength(6);
     });
 
+    test('listed files are read whole and in order, and a wrong size is refused', async () => {
+      const tree = { 'r/a': bytesOf(71, 60_000), 'r/b': new Uint8Array(), 'r/c': bytesOf(72, 9) };
+      const item = await first.add(entriesOf(tree), noProgress);
+      const listed = await first.ls(item.cid, '', soon);
+      const files = listed.map(({ cid, bytes }) => ({ cid: present(cid, 'a CID'), bytes }));
+      const read: Buffer[] = [];
+      for await (const whole of first.catEach(files, soon)) read.push(Buffer.from(whole));
+      expect(read).toEqual(Object.values(tree).map((bytes) => Buffer.from(bytes)));
+      for (const bytes of [8, 10]) {
+        const claimed = { ...present(files[2], 'the last file'), bytes };
+        await expect(readAll(first.catEach([claimed], soon))).rejects.toMatchObject({
+          code: 'bad-request',
+        });
+      }
+    });
+
     test('several top entries get one folder around them, an empty folder alone is a root', async () => {
       const item = await first.add(
         entriesOf({ a: bytesOf(1, 5), 'b/c': bytesOf(2, 5) }),

@@ -187,6 +187,8 @@ function handlersOf(service: ContentService): OperationHandlers {
       service.block(where, { timeoutMs, signal: new AbortController().signal }),
     cat: (where, timeoutMs, stream) =>
       sendBytes(stream, (signal) => service.cat(where, { timeoutMs, signal })),
+    catEach: (files, timeoutMs, stream) =>
+      sendBytes(stream, (signal) => service.catEach(files, { timeoutMs, signal })),
     exportCar: (cids, timeoutMs, stream) =>
       sendBytes(stream, (signal) => service.exportCar(cids, { timeoutMs, signal })),
     car: (cid, timeoutMs, stream) =>

@@ -333,6 +333,8 @@ export function createEmbeddedEngine(
     block: (where, { timeoutMs }) => call('block', [where, timeoutMs]),
     cat: (cid, path, { timeoutMs, span }) =>
       received((port) => call('cat', [{ cid, path, span }, timeoutMs, port], [port])),
+    catEach: (files, { timeoutMs }) =>
+      received((port) => call('catEach', [files, timeoutMs, port], [port])),
     exportCar: (cids, { timeoutMs }) =>
       received((port) => call('exportCar', [cids, timeoutMs, port], [port])),
     car: (cid, { timeoutMs }) => received((port) => call('car', [cid, timeoutMs, port], [port])),

@@ -12,6 +12,7 @@ import type {
   BackendEvent,
   BlockPlace,
   Damage,
+  ListedFile,
   LooseRoots,
   PinStatus,
   Provider,
@@ -32,6 +33,8 @@ export interface Operations {
   releaseAdded(cids: readonly CidText[]): null;
   block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
   cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
+  /** Each part is one file. */
+  catEach(files: readonly ListedFile[], timeoutMs: Ms, port: MessagePort): null;
   car(cid: CidText, timeoutMs: Ms, port: MessagePort): null;
   /** Each part is a page of the listing in JSON, so that a long one blocks no thread. */
   ls(where: { cid: CidText; path: string }, timeoutMs: Ms, port: MessagePort): null;

@@ -23,10 +23,11 @@ import {
   pinName,
   wholeNumber,
 } from '../fields.ts';
+import { folderArchive } from '../folder-archive.ts';
 import { carType, mediaTypeOf } from '../media-type.ts';
 import { readersOf } from '../readers.ts';
 import { type Exchange, type Route, route, type Sent } from '../route.ts';
-import { pathInside, readTar, writeTar } from '../tar-folder.ts';
+import { pathInside, readTar } from '../tar-folder.ts';
 import { wrongField } from '../validation.ts';
 
 const fileType = 'application/octet-stream';
@@ -211,11 +212,8 @@ async function get(
     const file = { etag, type: mediaTypeOf(path), size: only.bytes };
     return sendBytes(exchange, file, (span) => agent.cat(cid, path, span));
   }
-  // Resolving each path from the root would decode the whole folder once per file.
-  const read = ({ cid: own, path: below }: Listing) =>
-    own ? agent.cat(own, '') : agent.cat(cid, path === '' ? below : `${path}/${below}`);
   reply.header('etag', etag).header('content-type', tarType);
-  return reply.send(request.method === 'HEAD' ? null : writeTar(items, read));
+  return reply.send(request.method === 'HEAD' ? null : folderArchive(agent, { cid, path }, items));
 }
 
 export function createContentRoutes(agent: Agent): Route[] {

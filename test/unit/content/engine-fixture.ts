@@ -91,6 +91,7 @@ function engineOf(
     block: (where, { timeoutMs }) => service.block(where, { timeoutMs, signal }),
     cat: (cid, path, { timeoutMs, span }) =>
       service.cat({ cid, path, span }, { timeoutMs, signal }),
+    catEach: (files, { timeoutMs }) => service.catEach(files, { timeoutMs, signal }),
     car: (cid, { timeoutMs }) => service.car(cid, { timeoutMs, signal }),
     exportCar: (cids, { timeoutMs }) => service.exportCar(cids, { timeoutMs, signal }),
     ls: (cid, path, read) =>

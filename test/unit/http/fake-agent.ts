@@ -299,6 +299,9 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       const bytes = whole.subarray(offset, offset + length);
       for (let at = 0; at < bytes.length; at += 65_536) yield bytes.subarray(at, at + 65_536);
     },
+    catEach: () => {
+      throw new AgentError('not-built', 'the listings here have no CIDs');
+    },
     async ls(cid, path) {
       const { files, folders, single } = stored(cid);
       const [first] = files.values();

@@ -73,6 +73,9 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
     cat: () => {
       throw new AgentError('not-built', 'the fake reads nothing');
     },
+    catEach: () => {
+      throw new AgentError('not-built', 'the fake reads nothing');
+    },
     addCar: () => Promise.reject(new AgentError('not-built', 'the fake has no blocks')),
     block: () => Promise.reject(new AgentError('not-built', 'the fake has no blocks')),
     car: () => {
