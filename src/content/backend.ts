@@ -10,17 +10,14 @@ import { promisify } from 'node:util';
 import type { BackendEvent, Damage, PinStatus } from './api.ts';
 import type { ContentService } from './content-service.ts';
 import { blockKey, parseCid } from './formats/cid-text.ts';
-import { withKubo } from './kubo-service.ts';
 import { type OldStore, withMove } from './move-copies.ts';
 import { openStorage, type StorageDeps } from './pins/content-storage.ts';
 import { collectGarbage } from './pins/gc.ts';
 import type { KuboReports } from './pins/kubo/kubo-damage.ts';
-import { openKuboStorage } from './pins/kubo/kubo-storage.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import type { VerifiedBlocks } from './pins/verified-blocks.ts';
 import type { BlockStore } from './stores/block-store.ts';
-import { createKuboApi, type KuboApi } from './stores/kubo/kubo-api.ts';
-import { type KuboLink, kuboFolder } from './stores/kubo/kubo-link.ts';
+import { type KuboLink, type KuboOptions, kuboFolder } from './stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from './stores/options.ts';
 import type { BlockExchange } from './transfer/block-exchange.ts';
 import { createSources, type OldBlocks } from './transfer/sources/sources.ts';
@@ -44,15 +41,26 @@ const noReports: KuboReports = {
 
 const hasTable = (dir: string): boolean => existsSync(join(dir, 'content.sqlite'));
 
+/** Only a node that has a kubo loads the code for it, and the libraries that it needs. */
+async function loadKubo(how: KuboOptions) {
+  const [{ createKuboApi }, { openKuboStorage }, { withKubo }] = await Promise.all([
+    import('./stores/kubo/kubo-api.ts'),
+    import('./pins/kubo/kubo-storage.ts'),
+    import('./kubo-service.ts'),
+  ]);
+  return { kubo: createKuboApi(how.link), how, openKuboStorage, withKubo };
+}
+
+type LoadedKubo = Awaited<ReturnType<typeof loadKubo>>;
+
 /** The store of the other kind of engine, if this node has used one and can reach it. */
-function openOld(deps: StorageDeps, options: EmbeddedOptions, kubo: KuboApi | null) {
-  if (kubo === null || options.kubo === undefined) return null;
-  const inKubo = options.kubo.engine === 'embedded';
+function openOld(deps: StorageDeps, options: EmbeddedOptions, loaded: LoadedKubo | null) {
+  if (loaded === null) return null;
+  const { kubo, how, openKuboStorage } = loaded;
+  const inKubo = how.engine === 'embedded';
   const dir = inKubo ? join(options.dir, kuboFolder) : options.dir;
   if (!hasTable(dir)) return null;
-  const ofKubo = inKubo
-    ? openKuboStorage({ ...deps, ...noReports, kubo }, options, options.kubo)
-    : null;
+  const ofKubo = inKubo ? openKuboStorage({ ...deps, ...noReports, kubo }, options, how) : null;
   const storage = ofKubo ?? openStorage(deps, options);
   const { table, store, db } = storage;
   let isOpen = true;
@@ -82,21 +90,19 @@ function openOld(deps: StorageDeps, options: EmbeddedOptions, kubo: KuboApi | nu
   return old;
 }
 
-export function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
+export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
   const { onBackend = () => undefined } = deps;
-  const kubo = options.kubo === undefined ? null : createKuboApi(options.kubo.link);
+  const loaded = options.kubo === undefined ? null : await loadKubo(options.kubo);
+  const kubo = loaded?.kubo ?? null;
   let started: PinRunner | null = null;
   const onRequeued = (): void => started?.kick();
-  const inKubo =
-    kubo !== null && options.kubo !== undefined && options.kubo.engine !== 'embedded'
-      ? {
-          kubo,
-          how: options.kubo,
-          storage: openKuboStorage({ ...deps, onBackend, onRequeued, kubo }, options, options.kubo),
-        }
-      : null;
+  const withStorage = (own: LoadedKubo) => {
+    const all = { ...deps, onBackend, onRequeued, kubo: own.kubo };
+    return { ...own, storage: own.openKuboStorage(all, options, own.how) };
+  };
+  const inKubo = loaded !== null && loaded.how.engine !== 'embedded' ? withStorage(loaded) : null;
   const storage = inKubo?.storage ?? openStorage(deps, options);
-  const old = openOld(deps, options, kubo);
+  const old = openOld(deps, options, loaded);
   const sources = createSources({ kubo, isStore: inKubo !== null, old }, options.gateways ?? []);
   const onFailure = (thrown: unknown): void =>
     onBackend({ type: 'content-failure', error: String(thrown) });
@@ -140,7 +146,7 @@ export function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
       const service =
         inKubo === null
           ? plain
-          : withKubo(plain, { ...inKubo, runner, onPinChange, onFailure }, inKubo.how);
+          : inKubo.withKubo(plain, { ...inKubo, runner, onPinChange, onFailure }, inKubo.how);
       if (old === null) return service;
       return withMove(service, {
         old,

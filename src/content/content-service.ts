@@ -110,7 +110,7 @@ export async function openContentService(
   deps: ServiceDeps,
   options: EmbeddedOptions,
 ): Promise<ContentService> {
-  const backend = openBackend(deps, options);
+  const backend = await openBackend(deps, options);
   const { db, files, store, table, generation, monoMs } = backend.storage;
   const { hasFiles, blocksLost } = backend.storage;
   const watch = watchStore(db, options.dir, hasFiles);

@@ -9,7 +9,6 @@
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { execa } from 'execa';
 import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import type { Ms } from '../base/brand.ts';
@@ -164,6 +163,7 @@ function handle(pid: number, made: Omit<DaemonProcess, 'pid' | 'end'>): DaemonPr
 /** Launches the daemon. Throws if the launch shell cannot be spawned. */
 export async function launch(options: LaunchOptions): Promise<DaemonProcess> {
   const { folder, note, env, dataKib, files, processors } = options;
+  const { execa } = await import('execa');
   rmSync(join(folder, statFile), { force: true });
   await writeDurably(join(folder, noteFile), JSON.stringify(note));
   const limits = [String(dataKib ?? 0), String(files ?? 0), processors?.join(',') ?? '-'];

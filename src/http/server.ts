@@ -177,6 +177,11 @@ function schemaOf({ method, url, params, query, body, streams }: Route): Record<
   };
 }
 
+/** Routes validate with zod. Without a stand-in, fastify loads its JSON Schema compilers anyway. */
+function unused(): never {
+  throw new AgentError('internal', 'no route has a JSON Schema');
+}
+
 export function createHttpServer(agent: Agent, options: HttpServerOptions): HttpServer {
   const { host, names, openProbes = false, version, onBug } = options;
   const metrics = createHttpMetrics();
@@ -209,6 +214,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
         (refused: unknown) => void refuse(refused, request, reply),
       );
     },
+    schemaController: { compilersFactory: { buildValidator: unused, buildSerializer: unused } },
     bodyLimit: bodyBytesMax,
     forceCloseConnections: true,
     exposeHeadRoutes: false,

@@ -5,3 +5,5 @@ export const peerId = z.string().min(1).max(128);
 export const cid = z.string().min(10).max(128);
 /** 16 bytes: ids of clusters, epochs and sessions. */
 export const hex32 = z.string().regex(/^[0-9a-f]{32}$/);
+export const networkKeyHex = z.string().regex(/^[0-9a-f]{64}$/);
+export const fingerprintSchema = z.string().regex(/^[0-9a-f]{8}$/);

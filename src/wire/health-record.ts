@@ -4,7 +4,8 @@
  * older versions omit get neutral defaults.
  */
 import { z } from 'zod';
-import { fingerprintSchema, networkKeysMax } from './network-key.ts';
+import { fingerprintSchema } from './fields.ts';
+import { networkKeysMax } from './network-key.ts';
 
 const percent = z.number().min(0).max(100);
 const score = z.int().min(0).max(100);

@@ -4,7 +4,7 @@
  * member needs it; no API returns it.
  */
 import { z } from 'zod';
-import { fingerprintSchema, networkKeyHex } from './network-key.ts';
+import { fingerprintSchema, networkKeyHex } from './fields.ts';
 
 const owner = z.string().min(1).max(128);
 

@@ -4,15 +4,11 @@
  * fingerprints are ever shown.
  */
 import { hash } from 'node:crypto';
-import { z } from 'zod';
 import { AgentError } from '../base/error.ts';
 
 const header = '/key/swarm/psk/1.0.0/';
 /** Keys that count at the same time. */
 export const networkKeysMax = 4;
-
-export const networkKeyHex = z.string().regex(/^[0-9a-f]{64}$/);
-export const fingerprintSchema = z.string().regex(/^[0-9a-f]{8}$/);
 
 /** Each as 64 hex digits. */
 export interface NetworkKeys {

@@ -13,10 +13,10 @@ import { loadNetworkKey } from '../../mesh/network-key.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { createMutex } from '../../system/mutex.ts';
 import { readStored } from '../../system/stored-file.ts';
+import { networkKeyHex } from '../../wire/fields.ts';
 import {
   type NetworkKeys,
   networkKeyFingerprint,
-  networkKeyHex,
   networkKeysMax,
   onlyNetworkKey,
   swarmKeyText,
