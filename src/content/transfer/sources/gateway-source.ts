@@ -1,16 +1,18 @@
 /** Fetches single blocks from a trustless IPFS gateway. Redirects are not followed. */
 import { errorText } from '../../../base/error.ts';
-import { createDaemonClient } from '../../../daemons/daemon-client.ts';
 import { type BlockSource, blockBytesMax } from '../../stores/block-source.ts';
 
 export function createGatewaySource(base: string): BlockSource & { close(): Promise<void> } {
   const { origin, pathname } = new URL(base);
   const url = `${origin}${pathname.replace(/(\/ipfs)?\/*$/, '')}`;
-  const client = createDaemonClient({ url, authorization: null, tls: null, isOutside: true });
+  // A content thread without gateways or kubo loads neither this client nor zod.
+  const client = import('../../../daemons/daemon-client.ts').then(({ createDaemonClient }) =>
+    createDaemonClient({ url, authorization: null, tls: null, isOutside: true }),
+  );
   return {
     name: `the gateway ${url}`,
-    get: (cid, signal) =>
-      client
+    get: async (cid, signal) =>
+      (await client)
         .bytes({
           path: `/ipfs/${cid}`,
           query: { format: 'raw' },
@@ -22,6 +24,6 @@ export function createGatewaySource(base: string): BlockSource & { close(): Prom
           if (/: HTTP 404\b/.test(errorText(thrown))) return null;
           throw thrown;
         }),
-    close: client.close,
+    close: async () => (await client).close(),
   };
 }
