@@ -25,10 +25,9 @@ async function round(system, kind, run) {
   await until('writes flow', 30_000, async () => writer.acknowledged() > warmWrites || null, 5);
   const atMs = performance.now();
   system.signal(old, kind);
-  const [ackMs, actedMs] = await Promise.all([
-    writer.firstAckFromNow(),
-    system.othersActMs?.(old) ?? null,
-  ]);
+  const ackMs = await writer.firstAckFromNow();
+  // Only now, because polling would slow down the nodes that are timed, and only ours are polled.
+  const actedMs = (await system.othersActMs?.(old)) ?? null;
   await writer.stop();
   if (kind === 'SIGSTOP') {
     await wait(stoppedMs);
