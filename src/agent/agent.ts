@@ -32,6 +32,7 @@ import { createMaintenance, type Maintenance } from '../operations/maintenance.t
 import type { MaintenanceState } from '../operations/maintenance-state.ts';
 import { createRecovery, type EpochOrder } from '../operations/recovery/recovery.ts';
 import type { UpdateHooks } from '../operations/update/api.ts';
+import { createRowsGate } from '../operations/update/rows-gate.ts';
 import { createWhatIf, type WhatIf } from '../operations/what-if.ts';
 import type { Replication } from '../replication/api.ts';
 import { createReplication } from '../replication/replication.ts';
@@ -363,6 +364,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       event,
       incarnation: started.mesh.incarnation,
       health: watch,
+      mayWriteRows: createRowsGate(started, folder),
       paused: () => maintenanceState.pause() !== null,
       isDraining: maintenanceState.isDraining,
       onEngine: engineEvents(started.refusalLog, event),

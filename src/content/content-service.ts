@@ -67,6 +67,7 @@ export interface ContentService {
   /** Applies to new connections. */
   setNetworkKeys(keys: NetworkKeys): void;
   setKubo(link: KuboLink): void;
+  setWritesRows(writesRows: boolean): void;
   addSmall(file: SmallFile, profile?: ImportProfile): Promise<StoredItem>;
   add(
     entries: AsyncIterable<ImportEntry>,
@@ -112,10 +113,9 @@ export async function openContentService(
 ): Promise<ContentService> {
   const backend = await openBackend(deps, options);
   const { db, files, store, table, generation, monoMs } = backend.storage;
-  const { hasFiles, blocksLost } = backend.storage;
-  const watch = watchStore(db, options.dir, hasFiles);
-  if (blocksLost > 0)
-    deps.onDamage({ what: 'block', detail: `the files of ${blocksLost} blocks are gone` });
+  const { local, damage } = backend.storage;
+  const watch = watchStore(db, options.dir, local);
+  for (const detail of damage) backend.onDamage(detail);
   const found = await adoptOrphans({ db, store, files, generation, nowMs: Date.now() });
   const openedMs = monoMs();
   if (found > 0) deps.onFound(found);
@@ -350,6 +350,7 @@ export async function openContentService(
   const service: ContentService = {
     provider,
     setKubo: backend.setKubo,
+    setWritesRows: (writesRows) => local?.setWritesRows(writesRows),
     setProviders: (providers) => {
       host.setMembers(providers);
       if (exchange.setProviders(providers)) runner.hurry();

@@ -8,9 +8,12 @@ import type { Config } from '../node/config/config.ts';
 import { contentWarnings } from '../node/config/warnings.ts';
 import { listenOf } from '../node/membership/membership.ts';
 import { databaseRoom } from '../node/replica/snapshot-transfer.ts';
+import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import type { ReplicationDeps } from './api.ts';
 import { createPeerRecovery } from './federation/peer-recovery.ts';
 import { createKuboWatch, kuboStarting } from './kubo-watch.ts';
+
+const formatCheckMs = 2000;
 
 /**
  * The announced mesh addresses with the content port. A random port can't be forwarded, so none.
@@ -22,7 +25,7 @@ function announceOf({ announce, content: { port } }: Config): string[] {
 export interface NodeEngineDeps
   extends Pick<
     ReplicationDeps,
-    'config' | 'daemons' | 'folder' | 'event' | 'onKubo' | 'onFailure'
+    'config' | 'daemons' | 'folder' | 'event' | 'onKubo' | 'onFailure' | 'mayWriteRows'
   > {
   readonly node: Pick<ReplicationDeps['node'], 'networkKeys' | 'member' | 'directory'>;
 }
@@ -42,7 +45,7 @@ export function createNodeEngine(
     link: kuboStarting,
   });
   const recover = createPeerRecovery(deps.daemons);
-  const engine = createEmbeddedEngine(
+  const thread = createEmbeddedEngine(
     {
       report: (reported) => {
         report(reported);
@@ -60,10 +63,30 @@ export function createNodeEngine(
       roomFor: { dir: folder.catalogDir, ...databaseRoom },
       storeBytesMax,
       gateways,
+      writesRows: false,
       kubo: hasKubo ? kuboOptions() : undefined,
     },
   );
-  node.networkKeys.onChange(engine.setNetworkKeys);
+  node.networkKeys.onChange(thread.setNetworkKeys);
+  const format = createReconcileLoop({
+    periodMs: formatCheckMs,
+    gatherMs: 0,
+    apartMs: 0,
+    run: async () => {
+      thread.setWritesRows(await deps.mayWriteRows());
+      return 0;
+    },
+    onFailure: (error) => deps.onFailure("the store's format was not chosen", error),
+  });
+  const engine: ContentEngine = {
+    ...thread,
+    start: () => {
+      node.directory.onChange(format.trigger);
+      format.start();
+      return thread.start();
+    },
+    stop: async () => void (await Promise.all([format.stop(), thread.stop()])),
+  };
   if (!hasKubo) return engine;
 
   const claim: Claim = {
@@ -75,7 +98,7 @@ export function createNodeEngine(
     daemon: deps.daemons.one('ipfs'),
     claim: name === 'embedded' ? null : claim,
     onChange: (link) => {
-      engine.setKubo(link);
+      thread.setKubo(link);
       deps.onKubo(link);
     },
     onFailure: (error) => deps.onFailure("kubo's state was not read", error),

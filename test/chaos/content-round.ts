@@ -1,7 +1,7 @@
 /**
  * One round of the content profile. Folders that share blocks are added, added again and removed on
- * mixed engines, while agents and kubos are killed and stores are damaged. The judge reads the block
- * files of every store, and never the status.
+ * mixed engines, while agents and kubos are killed and stores are damaged. The judge reads the rows
+ * and block files of every store, and never the status.
  *
  * Damage is dealt only where every affected pin has two whole allocated copies. A trim leaves two
  * re-hashed ones, so a sound cluster loses nothing.
@@ -13,7 +13,7 @@ import type { CID } from 'multiformats/cid';
 import { createPrng } from '../../src/base/prng.ts';
 import { createDaemonCluster } from '../daemons/daemon-cluster.ts';
 import { getJson, until } from '../e2e/ask.ts';
-import { blocksOf, storedBlocks } from '../e2e/stored-blocks.ts';
+import { blocksOf, keyOf, storedBlocks } from '../e2e/stored-blocks.ts';
 import { createFolders, type Folder } from './content-folders.ts';
 import type { Round, RoundResult } from './round.ts';
 import { sh } from './shell.ts';
@@ -131,17 +131,18 @@ async function damage(): Promise<void> {
     const folder = join(cluster.node(name).data, 'content', prng.pick(['', 'blocks']));
     return rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
   }
-  const spared = new Set(fragile.flatMap(({ blocks }) => blocks.map(storeOf(name).pathOf)));
-  const paths = [...kept.values()]
-    .flatMap(({ blocks }) => blocks.filter(storeOf(name).has).map(storeOf(name).pathOf))
-    .filter((path) => !spared.has(path));
-  if (paths.length === 0) return;
-  const path = prng.pick(paths);
+  const store = storeOf(name);
+  const spared = new Set(fragile.flatMap(({ blocks }) => blocks.map(keyOf)));
+  const keys = [...kept.values()]
+    .flatMap(({ blocks }) => blocks.filter(store.has).map(keyOf))
+    .filter((key) => !spared.has(key));
+  if (keys.length === 0) return;
+  const key = prng.pick(keys);
   const kind = prng.pick(['block corrupted', 'block deleted']);
   say(`${kind} on ${name}`);
   count(faults, kind);
-  if (kind === 'block deleted') rmSync(path, { force: true });
-  else writeFileSync(path, prng.hex(32));
+  if (kind === 'block deleted') store.remove(key, { force: true });
+  else store.overwrite(key, prng.hex(32));
 }
 
 async function act(): Promise<void> {

@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { createEmbeddedEngine } from '../../src/content/thread/embedded-engine.ts';
 import { type ContentCluster, contentConformance } from './content.ts';
 
-async function openEmbedded(): Promise<ContentCluster> {
+/** `writesRows` has an entry for each engine. */
+async function openEmbedded(writesRows: readonly boolean[]): Promise<ContentCluster> {
   const base = await mkdtemp(join(tmpdir(), 'bellwether-content-'));
-  const engines = ['a', 'b', 'c'].map((name) =>
+  const engines = ['a', 'b', 'c'].map((name, i) =>
     createEmbeddedEngine(
       {
         report: (event) => {
@@ -18,6 +19,7 @@ async function openEmbedded(): Promise<ContentCluster> {
         listen: ['/ip4/127.0.0.1/tcp/0'],
         networkKey: '0123456789abcdef'.repeat(4),
         backoffMsMax: 1000,
+        writesRows: writesRows[i] === true,
       },
     ),
   );
@@ -31,4 +33,5 @@ async function openEmbedded(): Promise<ContentCluster> {
   };
 }
 
-contentConformance('embedded', openEmbedded);
+contentConformance('embedded', () => openEmbedded([true, true, true]));
+contentConformance('embedded, during an upgrade', () => openEmbedded([true, false, false]));

@@ -368,6 +368,23 @@ export function contentConformance(name: string, open: () => Promise<ContentClus
       expect(await third.collectGarbage()).toEqual({ blocks: 0, bytes: 0 });
     });
 
+    test('blocks of every size are copied, read and collected', async () => {
+      const lengths = [1, 4000, 16_383, 16_384, 16_385];
+      const tree = Object.fromEntries(lengths.map((n) => [`sizes/${n}`, bytesOf(n, n)]));
+      await second.collectGarbage();
+      const { blocks, bytesStored } = await second.usage();
+      const { cid } = await first.add(entriesOf(tree), noProgress);
+      await pinHere(second, cid);
+      expect(await second.verify(cid)).toMatchObject({ blocks: lengths.length + 1 });
+      for (const n of lengths) {
+        const read = await readAll(second.cat(cid, `${n}`, { timeoutMs: 30_000 }));
+        expect(read.equals(bytesOf(n, n))).toBe(true);
+      }
+      await second.unpin(cid);
+      await second.collectGarbage();
+      expect(await second.usage()).toMatchObject({ blocks, bytesStored });
+    });
+
     test('a CAR is pinned whole or not at all, and its blocks can be read', async () => {
       const tree = { 'car/a': bytesOf(81, 600_000), 'car/b': bytesOf(82, 5) };
       const item = await first.add(entriesOf(tree), noProgress, 'unixfs-v0-2015');

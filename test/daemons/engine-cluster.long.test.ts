@@ -1,14 +1,10 @@
-/**
- * Agents with real daemons: the engine ipfs-cluster with managed and with external peers, mixed
- * engines, a kubo that two agents share, and a kubo that dies.
- */
-import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { cidText, parseCid } from '../../src/content/formats/cid-text.ts';
 import { run } from '../../src/system/run.ts';
 import { createCluster, getJson } from '../e2e/cluster.ts';
 import { nodeBinary } from '../e2e/program.ts';
+import { embeddedBlocks } from '../e2e/stored-blocks.ts';
 import { addFile } from './add-file.ts';
 import { daemonBinary } from './binaries.ts';
 import { createDaemonCluster } from './daemon-cluster.ts';
@@ -145,7 +141,7 @@ describe('agents', () => {
     const backup = join(cluster.dir, 'backup');
     await cli('backup', backup, '--with-blocks', ...agent);
     await cli('restore', backup, '--data', join(cluster.dir, 'restored'));
-    expect(globSync(join(cluster.dir, 'restored/content/blocks/*/*'))).toHaveLength(1);
+    expect(embeddedBlocks(join(cluster.dir, 'restored/content')).keys()).toHaveLength(1);
   });
 
   test('mixed engines work, a shared kubo is one copy, and a dead one is unavailable', async () => {

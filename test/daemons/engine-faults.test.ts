@@ -1,10 +1,11 @@
 /** The engine kubo on a real kubo: other people's pins, outages, limits and a change of engine. */
-import { globSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ContentEngine } from '../../src/content/api.ts';
 import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
 import { bytesOf, nobodysCid, pinHere, pinStatus, readAll } from '../conformance/content.ts';
+import { embeddedBlocks } from '../e2e/stored-blocks.ts';
 import { serve } from '../http-server.ts';
 import { createFaultProxy } from './fault-proxy.ts';
 import type { ForeignKubo } from './foreign-daemons.ts';
@@ -165,7 +166,7 @@ test("content beyond kubo's StorageMax is refused, unless kubo has it already", 
 
 test('a change of engine moves the copies, also after an interruption, and back', async () => {
   const own = await lab.kubo('mover');
-  const files = () => globSync(join(lab.base, 'mover', 'blocks', '*', '*'));
+  const stored = embeddedBlocks(join(lab.base, 'mover')).keys;
   const first = await lab.engine('mover', 'embedded', null);
   const cids = [await add(first, 13, 2_500_000), await add(first, 14)];
   const dead = pinStatus(first, nobodysCid(1), ({ state }) => state === 'unavailable');
@@ -187,11 +188,11 @@ test('a change of engine moves the copies, also after an interruption, and back'
   await poll(async () => (await broken.pinsOf(cids))[0]?.lastError).toContain('pin/add');
   await broken.stop();
   await refusing.close();
-  expect(files()).toHaveLength(5);
+  expect(stored()).toHaveLength(5);
 
   const second = await lab.engine('mover', 'kubo', linkTo(own.url));
   await poll(moved).toEqual([{ type: 'content-engine-changed', copies: 2 }]);
-  expect(files()).toEqual([]);
+  expect(stored()).toEqual([]);
   for (const cid of cids) expect(await own.ipfs('pin', 'ls', '--names', cid)).toContain(pinName);
   await second.stop();
 

@@ -1,6 +1,5 @@
 /** What counts as a copy between real agents, judged by the files in their stores. */
 import { randomBytes } from 'node:crypto';
-import { rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { present } from '../../src/base/assert.ts';
@@ -58,8 +57,7 @@ async function addMany(min: number, max: number) {
 test('a trim keeps no copy that lacks a block', async () => {
   const { cid, blocks } = await addMany(1, 3);
   // Each copy lacks another block, so whichever stays must first be made whole from the others.
-  for (const [i, name] of names.entries())
-    rmSync(storeOf(name).pathOf(present(blocks[10 + i], 'a leaf')));
+  for (const [i, name] of names.entries()) storeOf(name).remove(present(blocks[10 + i], 'a leaf'));
   await call('master-1', 'PUT', `/v1/pins/${cid}`, JSON.stringify({ min: 1, max: 1 }));
   await eventually('it is trimmed', async () => {
     return (await pinOf(cluster, 'master-1', cid))?.allocations.length === 1;
@@ -75,7 +73,7 @@ test('a node is safe to stop only when another one has every block', async () =>
     holders.find((name) => name !== 'master-1'),
     'a second holder',
   );
-  rmSync(storeOf(other).pathOf(present(blocks[30], 'a leaf')));
+  storeOf(other).remove(present(blocks[30], 'a leaf'));
   await eventually('master-1 may stop', async () => {
     return (await call('master-1', 'GET', '/safe-to-stop')).status === 200;
   });
@@ -92,7 +90,7 @@ test('damage that a read finds has all copies of that node re-hashed', async () 
   const store = storeOf('worker-1');
   const [read = ''] = cids;
   for (const block of [blocks[20], blocksOf(read, [store])?.[0]])
-    writeFileSync(store.pathOf(present(block, 'a block')), 'corrupt');
+    store.overwrite(present(block, 'a block'), 'corrupt');
   expect((await call('worker-1', 'GET', `/v1/content/${read}`)).status).toBe(200);
   await eventually('the other damage is repaired', () => isWhole('worker-1', cid));
   await remove(cid);

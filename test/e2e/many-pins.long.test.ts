@@ -1,8 +1,7 @@
 /** Many pins on real agents: kills during a repair, the scrub, and a drain. */
-import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { getJson, until } from './cluster.ts';
-import { blockFilesOf, burst, deadlineMs, expectAllCopied, startThree } from './many-pins.ts';
+import { burst, deadlineMs, expectAllCopied, startThree, storeOf } from './many-pins.ts';
 
 interface Summary {
   readonly replication: { fetching: number; overReplicated: number } | null;
@@ -23,9 +22,9 @@ test('kill -9 of the leader during a repair loses no pin, and the surplus is tri
   await expectAllCopied(cluster, cids);
   await expect.poll(summary, { timeout: deadlineMs }).toMatchObject({ overReplicated: 0 });
   cluster.start('worker-1');
-  const files = () => blockFilesOf(cluster, 'worker-1').length;
+  const blocks = () => storeOf(cluster, 'worker-1').keys().length;
   // An add that was not acknowledged may have left a block.
-  await expect.poll(files, { timeout: 150_000, interval: 1000 }).toBeLessThan(10);
+  await expect.poll(blocks, { timeout: 150_000, interval: 1000 }).toBeLessThan(10);
   await expectAllCopied(cluster, cids);
 }, 400_000);
 
@@ -34,11 +33,11 @@ test('the scrub repairs one corrupt block among many, and a drain moves all copi
   const cids: string[] = [];
   await burst(cluster, 'worker-1', 600, cids);
   await expectAllCopied(cluster, cids);
-  const [path = ''] = blockFilesOf(cluster, 'master-2');
-  const sound = readFileSync(path, 'hex');
-  writeFileSync(path, Buffer.alloc(100));
-  const content = async () => readFileSync(path, 'hex');
-  await expect.poll(() => content().catch(() => ''), { timeout: deadlineMs }).toBe(sound);
+  const store = storeOf(cluster, 'master-2');
+  const [key = ''] = store.keys();
+  const sound = store.read(key);
+  store.overwrite(key, Buffer.alloc(100));
+  await expect.poll(() => store.read(key), { timeout: deadlineMs }).toEqual(sound);
 
   const url = `${cluster.node('master-1').url}/v1/drains/worker-1`;
   const headers = { authorization: `Bearer ${cluster.token('master-1')}` };

@@ -1,15 +1,14 @@
 /** Many pins on real agents: a leader dies in a burst, a disk loses its blocks, a batch unpins. */
-import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { until } from './cluster.ts';
 import {
-  blockFilesOf,
   burst,
   deadlineMs,
   expectAllCopied,
-  lackingFiles,
+  lackingCopies,
   post,
   startThree,
+  storeOf,
 } from './many-pins.ts';
 
 test('no pin of a burst is lost with the leader, and lost blocks are found and fetched', async () => {
@@ -24,9 +23,12 @@ test('no pin of a burst is lost with the leader, and lost blocks are found and f
   await adding;
   await expectAllCopied(cluster, cids);
 
-  for (const path of blockFilesOf(cluster, entry)) rmSync(path);
-  expect(lackingFiles(cluster, cids).length).toBeGreaterThan(0);
-  await expect.poll(() => lackingFiles(cluster, cids), { timeout: deadlineMs }).toEqual([]);
+  const store = storeOf(cluster, entry);
+  // A new cluster stores small blocks as rows from its first add.
+  for (const { name } of cluster.nodes) expect(storeOf(cluster, name).fileKeys()).toEqual([]);
+  for (const key of store.keys()) store.remove(key);
+  expect(lackingCopies(cluster, cids).length).toBeGreaterThan(0);
+  await expect.poll(() => lackingCopies(cluster, cids), { timeout: deadlineMs }).toEqual([]);
 
   const unpin = (query: string) => post(cluster, entry, `/v1/pins/batch${query}`, { unpin: cids });
   expect(await (await unpin('')).json()).toMatchObject({ code: 'needs-confirmation' });

@@ -1,10 +1,10 @@
 /** A burst of small files for three real agents, and what their disks hold afterwards. */
 import { randomBytes } from 'node:crypto';
-import { globSync } from 'node:fs';
 import { join } from 'node:path';
+import { CID } from 'multiformats/cid';
 import { expect, onTestFinished } from 'vitest';
-import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
 import { type Cluster, createCluster, until } from './cluster.ts';
+import { embeddedBlocks, keyOf } from './stored-blocks.ts';
 
 export const names = ['master-1', 'master-2', 'worker-1'];
 export const deadlineMs = 90_000;
@@ -40,16 +40,14 @@ export async function burst(cluster: Cluster, name: string, count: number, cids:
   await Promise.all(Array.from({ length: 8 }, lane));
 }
 
-export const blockFilesOf = (cluster: Cluster, name: string): string[] =>
-  globSync(join(cluster.node(name).data, 'content/blocks/*/*.data'));
+export const storeOf = (cluster: Cluster, name: string) =>
+  embeddedBlocks(join(cluster.node(name).data, 'content'));
 
-/** The CIDs that have fewer than two block files on the running nodes. */
-export function lackingFiles(cluster: Cluster, cids: readonly string[]): string[] {
+/** The CIDs whose block is stored on fewer than two of the running nodes. */
+export function lackingCopies(cluster: Cluster, cids: readonly string[]): string[] {
   const running = names.filter((name) => cluster.node(name).running());
-  const files = running.flatMap((name) => blockFilesOf(cluster, name));
-  const byName = Map.groupBy(files, (path) => path.split('/').at(-1));
-  const copiesOf = (cid: string) => byName.get(`${blockKey(parseCid(cid, 'cid'))}.data`) ?? [];
-  return cids.filter((cid) => copiesOf(cid).length < 2);
+  const stored = running.map((name) => new Set(storeOf(cluster, name).keys()));
+  return cids.filter((cid) => stored.filter((keys) => keys.has(keyOf(CID.parse(cid)))).length < 2);
 }
 
 /** Waits until the leader calls every pin verified, and checks that against the disks. */
@@ -60,5 +58,5 @@ export async function expectAllCopied(cluster: Cluster, cids: readonly string[])
     return (pins >= cids.length && underReplicated === 0 && checking === 0) || null;
   };
   await until('all pins are verified', isVerified, { deadlineMs, seen: summary });
-  expect(lackingFiles(cluster, cids)).toEqual([]);
+  expect(lackingCopies(cluster, cids)).toEqual([]);
 }

@@ -16,6 +16,7 @@ export async function addFile(
   name: string,
   min: number,
   max: number,
+  bytes = 50_000,
 ): Promise<string> {
   const response = await fetch(`${of.node(name).url}/v1/content?name=file&min=${min}&max=${max}`, {
     method: 'POST',
@@ -23,7 +24,7 @@ export async function addFile(
       authorization: `Bearer ${of.token(name)}`,
       'content-type': 'application/octet-stream',
     },
-    body: Buffer.alloc(50_000, `${name}${performance.now()}`),
+    body: Buffer.alloc(bytes, `${name}${performance.now()}`),
   });
   const body = (await response.json()) as { cid?: string };
   if (body.cid === undefined) throw new Error(`not added: ${JSON.stringify(body)}`);

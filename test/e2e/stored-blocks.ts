@@ -1,47 +1,109 @@
 /**
- * Reads what a node really stores, from the block files of its own store or of its managed kubo.
- * It shares no code with the agent, so that it can judge it.
+ * Reads and damages what a node really stores: the rows and block files of its own store, or the
+ * files of its managed kubo. It shares no code with the agent, so that it can judge it.
  */
 import { hash } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { code as dagPbCode, decode } from '@ipld/dag-pb';
 import { base32upper } from 'multiformats/bases/base32';
 import { CID } from 'multiformats/cid';
 
+/** A CID, or the key under which the embedded store keeps its block. */
+type Name = CID | string;
+
 export interface StoredBlocks {
-  /** The file of a block, whether it exists or not. */
-  pathOf(cid: CID): string;
-  /** Whether the file is there and has the right hash. */
+  /** The stored bytes, whole or not; null if there are none. */
+  read(block: Name): Buffer | null;
+  /** Whether the block is there and has the right hash. */
   has(cid: CID): boolean;
+  /** Replaces the bytes of a stored block, in its row or its file. */
+  overwrite(block: Name, bytes: Uint8Array | string): void;
+  /** Throws if the block is not stored, unless `force` is set. */
+  remove(block: Name, options?: { force: boolean }): void;
 }
 
-export function storedBlocks(data: string, engine: 'embedded' | 'kubo' = 'embedded'): StoredBlocks {
+export const keyOf = (block: Name): string =>
+  typeof block === 'string' ? block : base32upper.encode(block.multihash.bytes);
+
+export const rowFileIn = (dir: string): string => join(dir, 'blocks/rows/blocks.sqlite');
+
+/** Runs one statement on the rows. A file that is missing or still being created has none. */
+function query(path: string | null, text: string, ...values: SQLInputValue[]) {
+  if (path === null || !existsSync(path)) return [];
+  try {
+    using db = new DatabaseSync(path, { readOnly: text.startsWith('SELECT'), timeout: 10_000 });
+    return db.prepare(text).all(...values);
+  } catch (thrown) {
+    if (!existsSync(path) || `${thrown}`.includes('no such table')) return [];
+    throw thrown;
+  }
+}
+
+function unlessMissing<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (thrown) {
+    if ((thrown as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    throw thrown;
+  }
+}
+
+function blocksIn(rowFile: string | null, pathOf: (key: string) => string): StoredBlocks {
   /** Files that were found whole, by their identity and time of change. */
   const whole = new Set<string>();
 
-  function pathOf({ multihash }: CID): string {
-    const key = base32upper.encode(multihash.bytes);
-    if (engine === 'embedded') return join(data, 'content/blocks', key.slice(-2), `${key}.data`);
-    return join(data, 'daemons/ipfs/home/blocks', key.slice(-3, -1), `${key.slice(1)}.data`);
+  function rowOf(block: Name): Buffer | null {
+    const [row] = query(rowFile, 'SELECT data FROM blocks WHERE key = ?', keyOf(block));
+    return row === undefined ? null : Buffer.from(row.data as Uint8Array);
   }
 
   function has(cid: CID): boolean {
-    const path = pathOf(cid);
-    try {
+    const isWhole = (bytes: Buffer) => hash('sha256', bytes, 'buffer').equals(cid.multihash.digest);
+    const row = rowOf(cid);
+    if (row !== null) return isWhole(row);
+    const path = pathOf(keyOf(cid));
+    const found = unlessMissing(() => {
       const { ino, ctimeMs } = statSync(path);
       const version = `${path} ${ino} ${ctimeMs}`;
-      if (whole.has(version)) return true;
-      if (!hash('sha256', readFileSync(path), 'buffer').equals(cid.multihash.digest)) return false;
-      whole.add(version);
-      return true;
-    } catch (thrown) {
-      if ((thrown as NodeJS.ErrnoException).code === 'ENOENT') return false;
-      throw thrown;
-    }
+      if (!whole.has(version) && isWhole(readFileSync(path))) whole.add(version);
+      return whole.has(version);
+    });
+    return found === true;
   }
 
-  return { pathOf, has };
+  return {
+    read: (block) => rowOf(block) ?? unlessMissing(() => readFileSync(pathOf(keyOf(block)))),
+    has,
+    overwrite: (block, bytes) => {
+      const update = 'UPDATE blocks SET data = ? WHERE key = ? RETURNING id';
+      if (query(rowFile, update, Buffer.from(bytes), keyOf(block)).length === 0)
+        writeFileSync(pathOf(keyOf(block)), bytes);
+    },
+    remove: (block, options) => {
+      const rows = query(rowFile, 'DELETE FROM blocks WHERE key = ? RETURNING id', keyOf(block));
+      rmSync(pathOf(keyOf(block)), { force: rows.length > 0 || options?.force === true });
+    },
+  };
+}
+
+/** The embedded store in the folder `dir`. */
+export function embeddedBlocks(dir: string) {
+  const rowKeys = (): string[] =>
+    query(rowFileIn(dir), 'SELECT key FROM blocks').map(({ key }) => String(key));
+  const fileKeys = (): string[] =>
+    globSync(join(dir, 'blocks/*/*.data')).map((path) => basename(path, '.data'));
+  const pathOf = (key: string): string => join(dir, 'blocks', key.slice(-2), `${key}.data`);
+  const keys = (): string[] => [...new Set([...rowKeys(), ...fileKeys()])].sort();
+  return { ...blocksIn(rowFileIn(dir), pathOf), rowKeys, fileKeys, keys, pathOf };
+}
+
+/** The store of the node with the data folder `data`. */
+export function storedBlocks(data: string, engine: 'embedded' | 'kubo' = 'embedded'): StoredBlocks {
+  if (engine === 'embedded') return embeddedBlocks(join(data, 'content'));
+  const folder = join(data, 'daemons/ipfs/home/blocks');
+  return blocksIn(null, (key) => join(folder, key.slice(-3, -1), `${key.slice(1)}.data`));
 }
 
 /** All blocks below a root, read from any of these stores; null if one of them is in none. */
@@ -51,7 +113,9 @@ export function blocksOf(root: string, stores: readonly StoredBlocks[]): CID[] |
     const store = stores.find((one) => one.has(cid));
     if (store === undefined) return null;
     if (cid.code !== dagPbCode) continue;
-    for (const { Hash } of decode(readFileSync(store.pathOf(cid))).Links)
+    const bytes = store.read(cid);
+    if (bytes === null) return null;
+    for (const { Hash } of decode(bytes).Links)
       found.set(Hash.toString(), CID.parse(Hash.toString()));
   }
   return [...found.values()];

@@ -3,7 +3,7 @@
  * hard state, catalog and events, its snapshots and backups. A new field may appear in what is
  * read; what was there stays as it was. `node scripts/record-formats.mjs` records a new version.
  */
-import { existsSync, readdirSync } from 'node:fs';
+import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
@@ -12,7 +12,7 @@ import { read, readBackup, readFolder, readJson, readSnapshotFile } from './read
 import { type Sample, samples } from './samples.ts';
 
 const folder = fileURLToPath(new URL('../fixtures/formats', import.meta.url));
-const versions = existsSync(folder) ? readdirSync(folder).sort() : [];
+const versions = globSync('[0-9]*', { cwd: folder }).sort();
 
 interface Recorded {
   readonly decoder: Sample['decoder'];

@@ -2,10 +2,13 @@
  * Each released version creates a cluster of three nodes. The current build then replaces it node by
  * node under constant writes. No data and no public name may be lost.
  */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
 import { addFile, copiesWhere } from '../e2e/pins.ts';
+import { rowFileIn } from '../e2e/stored-blocks.ts';
 import { compare, createWriter, readIndex } from '../e2e/writer.ts';
 import { programOfCommit, releasedCommits } from './releases.ts';
 import { metricsOf, routesOf, statusFieldsOf } from './surface.ts';
@@ -100,10 +103,14 @@ test.for(releases)(
     };
     const files = new Map<string, string>();
     const addFileOn = async (name: string): Promise<void> => {
-      const cid = await addFile(cluster, name, 3, 3);
-      files.set(cid, await download(cluster, name, cid));
-      await copiesWhere(cluster, cid, 'three', (holders) => holders.length === 3);
+      for (const bytes of [50_000, 1000]) {
+        const cid = await addFile(cluster, name, 3, 3, bytes);
+        files.set(cid, await download(cluster, name, cid));
+        await copiesWhere(cluster, cid, 'three', (holders) => holders.length === 3);
+      }
     };
+    const nodesWithRows = (): string[] =>
+      names.filter((name) => existsSync(rowFileIn(join(cluster.node(name).data, 'content'))));
 
     await moreWrites();
     await addFileOn('worker-1');
@@ -124,6 +131,7 @@ test.for(releases)(
       );
       await cluster.signal(name, 'SIGTERM');
       await moreWrites();
+      expect(nodesWithRows()).toEqual([]);
       upgraded.add(name);
       cluster.start(name);
       await cluster.voters(3);
@@ -132,6 +140,7 @@ test.for(releases)(
       await addFileOn(name);
     }
     await writer.stop();
+    expect(nodesWithRows()).toEqual(names);
 
     expect(await identities()).toEqual(identitiesBefore);
     for (const name of names) {

@@ -1,24 +1,23 @@
 /**
- * Opens the local parts of the embedded engine: block files, block table and pin table. They work
+ * Opens the local parts of the embedded engine: blocks, block table and pin table. They work
  * without the content thread or a running agent, which is how a restore imports a backup's blocks
  * into a new folder.
  */
 import { mkdirSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { createSemaphore } from '../../system/semaphore.ts';
+import { present } from '../../base/assert.ts';
 import { type CarStats, readCar } from '../formats/car-file.ts';
 import { parseCid } from '../formats/cid-text.ts';
 import { listDag } from '../formats/dag.ts';
 import { createBlockStore } from '../stores/block-store.ts';
 import { type ContentDb, openContentDb } from '../stores/content-db.ts';
-import { type BlockFiles, createBlockFiles } from '../stores/embedded/block-files.ts';
-import { matchFiles } from '../stores/embedded/store-watch.ts';
+import type { BlockFiles } from '../stores/embedded/block-files.ts';
+import { openLocalStore } from '../stores/embedded/local-store.ts';
 import { createGeneration } from '../stores/generation.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
 import { createPinTable } from './pin-table.ts';
 import { createVerifiedBlocks } from './verified-blocks.ts';
 
-const diskLanesMax = 2; // of libuv's four threads; the others are the consensus log's
 const reserveBytesDefault = 256 * 1024 * 1024;
 
 export interface StorageDeps {
@@ -49,23 +48,33 @@ export function reserveOf(options: Pick<EmbeddedOptions, 'reserveBytes' | 'roomF
 export function openStorage(
   /** `files` keeps the blocks' bytes somewhere other than in files. */
   deps: StorageDeps & { readonly files?: (db: ContentDb) => BlockFiles },
-  options: Pick<EmbeddedOptions, 'dir' | 'reserveBytes' | 'roomFor' | 'storeBytesMax'>,
+  options: Pick<
+    EmbeddedOptions,
+    'dir' | 'reserveBytes' | 'roomFor' | 'storeBytesMax' | 'writesRows'
+  >,
 ) {
   mkdirSync(options.dir, { recursive: true, mode: 0o700 });
   const { storeBytesMax = null } = options;
-  const db = openContentDb(options.dir);
-  const lanes = createSemaphore(diskLanesMax);
-  const files = deps.files?.(db) ?? createBlockFiles({ lanes }, { dir: options.dir });
-  const hasFiles = deps.files === undefined;
-  const blocksLost = hasFiles ? matchFiles(db, options.dir, Date.now()) : 0;
   const monoMs = (): number => performance.now();
   const diskFree = (): number => (deps.diskFree ?? statDiskFree)(options.dir);
+  const tables = openContentDb(options.dir);
+  const { local, damage } =
+    deps.files === undefined
+      ? openLocalStore({ db: tables, diskFree }, options.dir)
+      : { local: null, damage: [] };
+  local?.setWritesRows(options.writesRows ?? true);
+  const close = (): void => {
+    local?.close();
+    tables.close();
+  };
+  const db: ContentDb = { ...tables, close };
+  const files = deps.files?.(db) ?? present(local, 'the local blocks');
   const generation = createGeneration({ db, monoMs }, options);
   const store = createBlockStore(
     { db, files, generation, monoMs, diskFree },
     { reserveBytes: () => reserveOf(options), storeBytesMax },
   );
-  return { db, files, store, table: createPinTable(db), generation, monoMs, hasFiles, blocksLost };
+  return { db, files, store, table: createPinTable(db), generation, monoMs, local, damage };
 }
 
 /** Puts a CAR into the engine's folder `dir`, whose agent must not run, and pins its roots. */

@@ -1,11 +1,10 @@
 /**
  * Stores this node's blocks and makes them durable in batches. `put` starts the write and returns
  * while a bounded number of bytes is in flight. `flush` resolves once all earlier puts are written,
- * their folders are fsynced and their rows are inserted. Only then may a pin become `pinned`. A
- * holder (an add or a pin in progress) protects its blocks from garbage collection until it
- * releases them.
+ * synced and listed in the table. Only then may a pin become `pinned`. A holder (an add or a pin in
+ * progress) protects its blocks from garbage collection until it releases them.
  */
-import { setImmediate as nextTurn, setTimeout as wait } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { AgentError, systemCode } from '../../base/error.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
 import type { ContentDb } from './content-db.ts';
@@ -15,7 +14,6 @@ import type { Generation } from './generation.ts';
 
 const writingBytesMax = 8 * 1024 * 1024;
 const freshBlocksMax = 1024;
-const gatherMs = 8;
 
 export interface BlockStore {
   has(key: BlockKey): boolean;
@@ -25,7 +23,7 @@ export interface BlockStore {
   put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
   /** Protects a stored block from garbage collection. */
   hold(holder: number, key: BlockKey): void;
-  /** Indexes, with the next flush, a block file that has no row. Returns false otherwise. */
+  /** Indexes, with the next flush, a stored block that the table lacks. Returns false otherwise. */
   adopt(holder: number, key: BlockKey): boolean;
   flush(holder: number): Promise<void>;
   /** Like flush, but a failure of the holder's writes is not thrown: it is about to be dropped. */
@@ -38,7 +36,7 @@ export interface BlockStore {
   isWriting(key: BlockKey): boolean;
   /** True while the block is being written, is held in memory only, or is being deleted. */
   busy(key: BlockKey): boolean;
-  /** Deletes rows first, then files. The caller must ensure that nothing refers to them. */
+  /** Deletes records first, then bytes. The caller must ensure that nothing refers to them. */
   remove(keys: readonly BlockKey[]): Promise<void>;
   bytesFree(): number;
   totals(): { bytes: number; blocks: number };
@@ -189,11 +187,11 @@ export function createBlockStore(
     const done = [...fresh].filter(([, entry]) => entry.written);
     const holds = [...freshHolds].map(([holder, keys]) => [holder, [...keys]] as const);
     if (done.length > 0) {
-      await deps.files.syncFolders();
+      await deps.files.sync();
       deps.generation.raise();
     }
-    // The commit that completes a pin syncs these rows too. Until then a crash may lose them, which
-    // leaves files without rows.
+    // The commit that completes a pin syncs these records too. Until then a crash may lose them,
+    // which leaves blocks without records.
     deps.db.together(() => {
       for (const [key, entry] of done) insertBlock.run(key, entry.bytes);
       for (const [holder, keys] of holds) for (const key of keys) insertHold.run(holder, key);
@@ -219,16 +217,15 @@ export function createBlockStore(
     }
   }
 
-  /** Other work in progress will soon flush too. Its later steps then come in groups as well. */
-  const gather = (): Promise<void> => (freshHolds.size > 1 ? wait(gatherMs) : nextTurn());
-
   /** All callers that arrive during one flush share the next. */
   function settle(): Promise<void> {
     if (nextFlush !== null) return nextFlush;
-    nextFlush = flushing.then(gather).then(() => {
-      nextFlush = null;
-      return flushNow();
-    });
+    nextFlush = flushing
+      .then(() => nextTurn())
+      .then(() => {
+        nextFlush = null;
+        return flushNow();
+      });
     flushing = nextFlush.catch(() => undefined); // the callers of that flush get the error
     return nextFlush;
   }
@@ -244,7 +241,7 @@ export function createBlockStore(
     deleteHolds.run(holder);
   }
 
-  /** The row stays because pin lists refer to it. A negative size marks the block as lost. */
+  /** The record stays because pin lists refer to it. A negative size marks the block as lost. */
   async function forget(key: BlockKey): Promise<void> {
     const bytes = bytesOf(key);
     if (bytes === null || fresh.has(key)) return;

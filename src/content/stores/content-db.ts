@@ -2,9 +2,9 @@
  * The content thread's SQLite database. It records the durable blocks, the ordered block list of
  * each pin, and the holds of work in progress.
  *
- * Invariant: a block's file and directory entry are fsynced before its row in `blocks` is
- * committed, and the row is deleted before the file. A file without a row is a leftover and is
- * never trusted, unless the table is new or outdated (orphan-blocks.ts).
+ * Invariant: a block's bytes are synced before its record in `blocks` is committed, and the record
+ * is deleted before the bytes. Bytes without a record are a leftover and are never trusted, unless
+ * the table is new or outdated (orphan-blocks.ts).
  */
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -50,22 +50,20 @@ export interface ContentDb {
   durably<T>(work: () => T): T;
   /** Runs `work` in one transaction that a power loss may undo as a whole. */
   together<T>(work: () => T): T;
-  /** Like `durably`, but calls that come together share one transaction and one fsync. */
+  /**
+   * Like `durably`, but the calls of one turn of the event loop share a transaction and an fsync.
+   * That fsync blocks, so that no reader sees a state that a power loss could undo.
+   */
   soon(work: () => void): Promise<void>;
   close(): void;
 }
 
-export function openContentDb(dir: string): ContentDb {
-  const sql = new DatabaseSync(join(dir, 'content.sqlite'));
-  sql.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -2000;');
-  sql.exec(schema);
-  // Holds of adds (negative holders) ended with the previous process. Holds of pins persist.
-  sql.exec('DELETE FROM holds WHERE holder < 0');
-
+/** Returns a function that runs its argument in one transaction. */
+export function transactionsOf(sql: DatabaseSync): ContentDb['together'] {
   const begin = sql.prepare('BEGIN IMMEDIATE');
   const end = sql.prepare('COMMIT');
 
-  function together<T>(work: () => T): T {
+  return (work) => {
     begin.run();
     try {
       const result = work();
@@ -76,7 +74,17 @@ export function openContentDb(dir: string): ContentDb {
       if (sql.isTransaction) sql.exec('ROLLBACK');
       throw thrown;
     }
-  }
+  };
+}
+
+export function openContentDb(dir: string): ContentDb {
+  const sql = new DatabaseSync(join(dir, 'content.sqlite'));
+  sql.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -2000;');
+  sql.exec(schema);
+  // Holds of adds (negative holders) ended with the previous process. Holds of pins persist.
+  sql.exec('DELETE FROM holds WHERE holder < 0');
+
+  const together = transactionsOf(sql);
 
   function durably<T>(work: () => T): T {
     sql.exec('PRAGMA synchronous = FULL');

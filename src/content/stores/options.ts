@@ -27,6 +27,8 @@ export interface EmbeddedOptions {
   readonly roomFor?: DatabaseSpace;
   /** Limit on the bytes of all blocks; null: only the disk limits them. @default null */
   readonly storeBytesMax?: number | null;
+  /** Whether new small blocks become rows, which releases before 0.3 can't read. @default true */
+  readonly writesRows?: boolean;
   /** Set if this machine has a kubo. */
   readonly kubo?: KuboOptions | undefined;
   /** Base URLs of trustless gateways that pins may fetch from. @default none */

@@ -200,6 +200,7 @@ function handlersOf(service: ContentService): OperationHandlers {
     setProviders: (providers) => done(() => service.setProviders(providers)),
     setNetworkKeys: (keys) => done(() => service.setNetworkKeys(keys)),
     setKubo: (link) => done(() => service.setKubo(link)),
+    setWritesRows: (writesRows) => done(() => service.setWritesRows(writesRows)),
     pin: (cids) => done(() => service.pin(cids)),
     unpin: async (cid) => {
       await service.unpin(cid);

@@ -85,7 +85,7 @@ async function* asEntry(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddE
 export function createEmbeddedEngine(
   deps: EngineDeps,
   options: EmbeddedOptions,
-): ContentEngine & { setKubo(link: KuboLink): void } {
+): ContentEngine & { setKubo(link: KuboLink): void; setWritesRows(writesRows: boolean): void } {
   const listeners = new Set<(status: PinStatus) => void>();
   const deathsMs: Ms[] = [];
   const streamedAdds = createSemaphore(streamedAddsMax);
@@ -95,7 +95,7 @@ export function createEmbeddedEngine(
   let ready: Promise<void> | null = null;
   let provider: Provider | null = null;
   let providers: readonly Provider[] = [];
-  let { networkKey, kubo } = options;
+  let { networkKey, kubo, writesRows = true } = options;
   let stopping = false;
   let refusal: AgentError | null = null;
   let restartTimer: NodeJS.Timeout | null = null;
@@ -170,7 +170,7 @@ export function createEmbeddedEngine(
     };
     let made: ReturnType<typeof spawnContentWorker>;
     try {
-      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo });
+      made = (deps.spawn ?? spawnContentWorker)({ ...options, networkKey, kubo, writesRows });
     } catch (thrown) {
       // The system cannot create a thread now.
       dead(errorText(thrown));
@@ -197,6 +197,7 @@ export function createEmbeddedEngine(
         pendingMax: Infinity,
       });
     });
+    await call('setWritesRows', [writesRows]);
     if (kubo !== undefined) await call('setKubo', [kubo.link]);
     if (providers.length > 0) await call('setProviders', [providers]);
   }
@@ -294,6 +295,12 @@ export function createEmbeddedEngine(
       kubo &&= { ...kubo, link };
       // A thread that is not up gets the link when it is.
       call('setKubo', [link]).catch(() => undefined);
+    },
+    setWritesRows: (next) => {
+      if (next === writesRows) return;
+      writesRows = next;
+      // A thread that is not up is told when it is.
+      call('setWritesRows', [next]).catch(() => undefined);
     },
     start: () => {
       ready ??= open();

@@ -42,6 +42,7 @@ export interface Operations {
   setProviders(providers: readonly Provider[]): null;
   setNetworkKeys(keys: NetworkKeys): null;
   setKubo(link: KuboLink): null;
+  setWritesRows(writesRows: boolean): null;
   pin(cids: readonly CidText[]): null;
   unpin(cid: CidText): null;
   pins(after?: CidText | null, limit?: number): PinStatus[];

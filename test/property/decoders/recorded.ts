@@ -1,5 +1,5 @@
 /** What released versions said and wrote, as `test/fixtures/formats` has it, by its decoder. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { globSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readSnapshot } from '../../../src/store/snapshot-file.ts';
 
@@ -48,13 +48,15 @@ function forestAnswers(): Uint8Array[] {
 /** Each of them is valid. */
 export function recordedFor(name: string): Uint8Array[] {
   if (name === 'lotusStock') return forestAnswers();
-  return readdirSync(folder).flatMap((version) => {
-    const path = join(folder, version);
-    const read = files[name];
-    if (read !== undefined) return [read(path)];
-    const said = JSON.parse(readFileSync(join(path, 'messages.json'), 'utf8')) as Message[];
-    return said
-      .filter(({ decoder }) => messages[decoder] === name)
-      .map(({ hex }) => Buffer.from(hex, 'hex'));
-  });
+  return globSync('[0-9]*', { cwd: folder })
+    .sort()
+    .flatMap((version) => {
+      const path = join(folder, version);
+      const read = files[name];
+      if (read !== undefined) return [read(path)];
+      const said = JSON.parse(readFileSync(join(path, 'messages.json'), 'utf8')) as Message[];
+      return said
+        .filter(({ decoder }) => messages[decoder] === name)
+        .map(({ hex }) => Buffer.from(hex, 'hex'));
+    });
 }

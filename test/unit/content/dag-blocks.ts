@@ -1,13 +1,12 @@
-/** Builds DAGs by hand, and reads a store's files directly. */
+/** Builds DAGs by hand, and reads a store directly. */
 import { hash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { encode as encodeCbor } from '@ipld/dag-cbor';
 import { encode, prepare } from '@ipld/dag-pb';
 import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { create } from 'multiformats/hashes/digest';
-import { blockKey, dagPbCode, rawCode } from '../../../src/content/formats/cid-text.ts';
+import { dagPbCode, rawCode } from '../../../src/content/formats/cid-text.ts';
+import { embeddedBlocks } from '../../e2e/stored-blocks.ts';
 
 export interface Block {
   readonly cid: CID;
@@ -79,10 +78,5 @@ export const carBytes = (blocks: readonly Block[]): Buffer =>
     ...blocks.map(({ cid, bytes }) => section(cid.bytes, bytes)),
   ]);
 
-export function fileOf(dir: string, { cid }: Block): string {
-  const key = blockKey(cid);
-  return join(dir, 'blocks', key.slice(-2), `${key}.data`);
-}
-
-export const isStored = (dir: string, block: Block): boolean =>
-  existsSync(fileOf(dir, block)) && readFileSync(fileOf(dir, block)).equals(block.bytes);
+export const isStored = (dir: string, { cid, bytes }: Block): boolean =>
+  embeddedBlocks(dir).read(cid)?.equals(bytes) === true;

@@ -1,5 +1,4 @@
 /** A copy is whole, or it is known not to be. */
-import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { Readable } from 'node:stream';
@@ -10,15 +9,8 @@ import { readCar } from '../../../src/content/formats/car-file.ts';
 import { blockKey } from '../../../src/content/formats/cid-text.ts';
 import { importBlocks } from '../../../src/content/pins/content-storage.ts';
 import { pinHere, readAll } from '../../conformance/content.ts';
-import {
-  type Block,
-  carBytes,
-  fileBlock,
-  fileOf,
-  folderBlock,
-  isStored,
-  rawBlock,
-} from './dag-blocks.ts';
+import { embeddedBlocks } from '../../e2e/stored-blocks.ts';
+import { type Block, carBytes, fileBlock, folderBlock, isStored, rawBlock } from './dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, meet, type Open } from './engine-fixture.ts';
 
 let place: EngineFixture;
@@ -89,7 +81,7 @@ describe('a block list that omits blocks', () => {
     await first.stop();
     const keys = leaves.map((leaf) => `'${blockKey(leaf.cid)}'`).join();
     shorten(first.dir, areCollected ? `DELETE FROM blocks WHERE key IN (${keys})` : '');
-    if (areCollected) for (const leaf of leaves) rmSync(fileOf(first.dir, leaf));
+    if (areCollected) for (const leaf of leaves) embeddedBlocks(first.dir).remove(leaf.cid);
     return place.openHere('a');
   }
 
@@ -124,10 +116,15 @@ describe('a block list that omits blocks', () => {
   });
 });
 
+const corrupt = (dir: string, block: Block) => embeddedBlocks(dir).overwrite(block.cid, 'rot');
+const remove = (dir: string, block: Block) => embeddedBlocks(dir).remove(block.cid);
+
 describe.each([
-  ['corrupt', (path: string) => writeFileSync(path, 'rot')],
-  ['missing', (path: string) => rmSync(path)],
-])('a %s block', (_, harm) => {
+  ['corrupt row', corrupt, true],
+  ['missing row', remove, true],
+  ['corrupt file', corrupt, false],
+  ['missing file', remove, false],
+])('a %s', (_, harm, writesRows) => {
   const reads: Record<string, (node: Open, peer: Open) => Promise<unknown>> = {
     cat: ({ engine }) => readAll(engine.cat(cid, 'b', soon)),
     block: ({ engine }) => engine.block({ cid: `${file.cid}`, root: null }, soon),
@@ -140,11 +137,11 @@ describe.each([
   };
 
   test.each(Object.entries(reads))('that %s reads is reported once', async (_name, read) => {
-    const node = await place.openHere('a');
+    const node = await place.openHere('a', { writesRows });
     const peer = await place.openHere('b');
     meet(node, peer);
     await add(node.engine);
-    harm(fileOf(node.dir, file));
+    harm(node.dir, file);
     for (let i = 0; i < 2; i++) await read(node, peer).catch(() => undefined);
     expect(node.damage).toMatchObject([{ what: 'block' }]);
     expect((await statusOf(node))?.state).not.toBe('pinned');
@@ -152,10 +149,10 @@ describe.each([
   });
 
   test('is replaced when a backup is restored over it', async () => {
-    const node = await place.openHere('a');
+    const node = await place.openHere('a', { writesRows });
     await add(node.engine);
     await node.stop();
-    harm(fileOf(node.dir, leaves[0]));
+    harm(node.dir, leaves[0]);
     await importBlocks(node.dir, Readable.from([carBytes(blocks)]), Date.now());
     expect(isWhole(node)).toBe(true);
   });

@@ -14,7 +14,11 @@ async function openEngine(content: Partial<Config['content']>, events: string[] 
   const config = loadConfig({ file: null, env: {}, flags, certified: () => ({}) });
   const engine = createNodeEngine(
     {
-      node: { networkKeys: { keys: () => 'ef'.repeat(32), onChange: () => undefined } },
+      node: {
+        networkKeys: { keys: () => 'ef'.repeat(32), onChange: () => undefined },
+        directory: { onChange: () => undefined },
+      },
+      mayWriteRows: async () => true,
       config: { ...config, content: { ...config.content, ...content } },
       folder: { contentDir: join(dir, 'content'), catalogDir: dir },
       event: (type: string) => events.push(type),

@@ -1,7 +1,7 @@
 /**
  * Stores block files in the layout of blockstore-fs: the last two letters of a name select the
  * folder. A write goes to a file in `tmp/`, which is fdatasynced and renamed. The directory entry
- * is durable only after `syncFolders`. A semaphore limits concurrent disk operations. Leftovers of
+ * is durable only after `sync`. A semaphore limits concurrent disk operations. Leftovers of
  * crashed writes are removed at startup.
  */
 import {
@@ -24,23 +24,24 @@ import { AgentError, systemCode } from '../../../base/error.ts';
 import type { Semaphore } from '../../../system/semaphore.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
 
-const fdatasync = promisify(fdatasyncCallback);
+export const fdatasync: (fd: number) => Promise<void> = promisify(fdatasyncCallback);
 const fsync = promisify(fsyncCallback);
 const extension = '.data';
 /** Up to this size, a read in the thread pool costs several times more than a blocking one. */
 const smallBytesMax = 16 * 1024;
 
+/** Where the bytes of blocks are kept: in files, in files and rows, or in kubo. */
 export interface BlockFiles {
-  /** Writes and fdatasyncs; the name is durable only after `syncFolders`. */
+  /** The block is durable only after `sync`. */
   write(key: BlockKey, bytes: Uint8Array): Promise<void>;
-  /** The bytes; throws `not-found` when there is no such file. */
+  /** The bytes; throws `not-found` when there is no such block. */
   read(key: BlockKey, bytes: number): Promise<Uint8Array>;
   remove(key: BlockKey): Promise<void>;
-  /** Size of a file that is there already, or null; its name is durable after `syncFolders`. */
+  /** Size of a block that is there already, or null. It is durable after `sync`. */
   found(key: BlockKey): number | null;
-  /** fsyncs every folder that got a new name since the last call. */
-  syncFolders(): Promise<void>;
-  /** Keys of all block files, in no order. */
+  /** Makes all finished writes durable. Calls must not overlap. */
+  sync(): Promise<void>;
+  /** Keys of all blocks, in no order. */
   keys(): AsyncIterable<BlockKey>;
 }
 
@@ -156,7 +157,7 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
     return stat.size;
   }
 
-  async function syncFolders(): Promise<void> {
+  async function sync(): Promise<void> {
     const paths = [...unsynced];
     unsynced.clear();
     try {
@@ -176,5 +177,5 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
     }
   }
 
-  return { write, read, remove, found, syncFolders, keys };
+  return { write, read, remove, found, sync, keys };
 }

@@ -2,14 +2,15 @@
  * Notices that the store was deleted or replaced while it is open, for example by `rm -rf` or by a
  * disk that was mounted late. The open table then describes files that are not there, or writes to
  * a file that nobody will read again. The cure is to open the store anew and compare it with its
- * block files.
+ * blocks.
  */
-import { closeSync, existsSync, openSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
 import { AgentError } from '../../../base/error.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import type { ContentDb } from '../content-db.ts';
-import { blockFileOf, blockFoldersOf } from './block-files.ts';
+import { blockFoldersOf } from './block-files.ts';
+import { rowBytesMax } from './block-rows.ts';
+import type { LocalBlocks } from './local-blocks.ts';
+import { watchPaths } from './path-watch.ts';
 
 const samples = 16;
 const pageLimit = 2000;
@@ -17,52 +18,17 @@ const pageLimit = 2000;
 export interface StoreWatch {
   /** Throws `unavailable` once the store on the disk is not the one that is open. */
   check(): void;
-  /** The same without a look at any block file, cheap enough for every add. */
+  /** The same without a look at any block, cheap enough for every add. */
   checkOpenFiles(): void;
   close(): void;
 }
 
-/** The files of a few random blocks that the table lists as stored. */
-function sampleFiles({ sql }: ContentDb, dir: string): string[] {
-  const lastId = Number(sql.prepare('SELECT max(id) AS id FROM blocks').get()?.id);
-  const from = sql.prepare('SELECT key, bytes FROM blocks WHERE id >= ? LIMIT 1');
-  const rows = Array.from({ length: samples }, () => from.get(Math.ceil(Math.random() * lastId)));
-  return rows.flatMap((row) => (Number(row?.bytes) >= 0 ? blockFileOf(dir, `${row?.key}`) : []));
-}
-
-function identityOf(path: string): string | null {
-  const stat = statSync(path, { bigint: true, throwIfNoEntry: false });
-  return stat === undefined ? null : `${stat.dev}:${stat.ino}`;
-}
-
-/** `hasFiles`: the blocks are files in `dir`, and not in kubo. */
-export function watchStore(db: ContentDb, dir: string, hasFiles: boolean): StoreWatch {
-  const folders = [dir, ...(hasFiles ? Object.values(blockFoldersOf(dir)) : [])];
-  // While a folder is open, a new one cannot get its inode number. SQLite holds its own files.
-  const held = folders.map((folder) => openSync(folder, 'r'));
+/** `local`: null if the blocks are in kubo. */
+export function watchStore(db: ContentDb, dir: string, local: LocalBlocks | null): StoreWatch {
+  const folders = [dir, ...(local === null ? [] : Object.values(blockFoldersOf(dir)))];
   const table = db.sql.location() ?? '';
-  const opened = [...folders, table, `${table}-wal`].map((path) => ({
-    path,
-    id: identityOf(path),
-  }));
+  const { findReplaced, close } = watchPaths(folders, [table, `${table}-wal`]);
   let gone: string | null = null;
-
-  function findReplaced(): string | null {
-    for (const { path, id } of opened) {
-      const now = identityOf(path);
-      if (now === id) continue;
-      const kind = folders.includes(path) ? 'folder' : 'file';
-      return `${path} was ${now === null ? 'deleted' : `replaced by another ${kind}`}`;
-    }
-    return null;
-  }
-
-  function findEmptied(): string | null {
-    // The store never removes the subfolders of `blocks`.
-    const subfolders = hasFiles ? sampleFiles(db, dir).map(dirname) : [];
-    const missing = subfolders.find((folder) => !existsSync(folder));
-    return missing === undefined ? null : `${missing} was deleted`;
-  }
 
   function throwIfGone(find: () => string | null): void {
     gone ??= find();
@@ -70,23 +36,42 @@ export function watchStore(db: ContentDb, dir: string, hasFiles: boolean): Store
   }
 
   return {
-    check: () => throwIfGone(() => findReplaced() ?? findEmptied()),
+    check: () => throwIfGone(() => findReplaced() ?? local?.findDamage() ?? null),
     checkOpenFiles: () => throwIfGone(findReplaced),
-    close: () => {
-      for (const fd of held.splice(0)) closeSync(fd);
-    },
+    close,
   };
 }
 
 /**
- * Compares the table with the block files, before the store uses it. If a sample of the files has a
- * gap, every block without a file is marked as lost and its pins are requeued. A lost block whose
- * file is back counts as stored again; its pins hash it when they complete. Returns the number of
+ * A few blocks that the table lists as stored: random ones, and the newest small ones. Those are
+ * missing if the file of rows was deleted or replaced by an older copy.
+ */
+function sampleKeys({ sql }: ContentDb): BlockKey[] {
+  const lastId = Number(sql.prepare('SELECT max(id) AS id FROM blocks').get()?.id);
+  const from = sql.prepare('SELECT key, bytes FROM blocks WHERE id >= ? LIMIT 1');
+  const random = Array.from({ length: samples }, () => from.get(Math.ceil(Math.random() * lastId)));
+  const newest = sql.prepare(
+    `SELECT key, bytes FROM blocks WHERE bytes BETWEEN 0 AND ${rowBytesMax}
+     ORDER BY id DESC LIMIT ${samples}`,
+  );
+  return [...random, ...newest.all()].flatMap((row) =>
+    Number(row?.bytes) >= 0 ? `${row?.key}` : [],
+  );
+}
+
+/**
+ * Compares the table with the blocks, before the store uses it. If a sample of them has a gap, or
+ * `isSuspect` is set, every missing block is marked as lost and its pins are requeued. A lost block
+ * that is back counts as stored again; its pins hash it when they complete. Returns the number of
  * blocks that were newly lost.
  */
-export function matchFiles(db: ContentDb, dir: string, nowMs: number): number {
+export function matchBlocks(
+  db: ContentDb,
+  { sizeOf }: Pick<LocalBlocks, 'sizeOf'>,
+  { isSuspect, nowMs }: { isSuspect: boolean; nowMs: number },
+): number {
   const { sql } = db;
-  const hasGap = sampleFiles(db, dir).some((file) => !existsSync(file));
+  const hasGap = isSuspect || sampleKeys(db).some((key) => sizeOf(key) === null);
   const page = sql.prepare(
     `SELECT id, key, bytes FROM blocks WHERE id > ? ${hasGap ? '' : 'AND bytes < 0'}
      ORDER BY id LIMIT ${pageLimit}`,
@@ -101,11 +86,11 @@ export function matchFiles(db: ContentDb, dir: string, nowMs: number): number {
     const rows = page.all(after) as { id: number; key: BlockKey; bytes: number }[];
     db.together(() => {
       for (const { id, key, bytes } of rows) {
-        const size = statSync(blockFileOf(dir, key), { throwIfNoEntry: false })?.size;
-        if ((size === undefined) === bytes < 0) continue;
+        const size = sizeOf(key);
+        if ((size === null) === bytes < 0) continue;
         setBytes.run(size ?? -1, id);
-        requeue.run(nowMs, `damaged: the file of block ${key} was gone`, id);
-        if (size === undefined) lost += 1;
+        requeue.run(nowMs, `damaged: block ${key} was gone`, id);
+        if (size === null) lost += 1;
       }
     });
     after = rows.at(-1)?.id;

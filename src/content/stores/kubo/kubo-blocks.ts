@@ -104,7 +104,7 @@ export function createKuboBlocks({ kubo, db, ...deps }: KuboBlocksDeps): KuboBlo
     },
     remove: async () => undefined,
     found: (key) => (found?.key === key ? found.bytes : null),
-    syncFolders: async () => undefined,
+    sync: async () => undefined,
     keys,
     whileFound: (key, bytes, work) => {
       found = { key, bytes };

@@ -1,5 +1,5 @@
 /** Verification and repair on a real table, with a disk whose reads and writes the test controls. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -10,7 +10,8 @@ import { createPossession } from '../../../../src/content/pins/possession.ts';
 import { createVerifiedBlocks } from '../../../../src/content/pins/verified-blocks.ts';
 import { createBlockFiles } from '../../../../src/content/stores/embedded/block-files.ts';
 import { createSemaphore } from '../../../../src/system/semaphore.ts';
-import { fileBlock, fileOf, rawBlock } from '../dag-blocks.ts';
+import { embeddedBlocks } from '../../../e2e/stored-blocks.ts';
+import { fileBlock, rawBlock } from '../dag-blocks.ts';
 
 const first = rawBlock('one');
 const last = rawBlock('two');
@@ -87,7 +88,7 @@ test('a second verification joins the one that is running', async () => {
 test('a verification does not join one that began before damage was found', async () => {
   const { dir, sound, verify, begin } = await openPinned();
   const { verifying, resume } = await begin();
-  for (const block of [first, other]) writeFileSync(fileOf(dir, block), 'rot');
+  for (const block of [first, other]) embeddedBlocks(dir).overwrite(block.cid, 'rot');
   await sound.read(blockKey(other.cid));
   const second = verify(cid);
   resume();
@@ -98,7 +99,7 @@ test('a verification does not join one that began before damage was found', asyn
 test('a verification fails if a block that it has passed is found damaged', async () => {
   const { dir, sound, begin } = await openPinned();
   const { verifying, resume } = await begin();
-  writeFileSync(fileOf(dir, first), 'rot');
+  embeddedBlocks(dir).overwrite(first.cid, 'rot');
   await sound.read(blockKey(first.cid));
   resume();
   await expect(verifying).rejects.toMatchObject({ code: 'damaged' });
@@ -106,7 +107,7 @@ test('a verification fails if a block that it has passed is found damaged', asyn
 
 test('a pin does not complete with a block that was lost after it was hashed', async () => {
   const { dir, table, sound, complete } = await openPinned();
-  writeFileSync(fileOf(dir, first), 'rot');
+  embeddedBlocks(dir).overwrite(first.cid, 'rot');
   await sound.read(blockKey(first.cid));
   await expect(complete()).rejects.toMatchObject({ code: 'damaged' });
   expect(table.find(cid)?.state).toBe('queued');
@@ -124,14 +125,14 @@ test('an unreadable block is reported once, and keeps its pin from being a copy'
 test('a repair counts only if it can be read back', async () => {
   const { dir, disk, sound, damage, repairs } = await openPinned();
   const repair = (): Promise<void> => sound.put(1, blockKey(first.cid), first.bytes);
-  writeFileSync(fileOf(dir, first), 'rot');
+  embeddedBlocks(dir).overwrite(first.cid, 'rot');
   disk.garblesWrites = true;
   for (let i = 0; i < 2; i++) await expect(repair()).rejects.toMatchObject({ code: 'damaged' });
   expect([damage.length, repairs.length]).toEqual([1, 0]);
   disk.garblesWrites = false;
   await repair();
   expect(repairs).toHaveLength(1);
-  writeFileSync(fileOf(dir, first), 'rot');
+  embeddedBlocks(dir).overwrite(first.cid, 'rot');
   await sound.read(blockKey(first.cid));
   expect(damage).toHaveLength(2);
 });

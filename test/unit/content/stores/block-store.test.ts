@@ -77,8 +77,8 @@ describe('a block', () => {
     const { store } = openStore({
       wrap: (files) => ({
         ...files,
-        syncFolders: async () => {
-          await files.syncFolders();
+        sync: async () => {
+          await files.sync();
           const { n } = db.sql.prepare('SELECT count(*) AS n FROM blocks').get() as { n: number };
           order.push(`synced at ${n} records`);
         },

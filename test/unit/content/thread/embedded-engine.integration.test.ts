@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import {
+  globSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -8,7 +9,7 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -25,6 +26,7 @@ import {
   pinStatus,
   readAll,
 } from '../../../conformance/content.ts';
+import { embeddedBlocks } from '../../../e2e/stored-blocks.ts';
 import { until } from '../../mesh/cluster.ts';
 import {
   createEnginePlace,
@@ -41,20 +43,15 @@ beforeEach(async () => {
 });
 afterEach(() => place.close());
 
-/** Paths of all block files. */
-function blockFiles(dir: string): string[] {
-  const blocks = join(dir, 'blocks');
-  return readdirSync(blocks, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name));
-}
+const keysIn = (dir: string): string[] => embeddedBlocks(dir).keys();
+const bytesIn = (dir: string, key: string): Buffer => present(embeddedBlocks(dir).read(key), key);
 
-/** Changes one byte in the middle of the file. */
-function flip(path: string): void {
-  const bytes = readFileSync(path);
+/** Changes one byte in the middle of the block. */
+function flip(dir: string, key: string): void {
+  const bytes = bytesIn(dir, key);
   const at = Math.floor(bytes.length / 2);
   bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
-  writeFileSync(path, bytes);
+  embeddedBlocks(dir).overwrite(key, bytes);
 }
 
 async function* oneFile(megabytes: number, seed = 0): AsyncGenerator<AddEntry> {
@@ -79,24 +76,24 @@ describe('durability', () => {
   test('a block file without a record is not trusted and goes with the next collection', async () => {
     const source = await place.openHere('a');
     const item = await source.engine.add(entriesOf({ f: bytesOf(2, 500) }), noProgress);
-    const path = present(blockFiles(source.dir)[0], 'the block');
+    const key = present(keysIn(source.dir)[0], 'the block');
     const target = await place.openHere('b');
-    const copied = path.replace(source.dir, target.dir);
+    const copied = embeddedBlocks(target.dir).pathOf(key);
     await mkdir(join(copied, '..'), { recursive: true });
-    writeFileSync(copied, (await readFile(path)).subarray(0, 100)); // torn: never made durable
+    writeFileSync(copied, bytesIn(source.dir, key).subarray(0, 100)); // torn: never made durable
     meet(target, source);
     await pinHere(target.engine, item.cid);
     expect(await target.engine.verify(item.cid)).toEqual({ blocks: 1, bytes: 500 });
     writeFileSync(copied.replace('BCIQ', 'BCIX'), 'stray');
     await target.engine.collectGarbage();
-    expect(blockFiles(target.dir)).toEqual([copied]);
+    expect(keysIn(target.dir)).toEqual([key]);
   });
 
   test('blocks outlive their table: none is collected before its pin is whole again', async () => {
     const first = await place.openHere('a');
     const one = await first.engine.add(entriesOf({ f: bytesOf(11, 2_500_000) }), noProgress);
     const two = await first.engine.add(entriesOf({ f: bytesOf(12, 2_500_000) }), noProgress);
-    const files = blockFiles(first.dir);
+    const files = keysIn(first.dir);
     await first.stop();
     for (const end of ['', '-wal', '-shm'])
       rmSync(join(first.dir, `content.sqlite${end}`), { force: true });
@@ -107,7 +104,7 @@ describe('durability', () => {
     const third = await place.openHere('a');
     expect(third.found).toEqual([]);
     await third.engine.collectGarbage();
-    expect(blockFiles(third.dir)).toEqual(files);
+    expect(keysIn(third.dir)).toEqual(files);
     await pinHere(third.engine, one.cid); // nobody else has it
     await pinHere(third.engine, two.cid);
     expect(await third.engine.verify(two.cid)).toMatchObject({ blocks: two.blocks });
@@ -126,12 +123,12 @@ describe('durability', () => {
     const second = await place.openHere('a');
     const two = await second.engine.add(entriesOf({ f: bytesOf(12, 500_000) }), noProgress);
     await second.stop();
-    const files = blockFiles(first.dir);
+    const files = keysIn(first.dir);
     writeFileSync(table, copy);
     const third = await place.openHere('a');
     expect(third.found).toEqual([two.blocks]);
     await third.engine.collectGarbage();
-    expect(blockFiles(third.dir)).toEqual(files);
+    expect(keysIn(third.dir)).toEqual(files);
     await pinHere(third.engine, two.cid); // nobody else has it
     expect(await third.engine.verify(one.cid)).toMatchObject({ blocks: one.blocks });
     await third.stop();
@@ -142,14 +139,14 @@ describe('durability', () => {
     const first = await place.openHere('a');
     const item = await first.engine.add(entriesOf({ f: bytesOf(11, 500_000) }), noProgress);
     await first.stop();
-    const files = blockFiles(first.dir);
+    const files = keysIn(first.dir);
     renameSync(first.dir, `${first.dir}-disk`);
     const second = await place.open('a');
     expect(await second.engine.pins()).toEqual([]);
     renameSync(first.dir, `${first.dir}-hidden`);
     renameSync(`${first.dir}-disk`, first.dir);
     await expect(second.engine.collectGarbage()).rejects.toThrow('replaced by another folder');
-    expect(blockFiles(first.dir)).toEqual(files);
+    expect(keysIn(first.dir)).toEqual(files);
     await vi.waitFor(
       async () => expect(await second.engine.pins()).toMatchObject([{ cid: item.cid }]),
       30_000,
@@ -253,7 +250,8 @@ test('an export fetches what is not here, and goes on after a pin that nobody ha
   const { engine } = target;
   const spoilt = await engine.add(oneFile(2, 2), noProgress);
   // The file's root stays: the export finds out in the middle.
-  for (const path of blockFiles(target.dir)) if (statSync(path).size > 500_000) flip(path);
+  for (const key of keysIn(target.dir))
+    if (bytesIn(target.dir, key).length > 500_000) flip(target.dir, key);
   const here = await engine.add(oneFile(2, 3), noProgress);
   meet(target, source);
   const otherKind = 'bafyreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku';
@@ -264,15 +262,18 @@ test('an export fetches what is not here, and goes on after a pin that nobody ha
 
 describe('damage', () => {
   test.each([
-    ['a flipped byte', (path: string) => flip(path)],
-    ['a truncated file', (path: string) => truncateSync(path, 10)],
+    ['a flipped byte', flip],
+    [
+      'a truncated file',
+      (dir: string, key: string) => truncateSync(embeddedBlocks(dir).pathOf(key), 10),
+    ],
   ])('%s is found by verify, told, and mended from a provider', async (_, harm) => {
     const source = await place.openHere('a');
     const item = await source.engine.add(oneFile(2), noProgress);
     const target = await place.openHere('b');
     meet(target, source);
     await pinHere(target.engine, item.cid);
-    harm(present(blockFiles(target.dir)[1], 'a block'));
+    harm(target.dir, present(embeddedBlocks(target.dir).fileKeys()[1], 'a leaf'));
     const mended = pinStatus(target.engine, item.cid, (s) => s.state === 'pinned');
     expect(await target.engine.prove(item.cid, 0, 'n')).toHaveLength(64);
     await expect(target.engine.verify(item.cid)).rejects.toMatchObject({ code: 'damaged' });
@@ -300,25 +301,25 @@ describe('damage', () => {
     await pinHere(target.engine, item.cid);
     const read = () => readAll(target.engine.cat(item.cid, '', { timeoutMs: 60_000 }));
     const mended = pinStatus(target.engine, item.cid, (s) => s.state === 'pinned');
-    for (const path of blockFiles(target.dir)) flip(path);
+    for (const key of keysIn(target.dir)) flip(target.dir, key);
     expect((await read()).equals(bytes)).toBe(true);
     await mended;
     expect(await target.engine.verify(item.cid)).toMatchObject({ blocks: item.blocks });
     target.engine.setProviders([]);
     await source.stop();
-    for (const path of blockFiles(target.dir)) flip(path);
+    for (const key of keysIn(target.dir)) flip(target.dir, key);
     await expect(read()).rejects.toMatchObject({ code: 'unavailable' });
     expect((await target.engine.pins())[0]?.state).not.toBe('pinned');
   });
 
   test.each([
     ['flipped', flip],
-    ['gone', (path: string) => rmSync(path)],
+    ['gone', (dir: string, key: string) => embeddedBlocks(dir).remove(key)],
   ])('the same bytes added again mend blocks that were %s', async (_, harm) => {
     const { engine, dir } = await place.openHere('a');
     const tree = { 'd/a': bytesOf(6, 2_500_000), 'd/b': bytesOf(7, 100) };
     const item = await engine.add(entriesOf(tree), noProgress);
-    for (const path of blockFiles(dir)) harm(path);
+    for (const key of keysIn(dir)) harm(dir, key);
     const again = await engine.add(entriesOf(tree), noProgress);
     expect(again).toEqual({ ...item, isNew: false });
     expect(await engine.verify(item.cid)).toMatchObject({ blocks: item.blocks });
@@ -338,7 +339,7 @@ describe('damage', () => {
     const target = await place.openHere('b');
     meet(target, source);
     await pinHere(target.engine, one.cid);
-    for (const path of blockFiles(target.dir)) flip(path);
+    for (const key of keysIn(target.dir)) flip(target.dir, key);
     await pinHere(target.engine, two.cid);
     expect(await target.engine.verify(two.cid)).toMatchObject({ blocks: two.blocks });
   });
@@ -361,7 +362,7 @@ describe('damage', () => {
   test('a damaged block is not taken over by whoever fetches from here', async () => {
     const source = await place.openHere('a');
     const item = await source.engine.add(oneFile(1), noProgress);
-    flip(present(blockFiles(source.dir)[0], 'the block'));
+    flip(source.dir, present(keysIn(source.dir)[0], 'the block'));
     const target = await place.openHere('b', { stallMs: 700 });
     meet(target, source);
     const failed = pinStatus(target.engine, item.cid, (s) => s.attempts > 0);
@@ -395,7 +396,10 @@ describe('a full disk', () => {
   const smallDisk = (megabytes: number) => ({
     reserveBytes: 10 * 1024 * 1024,
     diskFree: (dir: string) => {
-      const stored = blockFiles(dir).reduce((sum, path) => sum + statSync(path).size, 0);
+      const stored = globSync(join(dir, 'blocks/*/*')).reduce(
+        (sum, path) => sum + statSync(path).size,
+        0,
+      );
       return megabytes * 1024 * 1024 - stored;
     },
   });

@@ -1,11 +1,12 @@
 /** A store that is deleted under a running engine is reopened and filled again. */
-import { globSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { globSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { openStorage } from '../../../../../src/content/pins/content-storage.ts';
 import { watchStore } from '../../../../../src/content/stores/embedded/store-watch.ts';
 import { entriesOf, pinHere } from '../../../../conformance/content.ts';
+import { rowFileIn } from '../../../../e2e/stored-blocks.ts';
 import { carBytes, fileBlock, isStored, rawBlock } from '../../dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, meet, type Open } from '../../engine-fixture.ts';
 
@@ -46,30 +47,48 @@ test('an engine whose folder is emptied restarts, fetches again and takes adds',
   await expectWorking(node);
 });
 
+test('an engine whose rows lose their header restarts and needs nobody', async () => {
+  const first = await place.openHere('a');
+  await add(first);
+  await first.stop();
+  const node = await place.open('a');
+  writeFileSync(rowFileIn(node.dir), 'no header', { flag: 'r+' });
+  await expect.poll(() => node.events.map(({ type }) => type)).toContain('content-restarted');
+  await expect.poll(() => node.engine.verify(cid)).toMatchObject({ blocks: 3 });
+});
+
 const replace = (name: string) => (dir: string) => {
   rmSync(join(dir, name), { recursive: true });
   mkdirSync(join(dir, name));
 };
 
-test.each([
+const harms = [
   ['the blocks folder is deleted', remove('blocks')],
   ['the blocks folder is emptied', remove('blocks/*')],
   ['the blocks folder is replaced', replace('blocks')],
   ['the table is deleted', remove('content.sqlite')],
   ['the whole folder is replaced', replace('')],
-])('the watch notices when %s, and the store works once it is reopened', async (_, harm) => {
-  const first = await place.openHere('a');
-  await add(first);
-  await first.stop();
-  const { db } = openStorage({}, { dir: first.dir });
-  const watch = watchStore(db, first.dir, true);
-  watch.check();
-  harm(first.dir);
-  expect(watch.check).toThrow('the store is being reopened');
-  db.close();
-  watch.close();
-  await expectWorking(await place.openHere('a'));
-});
+] as const;
+
+test.each([
+  ...harms.map(([what, harm]) => [`${what} under rows`, harm, true] as const),
+  ...harms.map(([what, harm]) => [`${what} under files`, harm, false] as const),
+])(
+  'the watch notices when %s, and the store works once it is reopened',
+  async (_, harm, writesRows) => {
+    const first = await place.openHere('a', { writesRows });
+    await add(first);
+    await first.stop();
+    const { db, local } = openStorage({}, { dir: first.dir });
+    const watch = watchStore(db, first.dir, local);
+    watch.check();
+    harm(first.dir);
+    expect(watch.check).toThrow('the store is being reopened');
+    db.close();
+    watch.close();
+    await expectWorking(await place.openHere('a'));
+  },
+);
 
 test('blocks that were away for one start are used again when they are back', async () => {
   const first = await place.openHere('a');

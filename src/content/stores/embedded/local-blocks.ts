@@ -1,0 +1,83 @@
+/**
+ * The bytes of the embedded store: small blocks are rows, and large ones are files. A small block
+ * is a file if an older release wrote it, or while such a release may still return. It is read
+ * where it is, and never moved. If a block is in both places, the row counts.
+ */
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { createSemaphore } from '../../../system/semaphore.ts';
+import type { BlockKey } from '../../formats/cid-text.ts';
+import { type BlockFiles, blockFileOf, blockFoldersOf, createBlockFiles } from './block-files.ts';
+import { type BlockRows, rowBytesMax } from './block-rows.ts';
+
+const diskLanesMax = 2; // of libuv's four threads; the others are the consensus log's
+const samples = 16;
+
+export interface LocalBlocks extends BlockFiles {
+  sizeOf(key: BlockKey): number | null;
+  /** Whether new small blocks become rows. Existing rows are read in any case. */
+  setWritesRows(writesRows: boolean): void;
+  /** Describes a loss of many blocks since the store was opened, or returns null. */
+  findDamage(): string | null;
+  close(): void;
+}
+
+export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
+  const files = createBlockFiles({ lanes: createSemaphore(diskLanesMax) }, { dir });
+  const { blocks } = blockFoldersOf(dir);
+  /** The subfolders of block files. The store never removes one. */
+  const shards = new Set(
+    readdirSync(blocks)
+      .filter((name) => name.length === 2)
+      .map((name) => join(blocks, name)),
+  );
+  let writesRows = false;
+
+  const hasRow = (key: BlockKey): boolean => rows.sizeOf(key) !== null;
+
+  async function writeFile(key: BlockKey, bytes: Uint8Array): Promise<void> {
+    await files.write(key, bytes);
+    shards.add(dirname(blockFileOf(dir, key)));
+    if (bytes.length <= rowBytesMax && hasRow(key)) await rows.remove(key);
+  }
+
+  async function remove(key: BlockKey): Promise<void> {
+    const hasFile = existsSync(blockFileOf(dir, key));
+    await Promise.all([hasRow(key) && rows.remove(key), hasFile && files.remove(key)]);
+  }
+
+  async function* keys(): AsyncGenerator<BlockKey> {
+    yield* rows.keys();
+    for await (const key of files.keys()) if (!hasRow(key)) yield key;
+  }
+
+  function findDeletedShard(): string | null {
+    const all = [...shards];
+    const from = Math.floor(Math.random() * all.length);
+    const sample = [...all.slice(from), ...all.slice(0, from)].slice(0, samples);
+    const missing = sample.find((shard) => !existsSync(shard));
+    return missing === undefined ? null : `${missing} was deleted`;
+  }
+
+  return {
+    write: (key, bytes) =>
+      writesRows && bytes.length <= rowBytesMax ? rows.write(key, bytes) : writeFile(key, bytes),
+    read: async (key, bytes) =>
+      (bytes <= rowBytesMax ? rows.read(key) : null) ?? files.read(key, bytes),
+    remove,
+    found: (key) => rows.sizeOf(key) ?? files.found(key),
+    sync: async () => {
+      // Both must end, because the next call may not overlap this one.
+      const results = await Promise.allSettled([rows.sync(), files.sync()]);
+      for (const result of results) if (result.status === 'rejected') throw result.reason;
+    },
+    keys,
+    sizeOf: (key) =>
+      rows.sizeOf(key) ?? statSync(blockFileOf(dir, key), { throwIfNoEntry: false })?.size ?? null,
+    setWritesRows: (next) => {
+      writesRows = next;
+    },
+    findDamage: () => rows.findDamage() ?? findDeletedShard(),
+    close: rows.close,
+  };
+}

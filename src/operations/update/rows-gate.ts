@@ -1,0 +1,50 @@
+/**
+ * Decides whether this node may store small blocks as rows. Releases before 0.3 can't read rows, so
+ * the first one is written only when no member runs such a release or can be rolled back to it.
+ * From then on, a member that is down or updating changes nothing.
+ */
+import { existsSync } from 'node:fs';
+import { rowFileOf } from '../../content/stores/embedded/block-rows.ts';
+import type { DataFolder } from '../../node/datadir/data-folder.ts';
+import type { Node } from '../../node/node.ts';
+import { createRecordStore } from './record-store.ts';
+import { readState, trialVariable } from './state.ts';
+
+const lacksRows = (version: string): boolean => /^0\.[0-2]\./.test(version);
+
+export function createRowsGate(
+  node: Pick<Node, 'self' | 'directory' | 'replica' | 'stores'>,
+  folder: Pick<DataFolder, 'path' | 'contentDir'>,
+): () => Promise<boolean> {
+  const { directory } = node;
+  const record = createRecordStore(node);
+  let mayRollBack = true;
+  let hasBegun = existsSync(rowFileOf(folder.contentDir));
+
+  /** Whether this node's update from an older release has no outcome yet. */
+  function isUpdatingFromOlder(): boolean {
+    try {
+      const attempt = readState(folder.path)?.attempt ?? null;
+      return attempt !== null && lacksRows(attempt.from);
+    } catch {
+      // Without a readable state there are no further updates. The agent reports that elsewhere.
+      return process.env[trialVariable] === 'tried';
+    }
+  }
+
+  return async () => {
+    mayRollBack &&= isUpdatingFromOlder();
+    if (mayRollBack) return false;
+    const versions = directory
+      .configuration()
+      .members.filter(({ peerId }) => peerId !== node.self)
+      .map(({ peerId }) => directory.infoOf(peerId).version);
+    if (versions.some((version) => version !== null && lacksRows(version))) return false;
+    if (hasBegun) return true;
+    if (!directory.isMember(node.self) || versions.includes(null)) return false;
+    // A member on trial already reports the new version.
+    const { turn } = await record.local();
+    hasBegun = turn === null || directory.byName(turn.node) === null;
+    return hasBegun;
+  };
+}

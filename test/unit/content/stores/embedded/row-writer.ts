@@ -1,0 +1,46 @@
+/**
+ * Pins small blocks in the store at the given folder, and prints the key of each once it is durable.
+ * After a refusal it deletes `blocks/ballast`, pins once more, reopens the store and counts.
+ */
+import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { present } from '../../../../../src/base/assert.ts';
+import { asAgentError } from '../../../../../src/base/error.ts';
+import { blockKey } from '../../../../../src/content/formats/cid-text.ts';
+import { openStorage } from '../../../../../src/content/pins/content-storage.ts';
+import { createVerifiedBlocks } from '../../../../../src/content/pins/verified-blocks.ts';
+import { rawBlock } from '../../dag-blocks.ts';
+
+const dir = present(process.argv[2], 'the folder');
+const open = () => openStorage({ diskFree: () => 1e12 }, { dir });
+const { db, store, table } = open();
+const acknowledged: string[] = [];
+
+async function pinOne(): Promise<void> {
+  const { cid, bytes } = rawBlock(randomBytes(1000));
+  const key = blockKey(cid);
+  const { id } = present(table.ensure([`${cid}`], 0)[0], 'the pin');
+  await store.put(id, key, bytes);
+  await store.flush(id);
+  await table.complete(id, [key], bytes.length, 0);
+  store.release(id);
+  acknowledged.push(key);
+  process.stdout.write(`${key}\n`);
+}
+
+async function pinUntilRefused(): Promise<string> {
+  try {
+    for (;;) await pinOne();
+  } catch (thrown) {
+    return asAgentError(thrown).code;
+  }
+}
+
+const refusals = new Set(await Promise.all(Array.from({ length: 16 }, pinUntilRefused)));
+rmSync(join(dir, 'blocks/ballast'));
+await pinOne();
+db.close();
+const sound = createVerifiedBlocks({ ...open(), onLost: () => undefined });
+const intact = (await Promise.all(acknowledged.map(sound.read))).filter((bytes) => bytes !== null);
+process.stdout.write(`${[...refusals].join()}; ${intact.length} blocks are intact\n`);
