@@ -58,10 +58,10 @@ export function openStorage(
   const monoMs = (): number => performance.now();
   const diskFree = (): number => (deps.diskFree ?? statDiskFree)(options.dir);
   const tables = openContentDb(options.dir);
-  const { local, damage } =
+  const { local, damage, hasUnsalvaged } =
     deps.files === undefined
       ? openLocalStore({ db: tables, diskFree }, options.dir)
-      : { local: null, damage: [] };
+      : { local: null, damage: [], hasUnsalvaged: false };
   local?.setWritesRows(options.writesRows ?? true);
   const close = (): void => {
     local?.close();
@@ -69,7 +69,9 @@ export function openStorage(
   };
   const db: ContentDb = { ...tables, close };
   const files = deps.files?.(db) ?? present(local, 'the local blocks');
-  const generation = createGeneration({ db, monoMs }, options);
+  const counted = createGeneration({ db, monoMs }, options);
+  // A new table stays behind until it has seen all rows. Later ones would count as leftovers.
+  const generation = hasUnsalvaged ? { ...counted, caughtUp: () => undefined } : counted;
   const store = createBlockStore(
     { db, files, generation, monoMs, diskFree },
     { reserveBytes: () => reserveOf(options), storeBytesMax },

@@ -98,6 +98,9 @@ export function createCollector(deps: GarbageDeps): Collector {
         });
         if (scansFiles) filesDueMs = performance.now() + filesEveryMs;
         return collected;
+      } catch (thrown) {
+        filesDueMs = -Infinity; // a removal may have left blocks that the table no longer lists
+        throw thrown;
       } finally {
         changedPins = null;
         store.release(holder);

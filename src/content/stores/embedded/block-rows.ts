@@ -7,7 +7,15 @@
  * A file that SQLite reports as damaged is set aside at once, and every later call fails with EIO.
  * The next start copies its readable rows (row-salvage.ts).
  */
-import { closeSync, existsSync, mkdirSync, openSync, renameSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  statSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -36,8 +44,8 @@ CREATE TABLE blocks (id INTEGER PRIMARY KEY, key TEXT NOT NULL UNIQUE, data BLOB
 
 /** SQLITE_ERROR (another schema), READONLY, CORRUPT, TOOBIG, CONSTRAINT and NOTADB. */
 const damageCodes = [1, 8, 11, 18, 19, 26];
-/** SQLITE_IOERR_READ and SQLITE_IOERR_CORRUPTFS. */
-const unreadableCodes = [266, 8458];
+/** SQLITE_IOERR_READ, SQLITE_IOERR_SHORT_READ and SQLITE_IOERR_CORRUPTFS. */
+const unreadableCodes = [266, 522, 8458];
 /** SQLITE_FULL and SQLITE_IOERR_SHMSIZE. */
 const fullCodes = [13, 4874];
 
@@ -94,7 +102,15 @@ function connect(path: string) {
     // A killed process may have left commits, or these names, unsynced.
     const blocks = dirname(folder);
     for (const one of [`${path}-wal`, folder, blocks, dirname(blocks)]) syncPathSync(one);
-    return { sql, ...queries, findReplaced: watchPaths([], [path, `${path}-wal`]).findReplaced };
+    return {
+      sql,
+      ...queries,
+      findFileReplaced: watchPaths([], [path]).findReplaced,
+      findLogReplaced: watchPaths([], [`${path}-wal`]).findReplaced,
+      // SQLite ignores a failed sync in an automatic checkpoint, and Linux reports that failure
+      // only to descriptors that were open then. The log has no locks that closing would drop.
+      logFd: openSync(`${path}-wal`, 'r+'),
+    };
   } catch (thrown) {
     sql.close();
     throw thrown;
@@ -131,13 +147,18 @@ export function openBlockRows(dir: string): BlockRows {
   let failure: string | null = null;
   let hasUnsynced = false;
   let hasSyncFailed = false;
+  /** Resolves when no sync uses the log's descriptor. */
+  let syncEnded: Promise<unknown> = Promise.resolve();
   /** No checkpoint of this process can have made the file shorter than this. */
   let leastFileBytes = 0;
 
   function close(why: string): void {
     failure ??= why;
-    connection?.sql.close();
+    if (connection === null) return;
+    const { sql, logFd } = connection;
     connection = null;
+    void syncEnded.then(() => closeSync(logFd));
+    sql.close();
   }
 
   /** The folder moves first, so that closing does not copy the log into the damaged file. */
@@ -201,21 +222,20 @@ export function openBlockRows(dir: string): BlockRows {
 
   async function sync(): Promise<void> {
     if (!hasUnsynced) return;
-    const replaced = withFile((open) => open.findReplaced());
+    const open = withFile((current) => current);
+    const replaced = open.findFileReplaced() ?? open.findLogReplaced();
     if (replaced !== null) throw systemError('EIO', replaced);
     // After a failed sync the log may have a gap on the disk, which hides all later commits.
     if (hasSyncFailed) return syncNow();
-    // SQLite locks its other two files. Closing one of those would drop the locks.
-    const fd = openSync(log, 'r+');
     hasUnsynced = false;
+    const synced = fdatasync(open.logFd);
+    syncEnded = Promise.allSettled([synced]);
     try {
-      await fdatasync(fd);
+      await synced;
     } catch (thrown) {
       hasUnsynced = true;
       hasSyncFailed = true;
       throw thrown;
-    } finally {
-      closeSync(fd);
     }
   }
 
@@ -224,15 +244,25 @@ export function openBlockRows(dir: string): BlockRows {
     open.sql.exec('PRAGMA shrink_memory');
     const fileBytes = sizeOfFile(path);
     const pageBytes = pageBytesOf(open);
-    const isCut = fileBytes < leastFileBytes || fileBytes + sizeOfFile(log) < pageBytes;
+    const logBytes = fstatSync(open.logFd).size;
+    const isCut = fileBytes < leastFileBytes || fileBytes + logBytes < pageBytes;
     leastFileBytes = Math.min(fileBytes, pageBytes);
     return isCut ? `${path} was truncated` : null;
   }
 
+  /** The newest rows of a deleted log can be read only as long as it is open. */
+  function rescueDeletedLog(): void {
+    const why = connection?.findLogReplaced() ?? null;
+    if (why === null) return;
+    syncNow();
+    close(why);
+  }
+
   function findDamage(): string | null {
     try {
-      const why = ifPresent((open) => open.findReplaced() ?? findTruncated(open)) ?? null;
-      if (why !== null) setAside(why);
+      const why = ifPresent((open) => open.findFileReplaced() ?? findTruncated(open)) ?? null;
+      if (why === null) rescueDeletedLog();
+      else setAside(why);
     } catch (thrown) {
       if (failure === null) throw thrown;
     }

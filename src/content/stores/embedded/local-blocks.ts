@@ -46,9 +46,10 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
     await Promise.all([hasRow(key) && rows.remove(key), hasFile && files.remove(key)]);
   }
 
+  /** Files come first: on a full disk, removing them makes the room that removing rows needs. */
   async function* keys(): AsyncGenerator<BlockKey> {
-    yield* rows.keys();
     for await (const key of files.keys()) if (!hasRow(key)) yield key;
+    yield* rows.keys();
   }
 
   function findDeletedShard(): string | null {

@@ -25,6 +25,8 @@ export interface LocalStore {
   readonly local: LocalBlocks;
   /** Describes each kind of damage that was found. */
   readonly damage: readonly string[];
+  /** Whether a later start may copy more rows from a damaged file. */
+  readonly hasUnsalvaged: boolean;
 }
 
 interface Salvaged {
@@ -63,7 +65,7 @@ function openWith(rows: BlockRows, { db, diskFree }: LocalStoreDeps, dir: string
   for (const { folder, isDone } of salvaged) if (isDone) rmSync(folder, { recursive: true });
   const damage = salvaged.map(({ detail }) => detail);
   if (lost > 0) damage.push(`${lost} stored blocks are gone`);
-  return { local, damage };
+  return { local, damage, hasUnsalvaged: salvaged.some(({ isDone }) => !isDone) };
 }
 
 export function openLocalStore(deps: LocalStoreDeps, dir: string, mayRetry = true): LocalStore {

@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { present } from '../../../../../src/base/assert.ts';
 import { openStorage } from '../../../../../src/content/pins/content-storage.ts';
-import { collectGarbage } from '../../../../../src/content/pins/gc.ts';
+import { collectGarbage, createCollector } from '../../../../../src/content/pins/gc.ts';
 import { adoptOrphans } from '../../../../../src/content/pins/orphan-blocks.ts';
 import { createVerifiedBlocks } from '../../../../../src/content/pins/verified-blocks.ts';
 import { watchStore } from '../../../../../src/content/stores/embedded/store-watch.ts';
@@ -17,15 +17,28 @@ import { embeddedBlocks, keyOf, rowFileIn } from '../../../../e2e/stored-blocks.
 import { needs, withMounts } from '../../../../machine.ts';
 import { type Block, rawBlock } from '../../dag-blocks.ts';
 
-const disk = vi.hoisted(() => ({ syncs: 0, failsSync: false }));
+/** A sync fails on the descriptors in `failed`: those that were open when a write was lost. */
+const disk = vi.hoisted(() => ({
+  syncs: 0,
+  failsSync: false,
+  opened: new Set<number>(),
+  failed: new Set<number>(),
+}));
 vi.mock('node:fs', async (original) => {
   const real = await original<typeof fs>();
   function fdatasync(fd: number, done: (error: Error | null) => void): void {
     disk.syncs += 1;
-    if (disk.failsSync) done(Object.assign(new Error('EIO: fdatasync'), { code: 'EIO' }));
+    if (disk.failsSync || disk.failed.delete(fd))
+      done(Object.assign(new Error('EIO: fdatasync'), { code: 'EIO' }));
     else real.fdatasync(fd, done);
   }
-  return { ...real, fdatasync };
+  const openSync: typeof fs.openSync = (...args) => {
+    const fd = real.openSync(...args);
+    disk.opened.add(fd);
+    disk.failed.delete(fd);
+    return fd;
+  };
+  return { ...real, fdatasync, openSync };
 });
 
 type Storage = ReturnType<typeof openStorage>;
@@ -37,6 +50,7 @@ beforeEach(() => {
   file = rowFileIn(dir);
   storage = null;
   disk.failsSync = false;
+  disk.failed.clear();
 });
 afterEach(() => {
   close();
@@ -135,6 +149,56 @@ test('a failed sync acknowledges nothing, and the next one does not rely on the 
   await pin(opened, blocks);
   expect(fs.statSync(`${file}-wal`).size).toBe(0);
   expect(await copiesIn(reopen(), blocks)).toHaveLength(3);
+});
+
+test('a write of the log that failed before the sync fails that sync', async () => {
+  const opened = reopen();
+  await pin(opened, blocksFrom(0, 1));
+  disk.failed = new Set(disk.opened);
+  await expect(pin(opened, blocksFrom(1, 1))).rejects.toThrow('EIO');
+});
+
+describe('a collection that cannot remove rows', () => {
+  const noSpace = Object.assign(new Error('database or disk is full'), { code: 'ENOSPC' });
+
+  async function openWithGarbage(blocks: readonly Block[]) {
+    const opened = reopen();
+    const collector = createCollector(opened);
+    const { local, store } = opened;
+    const addGarbage = async (): Promise<void> => {
+      for (const { cid, bytes } of blocks) await store.put(-1, keyOf(cid), bytes);
+      await store.flush(-1);
+      store.release(-1);
+    };
+    const { remove } = present(local, 'the local blocks');
+    const failRows = () =>
+      vi
+        .spyOn(opened.files, 'remove')
+        .mockImplementation((key) =>
+          (local?.sizeOf(key) ?? 0) > 16_384 ? remove(key) : Promise.reject(noSpace),
+        );
+    return { collect: () => collector.collect(-2, []), addGarbage, failRows };
+  }
+
+  test('still removes files', async () => {
+    const large = rawBlock(new Uint8Array(20_000));
+    const { collect, addGarbage, failRows } = await openWithGarbage([...blocksFrom(0, 300), large]);
+    await addGarbage();
+    failRows();
+    await expect(collect()).rejects.toThrow('full');
+    await expect.poll(() => embeddedBlocks(dir).fileKeys()).toEqual([]);
+  });
+
+  test('leaves them to the next one', async () => {
+    const { collect, addGarbage, failRows } = await openWithGarbage(blocksFrom(0, 3));
+    await collect(); // the scan after a start
+    await addGarbage();
+    const failing = failRows();
+    await expect(collect()).rejects.toThrow('full');
+    failing.mockRestore();
+    await collect();
+    expect(embeddedBlocks(dir).keys()).toEqual([]);
+  });
 });
 
 test('removed rows give their space back, which is no damage', async () => {
@@ -247,6 +311,33 @@ describe('a file of 300 rows', () => {
     fs.rmSync(file);
     await expect(pin(opened, blocksFrom(2000, 1))).rejects.toThrow('was deleted');
     expect(await copiesIn(reopen(), [...blocks, ...newer])).toEqual(expect.arrayContaining(newer));
+  });
+
+  test('whose log is deleted while it is open loses nothing', async () => {
+    const newer = blocksFrom(1000, 25);
+    const opened = reopen();
+    await pin(opened, newer);
+    fs.rmSync(`${file}-wal`);
+    expect(opened.local?.findDamage()).toContain('-wal was deleted');
+    expect(await copiesIn(reopen({ free: 1e6 }), [...blocks, ...newer])).toHaveLength(325);
+  });
+
+  test('whose log is emptied while it is open lacks exactly the newer blocks', async () => {
+    const newer = blocksFrom(1000, 25);
+    const opened = reopen();
+    await pin(opened, newer);
+    fs.truncateSync(`${file}-wal`);
+    expect(opened.local?.findDamage()).toContain('damaged');
+    expect(await copiesIn(reopen(), [...blocks, ...newer])).toEqual(blocks);
+  });
+
+  test('that is damaged on a full disk rebuilds a lost table once there is room', async () => {
+    overwrite(0, 4096);
+    fs.rmSync(join(dir, 'content.sqlite'));
+    expect(await adoptOrphans({ ...reopen({ free: 1000 }), nowMs: 0 })).toBe(0);
+    const opened = reopen();
+    expect(await adoptOrphans({ ...opened, nowMs: 0 })).toBe(300);
+    expect(await collectGarbage(opened)).toEqual({ blocks: 0, bytes: 0 });
   });
 
   test('that is damaged on a full disk counts for nothing until there is room', async () => {
