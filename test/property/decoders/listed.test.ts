@@ -99,6 +99,7 @@ const own: Readonly<Record<string, string>> = {
   'consensus/takeover.ts': 'openings of terms, looked at when the entry came (follow.ts)',
   'content/transfer/bitswap/block-server.ts': 'names that this very module gave to bitswap',
   'content/formats/dag-walk.ts': 'CIDs that it has encoded itself',
+  'content/stores/embedded/row-salvage.ts': 'rows that this node wrote; a damaged one is skipped',
   'content/thread/embedded-engine.ts': 'listings from a thread of this process',
   'content/formats/scoped-car.ts': 'CIDs that it has encoded itself',
   'content/formats/folder-entries.ts': 'CIDs that the exporter has decoded',

@@ -8,6 +8,7 @@
 import { hash } from 'node:crypto';
 import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { base32upper } from 'multiformats/bases/base32';
+import { decode as decodeMultihash } from 'multiformats/hashes/digest';
 import { systemCode } from '../../../base/error.ts';
 import { type BlockRows, type Row, rowBytesMax, rowPageBytes } from './block-rows.ts';
 
@@ -19,7 +20,8 @@ const localBytesMax = rowPageBytes - 35;
 const localBytesMin = Math.floor(((rowPageBytes - 12) * 32) / 255) - 23;
 const recordBytesMax = rowBytesMax + 1024;
 const batchMax = 500;
-const sha256Prefix = Buffer.from([0x12, 0x20]);
+const sha256Code = 0x12;
+const sha256Bytes = 32;
 
 /** Returns the page with that number. A missing or unreadable part is zeros. */
 type PageReader = (page: number) => Buffer;
@@ -53,9 +55,9 @@ function recordAt(leaf: Buffer, cell: number, readPage: PageReader): Buffer {
 
 /** Other hashes are left to the readers, which verify every block. */
 function isPlausible([key, data]: Row): boolean {
-  const multihash = Buffer.from(base32upper.decode(key));
-  if (!multihash.subarray(0, 2).equals(sha256Prefix)) return true;
-  return hash('sha256', data, 'buffer').equals(multihash.subarray(2));
+  const { code, digest } = decodeMultihash(base32upper.decode(key));
+  if (code !== sha256Code || digest.length !== sha256Bytes) return true;
+  return hash('sha256', data, 'buffer').equals(digest);
 }
 
 /** The row of a leaf's cell, or null if the cell is not an intact row. */
@@ -71,7 +73,7 @@ function rowAt(leaf: Buffer, index: number, readPage: PageReader): Row | null {
     const row: Row = [record.toString('latin1', keyAt, dataAt), record.subarray(dataAt)];
     return isPlausible(row) ? row : null;
   } catch (thrown) {
-    // Garbage leads out of bounds, or is no base32.
+    // Garbage leads out of bounds, or is no multihash.
     if (thrown instanceof Error && 'syscall' in thrown) throw thrown;
     return null;
   }

@@ -5,12 +5,17 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { base32upper } from 'multiformats/bases/base32';
+import { decode as decodeMultihash } from 'multiformats/hashes/digest';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { present } from '../../../../../src/base/assert.ts';
+import { createPrng } from '../../../../../src/base/prng.ts';
 import { openStorage } from '../../../../../src/content/pins/content-storage.ts';
 import { collectGarbage, createCollector } from '../../../../../src/content/pins/gc.ts';
 import { adoptOrphans } from '../../../../../src/content/pins/orphan-blocks.ts';
 import { createVerifiedBlocks } from '../../../../../src/content/pins/verified-blocks.ts';
+import type { BlockRows } from '../../../../../src/content/stores/embedded/block-rows.ts';
+import { salvageRows } from '../../../../../src/content/stores/embedded/row-salvage.ts';
 import { watchStore } from '../../../../../src/content/stores/embedded/store-watch.ts';
 import { bytesOf } from '../../../../conformance/content.ts';
 import { embeddedBlocks, keyOf, rowFileIn } from '../../../../e2e/stored-blocks.ts';
@@ -280,6 +285,27 @@ describe('a file of 300 rows', () => {
   test('that loses its inner pages keeps every block', async () => {
     overwrite(2 * 4096, 2 * 4096); // the roots of the table and of its index
     await expectRecovery(300, 300);
+  });
+
+  test('with random bytes changed yields only multihashes, and no wrong block', () => {
+    const intact = fs.readFileSync(file);
+    const byKey = new Map(blocks.map(({ cid, bytes }) => [keyOf(cid), bytes]));
+    const prng = createPrng(1);
+    const offsets = Array.from({ length: intact.length }, (_, at) => at);
+    const writeNow: BlockRows['writeNow'] = (rows) => {
+      for (const [key, data] of rows) {
+        decodeMultihash(base32upper.decode(key)); // throws on another key
+        expect(Buffer.compare(data, byKey.get(key) ?? data)).toBe(0);
+      }
+    };
+    for (let round = 0; round < 20; round++) {
+      const bytes = Buffer.from(intact);
+      for (let i = 0; i < 300; i++) bytes[prng.pick(offsets)] = prng.pick(offsets) % 256;
+      bytes.write('BCIR', intact.indexOf(keyOf(prng.pick(blocks).cid))); // a wrong length
+      fs.writeFileSync(file, bytes);
+      const { copied } = salvageRows(file, { sizeOf: () => null, writeNow, syncNow: vi.fn() });
+      expect(copied).toBeGreaterThan(50);
+    }
   });
 
   test('whose page is bad loses the blocks of that page, from the first read on', async () => {
