@@ -61,6 +61,7 @@ index:
   embedder: local # local, none, or the URL of an OpenAI-compatible API
   model: null # the model's name at that API or in modelDir; null: Xenova/all-MiniLM-L6-v2
   modelDir: null # folder with the model; null: download it when first needed
+  registry: null # npm registry for the model's runtime, if that is missing; null: npm's own
   apiKeyFile: null # file with the API's key
   fileBytesMax: 33554432 # the text of a larger file is not indexed
 

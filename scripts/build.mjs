@@ -1,7 +1,7 @@
 // Bundles the agent: one file for the program and one for each worker thread, so that a start reads
 // a handful of files and not thousands. `--outdir DIR` puts it elsewhere than into dist/; `--bug JSON`
 // plants a bug ({name, edits: [{file, find, replace}]}), and then it must go elsewhere; `--entry FILE`
-// bundles one more program beside the agent's.
+// bundles one more program beside the agent's; `--offline` adds every platform's native libraries.
 import { createHash } from 'node:crypto';
 import {
   existsSync,
@@ -138,6 +138,7 @@ const { values: asked } = parseArgs({
     outdir: { type: 'string', default: 'dist' },
     bug: { type: 'string' },
     entry: { type: 'string' },
+    offline: { type: 'boolean', default: false },
   },
 });
 const { outdir } = asked;
@@ -153,6 +154,9 @@ const { metafile, outputFiles } = await build({
   absWorkingDir: root,
   entryPoints: {
     bellwether: 'src/cli/main.ts',
+    // These two are for scripts/postinstall.mjs.
+    'install-native': 'src/cli/install-native.ts',
+    'node-version': 'src/cli/node-version.ts',
     [`catalog-worker-${id}`]: 'src/store/catalog-worker.ts',
     [`content-worker-${id}`]: 'src/content/thread/content-worker.ts',
     [`extract-process-${id}`]: 'src/search/extract/extract-process.ts',
@@ -224,6 +228,6 @@ sweep(
   await agentRuns(),
 );
 emptyCache(made);
-if (outdir === 'dist') copyNative(root, made);
+if (outdir === 'dist') copyNative(root, made, asked.offline);
 copyCMaps(root, made);
 if (outdir === 'dist') await fillCache(made);

@@ -1,9 +1,10 @@
 // Copies search's native packages beside the bundle, so that an installed package or an image needs
-// nothing but dist/. A build takes this platform's binaries, and a package those of all platforms.
+// nothing but dist/. Of the large libraries, a build takes only this platform's, and `npm pack`
+// leaves that out. An offline build takes and packs those of all platforms.
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { allParts, onnxruntimeParts, thisPlatform } from '../src/search/native/pins.ts';
 
-export const packagedPlatforms = ['linux-x64', 'linux-arm64', 'darwin-arm64'];
 const packages = [
   'onnxruntime-node',
   'onnxruntime-common',
@@ -13,14 +14,20 @@ const packages = [
   'file-uri-to-path',
 ];
 
-/** `path` is relative to node_modules. */
-function isNeeded(path, [platform, arch]) {
-  const [name, folder, ...rest] = path.split('/');
-  if (name === 'onnxruntime-node' && folder === 'bin')
-    return (rest[1] ?? platform) === platform && (rest[2] ?? arch) === arch;
-  if (name === 'usearch' && folder === 'prebuilds')
-    return rest.length === 0 || (rest[0].startsWith(platform) && rest[0].includes(arch));
-  if (name === 'usearch') return /^(javascript|package\.json|LICENSE|)$/.test(folder ?? '');
+const binaries = allParts.flatMap((part) =>
+  part.binaries.map(({ name, isFetched = false }) => ({
+    path: `${part.package}/${part.folder}/${name}`,
+    isFetched,
+    isOwn: part === onnxruntimeParts[thisPlatform],
+  })),
+);
+
+/** `path` is relative to node_modules. `wanted` lists the binaries. */
+function isNeeded(path, wanted) {
+  const [name, folder = ''] = path.split('/');
+  if (/^(onnxruntime-node\/bin|usearch\/prebuilds)(\/|$)/.test(path))
+    return wanted.some((binary) => `${binary}/`.startsWith(`${path}/`));
+  if (name === 'usearch') return /^(javascript|package\.json|LICENSE|)$/.test(folder);
   return !/\.(map|ts|md)$/.test(path);
 }
 
@@ -28,16 +35,22 @@ function isNeeded(path, [platform, arch]) {
 export const nativeManifests = (root) =>
   packages.map((name) => join(root, 'native/node_modules', name, 'package.json'));
 
-export function copyNative(root, outdir, platforms = [`${process.platform}-${process.arch}`]) {
+export function copyNative(root, outdir, isOffline) {
   const from = join(root, 'native/node_modules');
   if (!existsSync(from)) return;
   const to = join(outdir, 'node_modules');
-  const stamp = join(to, 'copied-from');
-  const wanted = `${platforms.join(' ')}\n${readFileSync(join(root, 'native/package.json'), 'utf8')}`;
-  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return;
+  const wanted = binaries
+    .filter(({ isFetched, isOwn }) => isOffline || isOwn || !isFetched)
+    .map(({ path }) => path);
+  const stampFile = join(to, 'copied-from');
+  const stamp = [...wanted, readFileSync(join(root, 'native/package.json'), 'utf8')].join('\n');
+  if (existsSync(stampFile) && readFileSync(stampFile, 'utf8') === stamp) return;
   rmSync(to, { recursive: true, force: true });
-  const filter = (path) => platforms.some((one) => isNeeded(relative(from, path), one.split('-')));
+  const filter = (path) => isNeeded(relative(from, path), wanted);
   for (const name of packages)
     cpSync(join(from, name), join(to, name), { recursive: true, filter });
-  writeFileSync(stamp, wanted);
+  const unpacked = binaries.filter(({ isFetched }) => isFetched && !isOffline);
+  const ignored = ['copied-from', ...unpacked.map(({ path }) => path)];
+  writeFileSync(join(to, '.npmignore'), ignored.map((path) => `/${path}\n`).join(''));
+  writeFileSync(stampFile, stamp);
 }

@@ -10,7 +10,6 @@ import {
 } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { copyNative, packagedPlatforms } from './copy-native.mjs';
 
 const root = realpathSync(join(dirname(fileURLToPath(import.meta.url)), '..'));
 
@@ -28,8 +27,8 @@ function undoGlobalLink({ _PACOTE_NO_PREPARE_: gitUrl, npm_config_global_prefix:
   unlinkSync(installed);
   mkdirSync(installed);
   for (const [folder, { dev }] of Object.entries(packages)) {
-    if (folder === '' || dev) continue;
     const from = join(root, folder);
+    if (folder === '' || dev || !existsSync(from)) continue;
     // What an install script made is left out: npm runs the script again there.
     const filter = (path) => relative(from, path) !== 'node_modules';
     cpSync(from, join(installed, folder), { recursive: true, filter });
@@ -40,7 +39,6 @@ function undoGlobalLink({ _PACOTE_NO_PREPARE_: gitUrl, npm_config_global_prefix:
 if (process.env.BELLWETHER_SETTING_UP !== root) {
   process.argv.push('--build');
   await import('./setup.mjs');
-  copyNative(root, join(root, 'dist'), packagedPlatforms);
   // The code cache itself is not packed, but an agent fills it only if its folder exists.
   mkdirSync(join(root, 'dist/cache'), { recursive: true });
   writeFileSync(join(root, 'dist/cache/README'), 'Node keeps compiled code here.\n');

@@ -12,11 +12,13 @@ import {
   realpathSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { constants } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { installNode } from './install-node.mjs';
 import { takeLock } from './lock.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -42,7 +44,7 @@ const stopSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
  * stops this process meanwhile doesn't stop it before the command has ended: after a Ctrl-C npm goes
  * on for half a minute and then takes away what it has installed, the work of a next npm with it.
  */
-async function run(command, args) {
+async function run(command, args, { mayFail = false } = {}) {
   const path = `${join(root, 'node_modules/.bin')}:${process.env.PATH ?? ''}`;
   let stop = null;
   const outlive = (signal) => {
@@ -67,7 +69,7 @@ async function run(command, args) {
   );
   for (const signal of stopSignals) process.off(signal, outlive);
   if (stop !== null) process.exit(128 + constants.signals[stop]);
-  if (code !== 0) process.exit(code);
+  if (code !== 0 && !mayFail) process.exit(code);
 }
 
 const wanted = createHash('sha256')
@@ -99,12 +101,19 @@ async function install() {
   if (!existsSync(node24)) {
     // What npm's configuration says of all packages: this one is nothing without its script.
     console.error("Node 24 is missing: running the install script of the package 'node' ...");
-    await run('npm', ['rebuild', 'node', '--ignore-scripts=false', '--loglevel=error']);
+    await run('npm', ['rebuild', 'node', '--ignore-scripts=false', '--loglevel=error'], {
+      mayFail: true,
+    });
   }
   if (!existsSync(node24)) {
-    console.error(
-      "Node 24 is not in node_modules/.bin: the package 'node' could not install it. Look at its install output with: npm rebuild node --ignore-scripts=false --foreground-scripts",
-    );
+    console.error("the package 'node' has no Node for this platform: installing another build ...");
+    const node = installNode(root, process.platform, process.arch);
+    mkdirSync(dirname(node24), { recursive: true });
+    rmSync(node24, { force: true });
+    if (node !== null) symlinkSync(relative(dirname(node24), node), node24);
+  }
+  if (!existsSync(node24)) {
+    console.error(`npm could not install Node 24 for ${process.platform} ${process.arch}`);
     process.exit(1);
   }
   writeFileSync(stamp, wanted);

@@ -11,6 +11,7 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -39,6 +40,17 @@ const strictNpm = `#!/bin/sh
 echo "$*" >>npm.log
 mkdir -p node_modules/.bin
 case "$*" in *--ignore-scripts=false*) ln -s '${process.execPath}' node_modules/.bin/node ;; esac
+`;
+
+/** As where the package `node` has no build: its script fails, and another package has one. */
+const macNpm = `#!/bin/sh
+[ "$1" != rebuild ] || exit 1
+for last; do :; done
+case "$last" in node-*@*)
+  echo "$last" >>npm.log
+  mkdir -p "$3/node_modules/\${last%@*}/bin"
+  ln -s '${process.execPath}' "$3/node_modules/\${last%@*}/bin/node"
+esac
 `;
 
 beforeEach(() => {
@@ -151,6 +163,14 @@ test('an npm that ignores install scripts is asked for the one of Node', async (
     expect.stringMatching(/^install --prefix native --ignore-scripts/),
     expect.stringMatching(/^rebuild node --ignore-scripts=false/),
   ]);
+});
+
+test("another build of Node is installed where the package 'node' has none", async () => {
+  writeFileSync(join(root, 'bin/npm'), macNpm);
+  writeFileSync(join(root, 'package.json'), '{"optionalDependencies":{"node":"^24.16.0"}}');
+  expect(await setUp().ended).toBe(0);
+  expect(npmLog()).toEqual([expect.stringMatching(/^node-.*-(x64|arm64)@\^24\.16\.0$/)]);
+  expect(realpathSync(join(root, 'node_modules/.bin/node'))).toBe(process.execPath);
 });
 
 test('start and test say what to do where npm has left their set-up out', () => {

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
-import { nodesWanted, packagedNode, runsOn } from './node-version.ts';
+import { nodesWanted, packagedNode, platformRefusal, runsOn } from './node-version.ts';
 
 // The log's fsync shares libuv's thread pool with all file operations of the content thread, which
 // could occupy the default four threads.
@@ -78,8 +78,8 @@ async function run(): Promise<void> {
   // A failed write to stderr (a full disk, a closed pipe) must not stop an agent.
   process.stderr.on('error', () => undefined);
   const { launch } = await import('./update/launcher.ts');
-  const refusal = await launch(process.argv.slice(2));
-  if (refusal !== null) process.exit(refusal);
+  const exitCode = await launch(process.argv.slice(2));
+  if (exitCode !== null) process.exit(exitCode);
   const [{ processIo }, { runProgram }] = await Promise.all([
     import('./io.ts'),
     import('./program.ts'),
@@ -92,9 +92,13 @@ async function run(): Promise<void> {
   process.exitCode = await runProgram(process.argv.slice(2), processIo);
 }
 
+const refusal = platformRefusal(process.platform, process.arch);
 const fits = runsOn(process.versions.node);
 const other = fits ? null : packagedNode();
-if (fits) {
+if (refusal !== null) {
+  process.stderr.write(`bellwether: ${refusal}\n`);
+  process.exitCode = 1;
+} else if (fits) {
   startAnew();
   hideJoinToken();
   await run();

@@ -1,6 +1,12 @@
-/** The supported Node versions, and the location of the packaged one. */
+/** The supported platforms and Node versions, and the location of the packaged Node. */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+
+/** Why the program does not run on a platform; null if it does. */
+export function platformRefusal(os: string, cpu: string): string | null {
+  if (['linux', 'darwin'].includes(os) && ['x64', 'arm64'].includes(cpu)) return null;
+  return `it runs on Linux and macOS, on x64 and arm64, but not on ${os} ${cpu}`;
+}
 
 /**
  * Versions before 24.16, all of 25, and 26.0 truncate SQLite text at the first NUL. Index keys that
@@ -15,9 +21,11 @@ export function runsOn(version: string): boolean {
   return major > 26;
 }
 
-/** The Node of the package `node`, beside the bundle or the sources. */
+/** The Node of `scripts/install-node.mjs` or the package `node`, beside the bundle or sources. */
 export function packagedNode(): string | null {
-  const places = ['../node_modules/node/bin/node', '../../node_modules/node/bin/node'];
+  const places = ['..', '../..'].flatMap((root) =>
+    ['.node', 'node'].map((name) => `${root}/node_modules/${name}/bin/node`),
+  );
   // Installed as a dependency, the package lies beside ours.
   places.push('../../node/bin/node');
   const paths = places.map((place) => fileURLToPath(new URL(place, import.meta.url)));

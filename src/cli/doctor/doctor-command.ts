@@ -69,7 +69,8 @@ export function addDoctorCommand(program: Command, act: Act): void {
           return;
         }
         const data = (options.data as string) || io.env.BELLWETHER_DATA;
-        let folder = resolve(data ? expandHome(data, io.env) : join(home, '.bellwether'));
+        const dataFolder = resolve(data ? expandHome(data, io.env) : join(home, '.bellwether'));
+        let folder = dataFolder;
         while (!existsSync(folder)) folder = dirname(folder);
         const [machine, cluster, page] = await Promise.all([
           checkMachine({
@@ -81,7 +82,8 @@ export function addDoctorCommand(program: Command, act: Act): void {
           client.getStatus().catch(() => null),
         ]);
         const engine = engineFinding(engineFor(installs), page?.content?.engine ?? null);
-        const findings = [...machine, ...(await checkNativeLibraries()), engine, ...cluster];
+        const libraries = await checkNativeLibraries(dataFolder);
+        const findings = [...machine, ...libraries, engine, ...cluster];
         const problems = findings.filter(({ state }) => state === 'problem').length;
         print({ problems, findings }, () => findingsText(findings));
       }),

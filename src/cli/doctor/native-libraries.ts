@@ -1,5 +1,4 @@
 /** Checks that search's native libraries load on this machine, and says what is lost otherwise. */
-import { errorText } from '../../base/error.ts';
 import type { Finding } from './machine.ts';
 
 interface Library {
@@ -9,33 +8,44 @@ interface Library {
   readonly remedy: string;
 }
 
-const shipped: readonly Library[] = [
-  {
-    name: 'onnxruntime',
-    load: () => {
-      process.env.ORT_DISABLE_TELEMETRY = '1';
-      return import('#native/onnxruntime');
+const fetchRemedy =
+  "the agent fetches it from the npm registry when it first embeds a text, and 'index status' " +
+  'says if that fails; without a registry, install the offline release file';
+
+/** `data` is the agent's data folder. Nothing is fetched. */
+export async function checkNativeLibraries(data: string): Promise<Finding[]> {
+  const native = await import('../../search/native/load.ts');
+  const libraries: readonly Library[] = [
+    {
+      name: 'onnxruntime',
+      load: () => native.loadPresentOnnxruntime(data),
+      loss: 'this node cannot embed, so search finds only text',
+      remedy:
+        'install the package again if a file is wrong or missing; on Alpine or an Intel Mac, set ' +
+        'index.embedder to an embeddings API',
     },
-    loss: 'this node cannot embed, so search finds only text',
-    remedy: 'set index.embedder to an embeddings API, or use Linux with glibc or macOS on arm64',
-  },
-  {
-    name: 'usearch',
-    load: () => import('#native/usearch'),
-    loss: 'every vector search scans all vectors',
-    remedy: 'on Linux, use a system with glibc 2.34 or newer',
-  },
-];
+    {
+      name: 'usearch',
+      load: native.loadUsearch,
+      loss: 'every vector search scans all vectors',
+      remedy:
+        'install the package again if a file is wrong or missing; Linux needs glibc 2.34 or newer',
+    },
+  ];
 
-async function findingOf({ name, load, loss, remedy }: Library): Promise<Finding> {
-  try {
-    await load();
-    const detail = `loads on ${process.platform} ${process.arch}`;
-    return { state: 'ok', what: name, detail, remedy: null };
-  } catch (thrown) {
-    const why = errorText(thrown).split('\n', 1).join();
-    return { state: 'missing', what: name, detail: `${loss} (${why})`, remedy };
+  async function findingOf({ name, load, loss, remedy }: Library): Promise<Finding> {
+    try {
+      await load();
+      const detail = `loads on ${process.platform} ${process.arch}`;
+      return { state: 'ok', what: name, detail, remedy: null };
+    } catch (thrown) {
+      return {
+        state: 'missing',
+        what: name,
+        detail: `${loss} (${native.loadFailureText(thrown)})`,
+        remedy: thrown instanceof native.NotFetched ? fetchRemedy : remedy,
+      };
+    }
   }
+  return Promise.all(libraries.map(findingOf));
 }
-
-export const checkNativeLibraries = (): Promise<Finding[]> => Promise.all(shipped.map(findingOf));

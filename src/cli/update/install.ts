@@ -24,6 +24,7 @@ const manifestSchema = z.object({
   name: z.literal('bellwether'),
   version: z.string().regex(/^\d+\.\d+\.\d+[\w.+-]{0,40}$/),
   dependencies: z.record(z.string(), z.string()).default({}),
+  optionalDependencies: z.object({ node: z.string().optional() }).default({}),
 });
 type Manifest = z.infer<typeof manifestSchema>;
 
@@ -55,7 +56,8 @@ async function unpack(tarball: string, folder: string): Promise<void> {
 }
 
 /** Gives the release a Node: this one if it is new enough, and otherwise the one that it names. */
-async function addRuntime(folder: string, { dependencies }: Manifest, work: string): Promise<void> {
+async function addRuntime(folder: string, release: Manifest, work: string): Promise<void> {
+  const dependencies = { ...release.optionalDependencies, ...release.dependencies };
   const { node: wanted = '0', ...others } = dependencies;
   if (Object.keys(others).length === 0 && !isOlder(process.versions.node, wanted)) {
     const node = join(folder, releaseNode);

@@ -1,11 +1,13 @@
 /** The `index` and `mcp` sections of the configuration. */
 import { z } from 'zod';
 
-const isEmbedder = (text: string): boolean => {
+const isEndpoint = (text: string): boolean => {
   const url = URL.parse(text);
-  const isEndpoint = /^https?:$/.test(url?.protocol ?? '') && url?.password === '';
-  return text === 'local' || text === 'none' || isEndpoint;
+  return /^https?:$/.test(url?.protocol ?? '') && url?.password === '';
 };
+
+const isEmbedder = (text: string): boolean =>
+  text === 'local' || text === 'none' || isEndpoint(text);
 
 export const indexSchema = z.strictObject({
   /** false: this node neither indexes nor searches, and what it adds is not indexed. */
@@ -19,6 +21,12 @@ export const indexSchema = z.strictObject({
   model: z.string().min(1).max(200).nullable().default(null),
   /** A folder with the model, which is then not downloaded. */
   modelDir: z.string().min(1).nullable().default(null),
+  /** The npm registry that onnxruntime's library is fetched from; null: the one that npm uses. */
+  registry: z
+    .string()
+    .refine(isEndpoint, 'must be an http(s) URL without a password')
+    .nullable()
+    .default(null),
   /** A file with the endpoint's API key. */
   apiKeyFile: z.string().min(1).nullable().default(null),
   /** The text of a larger file is not indexed. */

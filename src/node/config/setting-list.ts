@@ -64,6 +64,7 @@ const descriptions: Readonly<Record<string, string>> = {
   'index.embedder': 'local, none, or the URL of an embeddings API',
   'index.model': 'Name of the embedding model',
   'index.modelDir': 'Folder with the embedding model',
+  'index.registry': "npm registry for the embedding model's runtime",
   'index.apiKeyFile': "File with the embeddings API's key",
   'index.fileBytesMax': 'Largest file whose text is indexed',
   'mcp.enabled': 'Serve the Model Context Protocol',

@@ -4,22 +4,29 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Tokenizer } from '@huggingface/tokenizers';
-import { AgentError, errorText } from '../../base/error.ts';
+import { AgentError } from '../../base/error.ts';
 import { parentInput, serveParent } from '../../system/child-server.ts';
+import { loadFailureText, loadOnnxruntime, type NativeSource } from '../native/load.ts';
 import { chunksOf, type Piece } from '../plan/chunks.ts';
 import { type ModelSource, readModel } from './model-files.ts';
 
 const tokensMax = 256;
+
+export interface EmbedInput {
+  readonly model: ModelSource;
+  readonly native: NativeSource;
+}
 
 interface Model {
   embed(text: string): Promise<Float32Array>;
   countTokens(text: string): number;
 }
 
-async function load(source: ModelSource): Promise<Model> {
-  const { default: ort } = await import('#native/onnxruntime').catch((thrown: unknown) => {
-    const why = errorText(thrown).split('\n', 1).join();
-    throw new AgentError('unavailable', `the package onnxruntime-node cannot be loaded: ${why}`);
+async function load({ model: source, native }: EmbedInput): Promise<Model> {
+  const ort = await loadOnnxruntime(native).catch((thrown: unknown) => {
+    const loss = 'this node cannot embed, so search finds only text';
+    const why = `the package onnxruntime-node cannot be loaded: ${loadFailureText(thrown)}`;
+    throw new AgentError('unavailable', `${why}; ${loss}`);
   });
   const files = await readModel(source);
   const tokenizer = new Tokenizer(files.tokenizer, files.tokenizerConfig);
@@ -49,7 +56,7 @@ async function load(source: ModelSource): Promise<Model> {
 let model: ReturnType<typeof load> | null = null;
 
 function loaded(): Promise<Model> {
-  model ??= load(parentInput<ModelSource>()).catch((thrown: unknown) => {
+  model ??= load(parentInput<EmbedInput>()).catch((thrown: unknown) => {
     model = null;
     throw thrown;
   });

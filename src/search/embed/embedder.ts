@@ -9,11 +9,11 @@ import { workerFile } from '../../base/worker-file.ts';
 import type { IndexConfig } from '../../node/config/search-schema.ts';
 import { childMegabytes } from '../../system/cgroup.ts';
 import { createChildService } from '../../system/child-service.ts';
-import { homeFolder } from '../../system/home.ts';
+import { cacheFolder } from '../../system/home.ts';
 import type { EmbedderStatus } from '../api.ts';
 import { chunksOf, estimateTokens, type Piece } from '../plan/chunks.ts';
 import { unitVector } from '../plan/vectors.ts';
-import type { EmbedFunctions } from './embed-process.ts';
+import type { EmbedFunctions, EmbedInput } from './embed-process.ts';
 import { embedAt } from './endpoint.ts';
 import { defaultModel, type ModelSource } from './model-files.ts';
 
@@ -47,16 +47,15 @@ const retryMsMax: Ms = 300_000;
 function sourceOf(name: string, modelDir: string | null, fallbackDir: string): ModelSource {
   if (modelDir !== null) return { name, dir: modelDir, hub: null };
   const { env } = process;
-  const cache = env.XDG_CACHE_HOME || join(homeFolder(env) ?? fallbackDir, '.cache');
   const hub = (env.HF_ENDPOINT || 'https://huggingface.co').replace(/\/$/, '');
-  return { name, dir: join(cache, 'bellwether', 'models', name), hub };
+  return { name, dir: join(cacheFolder(env, fallbackDir), 'models', name), hub };
 }
 
-function localBackend(source: ModelSource): Backend {
+function localBackend(input: EmbedInput): Backend {
   const child = createChildService<EmbedFunctions>({
     name: 'the embedding model',
     file: workerFile('embed-process', import.meta.url),
-    input: source,
+    input,
     env: { ORT_DISABLE_TELEMETRY: '1' },
     idleMs: 300_000,
     callMsMax: 300_000,
@@ -87,7 +86,10 @@ export function createEmbedder(config: IndexConfig, dataDir: string): Embedder {
   const name = config.model ?? defaultModel;
   const backend =
     isOff || config.embedder === 'local'
-      ? localBackend(sourceOf(name, config.modelDir, dataDir))
+      ? localBackend({
+          model: sourceOf(name, config.modelDir, dataDir),
+          native: { data: dataDir, registry: config.registry },
+        })
       : remoteBackend(config.embedder, name, config.apiKeyFile);
   let hasWorked = false;
   let active = 0;

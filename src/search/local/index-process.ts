@@ -2,6 +2,7 @@
 import { AgentError } from '../../base/error.ts';
 import { parentInput, serveParent } from '../../system/child-server.ts';
 import type { FileQuery, NeighborsQuery, PathQuery, TextQuery, VectorQuery } from '../api.ts';
+import { loadUsearch } from '../native/load.ts';
 import { type Changes, catchUp } from './catch-up.ts';
 import {
   discard,
@@ -19,7 +20,7 @@ import { findVectors } from './vector-query.ts';
 import { createVectorSpaces } from './vector-spaces.ts';
 
 const location = parentInput<IndexLocation>();
-const usearch = await import('#native/usearch').catch(() => null);
+const usearch = await loadUsearch().catch(() => null);
 const notice = "usearch does not load, so every vector search scans all vectors; see 'doctor'";
 
 function openIndex(catalogPath: string) {

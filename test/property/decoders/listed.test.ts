@@ -87,6 +87,8 @@ const own: Readonly<Record<string, string>> = {
   'search/local/text-query.ts': 'rows of this catalog',
   'search/local/vector-query.ts': 'rows of this catalog',
   'search/embed/model-files.ts': 'a model with a pinned hash, or one that the operator named',
+  'search/native/download.ts': 'a tarball that tar-stream reads; only a pinned file is kept',
+  'search/native/npm-settings.ts': "the output of the user's npm, decoded under a catch",
   'system/child-server.ts': 'the input from its parent',
   'mcp/tools.ts': 'JSON that it has just written',
   'mcp/bounded.ts': 'JSON that it has just written',

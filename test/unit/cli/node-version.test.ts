@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { runsOn } from '../../../src/cli/node-version.ts';
+import { platformRefusal, runsOn } from '../../../src/cli/node-version.ts';
 
 test.each([
   ['20.20.2', false],
@@ -14,6 +14,13 @@ test.each([
   ['27.0.0', true],
 ])('Node %s runs the program: %s', (version, expected) => {
   expect(runsOn(version)).toBe(expected);
+});
+
+test('a platform without a build is refused by its name', () => {
+  expect(platformRefusal('darwin', 'arm64')).toBeNull();
+  expect(platformRefusal('linux', 'x64')).toBeNull();
+  expect(platformRefusal('win32', 'x64')).toMatch(/Linux and macOS.*not on win32 x64$/);
+  expect(platformRefusal('linux', 'arm')).toMatch(/not on linux arm$/);
 });
 
 test('the Node of the tests is one of them', () => {

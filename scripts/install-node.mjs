@@ -1,0 +1,39 @@
+// Installs a Node where the package `node` has installed none, or one for the wrong platform. That
+// package wants a build of exactly its own version, which for macOS often does not exist, and it
+// ignores `npm install --os --cpu`. Runs on Node 20.
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+
+/**
+ * Takes the newest build that package.json allows, and returns its path; null if npm fails.
+ * @param {string} root
+ * @param {string} os
+ * @param {string} cpu
+ */
+export function installNode(root, os, cpu) {
+  const { optionalDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const name = `${os === 'darwin' && cpu === 'arm64' ? 'node-bin' : 'node'}-${os}-${cpu}`;
+  // npm deletes the folder of a failed optional package, but leaves alone a name with a dot.
+  const folder = join(root, 'node_modules/.node');
+  mkdirSync(join(folder, 'bin'), { recursive: true });
+  const work = mkdtempSync(join(folder, 'work-'));
+  const flags = [
+    ...['--prefix', work, '--global=false', '--location=project', '--dry-run=false'],
+    // Without --force, npm refuses a package of another platform.
+    ...['--force', '--no-bin-links', '--no-audit', '--no-fund', '--loglevel=error'],
+  ];
+  try {
+    const wanted = `${name}@${optionalDependencies.node}`;
+    const { status } = spawnSync('npm', ['install', ...flags, wanted], {
+      cwd: root,
+      stdio: ['ignore', 2, 2],
+    });
+    if (status !== 0) return null;
+    const node = join(folder, 'bin/node');
+    renameSync(join(work, 'node_modules', name, 'bin/node'), node);
+    return node;
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,14 @@
+/** The pinned hashes against the packages that `native/package-lock.json` installs. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { defectsIn } from '../../../../src/search/native/binaries.ts';
+import { allParts } from '../../../../src/search/native/pins.ts';
+
+const modules = join(import.meta.dirname, '../../../../native/node_modules');
+
+test.for(allParts)('$package has the pinned version and binaries in $folder', async (part) => {
+  const manifest = JSON.parse(readFileSync(join(modules, part.package, 'package.json'), 'utf8'));
+  expect(part.version).toBe(manifest.version);
+  expect(await defectsIn(join(modules, part.package, part.folder), part)).toEqual([]);
+});
