@@ -45,12 +45,17 @@ const known = {
     succeeds([...withNetwork, 'ip', 'link', 'add', 'type', 'veth']),
 };
 
+/** Ends a test that this machine cannot run, and says why. */
+export function leaveOut(why: string, { skip }: TestContext): never {
+  console.warn(`left out: ${why}`);
+  return skip(why);
+}
+
 /** To be called first in a test that can't do without. */
-export function needs(need: keyof typeof known, { skip }: TestContext): void {
+export function needs(need: keyof typeof known, context: TestContext): void {
   if (known[need]()) return;
   const why = `this machine lacks ${need}`;
   const isForTests = process.env.CI === 'true' && process.platform === 'linux';
   if (isForTests && process.getuid?.() === 0) throw new Error(why);
-  console.warn(`left out: ${why}`);
-  skip(why);
+  leaveOut(why, context);
 }

@@ -95,6 +95,8 @@ export interface ClusterOptions {
   readonly daemons?: Readonly<Record<string, unknown>>;
   /** Each node's folder is a memory disk of this size while it runs. Linux. */
   readonly diskMegabytes?: number;
+  /** A command that is given the agent's command line, and replaces itself with it. */
+  readonly wrapper?: readonly string[];
   /** What the node binary is told besides the program. */
   readonly nodeFlags?: readonly string[];
   /** Added to the environment of the agents. */
@@ -197,7 +199,8 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
     const node = find(name);
     if (node.child !== null) throw new Error(`${name} runs already`);
     const entry = options.programOf?.(name) ?? program;
-    const plain = [nodeBinary(), ...(options.nodeFlags ?? []), entry, ...node.args];
+    const { wrapper = [], nodeFlags = [] } = options;
+    const plain = [...wrapper, nodeBinary(), ...nodeFlags, entry, ...node.args];
     const { diskMegabytes: size } = options;
     const [file = '', ...args] = size === undefined ? plain : onSmallDisk(node.data, size, plain);
     const env = { ...process.env, ...options.env };

@@ -1,11 +1,13 @@
 /** A PDF with one page of text. */
-export function pdfOf(text: string): Buffer {
-  const stream = `BT /F1 12 Tf 72 720 Td (${text}) Tj ET`;
+export const pdfOf = (text: string): Buffer => pdfWith(`BT /F1 12 Tf 72 720 Td (${text}) Tj ET`);
+
+/** A PDF with one page, which has this content stream. `filter` is an entry of its dictionary. */
+export function pdfWith(stream: string, filter = ''): Buffer {
   const objects = [
     '<< /Type /Catalog /Pages 2 0 R >>',
     '<< /Type /Pages /Kids [3 0 R] /Count 1 >>',
     '<< /Type /Page /Parent 2 0 R /MediaBox [0 0 612 792] /Contents 4 0 R /Resources << /Font << /F1 5 0 R >> >> >>',
-    `<< /Length ${stream.length} >>\nstream\n${stream}\nendstream`,
+    `<< /Length ${stream.length} ${filter}>>\nstream\n${stream}\nendstream`,
     '<< /Type /Font /Subtype /Type1 /BaseFont /Helvetica >>',
   ];
   let body = '%PDF-1.4\n';
