@@ -16,6 +16,12 @@ stage() {
   commands[$1]=$3
 }
 
+# skip REASON: ends the current stage, which then counts as neither passed nor failed.
+skip() {
+  echo "$1" >"$logs/$name.skipped"
+  exit 0
+}
+
 # Installs the Debian packages that the tests need for namespaces, packet filters, disks and clocks.
 install_system_packages() {
   local pair missing=()
@@ -45,7 +51,7 @@ upgrade_command='
   vitest run --project upgrade'
 
 # Log lines that are shown for a stage that passed.
-summary_lines='^(seeds|cuts|bugs?|planted|failover|chaos|testbed|kills|note:|\|) |^ +Tests '
+summary_lines='^(seeds|cuts|bugs?|planted|failover|chaos|testbed|kills|note:|left out:|\|) |^ +Tests '
 # Log lines that name a failure. They are repeated at the end of the output.
 failure_lines='^ *(FAIL|×|[A-Za-z]*Error:) ?|violation|NOT CAUGHT|^(seed|scenario) .* failed'
 failure_lines+='|^ *(repeat|again|not so|not as claimed): |Check failed|two acted|unexpectedly'
@@ -65,7 +71,10 @@ run_stage() {
     eval "${commands[$name]}"
   ) >"$log" 2>&1 </dev/null
   code=$?
-  if [ "$code" -eq 0 ]; then
+  if [ -e "$logs/$name.skipped" ]; then
+    skipped+=("$name")
+    echo "SKIPPED $name: $(cat "$logs/$name.skipped")"
+  elif [ "$code" -eq 0 ]; then
     passed=$((passed + 1))
     echo "ok      $name ($((SECONDS - start)) s)"
     grep -aE "$summary_lines" "$log" | sed 's/^ */          /'
@@ -83,7 +92,7 @@ run_stage() {
 # run_stages [--list | STAGE...]: runs the named or the default stages, one at a time. The last line
 # of the output counts the stages. Exits with 1 if one failed and with 2 for an unknown name.
 run_stages() {
-  local name logs passed=0 failed=0
+  local name logs passed=0 failed=0 skipped=()
   if [ "${1:-}" = --list ]; then
     list_stages
     exit 0
@@ -104,6 +113,7 @@ run_stages() {
   fi
 
   if [ "$failed" -eq 0 ]; then rm -rf "$logs"; else cat "$logs/failures"; fi
+  [ ${#skipped[@]} -eq 0 ] || echo "skipped: ${skipped[*]}"
   echo "total $((SECONDS / 60)) min $((SECONDS % 60)) s"
   echo "$passed passed, $failed failed"
   exit $((failed > 0))

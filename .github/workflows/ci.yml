@@ -33,6 +33,21 @@ jobs:
           path: ~/.cache/bellwether
           key: programs-${{ github.event_name }}-${{ hashFiles('daemons/**', 'test/upgrade/releases.ts') }}
           restore-keys: programs-
+      # The gate tests Lotus only if this build is there. The nightly run makes it, and saves it
+      # before any test can fail.
+      - id: lotus
+        uses: actions/cache/restore@v4
+        with:
+          path: ~/.cache/bellwether/daemons/test-lotus-*
+          key: lotus-${{ hashFiles('daemons/lotus/**', 'scripts/build-test-lotus', 'scripts/go-programs.sh') }}
+      - id: build-lotus
+        if: steps.lotus.outputs.cache-hit != 'true' && (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
+        run: scripts/build-test-lotus
+      - if: steps.build-lotus.outcome == 'success'
+        uses: actions/cache/save@v4
+        with:
+          path: ~/.cache/bellwether/daemons/test-lotus-*
+          key: ${{ steps.lotus.outputs.cache-primary-key }}
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

@@ -21,7 +21,8 @@ const lotus = async ({ folder }: DaemonView, ...args: string[]): Promise<string>
 const outputOf = ({ folder }: DaemonView): string =>
   readFileSync(join(folder ?? '', '../output.log'), 'utf8');
 
-test('it starts, is healed after a kill, is adopted by the next agent, and stops', async () => {
+// The gate selects this test by the start of its title.
+test('smoke: it starts, is healed after a kill, is adopted by the next agent, and stops', async () => {
   const agent = await startAgent(managed());
   const first = await agent.lotusUntil('answers', isAnswering);
   expect(first.finding?.facts).toMatchObject({
