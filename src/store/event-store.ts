@@ -5,7 +5,9 @@
  */
 import { promises as fs } from 'node:fs';
 import { join } from 'node:path';
+import type { Ms } from '../base/brand.ts';
 import { AgentError, systemCode } from '../base/error.ts';
+import { pause } from '../system/deadline.ts';
 import { createDisk, diskError } from './disk.ts';
 import {
   hashStart,
@@ -38,11 +40,14 @@ export interface EventStoreOptions {
   readonly dir: string;
   /** All files together. @default 16 MiB */
   readonly bytesMax?: number;
+  /** After a write, later events gather for this long, or until they are read. @default 0 */
+  readonly gatherMs?: Ms;
 }
 
 const filesMax = 8;
 const eventBytesMax = 256 * 1024;
 const waitingMax = 10_000;
+const batchMax = 256;
 /** Numbers reserved ahead, more than any burst needs. A crash leaves a gap of this size. */
 const numbersAhead = 4096;
 
@@ -79,7 +84,8 @@ async function textOf(path: string): Promise<string | null> {
 async function findFiles(dir: string): Promise<Found> {
   const files: File[] = [];
   const notes: string[] = [];
-  let [lastSeq, lastHash] = [0, hashStart];
+  let lastSeq = 0;
+  let lastHash = hashStart;
   let previous: string | null = null;
   const names = (await fs.readdir(dir))
     .filter((name) => /^events-\d{12}\.jsonl$/.test(name))
@@ -97,7 +103,8 @@ async function findFiles(dir: string): Promise<Found> {
       const read: ReadLine | null = readLine(text.slice(at, end), previous);
       if (read === null || !read.chained) notes.push(`${path}: changed at character ${at}`);
       previous = read?.hash ?? null;
-      if (read !== null) [lastSeq, lastHash] = [read.event.seq, read.hash];
+      lastSeq = read?.event.seq ?? lastSeq;
+      lastHash = read?.hash ?? lastHash;
       at = end + 1;
     }
     const bytes = Buffer.byteLength(text.slice(0, at));
@@ -125,7 +132,7 @@ async function readEvents(file: File, afterSeq: number, limit: number): Promise<
 
 /** Opens the history in `dir`. */
 export async function openEventStore(options: EventStoreOptions): Promise<EventStore> {
-  const { dir } = options;
+  const { dir, gatherMs = 0 } = options;
   const fileBytesMax = Math.ceil((options.bytesMax ?? 16 * 1024 * 1024) / filesMax);
   const disk = createDisk();
   await disk.makeDir(dir);
@@ -135,6 +142,7 @@ export async function openEventStore(options: EventStoreOptions): Promise<EventS
   let nextSeq = Math.max(lastSeq, numbers.given) + 1;
   let waiting: Waiting[] = [];
   let writing: Promise<void> | null = null;
+  let flushing = new AbortController();
   let lostCount = 0;
   let lostReason: string | null = null;
   let closed = false;
@@ -193,9 +201,11 @@ export async function openEventStore(options: EventStoreOptions): Promise<EventS
   };
 
   const drain = async () => {
+    if (flushing.signal.aborted) flushing = new AbortController();
     while (waiting.length > 0) {
-      const batch = waiting.splice(0, 256);
+      const batch = waiting.splice(0, batchMax);
       await losing(batch.length, () => writeOnce(batch));
+      if (gatherMs > 0 && waiting.length < batchMax) await pause(gatherMs, flushing.signal);
     }
     writing = null;
   };
@@ -216,7 +226,10 @@ export async function openEventStore(options: EventStoreOptions): Promise<EventS
   };
 
   const flush = async () => {
-    while (writing !== null) await writing;
+    while (writing !== null) {
+      flushing.abort();
+      await writing;
+    }
   };
 
   await losing(0, setNumbersAside);

@@ -6,6 +6,9 @@ import type { Ms } from '../../base/brand.ts';
 import { type EventStore, openEventStore } from '../../store/event-store.ts';
 import type { AuditLog, Change } from './api.ts';
 
+/** Each write of the file takes three trips to the thread pool, more than the request itself. */
+const gatherMs: Ms = 25;
+
 export interface OpenAuditLog extends AuditLog {
   open(): Promise<void>;
   /** Entries that could not be written. */
@@ -25,7 +28,7 @@ export function createAuditLog(
   let failures = 0;
 
   function open(): Promise<EventStore> {
-    opening ??= openEventStore({ dir }).then(
+    opening ??= openEventStore({ dir, gatherMs }).then(
       (opened) => {
         store = opened;
         return opened;

@@ -42,6 +42,22 @@ test('numbers events, lists them after a number, goes on after a restart', () =>
     await second.close();
   }));
 
+test('gathers events after a write, and writes them at once for a reader or at the end', () =>
+  withFolder(async (dir) => {
+    const store = await openEventStore({ dir, gatherMs: 3_600_000 });
+    const written = async () => (await readFile(await fileIn(dir), 'utf8')).split('\n').length - 1;
+    for (const first of [1, 4]) {
+      store.append(event(first));
+      await expect.poll(written).toBe(first);
+      store.append(event(first + 1));
+      store.append(event(first + 2));
+      expect(await written()).toBe(first);
+      if (first === 1) expect(await store.list(0, 10)).toHaveLength(3);
+      else await store.close();
+      expect(await written()).toBe(first + 2);
+    }
+  }));
+
 test('drops the oldest beyond its size, and nothing else', () =>
   withFolder(async (dir) => {
     const store = await openEventStore({ dir, bytesMax: 16_000 });
