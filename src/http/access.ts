@@ -5,7 +5,7 @@
  * or an API token whose scope covers the route. An API token is checked again, against the leader,
  * before a change begins and each time it is proposed.
  */
-import { hash, timingSafeEqual } from 'node:crypto';
+import { timingSafeEqual } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { assert } from '../base/assert.ts';
@@ -104,7 +104,14 @@ export function createAccess(rules: AccessRules): Access {
   const names = new Set([...own, ...rules.names].map((name) => name.toLowerCase()));
   const beyondLoopback = !isLoopback(rules.host);
   const { owner, tokens, certificate } = rules.access;
-  const wanted = hash('sha256', rules.token, 'buffer');
+  const wanted = Buffer.from(rules.token);
+
+  /** It compares as many bytes for a token of any length. */
+  function isOwnToken(text: string): boolean {
+    const given = Buffer.from(text);
+    const hasLength = given.length === wanted.length;
+    return timingSafeEqual(hasLength ? given : wanted, wanted) && hasLength;
+  }
 
   function isOurs(host: string | undefined, localAddress: string | undefined): boolean {
     const name = hostNameOf(host);
@@ -132,8 +139,7 @@ export function createAccess(rules: AccessRules): Access {
 
   async function identify(request: FastifyRequest, write: boolean): Promise<Caller | null> {
     const given = tokenOf(request);
-    if (given !== undefined && timingSafeEqual(hash('sha256', given, 'buffer'), wanted))
-      return owner;
+    if (given !== undefined && isOwnToken(given)) return owner;
     // An API token is checked even where none is needed, so that its holder learns of its end.
     if (given?.startsWith(apiTokenPrefix)) return tokens.verify(given, false);
     if (!write && !beyondLoopback) return null;
