@@ -1,7 +1,7 @@
 /**
  * The fast way into kubo: kubo pins the DAG itself, with blocks from its repo and its peers. It
- * does not hash what it had before, so the agent then reads and hashes every block, and enters it
- * in its table.
+ * does not hash what it had before, so the agent reads and hashes every block meanwhile. It enters
+ * them in its table only once the pin protects them.
  *
  * If kubo gets no further, a block is corrupt or the counts of blocks differ, the agent fetches the
  * DAG as usual.
@@ -10,9 +10,11 @@ import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../../base/brand.ts';
 import { AgentError } from '../../../base/error.ts';
 import { rootOf } from '../../../daemons/kubo/agent-pins.ts';
+import { pause } from '../../../system/deadline.ts';
 import { type BlockKey, blockKey, dagPbCode, matchesKey } from '../../formats/cid-text.ts';
 import { linksOf } from '../../formats/dag.ts';
 import { createDagWalk, type DagLink } from '../../formats/dag-walk.ts';
+import { createPace } from '../../formats/pace.ts';
 import type { KuboApi } from '../../stores/kubo/kubo-api.ts';
 import type { PinKeeper } from '../../stores/kubo/pin-keeper.ts';
 import type { Pull } from '../dag-fetch.ts';
@@ -23,6 +25,20 @@ const stallMs: Ms = 2000;
 /** After a stall, kubo's peers are probably not the holders. They are not tried for this long. */
 const restMs: Ms = 30_000;
 const askedMax = 16;
+const pollMs: Ms = 20;
+
+type PullOptions = Parameters<Pull>[1];
+
+interface Entry {
+  readonly key: BlockKey;
+  readonly size: number;
+  /** A dag-pb block without links. */
+  readonly isLeaf: boolean;
+}
+
+interface Hashed extends Entry {
+  readonly links: readonly DagLink[];
+}
 
 export interface PullDeps {
   readonly kubo: KuboApi;
@@ -39,35 +55,49 @@ export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: Pull
   let bytesUnderWay = 0;
   let restEndsMs = 0;
 
-  async function inspect({ cid }: DagLink) {
+  /** Null if kubo lacks the block. */
+  async function inspect(cid: CID): Promise<Hashed | null> {
     const bytes = await kubo.block(cid);
-    if (bytes === null || !(await matchesKey(blockKey(cid), bytes)))
-      throw new AgentError('damaged', `block ${cid} is missing or corrupt in kubo`);
-    return { cid, size: bytes.length, links: linksOf(cid, bytes) };
+    if (bytes === null) return null;
+    const key = blockKey(cid);
+    if (!(await matchesKey(key, bytes)))
+      throw new AgentError('damaged', `block ${cid} is corrupt in kubo`);
+    const links = linksOf(cid, bytes);
+    return { key, size: bytes.length, links, isLeaf: links.length === 0 && cid.code === dagPbCode };
   }
 
-  /** Enters the DAG's blocks and returns their number. */
-  async function enter(root: CID, { holder, signal, onProgress }: Parameters<Pull>[1]) {
-    const own = new Set<BlockKey>();
-    leaves.set(holder, own);
+  /** Polls, because a waiting read would make kubo ask its peers for the block a second time. */
+  async function arrival(cid: CID, pinEnded: AbortSignal): Promise<Hashed> {
+    for (;;) {
+      const isLastTry = pinEnded.aborted;
+      const block = await inspect(cid);
+      if (block !== null) return block;
+      if (isLastTry) throw new AgentError('damaged', `block ${cid} is missing in kubo`);
+      await pause(pollMs, pinEnded);
+    }
+  }
+
+  /** Hashes the DAG's blocks as they arrive in kubo. */
+  async function hashAll(root: CID, how: PullOptions, pinEnded: AbortSignal): Promise<Entry[]> {
+    const entries: Entry[] = [];
     const walk = createDagWalk(root);
-    const nextGroup = (): DagLink[] =>
-      Array.from({ length: askedMax }).flatMap(() => walk.next() ?? []);
+    const nextGroup = (): CID[] =>
+      Array.from({ length: askedMax }).flatMap(() => walk.next()?.cid ?? []);
     for (let group = nextGroup(); group.length > 0; group = nextGroup()) {
-      signal.throwIfAborted();
-      for (const { cid, size, links } of await Promise.all(group.map(inspect))) {
-        await adopt(holder, blockKey(cid), size);
-        if (links.length === 0 && cid.code === dagPbCode) own.add(blockKey(cid));
+      how.signal.throwIfAborted();
+      const found = await Promise.all(group.map(inspect));
+      for (const [i, cid] of group.entries()) {
+        const { links, ...entry } = found[i] ?? (await arrival(cid, pinEnded));
+        entries.push(entry);
         walk.descend(links);
       }
-      onProgress(null);
+      how.onProgress(null);
     }
-    return walk.visited.size;
+    return entries;
   }
 
-  async function pinAndEnter(root: CID, how: Parameters<Pull>[1]): Promise<boolean> {
-    const target = await keeper.target(root);
-    if (target === null) return false;
+  /** Returns the number of the DAG's blocks that kubo visited. */
+  async function pin(root: CID, target: CID, how: PullOptions): Promise<number> {
     const visited = await kubo.addPin(target, pinName, {
       stallMs,
       signal: how.signal,
@@ -78,7 +108,36 @@ export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: Pull
       },
     });
     const wrappers = rootOf(target).equals(target.toV1()) ? 0 : 1;
-    return (await enter(root, how)) === visited - wrappers;
+    return visited - wrappers;
+  }
+
+  async function enter(entries: readonly Entry[], how: PullOptions): Promise<void> {
+    const own = new Set<BlockKey>();
+    leaves.set(how.holder, own);
+    const pace = createPace(how.signal);
+    for (const { key, size, isLeaf } of entries) {
+      await pace();
+      await adopt(how.holder, key, size);
+      if (isLeaf) own.add(key);
+      how.onProgress(null);
+    }
+  }
+
+  async function pinAndEnter(root: CID, how: PullOptions): Promise<boolean> {
+    const target = await keeper.target(root);
+    if (target === null) return false;
+    const ended = new AbortController();
+    const failed = new AbortController();
+    const pinning = pin(root, target, how).finally(() => ended.abort());
+    pinning.catch(() => failed.abort());
+    const signal = AbortSignal.any([how.signal, failed.signal]);
+    const hashing = hashAll(root, { ...how, signal }, ended.signal);
+    // Whichever fails, the usual fetch must not start before both have ended.
+    await Promise.allSettled([pinning, hashing]);
+    const visited = await pinning;
+    const entries = await hashing;
+    await enter(entries, how);
+    return entries.length === visited;
   }
 
   const pull: Pull = async (root, how) => {
