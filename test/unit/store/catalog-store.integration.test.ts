@@ -79,8 +79,10 @@ describe('a catalog', () => {
         (['stats', 'operations', 'index.counts'] as const).map((name) => store.query(name, {})),
       );
       expect(brief.map(({ appliedIndex }) => appliedIndex)).toEqual([20, 20, 20]);
+      // The leader asks this every two seconds.
+      await store.query('index.list', { index: 'peer_lists' });
       expect(threads()).toBe(before);
-      const { value } = await store.query('index.list', { index: 'peer_lists' });
+      const { value } = await store.query('pins.list', {});
       expect(value).toMatchObject({ next: null });
       expect(threads()).toBeGreaterThan(before);
       await store.close();
