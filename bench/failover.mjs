@@ -1,6 +1,7 @@
 // Losing the leader, as a caller sees it: from the signal to the first write that was sent after it
 // and acknowledged, through the port of a node that stays. Three voters each, alternating. Ten rounds
 // tell the medians; those after them only kill our own leader, which shows how bad the rare ones are.
+// `--only kill` runs just kill -9, beside etcd at its defaults.
 import { setTimeout as wait } from 'node:timers/promises';
 import { until } from '../src/cli/demo/wait.ts';
 import { median, quantile, rounded, row } from './figures.mjs';
@@ -49,12 +50,12 @@ async function coldStarts(rounds, say) {
   return found;
 }
 
-async function failovers(rounds, say) {
+async function failovers({ rounds, say, kinds = ['SIGKILL', 'SIGSTOP'], chosen = systems }) {
   const found = new Map();
-  const started = await startSystems(say);
+  const started = await startSystems(say, chosen);
   try {
     for (let i = 1; i <= rounds; i++)
-      for (const kind of i > comparedRoundsMax ? ['SIGKILL'] : ['SIGKILL', 'SIGSTOP'])
+      for (const kind of i > comparedRoundsMax ? ['SIGKILL'] : kinds)
         for (const system of i > comparedRoundsMax ? started.slice(0, 1) : started) {
           const done = await round(system, kind, `${kind}-${i}`);
           const key = `${system.name} ${kind}`;
@@ -95,9 +96,23 @@ function rowsOf(cold, lost) {
   return [...rows, ...compared('cold start of three voters', (name) => median(cold.get(name)))];
 }
 
-export async function run({ rounds, say }) {
+async function killsOnly(rounds, say) {
+  const chosen = systems.slice(0, 2);
+  const lost = await failovers({ rounds, say, kinds: ['SIGKILL'], chosen });
+  const [ours, peer] = [...lost.values()].map((each) => median(each.map((one) => one.failoverMs)));
+  const what = 'failover after kill -9';
+  return {
+    rows: [row({ what, unit: 'ms', ours, peer, peerName: chosen[1].name })],
+    rounds,
+    profileText: `${rounded(peer / ours)} times as fast as etcd.`,
+  };
+}
+
+export async function run({ rounds, only, say }) {
+  if (only === 'kill') return killsOnly(rounds, say);
+  if (only !== undefined) throw new Error(`--only takes kill, not ${only}`);
   const cold = await coldStarts(rounds, say);
-  const lost = await failovers(rounds, say);
+  const lost = await failovers({ rounds, say });
   const inOrder = (key, values) =>
     `${key}, ms in order: ${values.map((ms) => rounded(ms)).join(', ')}`;
   const lines = [

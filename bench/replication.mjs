@@ -1,7 +1,7 @@
 // 100 MB of files added on one agent and replicated to two more, all as whole processes: bytes that
 // are verified on the targets per second from the moment the add was accepted, whether anybody was
 // elected meanwhile, and how late the event loops were. Then the time until 100 MB have a second
-// copy, with the engine kubo and with ipfs-cluster.
+// copy, with the engine kubo and with ipfs-cluster; `--only kubo` runs just that.
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -115,7 +115,7 @@ async function secondCopies(start, rounds, say) {
   return (way) => median(all.map((round) => round[way]));
 }
 
-export async function compareKubo(rounds, say) {
+async function compareKubo(rounds, say) {
   const ours = await secondCopies(startKuboEngine, rounds, say);
   const theirs = await secondCopies(startIpfsCluster, rounds, say);
   const compared = (what, way, theirWay = way) =>
@@ -128,7 +128,9 @@ export async function compareKubo(rounds, say) {
   ];
 }
 
-export async function run({ rounds, say }) {
+export async function run({ rounds, only, say }) {
+  if (only === 'kubo') return { rows: await compareKubo(rounds, say), rounds, profileText: '' };
+  if (only !== undefined) throw new Error(`--only takes kubo, not ${only}`);
   const five = await startFive(say);
   const all = [];
   try {

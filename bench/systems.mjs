@@ -92,10 +92,10 @@ export const systems = [
   { name: 'Redis Sentinel (tuned alike)', start: startSentinels },
 ];
 
-/** All of them, each with its name. */
-export async function startSystems(say) {
+/** Starts the systems, and returns each with its name. */
+export async function startSystems(say, chosen = systems) {
   const started = [];
-  for (const { name, start } of systems) started.push({ name, ...(await start(say)) });
+  for (const { name, start } of chosen) started.push({ name, ...(await start(say)) });
   return started;
 }
 
