@@ -103,8 +103,10 @@ test('a token from one node works on the others until it is revoked, and leaves 
   expect((await local('worker-2', 'api-token', 'ls')).out).toMatch(
     /ci +write +revoked .* node:worker-1 +never/,
   );
+  // The late request is recorded if it arrived before worker-2 had applied the revocation.
+  const refused = `(.* 401 +PUT /v1/pins/${cid}\n)?`;
   expect((await local('worker-2', 'audit', '--by', 'ci')).out).toMatch(
-    new RegExp(`\\(ci\\) +127.0.0.1 +201 +POST /v1/content\\S* ${cid}\n$`),
+    new RegExp(`\\(ci\\) +127.0.0.1 +201 +POST /v1/content\\S* ${cid}\n${refused}$`),
   );
 });
 
