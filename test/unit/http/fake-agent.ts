@@ -299,8 +299,8 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       const bytes = whole.subarray(offset, offset + length);
       for (let at = 0; at < bytes.length; at += 65_536) yield bytes.subarray(at, at + 65_536);
     },
-    catEach: () => {
-      throw new AgentError('not-built', 'the listings here have no CIDs');
+    async *catEach(listed) {
+      for (const { cid } of listed) yield* stored(cid).files.values();
     },
     async ls(cid, path) {
       const { files, folders, single } = stored(cid);
