@@ -19,6 +19,9 @@ export interface SmallFile {
   readonly bytes: Uint8Array;
 }
 
+/** The content hosts that get an add's blocks as they are cut, as far as they keep up. */
+export type CopyTo = readonly string[];
+
 /** A byte range of a file. Bytes beyond the end of the file are omitted. */
 export interface Span {
   readonly offset: number;
@@ -119,6 +122,7 @@ export interface ContentEngine {
     entries: AsyncIterable<AddEntry>,
     onProgress: (bytes: number) => void,
     profile?: ImportProfile,
+    copyTo?: CopyTo,
   ): Promise<StoredItem>;
   /**
    * Imports a CAR and pins all of its roots here, or none: `readWholeCar` says what is refused.
@@ -127,6 +131,7 @@ export interface ContentEngine {
   addCar(
     car: AsyncIterable<Uint8Array>,
     onProgress: (bytes: number) => void,
+    copyTo?: CopyTo,
   ): Promise<StoredItem[]>;
   /**
    * Gives back the claims that a successful `add` or `addCar` holds on its roots. Call it once with

@@ -11,6 +11,7 @@ import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
 import type { SmallFile } from './api.ts';
 import {
   type BlockPlace,
+  type CopyTo,
   type ListedFile,
   type LooseRoots,
   type PinStatus,
@@ -20,11 +21,23 @@ import {
 } from './api.ts';
 import { type BackendDeps, openBackend } from './backend.ts';
 import { readWholeCar } from './formats/car-file.ts';
-import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
+import {
+  type BlockKey,
+  blockKey,
+  cidText,
+  parseCid,
+  rawCidOf,
+  wantedCid,
+} from './formats/cid-text.ts';
 import { listDag } from './formats/dag.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
 import type { OnPage } from './formats/list-tree.ts';
-import { type ImportEntry, importSmallFile, importUnixfs } from './formats/unixfs-import.ts';
+import {
+  type ImportEntry,
+  importSmallFile,
+  importUnixfs,
+  type PutBlock,
+} from './formats/unixfs-import.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
 import { createCollector, discardHolder } from './pins/gc.ts';
 import { createListAudit } from './pins/list-audit.ts';
@@ -32,6 +45,7 @@ import { adoptOrphans, releaseOrphans } from './pins/orphan-blocks.ts';
 import { createPinRunner } from './pins/pin-runner.ts';
 import { statusOf } from './pins/pin-table.ts';
 import { createPossession } from './pins/possession.ts';
+import { createPushedBlocks } from './pins/pushed-blocks.ts';
 import { createVerifiedBlocks } from './pins/verified-blocks.ts';
 import {
   createSharedByReads,
@@ -50,7 +64,7 @@ import type { EmbeddedOptions } from './stores/options.ts';
 import { createBlockExchange } from './transfer/block-exchange.ts';
 import { createContentHost } from './transfer/content-host.ts';
 import { openHostKey } from './transfer/host-key.ts';
-import type { RefusedPeer } from './transfer/transport.ts';
+import { type RefusedPeer, smallFileAdd } from './transfer/transport.ts';
 
 /** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
 const stallMsDefault = 120_000;
@@ -68,15 +82,17 @@ export interface ContentService {
   setNetworkKeys(keys: NetworkKeys): void;
   setKubo(link: KuboLink): void;
   setWritesRows(writesRows: boolean): void;
-  addSmall(file: SmallFile, profile?: ImportProfile): Promise<StoredItem>;
+  addSmall(file: SmallFile, profile?: ImportProfile, copyTo?: CopyTo): Promise<StoredItem>;
   add(
     entries: AsyncIterable<ImportEntry>,
     onProgress: (bytes: number) => void,
     profile?: ImportProfile,
+    copyTo?: CopyTo,
   ): Promise<StoredItem>;
   addCar(
     car: AsyncIterable<Uint8Array>,
     onProgress: (bytes: number) => void,
+    copyTo?: CopyTo,
   ): Promise<StoredItem[]>;
   releaseAdded(cids: readonly CidText[]): void;
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
@@ -103,6 +119,8 @@ export interface ServiceDeps extends BackendDeps {
   readonly onRefused: (refused: RefusedPeer) => void;
   /** Reports how many block files a new or outdated table did not list. */
   readonly onFound: (blocks: number) => void;
+  /** Reports that pushed blocks were given up, and may be garbage now. */
+  readonly onAbandoned?: () => void;
   /** Reports that this host's addresses changed. */
   readonly onMoved: (provider: Provider) => void;
 }
@@ -162,12 +180,21 @@ export async function openContentService(
   );
   const exchange = createBlockExchange({ host, monoMs, random: Math.random });
   const { forPins, forReads } = backend.exchanges(exchange, host.requests);
+  let lastHolder = 0;
+  /** The holders of adds, exports and pushed blocks are negative, those of pins positive. */
+  const newHolder = (): number => {
+    lastHolder -= 1;
+    return lastHolder;
+  };
+  const onAbandoned = (): void => deps.onAbandoned?.();
+  const pushed = createPushedBlocks({ store, sound, monoMs, newHolder, onAbandoned });
   const runner = createPinRunner(
     {
       table,
       store,
       sound,
       exchange: forPins,
+      pushed,
       wallMs: Date.now,
       random: Math.random,
       onChange: deps.onPinChange,
@@ -178,7 +205,9 @@ export async function openContentService(
       backoffMsMax: options.backoffMsMax ?? backoffMsMaxDefault,
     },
   );
-  await host.start({ handlers: exchange.handlers, onRequest: backend.onRequest });
+  // kubo fetches a DAG faster than it takes single blocks.
+  const onPush = local === null ? null : pushed.take;
+  await host.start({ handlers: exchange.handlers, onRequest: backend.onRequest, onPush });
   runner.kick();
   // It fails while the store is down. A collection reports that, and the timer tries again.
   const auditLists = (): void => void listAudit.run().catch(() => undefined);
@@ -192,6 +221,8 @@ export async function openContentService(
   let current = provider();
   const addressTimer = setInterval(() => {
     auditLists();
+    // If the store fails, the next daily collection finds the blocks.
+    pushed.expire().catch(() => undefined);
     const last = current;
     current = provider();
     if (current.addresses.join() !== last.addresses.join()) deps.onMoved(current);
@@ -214,7 +245,6 @@ export async function openContentService(
     ...createSharedByReads(),
   };
   const addedRoots = createAddedRoots();
-  let lastHolder = 0;
   /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
   const exporting = new Set<number>();
   let collecting: Promise<{ blocks: number; bytes: number }> | null = null;
@@ -255,11 +285,21 @@ export async function openContentService(
     return { cid, ...given, bytes: list.bytes, blocks: list.keys.length, files: 0, isNew };
   }
 
-  const add: ContentService['add'] = (entries, onProgress, profile) =>
+  /** Stores the blocks of an add, and sends those that are new here to the other holders. */
+  function putterOf(holder: number, copyTo: CopyTo, add: number = -holder % 2 ** 32): PutBlock {
+    if (!copyTo.every(host.connected)) exchange.connect();
+    return (cid, bytes) => {
+      const key = blockKey(cid);
+      if (copyTo.length > 0 && !store.has(key))
+        for (const peer of copyTo) host.push(peer, add, cid, bytes);
+      return sound.put(holder, key, bytes);
+    };
+  }
+
+  const add: ContentService['add'] = (entries, onProgress, profile, copyTo = []) =>
     holding(async (holder) => {
       const { root, ...sizes } = await importUnixfs(
-        { sound },
-        holder,
+        putterOf(holder, copyTo),
         entries,
         onProgress,
         profile,
@@ -269,19 +309,23 @@ export async function openContentService(
       return { ...present(item, 'the added root'), ...sizes };
     });
 
-  const addSmall: ContentService['addSmall'] = (file, profile) =>
+  const addSmall: ContentService['addSmall'] = (file, profile, copyTo = []) =>
     holding(async (holder) => {
-      const { root, ...sizes } = await importSmallFile({ sound }, holder, file, profile);
+      // Only a raw block is known to be a whole file.
+      const isRaw = profile !== 'unixfs-v0-2015' && file.bytes.length > 0;
+      const put = putterOf(holder, copyTo, isRaw ? smallFileAdd : undefined);
+      const { root, ...sizes } = await importSmallFile(put, file, profile);
       await store.flush(holder);
       const [item] = await pinStored([root]);
       return { ...present(item, 'the added root'), ...sizes };
     });
 
-  const addCar: ContentService['addCar'] = (car, onProgress) =>
+  const addCar: ContentService['addCar'] = (car, onProgress, copyTo = []) =>
     holding(async (holder) => {
+      const put = putterOf(holder, copyTo);
       let done = 0;
       const keep = async (key: BlockKey, bytes: Uint8Array): Promise<void> => {
-        await sound.put(holder, key, bytes);
+        await put(rawCidOf(key), bytes);
         done += bytes.length;
         onProgress(done);
       };
@@ -293,8 +337,7 @@ export async function openContentService(
   /** Runs an import under a holder of its own. If it fails, its blocks are discarded. */
   async function holding<T>(work: (holder: number) => Promise<T>): Promise<T> {
     await backend.ready();
-    lastHolder -= 1; // holders of adds and exports are negative, those of pins positive
-    const holder = lastHolder;
+    const holder = newHolder();
     try {
       const result = await work(holder);
       store.release(holder);
@@ -323,8 +366,7 @@ export async function openContentService(
     cids: readonly CidText[],
     read: ReadOptions,
   ): AsyncGenerator<Uint8Array> {
-    lastHolder -= 1;
-    const holder = lastHolder;
+    const holder = newHolder();
     exporting.add(holder);
     try {
       yield* exportCar(reading, cids, read);
@@ -340,8 +382,7 @@ export async function openContentService(
     watch.check();
     if (!listAudit.isDone()) await listAudit.run();
     releaseOrphans(db, { nowMs: Date.now(), upMs: monoMs() - openedMs });
-    if (collecting === null) lastHolder -= 1;
-    collecting ??= collector.collect(lastHolder, spared).finally(() => {
+    collecting ??= collector.collect(newHolder(), spared).finally(() => {
       collecting = null;
     });
     return collecting;

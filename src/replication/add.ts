@@ -1,6 +1,7 @@
 /**
- * Adds content. The blocks are first stored and fsynced here, then one log entry creates the pin
- * and its metadata. Success means that both happened. If the outcome of the entry is unknown, the
+ * Adds content. The blocks are first stored and fsynced here, and sent to the other holders as they
+ * are cut. Then one log entry creates the pin, its metadata and its allocation. Success means that
+ * the blocks are here and the entry is committed. If the outcome of the entry is unknown, the
  * caller gets an error and the blocks stay, because nothing permits their deletion. They may be
  * deleted if only this add needed them, and either its refusal was committed or its entry certainly
  * never reached a log.
@@ -9,17 +10,19 @@
 import { hash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { present } from '../base/assert.ts';
-import type { CidText, LogIndex } from '../base/brand.ts';
+import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../base/error.ts';
 import { withGiven } from '../catalog/given-cid.ts';
-import { type Copies, pinPut } from '../catalog/pin-request.ts';
+import { type Copies, copiesDefault, copiesOf, pinPut } from '../catalog/pin-request.ts';
 import type { AddEntry, AddedItem, ContentEngine, StoredItem } from '../content/api.ts';
 import { cidV0Text } from '../content/formats/cid-text.ts';
 import type { ImportProfile } from '../content/formats/import-profile.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { AddPlacement, PlaceAdd } from './add-placement.ts';
 import type { AddEnd, AddEvent } from './holder/api.ts';
+import { firstAllocation, isAllocationRefused } from './plan/first-allocation.ts';
 import { metadataCommand, pathsMax } from './plan/metadata.ts';
 import type { Tasks } from './tasks.ts';
 
@@ -56,6 +59,9 @@ export interface AddingDeps {
   /** The CID's row in `content_metadata`, or null. */
   readonly metadataOf: (cid: CidText) => Promise<Readonly<Record<string, unknown>> | null>;
   readonly propose: (command: Command, options: ProposeOptions) => Promise<CommandResult>;
+  readonly place: PlaceAdd;
+  /** The content hosts of these members. */
+  readonly hostsOf: (members: readonly PeerId[]) => readonly string[];
   /** Tells the holder, which must not drop the copy while the pin is on its way. */
   readonly onAdd: (event: AddEvent) => void;
 }
@@ -81,7 +87,15 @@ export interface Adding {
   add(entries: AsyncIterable<AddEntry>, options: AddOptions): Promise<AddResult>;
   /** Pins all roots of the CAR in one log entry. */
   addCar(car: AsyncIterable<Uint8Array>, options: AddOptions): Promise<AddResult>;
-  active(): number;
+}
+
+type Idempotency = ProposeOptions['idempotency'];
+
+/** One add in progress. */
+interface Add {
+  readonly options: AddOptions;
+  readonly seen: Seen;
+  readonly placement: AddPlacement;
 }
 
 export function createAdding(deps: AddingDeps): Adding {
@@ -89,9 +103,8 @@ export function createAdding(deps: AddingDeps): Adding {
   let active = 0;
 
   async function commandsOf(
-    item: AddedItem,
-    options: AddOptions,
-    seen: Seen,
+    item: StoredItem,
+    { options, seen, placement }: Add,
   ): Promise<SimpleCommand[]> {
     const { name, min, max } = options;
     const { bytes, blocks } = item;
@@ -115,28 +128,36 @@ export function createAdding(deps: AddingDeps): Adding {
     const there = await deps.metadataOf(item.cid);
     // A row that a user wrote lacks this field, and is kept.
     const isTheirs = there !== null && !Object.hasOwn(there, 'addedAtMs');
-    const more = options.alongside?.(item.cid) ?? [];
-    return (isTheirs ? [pin] : [pin, metadata]).concat(more);
+    const commands: SimpleCommand[] = isTheirs ? [pin] : [pin, metadata];
+    if (options.alongside !== undefined) commands.push(options.alongside(item.cid));
+    // Known content probably has an allocation, or copies that the leader would rather keep.
+    if (there !== null || !item.isNew) return commands;
+    const { peers, term } = await placement.settle(bytes);
+    return peers.length === 0 ? commands : [...commands, firstAllocation(item.cid, peers, term)];
+  }
+
+  /** Proposes the entry, and again without its allocations if only those were refused. */
+  async function proposeAll(items: readonly StoredItem[], add: Add, tookMs: number) {
+    const commands = (await Promise.all(items.map((item) => commandsOf(item, add)))).flat();
+    const idempotency = idempotencyOf(items, add.options);
+    const propose = (batch: SimpleCommand[], key: Idempotency): Promise<CommandResult> => {
+      const how = { idempotency: key, timeoutMs: proposeTimeoutMs };
+      return proposeLong(() => deps.propose({ type: 'batch', commands: batch }, how), tookMs);
+    };
+    const result = await propose(commands, idempotency);
+    if (!isAllocationRefused(result)) return result;
+    const plain = commands.filter(({ type }) => type !== 'allocation.set');
+    return propose(plain, idempotency && secondOf(idempotency));
   }
 
   /** Commits the pins of roots that are stored here. `tookMs` is how long the storing took. */
-  async function commit(
-    items: readonly StoredItem[],
-    options: AddOptions,
-    seen: Seen,
-    tookMs: number,
-  ) {
+  async function commit(items: readonly StoredItem[], add: Add, tookMs: number) {
     const above = deps.appliedIndex();
     const roots = items.map(({ cid }) => cid);
     deps.onAdd({ type: 'add-stored', roots: items });
     engine.releaseAdded(roots);
-    const how = { idempotency: idempotencyOf(roots, options), timeoutMs: proposeTimeoutMs };
-    const proposal = Promise.all(items.map((item) => commandsOf(item, options, seen))).then(
-      (made) =>
-        proposeLong(() => deps.propose({ type: 'batch', commands: made.flat() }, how), tookMs),
-    );
     const ended = (end: AddEnd): void => deps.onAdd({ type: 'add-ended', cids: roots, end });
-    const result = await proposal.catch((thrown: unknown) => {
+    const result = await proposeAll(items, add, tookMs).catch((thrown: unknown) => {
       const { code } = asAgentError(thrown);
       // The caller's token is checked before the proposal is sent.
       const isRefused = neverTaken.has(code) || code === 'unauthorized';
@@ -156,7 +177,11 @@ export function createAdding(deps: AddingDeps): Adding {
 
   async function run(
     options: AddOptions,
-    store: (seen: Seen, onProgress: (bytes: number) => void) => Promise<StoredItem[]>,
+    store: (
+      seen: Seen,
+      onProgress: (bytes: number) => void,
+      copyTo: readonly string[],
+    ) => Promise<StoredItem[]>,
   ): Promise<AddResult> {
     if (active >= addsMax)
       throw new AgentError(
@@ -168,12 +193,14 @@ export function createAdding(deps: AddingDeps): Adding {
       return await tasks.run({ kind: 'add', bytesTotal: options.bytesTotal }, async (task) => {
         const seen: Seen = { directory: false, head: [], headBytes: 0, paths: [], tops: new Set() };
         const begunMs = performance.now();
-        const items = await store(seen, task.progress);
+        const copies = copiesOf(options, deps.copiesDefault ?? copiesDefault);
+        const placement = await deps.place(copies, options.bytesTotal);
+        const items = await store(seen, task.progress, deps.hostsOf(placement.others));
         const { isNew: _, ...item } = present(items[0], 'the root of an add');
         return {
           task: task.id,
           item,
-          ...(await commit(items, options, seen, performance.now() - begunMs)),
+          ...(await commit(items, { options, seen, placement }, performance.now() - begunMs)),
         };
       });
     } finally {
@@ -182,15 +209,15 @@ export function createAdding(deps: AddingDeps): Adding {
   }
 
   return {
-    active: () => active,
     add: (entries, options) =>
-      run(options, async (seen, onProgress) => {
-        const item = await engine.add(watch(entries, seen), onProgress, options.profile);
+      run(options, async (seen, onProgress, copyTo) => {
+        const item = await engine.add(watch(entries, seen), onProgress, options.profile, copyTo);
         return [
           options.profile === 'unixfs-v0-2015' ? { ...item, given: cidV0Text(item.cid) } : item,
         ];
       }),
-    addCar: (car, options) => run(options, (_seen, onProgress) => engine.addCar(car, onProgress)),
+    addCar: (car, options) =>
+      run(options, (_seen, onProgress, copyTo) => engine.addCar(car, onProgress, copyTo)),
   };
 }
 
@@ -210,15 +237,21 @@ async function proposeLong(propose: () => Promise<CommandResult>, tookMs: number
 }
 
 /** Hashes the request and not the command, whose metadata contains the time of the add. */
-function idempotencyOf(
-  roots: readonly CidText[],
-  options: AddOptions,
-): ProposeOptions['idempotency'] {
+function idempotencyOf(items: readonly AddedItem[], options: AddOptions): Idempotency {
   const { idempotencyKey: key, name, min, max } = options;
   if (key === null) return null;
-  const asked = JSON.stringify({ add: roots.join(), name, min, max });
+  const asked = JSON.stringify({ add: items.map(({ cid }) => cid).join(), name, min, max });
   return { key, requestHash: hash('sha256', asked, 'hex') };
 }
+
+/**
+ * The key of the entry without allocations. The first key keeps the refusal, so a repeated request
+ * comes here too and gets the same result.
+ */
+const secondOf = ({ key, requestHash }: NonNullable<Idempotency>): Idempotency => ({
+  key: `unallocated ${hash('sha256', key, 'hex')}`,
+  requestHash,
+});
 
 /** What the entries showed on their way into the engine, for the metadata. */
 interface Seen {

@@ -4,7 +4,7 @@ import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { BlockPlace, ContentEngine, ListedFile, Provider, Span } from '../content/api.ts';
 import type { KuboLink } from '../content/stores/kubo/kubo-link.ts';
-import type { EngineEvent } from '../content/thread/embedded-engine.ts';
+import type { ReportedEvent } from '../content/thread/embedded-engine.ts';
 import type { Daemons } from '../daemons/local-daemons.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Config } from '../node/config/config.ts';
@@ -48,7 +48,7 @@ export interface ReplicationDeps {
   readonly paused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly event: EmitEvent;
-  readonly onEngine: (event: EngineEvent) => void;
+  readonly onEngine: (event: ReportedEvent) => void;
   /** Writes a log line at `debug`. */
   readonly trace: (type: string, data: Record<string, unknown>) => void;
   readonly onKubo: (link: KuboLink) => void;

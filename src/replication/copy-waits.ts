@@ -10,7 +10,7 @@ import type { CopiesAnswer } from '../wire/node-message.ts';
 const waitsMax = 10_000;
 /** The most pins that one question names. */
 const askedMax = 1000;
-const apartMsMin: Ms = 25;
+const apartMsMin: Ms = 5;
 const apartMsMax: Ms = 1000;
 /** The pause between two questions about a pin is this share of the time waited. */
 const apartShare = 1 / 20;

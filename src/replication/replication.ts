@@ -15,12 +15,12 @@ import { within } from '../system/deadline.ts';
 import { createReconcileLoop } from '../system/reconcile-loop.ts';
 import type { Summary } from '../wire/node-message.ts';
 import { createAdding, metadataFrom } from './add.ts';
+import { createAddPlacer } from './add-placement.ts';
 import type { Replication, ReplicationDeps, ReplicationSummary } from './api.ts';
 import { createCopyWaits } from './copy-waits.ts';
 import { createHolderDriver } from './drivers/holder-driver.ts';
 import { createLeaderDriver } from './drivers/leader-driver.ts';
 import { createPeerRequests } from './drivers/peer-requests.ts';
-import { gathered } from './gathered-proposals.ts';
 import { createLeaderSummary } from './leader-summary.ts';
 import { createNodeEngine } from './node-engine.ts';
 import { createOrders } from './orders.ts';
@@ -87,7 +87,10 @@ export function createReplication(deps: ReplicationDeps): Replication {
     node: config.nodeId,
     copiesDefault: config.replication,
     wallMs,
-    propose: gathered(propose, (): number => adding.active()),
+    propose,
+    place: createAddPlacer({ self, askLeader: requests.takers, isDraining: deps.isDraining }),
+    hostsOf: (members) =>
+      directory.providers((peer) => members.includes(peer)).map(({ peerId }) => peerId),
     appliedIndex: node.stores.catalog.appliedIndex,
     isPinned: async (cid) => (await query('pins.get', { cid })) !== null,
     metadataOf: metadataFrom(query),
@@ -127,7 +130,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
   }
 
   function onEngine(event: EngineEvent): void {
-    deps.onEngine(event);
+    if (event.type === 'content-abandoned') holder.post({ type: 'blocks-abandoned' });
+    else deps.onEngine(event);
     if (event.type === 'content-restarted') holder.post({ type: 'store-restarted' });
     if (event.type === 'content-damage' && event.damage.what === 'block')
       holder.post({ type: 'damage' });

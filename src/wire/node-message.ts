@@ -245,6 +245,23 @@ export const gapsAnswerSchema = z.looseObject({
 });
 export type GapsAnswer = z.infer<typeof gapsAnswerSchema>;
 
+/** The nodes that take the first copies of new content. The request has no body. */
+export const takersAnswerSchema = z.looseObject({
+  term: z.int().min(0),
+  takers: z
+    .array(
+      z.looseObject({
+        peer: peerId,
+        zone: z.string().max(255),
+        health: z.enum(['healthy', 'degraded', 'unhealthy', 'unknown']),
+        bytesFree: z.number(),
+      }),
+    )
+    .max(1000),
+});
+export type TakersAnswer = z.infer<typeof takersAnswerSchema>;
+export type Taker = TakersAnswer['takers'][number];
+
 /** The most copies that one `challenges` order names. */
 export const challengesMax = 128;
 
@@ -324,6 +341,7 @@ export function encodeNodeMessage(
     | HoldingsAnswer
     | Gaps
     | GapsAnswer
+    | TakersAnswer
     | Reach
     | ReachAnswer
     | DialBackAnswer

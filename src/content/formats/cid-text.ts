@@ -86,6 +86,10 @@ export function blockKey(cid: CID): BlockKey {
   return base32upper.encode(cid.multihash.bytes);
 }
 
+/** A CID of the block with this key. */
+export const rawCidOf = (key: BlockKey): CID =>
+  CID.createV1(rawCode, decodeMultihash(base32upper.decode(key)));
+
 /** Hashes `bytes` and returns whether they match `key`. */
 export async function matchesKey(key: BlockKey, bytes: Uint8Array): Promise<boolean> {
   const wanted = decodeMultihash(base32upper.decode(key));

@@ -17,12 +17,13 @@ import { sha256 } from 'multiformats/hashes/sha2';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
 import type { SmallFile } from '../api.ts';
-import { type BlockKey, blockKey, rawCode } from './cid-text.ts';
+import { rawCode } from './cid-text.ts';
 import { entryNames } from './entry-path.ts';
 import { type ImportProfile, importProfileDefault } from './import-profile.ts';
 
 const filesAtOnceMax = 8;
-const blockWriteConcurrency = 6;
+/** A block is passed on as soon as it is cut. The store overlaps the writes. */
+const blockWriteConcurrency = 1;
 const entriesMax = 2_000_000;
 
 /** One entry of an add; `content` is null for a directory. */
@@ -31,9 +32,8 @@ export interface ImportEntry {
   readonly content: AsyncIterable<Uint8Array> | null;
 }
 
-export interface ImportDeps {
-  readonly sound: { put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void> };
-}
+/** Stores a block. */
+export type PutBlock = (cid: CID, bytes: Uint8Array) => Promise<void>;
 
 export interface Imported {
   readonly root: CID;
@@ -119,8 +119,7 @@ async function* importFiles(
 }
 
 export async function importUnixfs(
-  { sound }: ImportDeps,
-  holder: number,
+  put: PutBlock,
   entries: AsyncIterable<ImportEntry>,
   onProgress: Progress,
   profile: ImportProfile = importProfileDefault,
@@ -131,7 +130,7 @@ export async function importUnixfs(
   let files = 0;
   const blocks = {
     put: async (cid: CID, block: Uint8Array): Promise<CID> => {
-      await sound.put(holder, blockKey(cid), block);
+      await put(cid, block);
       return cid;
     },
   };
@@ -171,18 +170,17 @@ export async function importUnixfs(
 
 /** With raw leaves, a file that fits into one block is that block. */
 export async function importSmallFile(
-  deps: ImportDeps,
-  holder: number,
+  put: PutBlock,
   { path, bytes }: SmallFile,
   profile: ImportProfile = importProfileDefault,
 ): Promise<Imported> {
   if (profile === 'unixfs-v0-2015' || bytes.length === 0) {
     const entries = Readable.from([{ path, content: Readable.from([bytes]) }]);
-    return importUnixfs(deps, holder, entries, () => undefined, profile);
+    return importUnixfs(put, entries, () => undefined, profile);
   }
   entryNames(path);
   const root = CID.createV1(rawCode, await sha256.digest(bytes));
-  await deps.sound.put(holder, blockKey(root), bytes);
+  await put(root, bytes);
   return { root, bytes: bytes.length, files: 1 };
 }
 

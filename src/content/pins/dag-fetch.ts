@@ -5,7 +5,7 @@
  */
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
-import { type BlockKey, blockKey, cidText } from '../formats/cid-text.ts';
+import { type BlockKey, blockKey, cidText, rawCode } from '../formats/cid-text.ts';
 import { type DagLink, linksOf } from '../formats/dag.ts';
 import { createDagWalk } from '../formats/dag-walk.ts';
 import { createPace } from '../formats/pace.ts';
@@ -16,6 +16,7 @@ import {
   blockBytesGuess,
   type FetchSession,
 } from '../transfer/block-exchange.ts';
+import type { PushedBlocks } from './pushed-blocks.ts';
 import { createStallGuard, type StallGuard } from './stall-guard.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
@@ -55,6 +56,7 @@ export interface DagFetchDeps {
   readonly store: BlockStore & Shortcuts;
   readonly sound: VerifiedBlocks;
   readonly exchange: BlockExchange;
+  readonly pushed: Pick<PushedBlocks, 'adopt' | 'bytes'>;
 }
 
 export interface DagFetchOptions {
@@ -79,7 +81,7 @@ function claimedTotal(root: Uint8Array, links: readonly DagLink[]): number | nul
 
 /** Creates the walk, which tracks unvisited links and blocks in flight. */
 function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, guard: StallGuard) {
-  const { store, sound, exchange } = deps;
+  const { store, sound, exchange, pushed } = deps;
   const { signal } = guard.controller;
   const { bytesMax = Infinity } = options;
   const walk = createDagWalk(root);
@@ -103,7 +105,8 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
     }
     // Blocks that a user put into the store's kubo need no space.
     if (unchecked !== null && !isInStore(bytes)) {
-      store.ensureSpace(unchecked - bytesDone);
+      // Pushed blocks may lie below a block that is missing.
+      store.ensureSpace(unchecked - bytesDone - pushed.bytes());
       unchecked = null;
     }
     walk.descend(links);
@@ -118,8 +121,10 @@ function createWalk(deps: DagFetchDeps, root: CID, options: DagFetchOptions, gua
 
   async function visit(link: DagLink, key: BlockKey): Promise<void> {
     const { cid } = link;
-    if (store.has(key)) {
+    const size = store.bytesOf(key);
+    if (size !== null) {
       store.hold(options.holder, key);
+      if (pushed.adopt(key) && cid.code === rawCode && blocks > 0) return count(size);
       const known = await sound.read(key);
       if (known !== null) {
         follow(cid, known);

@@ -6,16 +6,18 @@
  * are retried forever with jittered backoff. The runner is level-triggered: it reads all state from
  * the table, so a lost event costs one tick.
  */
+import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { type AgentError, asAgentError } from '../../base/error.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { PinState, PinStatus } from '../api.ts';
-import { blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
+import { type BlockKey, blockKey, parseCid, rawCode } from '../formats/cid-text.ts';
 import { listDag } from '../formats/dag.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { BlockExchange } from '../transfer/block-exchange.ts';
 import { type FetchProgress, fetchDag } from './dag-fetch.ts';
 import { type PinRow, type PinTable, statusOf } from './pin-table.ts';
+import type { PushedBlocks } from './pushed-blocks.ts';
 import type { VerifiedBlocks } from './verified-blocks.ts';
 
 const lookupsMax = { fresh: 512, tried: 128 };
@@ -49,6 +51,7 @@ export interface PinRunnerDeps {
   readonly store: BlockStore;
   readonly sound: VerifiedBlocks;
   readonly exchange: BlockExchange;
+  readonly pushed: Pick<PushedBlocks, 'takeSmallFile' | 'adopt' | 'bytes'>;
   readonly wallMs: () => Ms;
   readonly random: () => number;
   readonly onChange: (status: PinStatus) => void;
@@ -137,9 +140,20 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
     report(job, job.row.attempts, null);
   }
 
-  async function fetchAll(job: Job): Promise<void> {
+  async function storeSmallFile(
+    { row, abort }: Job,
+    key: BlockKey,
+    bytes: Uint8Array,
+  ): Promise<void> {
+    await sound.put(row.id, key, bytes);
+    await store.flush(row.id);
+    abort.signal.throwIfAborted();
+    await sound.whileSound([key], () => table.complete(row.id, [key], bytes.length, wallMs()));
+  }
+
+  /** Returns false if the pin was put off. */
+  async function fetchAll(job: Job, root: CID): Promise<boolean> {
     const { row, abort } = job;
-    const root = parseCid(row.cid, 'cid');
     const here = store.has(blockKey(root));
     const session = here ? { peers: new Set<string>() } : await exchange.lookup(root, abort.signal);
     const fetchUpTo = async (bytesMax: number): Promise<boolean> => {
@@ -147,7 +161,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       // A restart treats `fetching` like `queued`, so a single block is not worth the write.
       if (root.code === rawCode) begin(job);
       else save(job, 'fetching', row);
-      const isWhole = await fetchDag({ store, sound, exchange }, root, {
+      const isWhole = await fetchDag(deps, root, {
         bytesMax,
         holder: row.id,
         session,
@@ -171,7 +185,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       const { attempts } = row;
       const isLater = large >= largeMax;
       save(job, 'queued', { attempts, waitMs: isLater ? spread(options.backoffMsMax) : 0 });
-      if (isLater) return;
+      if (isLater) return false;
       large += 1;
       await fetchLanes.large
         .run(() => fetchUpTo(Infinity), abort.signal)
@@ -179,6 +193,16 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
           large -= 1;
         });
     }
+    return true;
+  }
+
+  async function complete(job: Job): Promise<void> {
+    const { row } = job;
+    const root = parseCid(row.cid, 'cid');
+    const key = blockKey(root);
+    const file = root.code === rawCode ? deps.pushed.takeSmallFile(key) : null;
+    if (file !== null) await storeSmallFile(job, key, file);
+    else if (!(await fetchAll(job, root))) return;
     store.release(row.id);
     const done = table.find(row.cid);
     if (done !== null) deps.onChange(statusOf(done));
@@ -186,7 +210,7 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
 
   async function attempt(job: Job): Promise<void> {
     try {
-      await fetchAll(job);
+      await complete(job);
     } catch (thrown) {
       if (job.abort.signal.aborted) return; // unpinned or stopping; the table decides the rest
       const error = asAgentError(thrown);
@@ -242,6 +266,15 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
       setTimeout(free, failedSlotMs).unref();
     else free();
   }
+
+  /** A new pin need not wait for the next search of the table, unless others may be waiting too. */
+  const mayBeginNow = ({ cid, state, attempts, bytesDone }: PinRow): boolean =>
+    state === 'queued' &&
+    attempts + bytesDone === 0 &&
+    running.fresh < lookupsMax.fresh / 2 &&
+    rest === null &&
+    !stopped &&
+    !claims.has(cid);
 
   function fill(lane: Lane): void {
     const freeSlots = lookupsMax[lane] - running[lane];
@@ -303,8 +336,11 @@ export function createPinRunner(deps: PinRunnerDeps, options: PinRunnerOptions):
 
   return {
     pin: (cids) => {
-      for (const row of table.ensure(cids, wallMs()))
-        if (!jobs.has(row.cid)) deps.onChange(statusOf(row));
+      for (const row of table.ensure(cids, wallMs())) {
+        if (jobs.has(row.cid)) continue;
+        deps.onChange(statusOf(row));
+        if (mayBeginNow(row)) launch(row, 'fresh');
+      }
       kick();
     },
     exclusively,

@@ -177,11 +177,13 @@ async function* bytesOf(entries: AsyncIterable<ImportEntry>): AsyncGenerator<Uin
 
 function handlersOf(service: ContentService): OperationHandlers {
   return {
-    add: (stream, profile) =>
-      importFrom(stream, (entries, onProgress) => service.add(entries, onProgress, profile)),
-    addSmall: (file, profile) => service.addSmall(file, profile),
-    addCar: (stream) =>
-      importFrom(stream, (entries, onProgress) => service.addCar(bytesOf(entries), onProgress)),
+    add: (stream, ...how) =>
+      importFrom(stream, (entries, onProgress) => service.add(entries, onProgress, ...how)),
+    addSmall: (...how) => service.addSmall(...how),
+    addCar: (stream, copyTo) =>
+      importFrom(stream, (entries, onProgress) =>
+        service.addCar(bytesOf(entries), onProgress, copyTo),
+      ),
     releaseAdded: (cids) => done(() => service.releaseAdded(cids)),
     block: (where, timeoutMs) =>
       service.block(where, { timeoutMs, signal: new AbortController().signal }),
@@ -231,6 +233,7 @@ async function run(): Promise<void> {
         onPinChange,
         onRefused,
         onFound: (blocks) => post({ type: 'found', blocks }),
+        onAbandoned: () => post({ type: 'abandoned' }),
         onDamage: (damage) => post({ type: 'damage', damage }),
         onBackend: (event) => post({ type: 'backend', event }),
         onMoved: (provider) => post({ type: 'moved', provider }),

@@ -43,7 +43,8 @@ const restartPauseMsMin: Ms = 500;
 const restartPauseMsMax: Ms = 300_000;
 const stopMsMax: Ms = 10_000;
 
-export type EngineEvent =
+/** The events that are shown to operators. */
+export type ReportedEvent =
   | BackendEvent
   | { readonly type: 'content-died'; readonly error: string; readonly restartInMs: Ms }
   | { readonly type: 'content-refused'; readonly error: string }
@@ -51,6 +52,8 @@ export type EngineEvent =
   | { readonly type: 'content-damage'; readonly damage: Damage }
   | { readonly type: 'content-found'; readonly blocks: number }
   | { readonly type: 'content-restarted' | 'content-moved'; readonly provider: Provider };
+
+export type EngineEvent = ReportedEvent | { readonly type: 'content-abandoned' };
 
 export interface EngineDeps {
   readonly report: (event: EngineEvent) => void;
@@ -122,6 +125,8 @@ export function createEmbeddedEngine(
       deps.report({ ...message, type: 'content-found' });
     } else if (message.type === 'damage') {
       deps.report({ ...message, type: 'content-damage' });
+    } else if (message.type === 'abandoned') {
+      deps.report({ type: 'content-abandoned' });
     } else if (message.type === 'backend') {
       deps.report(message.event);
     } else if (message.type === 'moved') {
@@ -326,16 +331,16 @@ export function createEmbeddedEngine(
       await Promise.allSettled([ready]);
       if (worker === target) await Promise.allSettled([call('setNetworkKeys', [keys])]);
     },
-    add: async (entries, onProgress, profile) => {
+    add: async (entries, onProgress, ...how) => {
       const file = await smallFileOf(entries);
       if (!('bytes' in file))
-        return send(file, onProgress, (port) => call('add', [port, profile], [port]));
-      const item = await call('addSmall', [file, profile]);
+        return send(file, onProgress, (port) => call('add', [port, ...how], [port]));
+      const item = await call('addSmall', [file, ...how]);
       onProgress(item.bytes);
       return item;
     },
-    addCar: (car, onProgress) =>
-      send(asEntry(car), onProgress, (port) => call('addCar', [port], [port])),
+    addCar: (car, onProgress, copyTo) =>
+      send(asEntry(car), onProgress, (port) => call('addCar', [port, copyTo], [port])),
     releaseAdded,
     block: (where, { timeoutMs }) => call('block', [where, timeoutMs]),
     cat: (cid, path, { timeoutMs, span }) =>

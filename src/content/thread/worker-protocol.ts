@@ -11,6 +11,7 @@ import type { NetworkKeys } from '../../wire/network-key.ts';
 import type {
   BackendEvent,
   BlockPlace,
+  CopyTo,
   Damage,
   ListedFile,
   LooseRoots,
@@ -26,10 +27,10 @@ import type { RefusedPeer } from '../transfer/transport.ts';
 
 /** The operations of the content thread. On the main thread each returns a promise. */
 export interface Operations {
-  add(port: MessagePort, profile?: ImportProfile): StoredItem;
-  addSmall(file: SmallFile, profile?: ImportProfile): StoredItem;
+  add(port: MessagePort, profile?: ImportProfile, copyTo?: CopyTo): StoredItem;
+  addSmall(file: SmallFile, profile?: ImportProfile, copyTo?: CopyTo): StoredItem;
   /** The CAR is the content of the only entry. */
-  addCar(port: MessagePort): StoredItem[];
+  addCar(port: MessagePort, copyTo?: CopyTo): StoredItem[];
   releaseAdded(cids: readonly CidText[]): null;
   block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
   cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
@@ -73,6 +74,8 @@ export type FromWorker =
   | { readonly type: 'strangers'; readonly count: number; readonly last: RefusedPeer }
   /** The block table was lost or outdated, and this many block files were re-indexed. */
   | { readonly type: 'found'; readonly blocks: number }
+  /** Pushed blocks were given up. */
+  | { readonly type: 'abandoned' }
   | { readonly type: 'backend'; readonly event: BackendEvent }
   | { readonly type: 'damage'; readonly damage: Damage }
   | { readonly type: 'pins'; readonly statuses: readonly PinStatus[] };

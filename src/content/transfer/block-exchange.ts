@@ -1,7 +1,7 @@
 /**
  * Fetches blocks from members. A lookup asks all providers for a root. A fetch then asks one
  * provider at a time, preferring the least loaded, and moves on if that provider lacks the block,
- * disconnects or stops responding.
+ * disconnects, stops responding or keeps sending what was not asked for.
  *
  * Wants go out in batches within a byte window per provider. The window shrinks on a slow link,
  * because a new want waits behind all outstanding ones. Every want ends with a block, `unavailable`
@@ -32,6 +32,9 @@ export const blockBytesGuess = 1024 * 1024;
 const singleBytesMin = 16 * 1024;
 const nodeBytesGuess = 64 * 1024;
 const silentMsMax: Ms = 15_000;
+/** A provider that sends bytes, but answers no want within these limits, is given up too. */
+const unansweredMsMax: Ms = 100_000;
+const unwantedBytesMax = 4 * windowBytesMax;
 const tickMs: Ms = 250;
 const keepLinkedMs: Ms = 10_000;
 
@@ -54,6 +57,8 @@ export interface BlockExchange {
   lookup(cid: CID, signal: AbortSignal): Promise<FetchSession>;
   /** A verified block. */
   fetch(session: FetchSession, cid: CID, options: FetchOptions): Promise<Uint8Array>;
+  /** Dials the providers that are not connected. */
+  connect(): void;
   readonly handlers: HostHandlers;
   stop(): void;
 }
@@ -82,6 +87,9 @@ interface PeerState {
   bytes: number;
   windowBytes: number;
   receivedMs: Ms;
+  answeredMs: Ms;
+  /** Blocks that no want waited for, since the last answer. Those of cancelled wants are normal. */
+  unwantedBytes: number;
   draining: boolean;
 }
 
@@ -117,11 +125,25 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   function stateOf(peer: string): PeerState {
     let state = peers.get(peer);
     if (state === undefined) {
-      const windowBytes = windowBytesMin;
-      state = { wants: new Map(), bytes: 0, windowBytes, receivedMs: monoMs(), draining: false };
+      state = {
+        wants: new Map(),
+        bytes: 0,
+        windowBytes: windowBytesMin,
+        receivedMs: monoMs(),
+        answeredMs: monoMs(),
+        unwantedBytes: 0,
+        draining: false,
+      };
       peers.set(peer, state);
     }
     return state;
+  }
+
+  /** Starts the provider's time for its next answer. */
+  function expectAnswer(state: PeerState): void {
+    state.receivedMs = monoMs();
+    state.answeredMs = state.receivedMs;
+    state.unwantedBytes = 0;
   }
 
   function finish(want: BlockWant): void {
@@ -154,7 +176,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   function assign(want: BlockWant, peer: string): void {
     const state = stateOf(peer);
     want.askedMs = monoMs();
-    if (state.wants.size === 0) state.receivedMs = want.askedMs;
+    if (state.wants.size === 0) expectAnswer(state);
     state.wants.set(want.key, want);
     state.bytes += want.bytes;
     if (state.bytes >= state.windowBytes || state.wants.size >= peerWantsMax) state.draining = true;
@@ -201,7 +223,11 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
   function tick(): void {
     const nowMs = monoMs();
     for (const [peer, state] of peers) {
-      if (state.wants.size > 0 && nowMs - state.receivedMs > silentMsMax) dropPeer(peer);
+      const isStalled =
+        nowMs - state.receivedMs > silentMsMax ||
+        nowMs - state.answeredMs > unansweredMsMax ||
+        state.unwantedBytes > unwantedBytesMax;
+      if (state.wants.size > 0 && isStalled) dropPeer(peer);
     }
     lookups.tick();
     outbox.flush();
@@ -223,7 +249,11 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       stateOf(from).receivedMs = monoMs();
       lookups.answer(from, cid, true);
       const want = wants.get(blockKey(cid));
-      if (want === undefined) return;
+      if (want === undefined) {
+        stateOf(from).unwantedBytes += bytes.length;
+        return;
+      }
+      expectAnswer(stateOf(from));
       if (want.isSingle) singleBytes = Math.max(bytes.length, singleBytesMin, singleBytes * 0.9);
       if (want.peer === from) resizeWindow(stateOf(from), want);
       finish(want);
@@ -235,6 +265,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
       lookups.answer(from, cid, has);
       const want = wants.get(blockKey(cid));
       if (has || want?.peer !== from) return;
+      expectAnswer(stateOf(from));
       retry(want);
       pump();
     },
@@ -317,6 +348,7 @@ export function createBlockExchange(deps: ExchangeDeps): BlockExchange {
     lookup: (cid, signal) =>
       inlineBytes(cid) === null ? lookups.find(cid, signal) : Promise.resolve({ peers: new Set() }),
     fetch,
+    connect: links.connectAll,
     handlers,
     stop: () => {
       clearInterval(timer);

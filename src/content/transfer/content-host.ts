@@ -15,13 +15,14 @@ import {
   type PortOptions,
   remoteAddressOf,
 } from './content-port.ts';
-import { createTlsTransport } from './tls/tls-transport.ts';
+import { createTlsTransport, type TlsTransport } from './tls/tls-transport.ts';
 import type { BlockRequests, Transport, TransportDeps } from './transport.ts';
 
-export interface ContentHost extends Pick<Transport, 'dial' | 'connected' | 'send' | 'stop'> {
+export interface ContentHost
+  extends Pick<TlsTransport, 'dial' | 'connected' | 'send' | 'push' | 'stop'> {
   readonly peerId: string;
   readonly requests: BlockRequests;
-  start(serving: Pick<TransportDeps, 'handlers' | 'onRequest'>): Promise<void>;
+  start(serving: Pick<TransportDeps, 'handlers' | 'onRequest' | 'onPush'>): Promise<void>;
   addresses(): string[];
   /** Sets the content hosts of certified members and disconnects all other peers. */
   setMembers(members: readonly Pick<Provider, 'peerId' | 'tls'>[]): void;
@@ -35,11 +36,15 @@ export function createContentHost(
   const admission = createAdmission();
   /** TLS first, then bitswap if it has been loaded. */
   const transports: Transport[] = [];
-  let started: { readonly shared: TransportDeps; readonly port: ContentPort } | null = null;
+  let started: {
+    readonly shared: TransportDeps;
+    readonly port: ContentPort;
+    readonly tls: TlsTransport;
+  } | null = null;
   let bitswap: Promise<Transport> | null = null;
   let olderPeers = new Set<string>();
 
-  const tls = (): Transport => present(transports[0], 'a started host');
+  const tls = (): TlsTransport => present(started, 'a started host').tls;
 
   function loadBitswap(): Promise<Transport> {
     const { shared } = present(started, 'a started host');
@@ -82,8 +87,9 @@ export function createContentHost(
     },
     start: async (serving) => {
       const shared = { ...deps, ...options, ...serving, admission };
-      transports.push(createTlsTransport(shared));
-      started = { shared, port: await openContentPort(options, onConnection) };
+      const transport = createTlsTransport(shared);
+      transports.push(transport);
+      started = { shared, tls: transport, port: await openContentPort(options, onConnection) };
     },
     setMembers: (members) => {
       olderPeers = new Set(members.flatMap((one) => (one.tls === true ? [] : one.peerId)));
@@ -107,6 +113,7 @@ export function createContentHost(
       await transport.dial(peer, addresses, timeoutMs);
     },
     connected: (peer) => transports.some((transport) => transport.connected(peer)),
+    push: (...block) => tls().push(...block),
     send: async (peer, wants) => linkTo(peer).send(peer, wants),
   };
 }

@@ -4,6 +4,7 @@ import type { PrivateKey } from '@libp2p/interface';
 import type { CID } from 'multiformats/cid';
 import type { Ms } from '../../base/brand.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
+import type { BlockKey } from '../formats/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
 import type { Admission } from './admission.ts';
 
@@ -13,6 +14,20 @@ export interface Want {
   readonly cid: CID;
   readonly kind: 'have' | 'block' | 'cancel';
 }
+
+/** A block that a member sends unasked while it adds content. */
+export interface PushedBlock {
+  /** The sender's number for the add. */
+  readonly add: number;
+  readonly key: BlockKey;
+  readonly bytes: Uint8Array;
+}
+
+/** The number of every add that is one small file. */
+export const smallFileAdd = 0;
+
+/** The bytes match the key. Resolves when more blocks can be taken. */
+export type PushHandler = (from: string, block: PushedBlock) => Promise<void>;
 
 export interface HostHandlers {
   /** Part of a block arrived. On a slow link, complete blocks arrive far apart. */
@@ -54,6 +69,8 @@ export interface TransportDeps {
   readonly handlers: HostHandlers;
   /** null if this node answers no requests. */
   readonly onRequest: RequestHandler | null;
+  /** null if this node takes no pushed blocks. */
+  readonly onPush: PushHandler | null;
   readonly onRefused: (refused: RefusedPeer) => void;
 }
 

@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { createRepeatThrottle } from '../../base/repeat-throttle.ts';
-import type { EngineEvent } from '../../content/thread/embedded-engine.ts';
+import type { ReportedEvent } from '../../content/thread/embedded-engine.ts';
 import type { EmitEvent } from '../../wire/event.ts';
 
 export type RefusalCode = 'handshake-failed' | 'not-a-member' | 'turned-away' | 'token-refused';
@@ -67,7 +67,7 @@ export function createRefusalLog(deps: {
 export function engineEvents(
   refusalLog: RefusalLog,
   event: EmitEvent,
-): (engineEvent: EngineEvent) => void {
+): (engineEvent: ReportedEvent) => void {
   return (engineEvent) => {
     if (engineEvent.type === 'content-stranger') {
       refusalLog.refused({ host: 'content', ...engineEvent.last }, engineEvent.count);

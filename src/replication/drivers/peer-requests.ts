@@ -20,6 +20,8 @@ import {
   type ReportAnswer,
   reportAnswerSchema,
   reportSchema,
+  type TakersAnswer,
+  takersAnswerSchema,
 } from '../../wire/node-message.ts';
 import type { ReplicationDeps } from '../api.ts';
 import type { Orders } from '../orders.ts';
@@ -37,6 +39,8 @@ export interface PeerRequests {
   copies(cids: readonly CidText[]): Promise<CopiesAnswer | null>;
   /** Likewise. A leader of an older release does not know this request. */
   gaps(after: CidText | null): Promise<GapsAnswer | null>;
+  /** Likewise. */
+  takers(): Promise<TakersAnswer | null>;
 }
 
 type Message = Parameters<typeof encodeNodeMessage>[0];
@@ -93,6 +97,7 @@ export function createPeerRequests(
       peers.serve('gaps', 'member', async (_from, body) =>
         encodeNodeMessage(await leader('gaps', decodeNodeMessage('gaps', gapsSchema, body))),
       );
+      peers.serve('takers', 'member', async () => encodeNodeMessage(await leader('takers', null)));
       peers.serve('holdings', 'member', async (_from, body) => {
         const { cids } = decodeNodeMessage('holdings', copiesSchema, body);
         return encodeNodeMessage({ pins: await engine.pinsOf(cids) });
@@ -113,6 +118,14 @@ export function createPeerRequests(
         if (to === self) return onCopies(cids);
         const answer = await send(to, 'copies', { cids: [...cids] }, askTimeoutMs);
         return decodeNodeMessage('copies answer', copiesAnswerSchema, answer);
+      }),
+    takers: () =>
+      askLeader(async (to) => {
+        if (to === self) return leader('takers', null);
+        const answer = await mesh.request(to, 'takers', new Uint8Array(), {
+          timeoutMs: askTimeoutMs,
+        });
+        return decodeNodeMessage('takers answer', takersAnswerSchema, answer);
       }),
     gaps: (after) =>
       askLeader(async (to) => {

@@ -74,6 +74,8 @@ export type HolderEvent =
   | { readonly type: 'damage' }
   /** The store was opened again. It may have lost calls, or everything. */
   | { readonly type: 'store-restarted' }
+  /** Blocks that a member sent during an add were given up, because no pin came for them. */
+  | { readonly type: 'blocks-abandoned' }
   /** The daemon that keeps the blocks has come or gone. */
   | { readonly type: 'store-link'; readonly isUp: boolean };
 

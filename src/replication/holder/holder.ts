@@ -85,7 +85,7 @@ export function createHolder(view: HolderView, options: HolderOptions): Holder {
   function onEvent(event: HolderEvent): void {
     switch (event.type) {
       case 'applied':
-        tracker.trigger();
+        tracker.hurry();
         break;
       case 'leader-changed':
         drops.revokeReleases();
@@ -101,6 +101,9 @@ export function createHolder(view: HolderView, options: HolderOptions): Holder {
       case 'store-restarted':
         tracker.rescan();
         // Interrupted work may have left blocks behind.
+        garbage.collectLater();
+        break;
+      case 'blocks-abandoned':
         garbage.collectLater();
         break;
       case 'store-link':

@@ -22,6 +22,8 @@ import { differenceOf } from './list-difference.ts';
 import type { AddedCopies } from './uncommitted-adds.ts';
 
 const periodMs: Ms = 5000;
+/** A page of the slow scan follows another, or a change, no sooner than this. */
+const slowScanApartMs: Ms = 100;
 /** A round with this many copies is part of a burst. */
 const burstCopies = 10;
 /** In a burst, a round rests as after this much work, so that its groups grow. */
@@ -39,8 +41,10 @@ export interface PinTrackerDeps {
 
 export interface PinTracker {
   start(): void;
-  /** The catalog may have changed. */
+  /** An add has ended. */
   trigger(): void;
+  /** The catalog has changed, and an add may be waiting for its copy here. */
+  hurry(): void;
   /** The store reports a copy's state. */
   noticed(status: CopyStatus): void;
   /** Checks these copies in the next round. */
@@ -93,6 +97,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   let postponed = false;
   /** The store has reported changes since the last round. */
   let isBusy = false;
+  let slowScanAtMs: Ms = -Infinity;
 
   function withdraw(): void {
     if (through === null) return;
@@ -205,8 +210,10 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
     while (changes.more() && open.size < limits.checks);
     if (!changes.more()) caughtUp = changes.through();
     // A slow scan yields to a burst of changes.
-    const pages = current.isFast ? limits.scanPages : Number(open.size === before && !isBusy);
+    const isQuiet = open.size === before && !isBusy && runtime.nowMs() >= slowScanAtMs;
+    const pages = current.isFast ? limits.scanPages : Number(isQuiet);
     isBusy = false;
+    if (isQuiet || open.size > before) slowScanAtMs = runtime.nowMs() + slowScanApartMs;
     // A fast scan advances in every round, however many copies are open.
     for (let page = 0; page < pages && (page === 0 || open.size < limits.checks); page++)
       if (yield* compare(current)) {
@@ -251,6 +258,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   return {
     start: rounds.start,
     trigger: rounds.trigger,
+    hurry: rounds.hurry,
     rescan,
     through: () => through,
     hasOverflowed: () => overflowed,

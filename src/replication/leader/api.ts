@@ -15,6 +15,7 @@ import type {
   Report,
   ReportAnswer,
   Summary,
+  TakersAnswer,
 } from '../../wire/node-message.ts';
 import type { Machine } from '../machine/api.ts';
 import type { CatalogCalls, Query } from '../machine/catalog-calls.ts';
@@ -57,6 +58,8 @@ export interface LeaderServices {
   copies(args: { cids: readonly CidText[] }): CopiesAnswer;
   /** The next pins with allocated copies that do not count although their nodes do. */
   gaps(args: { after: CidText | null }): GapsAnswer;
+  /** The nodes that take the first copies of new content. */
+  takers(args: null): TakersAnswer;
   /** What the cluster would lack without this member. Waits up to `waitMs` for copies in flight. */
   stopImpact(args: { peer: PeerId; waitMs: Ms }): StopImpact;
 }

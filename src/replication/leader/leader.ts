@@ -2,7 +2,7 @@
 import type { CidText, Ms } from '../../base/brand.ts';
 import { queryOf } from '../machine/catalog-calls.ts';
 import { createRounds } from '../machine/rounds.ts';
-import { createRuntime, type Procedure } from '../machine/runtime.ts';
+import { createRuntime, immediately, type Procedure } from '../machine/runtime.ts';
 import { clusterOf } from '../plan/pin-copies.ts';
 import type {
   Leader,
@@ -21,6 +21,7 @@ import { createReconciler } from './reconciler.ts';
 import { takeReport } from './report-intake.ts';
 import { sampleCopies } from './samples.ts';
 import { stopImpactOf } from './stop-impact.ts';
+import { takersOf } from './takers.ts';
 
 const periodMs: Ms = 5000;
 /** In a burst, a round rests as after this much work, so that its groups grow. */
@@ -93,6 +94,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
       },
       copies: ({ cids }) => knownCopies(context, cids),
       gaps: ({ after }) => knownGaps(context, after),
+      takers: () => immediately(takersOf(context)),
       stopImpact: (question) => stopImpactOf(context, question, stopProofs),
     },
   });

@@ -27,6 +27,8 @@ export interface PlanScope {
   /** Some work was done, so postponed pins are worth waiting for. */
   progressed(): void;
   next(situation: Situation, wallMs: Ms): Procedure<CidText[]>;
+  /** The pins that the last `next` took from the list of changes, and the index before them. */
+  changed(): { readonly cids: readonly CidText[]; readonly above: LogIndex };
   /** How many pins are waiting to be examined, at most. */
   backlog(): Procedure<number>;
   /** Whether another round has something to do. */
@@ -49,6 +51,7 @@ export function createPlanScope(
   const postponed = new Set<CidText>();
   /** The index up to which each node vouched in the last round. */
   let vouching = new Map<PeerId, LogIndex>();
+  let changed: ReturnType<PlanScope['changed']> = { cids: [], above: 0 };
   let seenHolders = '';
   let retryAtMs: Ms = 0;
   let progressMs: Ms = 0;
@@ -114,13 +117,16 @@ export function createPlanScope(
       progressMs = nowMs();
     },
     *next(situation, wallMs) {
+      // The cursor may be rewound, but this index is not.
+      changed = { cids: [], above: Math.max(changed.above, changes.through()) };
       followNodes(situation);
       const { pins } = yield* query('pins.expired', { atMs: wallMs, limit: limits.firstPins });
       const cids = new Set([...pins.map(({ cid }) => cid), ...takePostponed()]);
       try {
         // New work waits for a backlog of postponed pins, which shows that the holders are busy.
         if (cids.size + postponed.size < limits.page / 2) {
-          for (const cid of yield* changes.next(limits.page)) cids.add(cid);
+          changed = { ...changed, cids: yield* changes.next(limits.page) };
+          for (const cid of changed.cids) cids.add(cid);
           for (const cid of yield* sweep.next(situation)) cids.add(cid);
         }
       } catch (thrown) {
@@ -137,6 +143,7 @@ export function createPlanScope(
       }
       return [...cids];
     },
+    changed: () => changed,
     *backlog() {
       if (sweep.isOwed()) return Infinity;
       if (!changes.more() && postponed.size === 0) return touched.size;

@@ -21,6 +21,7 @@ import {
 import { createRepairBudget } from '../plan/repair-budget.ts';
 import { createPlanRound, type Plan } from '../plan/replication.ts';
 import type { LeaderContext } from './api.ts';
+import { recordFirstAllocations } from './first-allocation-events.ts';
 import { createPacing } from './pacing.ts';
 import { type Change, commitChanges, takersOf } from './plan-changes.ts';
 import { createPlanScope } from './plan-scope.ts';
@@ -209,6 +210,9 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
     let changes: Change[];
     try {
       const { made, examined } = yield* plan(cids, current);
+      const changed = scope.changed();
+      const pins = changed.cids.flatMap((cid) => examined.get(cid)?.pin ?? []);
+      recordFirstAllocations(runtime, pins, changed.above);
       yield* count(survey, current);
       askForProofs(made, examined, current);
       // The end of a pause starts a sweep, which finds these changes again.

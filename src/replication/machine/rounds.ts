@@ -18,6 +18,8 @@ export interface Rounds {
   start(): void;
   /** Something may have changed. */
   trigger(): void;
+  /** The same, and someone may be waiting: the next round rests only as long as the last took. */
+  hurry(): void;
 }
 
 export interface RoundsOptions {
@@ -30,20 +32,31 @@ export interface RoundsOptions {
 
 export function createRounds(scheduler: Scheduler, options: RoundsOptions): Rounds {
   const triggered = scheduler.signal();
+  const hurried = scheduler.signal();
 
   function* loop(): Procedure {
     for (;;) {
       triggered.clear();
+      hurried.clear();
       const begunMs = scheduler.nowMs();
       const outcome = yield* attempt(options.run());
       if (!outcome.ok) scheduler.failure(options.failureText, outcome.error);
       const workedMs = outcome.ok ? outcome.value : 0;
       const restMs = Math.max(Math.min(workedMs * restShare, restMsMax), workedMs);
       const earliestMs = begunMs + Math.max(apartMs, workedMs + restMs);
+      const hurriedMs = begunMs + 2 * (scheduler.nowMs() - begunMs);
       yield* triggered.wait(options.periodMs);
-      yield* scheduler.sleep(Math.max(gatherMs, earliestMs - scheduler.nowMs()));
+      if (yield* hurried.wait(Math.max(gatherMs, earliestMs - scheduler.nowMs())))
+        yield* scheduler.sleep(Math.min(hurriedMs - scheduler.nowMs(), restMsMax));
     }
   }
 
-  return { start: () => scheduler.spawn(options.failureText, loop()), trigger: triggered.raise };
+  return {
+    start: () => scheduler.spawn(options.failureText, loop()),
+    trigger: triggered.raise,
+    hurry: () => {
+      hurried.raise();
+      triggered.raise();
+    },
+  };
 }

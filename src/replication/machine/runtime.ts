@@ -29,6 +29,12 @@ const suspendedMsMin: Ms = 1000;
 type Resume = (outcome: Outcome<unknown>) => void;
 export type Procedure<T = void> = Generator<(resume: Resume) => void, T, unknown>;
 
+/** A procedure that has its result already. */
+export function* immediately<T>(result: T): Procedure<T> {
+  yield* [];
+  return result;
+}
+
 /** A flag that one procedure waits for. */
 export interface Signal {
   raise(): void;

@@ -11,6 +11,9 @@ import type { Exclusion } from './action.ts';
 import { restingStateOf } from './copy-state.ts';
 import { isStoring, type Moment, type NodeView } from './observed.ts';
 
+/** What the choice among eligible nodes depends on. */
+type Weighted = Pick<NodeView, 'peer' | 'zone' | 'health' | 'bytesFree'>;
+
 /** Uniform in (0, 1) from CID and peer. */
 function draw(cid: CidText, peer: PeerId): number {
   const bytes = hash('sha256', `${cid}|${peer}`, 'buffer');
@@ -27,18 +30,18 @@ const healthShare = { healthy: 1, unknown: 1, degraded: 1 / 2, unhealthy: 1 / 16
  * A weight of 1, 2, 4 .. 32 that doubles with every fourfold free space from 4 GiB on, and is
  * reduced for poor health. The coarse steps keep it stable.
  */
-export function weightOf(node: NodeView): number {
+export function weightOf(node: Weighted): number {
   return freeSpaceOf(node) * healthShare[node.health];
 }
 
-function freeSpaceOf(node: NodeView): number {
+function freeSpaceOf(node: Weighted): number {
   if (node.bytesFree === null) return 1;
   const fourfolds = Math.floor(Math.log2(Math.max(1, node.bytesFree / gibibyte)) / 2);
   return 2 ** Math.min(classMax, fourfolds);
 }
 
 /** A higher score wins the CID. Over many CIDs, wins are proportional to the weight. */
-export function scoreOf(cid: CidText, node: NodeView): number {
+export function scoreOf(cid: CidText, node: Weighted): number {
   return -weightOf(node) / Math.log(draw(cid, node.peer));
 }
 
@@ -67,7 +70,9 @@ export interface Placement {
   readonly excluded: readonly Exclusion[];
 }
 
-function exclusionOf(request: PlacementRequest, node: NodeView): Exclusion | null {
+type Eligibility = Omit<PlacementRequest, 'cid' | 'count' | 'needed' | 'nodes' | 'zones'>;
+
+function exclusionOf(request: Eligibility, node: NodeView): Exclusion | null {
   const { peer } = node;
   if (!isStoring(node.role)) return { peer, code: 'role' };
   if (request.failing.has(peer)) return { peer, code: 'copy-failed' };
@@ -107,45 +112,58 @@ export function hasCandidate(request: PlacementRequest): boolean {
   });
 }
 
-interface Candidate {
-  readonly node: NodeView;
-  readonly score: number;
+/** Whether the node would be considered for a copy of new content that fits. */
+export function takesCopies(node: NodeView, moment: Moment): boolean {
+  const none = new Set<PeerId>();
+  const request = { bytes: 1, moment, holders: none, failing: none, strays: none };
+  return exclusionOf({ ...request, bytesPlanned: new Map() }, node) === null;
+}
+
+/** Up to `count` of these nodes: strays first, then by the emptiest zone, then by score. */
+export function chooseByScore(
+  nodes: readonly Weighted[],
+  { cid, count, strays, zones }: Pick<PlacementRequest, 'cid' | 'count' | 'strays' | 'zones'>,
+): PeerId[] {
+  const left = nodes
+    .map((node) => ({ node, score: scoreOf(cid, node) }))
+    .sort((a, b) => b.score - a.score || (a.node.peer < b.node.peer ? -1 : 1))
+    .map(({ node }) => node);
+  const inZone = new Map<string, number>();
+  const copiesIn = (zone: string): number => inZone.get(zone) ?? 0;
+  for (const zone of zones) inZone.set(zone, copiesIn(zone) + 1);
+  const isBetter = (node: Weighted, best: Weighted): boolean =>
+    strays.has(node.peer) === strays.has(best.peer)
+      ? copiesIn(node.zone) < copiesIn(best.zone)
+      : strays.has(node.peer);
+  const chosen: PeerId[] = [];
+  while (chosen.length < count && left.length > 0) {
+    const winner = left.reduce((best, node) => (isBetter(node, best) ? node : best));
+    left.splice(left.indexOf(winner), 1);
+    chosen.push(winner.peer);
+    inZone.set(winner.zone, copiesIn(winner.zone) + 1);
+  }
+  return chosen;
 }
 
 /** Up to `count` peers, best first, and why the others were not considered. */
 export function placeCopies(request: PlacementRequest): Placement {
   const excluded: Exclusion[] = [];
-  const steady: Candidate[] = [];
-  const lastResorts: (Candidate & { readonly exclusion: Exclusion })[] = [];
+  const steady: NodeView[] = [];
+  const lastResorts = new Map<NodeView, Exclusion>();
   for (const node of request.nodes) {
     const exclusion = exclusionOf(request, node);
-    if (exclusion === null) steady.push({ node, score: scoreOf(request.cid, node) });
-    else if (!isLastResort(request, node, exclusion)) excluded.push(exclusion);
-    else lastResorts.push({ node, exclusion, score: scoreOf(request.cid, node) });
+    if (exclusion === null) steady.push(node);
+    else if (isLastResort(request, node, exclusion)) lastResorts.set(node, exclusion);
+    else excluded.push(exclusion);
   }
-  const stray = (candidate: Candidate | undefined): boolean =>
-    candidate !== undefined && request.strays.has(candidate.node.peer);
-  const inZone = new Map<string, number>();
-  for (const zone of request.zones) inZone.set(zone, (inZone.get(zone) ?? 0) + 1);
-  const crowd = (zone: string): number => inZone.get(zone) ?? 0;
-  const chosen: PeerId[] = [];
-  const choose = (candidates: Candidate[], upTo: number): void => {
-    candidates.sort((a, b) => b.score - a.score || (a.node.peer < b.node.peer ? -1 : 1));
-    while (chosen.length < upTo && candidates.length > 0) {
-      let best = 0;
-      for (const [at, candidate] of candidates.entries()) {
-        const known = stray(candidates[best]);
-        const emptier = crowd(candidate.node.zone) < crowd(candidates[best]?.node.zone ?? '');
-        if (stray(candidate) === known ? emptier : !known) best = at;
-      }
-      const [winner] = candidates.splice(best, 1);
-      if (winner === undefined) break;
-      chosen.push(winner.node.peer);
-      inZone.set(winner.node.zone, crowd(winner.node.zone) + 1);
-    }
-  };
-  choose(steady, request.count);
-  choose(lastResorts, request.needed);
-  for (const { exclusion } of lastResorts) excluded.push(exclusion);
-  return { chosen, excluded };
+  const first = chooseByScore(steady, request);
+  const taken = steady.filter(({ peer }) => first.includes(peer)).map(({ zone }) => zone);
+  const rest = chooseByScore([...lastResorts.keys()], {
+    ...request,
+    count: request.needed - first.length,
+    zones: [...request.zones, ...taken],
+  });
+  for (const exclusion of lastResorts.values())
+    if (!rest.includes(exclusion.peer)) excluded.push(exclusion);
+  return { chosen: [...first, ...rest], excluded };
 }

@@ -15,6 +15,7 @@ import type { Done, Handlers } from './sim-driver.ts';
 
 const blockBytes = 1000;
 const retryMsMax: Ms = 1500;
+const pushedLastMs: Ms = 3000;
 
 export interface ModelStoreDeps {
   readonly queue: EventQueue;
@@ -38,6 +39,8 @@ export interface ModelStore {
   /** Stores the content, and claims it. The answer tells whether the copy is new. */
   add(cid: CidText, done: Done<boolean>): void;
   releaseAdded(cid: CidText): void;
+  /** Receives some blocks of content that another node is adding. No pin holds them. */
+  takePushed(cid: CidText): void;
   /** Reads a block for a peer or a user. */
   serve(block: CidText): boolean;
   /** The disk was wiped, and the store has noticed. */
@@ -234,6 +237,13 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       return isNew;
     }),
     releaseAdded: (cid) => toStore(() => claims.set(cid, (claims.get(cid) ?? 1) - 1)),
+    takePushed: (cid) =>
+      toStore(() => {
+        if (disk.isDown || disk.isFull) return;
+        for (const block of blocksOf(cid))
+          if (!blocks.has(block) && prng.chance(0.8)) blocks.set(block, 'whole');
+        queue.in(pushedLastMs, () => emit({ type: 'blocks-abandoned' }));
+      }),
     serve: (block) => !disk.isDown && !disk.isStuck && blocks.has(block) && read(block),
     reopen: () => toStore(() => emit({ type: 'store-restarted' })),
   };

@@ -22,7 +22,7 @@ import { createLeader } from '../../replication/leader/leader.ts';
 import type { Limits } from '../../replication/machine/limits.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
-import type { OrderResult, Report, ReportAnswer } from '../../wire/node-message.ts';
+import type { OrderResult, Report, ReportAnswer, TakersAnswer } from '../../wire/node-message.ts';
 import { requestMs } from '../client-checks.ts';
 import { createProposer, epochStartMs } from '../proposer.ts';
 import type { SimNode } from '../sim-node.ts';
@@ -36,6 +36,7 @@ import { graceMs, scrubPeriodMs, speedUp } from './settings.ts';
 import { type Done, type Handlers, type SimDriver, startSimDriver } from './sim-driver.ts';
 
 const reportTimeoutMs: Ms = 3000;
+const takersTimeoutMs: Ms = 100;
 
 export interface ReplicaProcessDeps {
   readonly world: World;
@@ -72,6 +73,8 @@ export interface ReplicaProcess {
   /** `done` gets null if the outcome is unknown. */
   propose(command: Command, done: (result: CommandResult | null) => void): void;
   takeReport(from: PeerId, report: Report, done: Done<ReportAnswer>): void;
+  /** Asks the leader that this node knows of where new content may go. */
+  askForTakers(done: Done<TakersAnswer>): void;
 }
 
 const failure = (code: AgentError['code']) =>
@@ -269,6 +272,16 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     }
   }
 
+  function askForTakers(done: Done<TakersAnswer>): void {
+    const serve = (peer: ReplicaProcess, answer: Done<TakersAnswer>): void => {
+      const driver = peer.leading()?.driver;
+      if (driver === undefined) answer(failure('not-leader'));
+      else driver.request('takers', null, answer);
+    };
+    if (status.leader === null || deps.release !== 'current') done(failure('no-quorum'));
+    else callPeer({ to: status.leader, timeoutMs: takersTimeoutMs }, serve, done);
+  }
+
   return {
     node,
     store,
@@ -276,6 +289,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
     isEnded,
     sync,
     takeReport,
+    askForTakers,
     leading: () => (isEnded() ? null : leading),
     propose: (command, done) => proposer.run(command, 1, done),
   };

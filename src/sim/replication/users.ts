@@ -5,13 +5,23 @@
  */
 import type { CidText } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { AddEnd } from '../../replication/holder/api.ts';
+import {
+  firstAllocation,
+  firstPeersOf,
+  isAllocationRefused,
+} from '../../replication/plan/first-allocation.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { TakersAnswer } from '../../wire/node-message.ts';
 import { contentPrefix } from '../oracle.ts';
 import type { Fleet } from './fleet.ts';
 import type { ReplicaProcess } from './replica-process.ts';
 
 const pinsMax = 14;
+const noTakers: TakersAnswer = { term: 0, takers: [] };
+
+type PinPut = Extract<SimpleCommand, { type: 'pin.put' }>;
 
 export interface Users {
   /** One random action. */
@@ -46,7 +56,7 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
     return cid;
   }
 
-  function pinPut(cid: CidText, isAdd: boolean): SimpleCommand {
+  function pinPut(cid: CidText, isAdd: boolean): PinPut {
     const min = prng.pick([1, 1, 2, 2, 3]);
     const blocks = isAdd ? (contents.get(cid)?.length ?? 1) : null;
     const policy = { name: '', min, max: min + prng.int(2), labels: {}, expiresAtMs: null };
@@ -58,33 +68,55 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
     anyProcess()?.propose(command, () => undefined);
   }
 
-  /** As the agent does it: store, announce to the holder, release the claim, propose. */
-  function add(cid: CidText): void {
-    const at = anyProcess();
-    if (at === null) return;
+  /** Proposes the pin with its allocation, and again without it if only that was refused. */
+  function proposeAdd(
+    at: ReplicaProcess,
+    [pin, ...allocation]: readonly [SimpleCommand, ...SimpleCommand[]],
+    done: (result: CommandResult | null) => void,
+  ): void {
+    at.propose({ type: 'batch', commands: [pin, ...allocation] }, (result) => {
+      if (result !== null && isAllocationRefused(result)) at.propose(pin, done);
+      else done(result);
+    });
+  }
+
+  /** As the agent does it: store and push, announce to the holder, release the claim, propose. */
+  function addAt(at: ReplicaProcess, cid: CidText, { term, takers }: TakersAnswer): void {
     const begunMs = world.queue.nowMs();
     const wasSettled = !unsettled.has(cid);
     unsettled.add(cid);
+    // An old version makes the catalog refuse the pin.
+    const pin = { ...pinPut(cid, true), ...(prng.chance(0.05) && { expectedVersion: 1 }) };
+    const wanted = { ...pin, seed: prng.hex(4), bytes: pin.bytes ?? 0, holders: [at.node.id] };
+    const peers = firstPeersOf(takers, wanted);
+    for (const peer of peers) if (peer !== at.node.id) fleet.processOf(peer)?.store.takePushed(cid);
+
+    function onResult(result: CommandResult | null): void {
+      const type = result?.ok ? 'committed' : 'refused';
+      const end: AddEnd = result ? { type, index: result.index } : { type: 'unknown' };
+      at.holder.post({ type: 'add-ended', cids: [cid], end });
+      if (!result?.ok) return;
+      adds += 1;
+      checks.onAcknowledged(at.node, cid, { index: result.index, begunMs });
+      if (wasSettled) unsettled.delete(cid);
+    }
+
     at.store.add(cid, (stored) => {
       if (!stored.ok) return;
       at.holder.post({ type: 'add-stored', roots: [{ cid, isNew: stored.value }] });
       at.store.releaseAdded(cid);
-      // An old version makes the catalog refuse the pin.
-      const command = { ...pinPut(cid, true), ...(prng.chance(0.05) && { expectedVersion: 1 }) };
-      const proposeAdd = (): void =>
-        at.propose(command, (result) => {
-          const type = result?.ok ? 'committed' : 'refused';
-          const end = result
-            ? ({ type, index: result.index } as const)
-            : ({ type: 'unknown' } as const);
-          at.holder.post({ type: 'add-ended', cids: [cid], end });
-          if (!result?.ok) return;
-          adds += 1;
-          checks.onAcknowledged(at.node, cid, { index: result.index, begunMs });
-          if (wasSettled) unsettled.delete(cid);
-        });
-      world.queue.in(prng.chance(0.3) ? prng.range(0, 600) : 0, proposeAdd);
+      const allocation = peers.length > 0 ? [firstAllocation(cid, peers, term)] : [];
+      // The list of takers, and its leader's term, may be long out of date by then.
+      const delayMs = prng.chance(0.3) ? prng.range(0, 600) : 0;
+      world.queue.in(delayMs, () => proposeAdd(at, [pin, ...allocation], onResult));
     });
+  }
+
+  function add(cid: CidText): void {
+    const at = anyProcess();
+    // Without a list, the leader allocates in an entry of its own.
+    if (prng.chance(0.3) && at !== null) addAt(at, cid, noTakers);
+    else at?.askForTakers((list) => addAt(at, cid, list.ok ? list.value : noTakers));
   }
 
   function remove(cid: CidText): void {

@@ -72,6 +72,7 @@ function decodeContentFrames(bytes: Uint8Array): unknown[] {
     .push(Buffer.from(bytes))
     .map(({ type, body }) => {
       if (type === frameTypes.block) return decodeEntry(body);
+      if (type === frameTypes.push) return decodeEntry(decodeNumbered(body).rest);
       return type < frameTypes.block ? [...decodeEntries(body)] : decodeNumbered(body);
     });
 }

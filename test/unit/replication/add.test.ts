@@ -1,9 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { type AddingDeps, createAdding } from '../../../src/replication/add.ts';
 import type { AddEvent } from '../../../src/replication/holder/api.ts';
 import { createTasks } from '../../../src/replication/tasks.ts';
-import type { Command, Envelope } from '../../../src/wire/command.ts';
+import type { Command, CommandResult, Envelope } from '../../../src/wire/command.ts';
 import { createFakeEngine } from './fake-engine.ts';
 
 async function* noEntries() {}
@@ -22,6 +22,8 @@ const addingWith = (change: Partial<AddingDeps>) =>
     appliedIndex: () => 1,
     isPinned: async () => true,
     metadataOf: async () => null,
+    place: async () => ({ others: [], settle: async () => ({ peers: [], term: 1 }) }),
+    hostsOf: (members) => members.map((peer) => `host of ${peer}`),
     onAdd: () => undefined,
     propose: async () => ({ ok: true, index: 6, version: null, value: null }),
     ...change,
@@ -127,4 +129,51 @@ test('metadata that somebody else wrote of the same content stays', async () => 
   expect(await types({ title: 'x' })).toEqual(['pin.put']);
   for (const ours of [null, { addedAtMs: 5 }])
     expect(await types(ours)).toEqual(['pin.put', 'index.put']);
+});
+
+/** An add whose holders are known, and the entries that it proposes. */
+function allocating(answer: (key?: string) => CommandResult, change: Partial<AddingDeps> = {}) {
+  const entries: { types: string[]; key: string | undefined }[] = [];
+  const adding = addingWith({
+    place: async () => ({ others: ['b'], settle: async () => ({ peers: ['me', 'b'], term: 3 }) }),
+    propose: async (command, { idempotency }) => {
+      const types = command.type === 'batch' ? command.commands.map(({ type }) => type) : [];
+      entries.push({ types, key: idempotency?.key });
+      return answer(idempotency?.key);
+    },
+    ...change,
+  });
+  const options = { name: 'a', bytesTotal: null, idempotencyKey: 'k' };
+  return { entries, add: () => adding.add(noEntries(), options) };
+}
+const committed = { ok: true, index: 6, version: null, value: null } as const;
+
+test('one entry carries the pin, its metadata and its allocation', async () => {
+  const engine = createFakeEngine();
+  const stored = vi.spyOn(engine, 'add');
+  const { entries, add } = allocating(() => committed, { engine });
+  await add();
+  expect(stored.mock.calls[0]?.[3]).toEqual(['host of b']);
+  expect(entries).toEqual([{ types: ['pin.put', 'index.put', 'allocation.set'], key: 'k' }]);
+});
+
+test('content that was added before keeps its allocation', async () => {
+  const { entries, add } = allocating(() => committed, {
+    metadataOf: async () => ({ addedAtMs: 1 }),
+  });
+  await add();
+  expect(entries).toMatchObject([{ types: ['pin.put', 'index.put'] }]);
+});
+
+test('an add whose allocation is refused goes on without it, under the same key each time', async () => {
+  const detail = 'command 2 of the batch (allocation.set): the cluster is paused';
+  // The log answers a repeated key as it did the first time.
+  const { entries, add } = allocating((key) =>
+    key === 'k' ? { ok: false, index: 5, code: 'conflict', detail } : committed,
+  );
+  await add();
+  await add();
+  expect(entries.map(({ types }) => types.length)).toEqual([3, 2, 2, 2]);
+  expect(entries[1]?.key).toBe(entries[3]?.key);
+  expect(entries[1]?.key).not.toBe('k');
 });

@@ -24,6 +24,8 @@ export interface BlockFeed {
   take(wants: Iterable<Entry>): void;
   /** The socket can take more. */
   resume(): void;
+  /** Whether the peer waits for no block. */
+  isIdle(): boolean;
 }
 
 export function createBlockFeed(store: ServedBlocks, writer: FrameWriter): BlockFeed {
@@ -68,5 +70,5 @@ export function createBlockFeed(store: ServedBlocks, writer: FrameWriter): Block
     resume();
   }
 
-  return { take, resume };
+  return { take, resume, isIdle: () => owed.size + reading === 0 };
 }

@@ -17,15 +17,17 @@ export const frameTypes = {
   presences: 3,
   /** One entry, and then the block. */
   block: 4,
-  /** The other three begin with the request's number (4 bytes). */
+  /** These three begin with the request's number (4 bytes). */
   request: 5,
   answer: 6,
   cancel: 7,
+  /** The number of an add (4 bytes), one entry, and then the block. */
+  push: 8,
 } as const;
 
 export const wantKinds = ['have', 'block', 'cancel'] as const;
 
-export const numberBytes = 4;
+const numberBytes = 4;
 const headBytes = 5;
 const entryHeadBytes = 3;
 const bodyBytesMax = blockBytesMax + 1024;
@@ -78,7 +80,13 @@ export function decodeEntry(body: Buffer): Entry & { readonly rest: Buffer } {
   }
 }
 
-/** Splits the body of a request, an answer or a cancel. Throws if it has no number. */
+export function encodeNumber(number: number): Buffer {
+  const bytes = Buffer.allocUnsafe(numberBytes);
+  bytes.writeUInt32BE(number);
+  return bytes;
+}
+
+/** Splits the body of a frame that begins with a number. Throws if it has no number. */
 export function decodeNumbered(body: Buffer): { readonly number: number; readonly rest: Buffer } {
   if (body.length < numberBytes) throw protocolError('a frame lacks its number');
   return { number: body.readUInt32BE(), rest: body.subarray(numberBytes) };

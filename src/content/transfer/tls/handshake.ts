@@ -21,15 +21,20 @@ const label = 'bellwether content 1';
 const tlsOptions = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
 const offsets = { flags: 5, publicKey: 6, signature: 38, end: 102 };
 const answersRequests = 1;
+const takesPushes = 2;
 
 type Role = 'dialler' | 'listener';
-export type HandshakeDeps = Pick<TransportDeps, 'privateKey' | 'networkKeys' | 'onRequest'>;
+export type HandshakeDeps = Pick<
+  TransportDeps,
+  'privateKey' | 'networkKeys' | 'onRequest' | 'onPush'
+>;
 
 /** A connection whose peer has proved its key. Its next byte begins a frame. */
 export interface Secured {
   readonly socket: TLSSocket;
   readonly peer: string;
   readonly answersRequests: boolean;
+  readonly takesPushes: boolean;
 }
 
 const pskOf = (networkKey: string): Buffer =>
@@ -59,12 +64,14 @@ function readHello(socket: TLSSocket): Promise<Buffer> {
 }
 
 async function exchangeHellos(
-  { privateKey, onRequest }: HandshakeDeps,
+  { privateKey, onRequest, onPush }: HandshakeDeps,
   { socket, psk, role }: { socket: TLSSocket; psk: Buffer; role: Role },
 ): Promise<Secured> {
   const theirs = statementOf(socket, psk, role === 'dialler' ? 'listener' : 'dialler');
   const signature = await privateKey.sign(statementOf(socket, psk, role));
-  const flags = Uint8Array.of(onRequest === null ? 0 : answersRequests);
+  const flags = Uint8Array.of(
+    (onRequest === null ? 0 : answersRequests) | (onPush === null ? 0 : takesPushes),
+  );
   const parts = [flags, privateKey.publicKey.raw, signature];
   socket.write(Buffer.concat(encodeFrame(frameTypes.hello, parts)));
   const hello = await readHello(socket);
@@ -75,6 +82,7 @@ async function exchangeHellos(
     socket,
     peer: peerIdFromPublicKey(publicKey).toString(),
     answersRequests: (hello.readUInt8(offsets.flags) & answersRequests) !== 0,
+    takesPushes: (hello.readUInt8(offsets.flags) & takesPushes) !== 0,
   };
 }
 

@@ -3,7 +3,7 @@ import { AgentError } from '../../../base/error.ts';
 import { withDeadline } from '../../../system/deadline.ts';
 import { type RequestHandler, requestBytesMax, requestMsMax, requestsMax } from '../transport.ts';
 import type { FrameWriter } from './block-feed.ts';
-import { decodeNumbered, type Frame, frameTypes, numberBytes, protocolError } from './frames.ts';
+import { decodeNumbered, encodeNumber, type Frame, frameTypes, protocolError } from './frames.ts';
 
 export interface LinkRequests {
   ask(request: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
@@ -21,9 +21,7 @@ export function createLinkRequests(
   let lastNumber = 0;
 
   function write(type: number, number: number, ...parts: Uint8Array[]): void {
-    const head = Buffer.allocUnsafe(numberBytes);
-    head.writeUInt32BE(number);
-    writer.write(type, [head, ...parts]);
+    writer.write(type, [encodeNumber(number), ...parts]);
   }
 
   async function ask(request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {

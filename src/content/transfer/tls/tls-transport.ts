@@ -25,7 +25,12 @@ function connectTo(address: Multiaddr): { socket: Socket; connected: Promise<unk
   return { socket, connected };
 }
 
-export function createTlsTransport(deps: TransportDeps): Transport {
+export interface TlsTransport extends Transport {
+  /** Sends a block of an add if the peer is connected and can take it now. */
+  push(peer: string, ...block: Parameters<Link['push']>): void;
+}
+
+export function createTlsTransport(deps: TransportDeps): TlsTransport {
   const { admission, handlers, onRefused } = deps;
   /** Oldest first. Wants go to the newest, because an older one may lead to a dead process. */
   const links = new Map<string, Link[]>();
@@ -111,6 +116,11 @@ export function createTlsTransport(deps: TransportDeps): Transport {
     dial,
     connected: (peer) => links.has(peer),
     send: async (peer, wants) => newest(peer).send(wants),
+    push: (peer, ...block) =>
+      links
+        .get(peer)
+        ?.at(-1)
+        ?.push(...block),
     peers: () => [...links.keys()].filter((peer) => newest(peer).answersRequests),
     ask: async (peer, request, signal) => newest(peer).ask(request, signal),
     dropStrangers,

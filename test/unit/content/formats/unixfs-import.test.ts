@@ -4,8 +4,12 @@ import { text } from 'node:stream/consumers';
 import { type ImportCandidate, importer } from 'ipfs-unixfs-importer';
 import type { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
-import { type BlockKey, cidText } from '../../../../src/content/formats/cid-text.ts';
-import { type ImportEntry, importUnixfs } from '../../../../src/content/formats/unixfs-import.ts';
+import { type BlockKey, blockKey, cidText } from '../../../../src/content/formats/cid-text.ts';
+import {
+  type ImportEntry,
+  importUnixfs,
+  type PutBlock,
+} from '../../../../src/content/formats/unixfs-import.ts';
 import type { VerifiedBlocks } from '../../../../src/content/pins/verified-blocks.ts';
 import { createSharedByReads, listTree, readFile } from '../../../../src/content/reads.ts';
 import type { BlockStore } from '../../../../src/content/stores/block-store.ts';
@@ -27,10 +31,10 @@ async function* entriesOf(paths: readonly string[]): AsyncGenerator<ImportEntry>
 async function stored(paths: readonly string[]) {
   const blocks = new Map<BlockKey, Uint8Array>();
   const sound = {
-    put: async (_: number, key: BlockKey, block: Uint8Array) => void blocks.set(key, block),
     read: async (key: BlockKey) => blocks.get(key) ?? null,
   } as unknown as VerifiedBlocks;
-  const { root } = await importUnixfs({ sound }, -1, entriesOf(paths), () => undefined);
+  const put: PutBlock = async (cid, block) => void blocks.set(blockKey(cid), block);
+  const { root } = await importUnixfs(put, entriesOf(paths), () => undefined);
   const bytesOf = (key: BlockKey): number | null => blocks.get(key)?.length ?? null;
   const store = { has: () => true, bytesOf } as unknown as BlockStore;
   const exchange = {} as BlockExchange;

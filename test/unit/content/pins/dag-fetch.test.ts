@@ -73,7 +73,8 @@ function openStore(unreadable = new Set<string>(), diskFree = () => 1e9) {
   const store = createBlockStore(deps, { reserveBytes: () => 0, storeBytesMax: null });
   opened.push(store);
   const table = createPinTable(db);
-  return { store, table, sound: createVerifiedBlocks({ table, store, onLost: () => undefined }) };
+  const sound = createVerifiedBlocks({ table, store, onLost: () => undefined });
+  return { store, table, sound, pushed: { adopt: () => false, bytes: () => 0 } };
 }
 
 type Fetch = (cid: CID) => Promise<Uint8Array>;
@@ -90,6 +91,7 @@ function exchangeOf(fetch: Fetch): BlockExchange {
       }),
     lookup: unused,
     setProviders: unused,
+    connect: unused,
     stop: unused,
     handlers,
   };

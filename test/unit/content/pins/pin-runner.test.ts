@@ -37,6 +37,7 @@ function openRunner(exchange: Partial<BlockExchange>, deps: Partial<PinRunnerDep
       store: { has: () => false } as unknown as BlockStore,
       sound: {} as VerifiedBlocks,
       exchange: exchange as BlockExchange,
+      pushed: { takeSmallFile: () => null, adopt: () => false, bytes: () => 0 },
       wallMs: Date.now,
       random: () => 0.5,
       onChange: () => undefined,

@@ -168,3 +168,19 @@ test('a lookup does not replace the want for a block that is being fetched', asy
   await answerAll(1);
   expect(await both).toEqual([block, { peers: new Set(['provider']) }]);
 });
+
+test.each([
+  ['bytes that never make a block', 10_000, () => exchange.handlers.onBytes('provider')],
+  [
+    'blocks that nobody wants',
+    250,
+    async () => exchange.handlers.onBlock('provider', await cidOf(9), new Uint8Array(2 ** 23)),
+  ],
+])('a provider that keeps sending %s is given up', async (_, stepMs, send) => {
+  const [fetched] = await fetchBlocks(1);
+  for (let i = 0; i < 11; i++) {
+    await send();
+    pass(stepMs);
+  }
+  expect(await fetched).toMatchObject({ code: 'unavailable' });
+});

@@ -51,6 +51,7 @@ async function openHost(
   await host.start({
     handlers: { ...handlers, onBlock: (_, cid) => onBlock(cid) },
     onRequest: null,
+    onPush: null,
   });
   return host;
 }

@@ -372,9 +372,12 @@ describe('over HTTP', () => {
 
   test('a path that comes twice is named as it is in the archive', async () => {
     const { agent, url } = await setUp();
-    const sound = { put: async () => undefined };
     agent.add = async (entries) => {
-      await importUnixfs({ sound }, -1, entries, () => undefined);
+      await importUnixfs(
+        async () => undefined,
+        entries,
+        () => undefined,
+      );
       throw new Error('it was accepted');
     };
     const body = await archive([{ name: 'a', type: 'directory' }, { name: 'a' }]);

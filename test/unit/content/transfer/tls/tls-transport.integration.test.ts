@@ -1,22 +1,18 @@
 /** Who gets onto the content port, and what becomes of a member that misbehaves there. */
 import { once } from 'node:events';
-import { connect } from 'node:net';
 import { generateKeyPair } from '@libp2p/crypto/keys';
-import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import {
   createFrameReader,
   decodeEntries,
   encodeEntries,
-  encodeFrame,
   frameTypes,
   wantKinds,
 } from '../../../../../src/content/transfer/tls/frames.ts';
-import { secureOutbound } from '../../../../../src/content/transfer/tls/handshake.ts';
-import { onlyNetworkKey } from '../../../../../src/wire/network-key.ts';
 import { bytesOf, entriesOf, readAll } from '../../../../conformance/content.ts';
 import { rawBlock } from '../../dag-blocks.ts';
 import { createEnginePlace, type EngineFixture, meet, type Open } from '../../engine-fixture.ts';
+import { frame, scriptedPeer } from './scripted-peer.ts';
 
 let place: EngineFixture;
 beforeEach(async () => {
@@ -28,24 +24,7 @@ const content = bytesOf(1, 100_000);
 const add = async ({ engine }: Open, bytes = content) =>
   (await engine.add(entriesOf({ f: bytes }), () => undefined)).cid;
 const cat = ({ engine }: Open, cid: string) => readAll(engine.cat(cid, '', { timeoutMs: 10_000 }));
-const frame = (type: number, ...parts: Uint8Array[]) => Buffer.concat(encodeFrame(type, parts));
 const patience = { timeout: 10_000 };
-
-/** A peer whose frames the test writes. Nobody can dial it. */
-async function scriptedPeer(networkKey = 'ef'.repeat(32)) {
-  const privateKey = await generateKeyPair('Ed25519');
-  const provider = { peerId: `${peerIdFromPrivateKey(privateKey)}`, addresses: [], tls: true };
-  async function dial({ engine }: Open, signer = privateKey) {
-    const raw = connect(Number(engine.provider().addresses[0]?.split('/')[4]), '127.0.0.1');
-    await once(raw, 'connect');
-    const claimed = { publicKey: privateKey.publicKey, sign: (it: Buffer) => signer.sign(it) };
-    const networkKeys = () => onlyNetworkKey(networkKey);
-    const deps = { privateKey: claimed as typeof privateKey, networkKeys, onRequest: null };
-    const { socket } = await secureOutbound(deps, raw);
-    return { socket, closed: new Promise((resolve) => socket.once('close', resolve)) };
-  }
-  return { provider, dial };
-}
 
 test('a member with another network key is refused', async () => {
   const node = await place.openHere('a');

@@ -1,0 +1,51 @@
+/**
+ * The first allocation of added content, which the adding node commits in one entry with the pin.
+ * The leader says which nodes take copies (leader/takers.ts), and the adding node chooses among
+ * them by the planner's rule. The leader then plans the pin like any other, and so corrects a
+ * choice that has become wrong. A first allocation only adds copies, so a stale one loses nothing.
+ */
+import type { CidText, PeerId, Term } from '../../base/brand.ts';
+import type { Copies } from '../../catalog/pin-request.ts';
+import type { CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { Taker } from '../../wire/node-message.ts';
+import { chooseByScore } from './placement.ts';
+
+export interface FirstCopies extends Copies {
+  /** Stands in for the CID, which is unknown while a stream is being copied. */
+  readonly seed: string;
+  readonly bytes: number;
+  /** Nodes that have the content or have made room for it. They are taken first. */
+  readonly holders: readonly PeerId[];
+}
+
+/** Up to `max` nodes, or none if fewer than `min` have room. The leader then finds out why. */
+export function firstPeersOf(takers: readonly Taker[], wanted: FirstCopies): PeerId[] {
+  const strays = new Set(wanted.holders);
+  const fitting = takers.filter(
+    ({ peer, bytesFree }) => strays.has(peer) || bytesFree >= wanted.bytes,
+  );
+  const peers = chooseByScore(fitting, { cid: wanted.seed, count: wanted.max, strays, zones: [] });
+  return peers.length >= wanted.min ? peers : [];
+}
+
+/** `term`: that of the leader which named the takers. */
+export const firstAllocation = (
+  cid: CidText,
+  peers: readonly PeerId[],
+  term: Term,
+): SimpleCommand => ({
+  type: 'allocation.set',
+  cid,
+  peers: [...peers],
+  expectedVersion: 0,
+  reliesOn: [],
+  term,
+  reason: 'new-pin',
+});
+
+/**
+ * Whether an add's entry failed only for its allocation: the pin has one already, the cluster is
+ * paused, or a node has changed its role. The add is then proposed without one.
+ */
+export const isAllocationRefused = (result: CommandResult): boolean =>
+  !result.ok && /^command \d+ of the batch \(allocation\.set\)/.test(result.detail);
