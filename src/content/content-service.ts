@@ -288,11 +288,11 @@ export async function openContentService(
   /** Stores the blocks of an add, and sends those that are new here to the other holders. */
   function putterOf(holder: number, copyTo: CopyTo, add: number = -holder % 2 ** 32): PutBlock {
     if (!copyTo.every(host.connected)) exchange.connect();
-    return (cid, bytes) => {
+    return async (cid, bytes) => {
       const key = blockKey(cid);
-      if (copyTo.length > 0 && !store.has(key))
-        for (const peer of copyTo) host.push(peer, add, cid, bytes);
-      return sound.put(holder, key, bytes);
+      const peers = copyTo.length === 0 || store.has(key) ? [] : copyTo;
+      const pushes = peers.map((peer) => host.push(peer, add, cid, bytes));
+      await Promise.all([sound.put(holder, key, bytes), ...pushes]);
     };
   }
 

@@ -5,19 +5,16 @@
 import type { CID } from 'multiformats/cid';
 import { type BlockKey, blockKey } from '../../formats/cid-text.ts';
 import type { ServedBlocks } from '../transport.ts';
+import type { FrameWriter } from './frame-writer.ts';
 import { type Entry, encodeEntries, frameTypes, protocolError, wantKinds } from './frames.ts';
 
 /** Limits on what is read and not yet written to the socket. */
 const readingBytesMax = 2 * 1024 * 1024;
 const readingMax = 64;
+/** No further block is read while this much waits to be sent. */
+const backlogBytesMax = 1024 * 1024;
 /** Limit on the blocks that one peer waits for. Our own nodes request far fewer at once. */
 const owedMax = 4096;
-
-export interface FrameWriter {
-  write(type: number, parts: readonly Uint8Array[]): void;
-  /** Whether the socket has enough to send, or is closed. */
-  isFull(): boolean;
-}
 
 export interface BlockFeed {
   /** Throws if the peer asks for too much. */
@@ -48,7 +45,8 @@ export function createBlockFeed(store: ServedBlocks, writer: FrameWriter): Block
 
   function resume(): void {
     for (const [key, { cid, bytes }] of owed) {
-      if (reading >= readingMax || readingBytes >= readingBytesMax || writer.isFull()) return;
+      const isFull = readingBytes >= readingBytesMax || writer.backlog() >= backlogBytesMax;
+      if (isFull || reading >= readingMax) return;
       owed.delete(key);
       void send(key, cid, bytes);
     }

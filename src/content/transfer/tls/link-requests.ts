@@ -2,7 +2,7 @@
 import { AgentError } from '../../../base/error.ts';
 import { withDeadline } from '../../../system/deadline.ts';
 import { type RequestHandler, requestBytesMax, requestMsMax, requestsMax } from '../transport.ts';
-import type { FrameWriter } from './block-feed.ts';
+import type { FrameWriter } from './frame-writer.ts';
 import { decodeNumbered, encodeNumber, type Frame, frameTypes, protocolError } from './frames.ts';
 
 export interface LinkRequests {

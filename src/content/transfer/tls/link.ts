@@ -2,18 +2,17 @@
  * One secured connection to a member. Both sides ask and answer on it, so a node that nobody can
  * dial still serves its blocks. A wrong block or a malformed frame ends the connection.
  */
-import type { CID } from 'multiformats/cid';
 import { blockKey, matchesKey } from '../../formats/cid-text.ts';
 import type { TransportDeps, Want } from '../transport.ts';
-import { createBlockFeed, type FrameWriter } from './block-feed.ts';
+import { createBlockFeed } from './block-feed.ts';
+import { type BlockPusher, createBlockPusher } from './block-pusher.ts';
+import { createFrameWriter } from './frame-writer.ts';
 import {
   createFrameReader,
   decodeEntries,
   decodeEntry,
   decodeNumbered,
   encodeEntries,
-  encodeFrame,
-  encodeNumber,
   type Frame,
   frameTypes,
   wantKinds,
@@ -21,19 +20,13 @@ import {
 import type { Secured } from './handshake.ts';
 import { createLinkRequests, type LinkRequests } from './link-requests.ts';
 
-/** No further block is read while this much waits to be sent. */
-const fullBytes = 1024 * 1024;
-/** A block is not pushed while this much waits to be sent. The peer fetches it later. */
-const pushBacklogBytesMax = 4 * 1024 * 1024;
 /** The socket is not read while pushed blocks of this size wait for the disk. */
 const pushedBytesMax = 4 * 1024 * 1024;
-/** A peer that keeps asking and does not read is dropped at this backlog. */
-const backlogBytesMax = 128 * 1024 * 1024;
 
 export interface Link extends Pick<Secured, 'answersRequests'>, Pick<LinkRequests, 'ask'> {
   send(wants: readonly Want[]): void;
-  /** Sends a block of an add, unless the peer is behind or waits for others. Never waits. */
-  push(add: number, cid: CID, bytes: Uint8Array): void;
+  /** Sends a block of an add, unless the peer is behind or waits for other blocks. */
+  readonly push: BlockPusher['push'];
   close(): void;
 }
 
@@ -47,19 +40,11 @@ export function openLink(
   }: Pick<TransportDeps, 'store' | 'handlers' | 'onRequest' | 'onPush'>,
 ): Link {
   const close = (): void => void socket.destroy();
-  const writer: FrameWriter = {
-    write: (type, parts) => {
-      if (socket.writableLength > backlogBytesMax) close();
-      if (socket.destroyed) return;
-      // The frames of one callback share their TLS records and system calls.
-      if (socket.writableCorked === 0) {
-        socket.cork();
-        process.nextTick(() => socket.uncork());
-      }
-      for (const part of encodeFrame(type, parts)) if (part.length > 0) socket.write(part);
-    },
-    isFull: () => socket.destroyed || socket.writableLength >= fullBytes,
-  };
+  const writer = createFrameWriter(socket, () => {
+    feed.resume();
+    pusher.onSent();
+  });
+  const pusher = createBlockPusher(writer);
   const reader = createFrameReader();
   const feed = createBlockFeed(store, writer);
   const requests = createLinkRequests(writer, onRequest);
@@ -103,7 +88,6 @@ export function openLink(
       close();
     }
   });
-  socket.on('drain', feed.resume);
   socket.once('end', close);
   socket.once('close', requests.close);
   socket.resume();
@@ -115,9 +99,8 @@ export function openLink(
       const entries = wants.map(({ cid, kind }) => ({ cid, code: wantKinds.indexOf(kind) }));
       writer.write(frameTypes.wants, [encodeEntries(entries)]);
     },
-    push: (add, cid, bytes) => {
-      if (!takesPushes || !feed.isIdle() || socket.writableLength >= pushBacklogBytesMax) return;
-      writer.write(frameTypes.push, [encodeNumber(add), encodeEntries([{ code: 0, cid }]), bytes]);
+    push: async (...block) => {
+      if (takesPushes && feed.isIdle()) await pusher.push(...block);
     },
     close,
   };

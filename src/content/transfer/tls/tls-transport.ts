@@ -27,7 +27,7 @@ function connectTo(address: Multiaddr): { socket: Socket; connected: Promise<unk
 
 export interface TlsTransport extends Transport {
   /** Sends a block of an add if the peer is connected and can take it now. */
-  push(peer: string, ...block: Parameters<Link['push']>): void;
+  push(peer: string, ...block: Parameters<Link['push']>): Promise<void>;
 }
 
 export function createTlsTransport(deps: TransportDeps): TlsTransport {
@@ -116,7 +116,7 @@ export function createTlsTransport(deps: TransportDeps): TlsTransport {
     dial,
     connected: (peer) => links.has(peer),
     send: async (peer, wants) => newest(peer).send(wants),
-    push: (peer, ...block) =>
+    push: async (peer, ...block) =>
       links
         .get(peer)
         ?.at(-1)
