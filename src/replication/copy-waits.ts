@@ -12,6 +12,9 @@ const waitsMax = 10_000;
 const askedMax = 1000;
 const apartMsMin: Ms = 5;
 const apartMsMax: Ms = 1000;
+/** Questions are followed by a rest this many times as long, so that they leave time to copy. */
+const restShare = 2;
+const restMsMax: Ms = 100;
 /** The pause between two questions about a pin is this share of the time waited. */
 const apartShare = 1 / 20;
 
@@ -64,11 +67,12 @@ export function createCopyWaits(
 
   async function run(): Promise<void> {
     isRunning = true;
-    while (waits.size > 0) {
-      await sleep(apartMsMin, undefined, { ref: false });
+    for (let restMs = 0; waits.size > 0; ) {
+      await sleep(Math.max(apartMsMin, restMs), undefined, { ref: false });
       const nowMs = performance.now();
       const due = [...waits].filter(({ dueMs }) => dueMs <= nowMs);
       for (let at = 0; at < due.length; at += askedMax) await ask(due.slice(at, at + askedMax));
+      restMs = Math.min(restMsMax, restShare * (performance.now() - nowMs));
     }
     isRunning = false;
   }
