@@ -24,11 +24,11 @@ test('no pin of a burst is lost with the leader, and lost blocks are found and f
   await expectAllCopied(cluster, cids);
 
   const store = storeOf(cluster, entry);
-  // A new cluster stores small blocks as rows from its first add.
-  for (const { name } of cluster.nodes) expect(storeOf(cluster, name).fileKeys()).toEqual([]);
   for (const key of store.keys()) store.remove(key);
   expect(lackingCopies(cluster, cids).length).toBeGreaterThan(0);
   await expect.poll(() => lackingCopies(cluster, cids), { timeout: deadlineMs }).toEqual([]);
+  // By now the node knows every member's release, so it stores small blocks as rows.
+  expect(store.fileKeys()).toEqual([]);
 
   const unpin = (query: string) => post(cluster, entry, `/v1/pins/batch${query}`, { unpin: cids });
   expect(await (await unpin('')).json()).toMatchObject({ code: 'needs-confirmation' });
