@@ -1,9 +1,10 @@
 /**
  * Each released version creates a cluster of three nodes. The current build then replaces it node by
- * node under constant writes. No data and no public name may be lost.
+ * node under constant writes and adds. No data and no public name may be lost.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { type Cluster, createCluster, until } from '../e2e/cluster.ts';
 import { runCommand } from '../e2e/command.ts';
@@ -109,6 +110,22 @@ test.for(releases)(
         await copiesWhere(cluster, cid, 'three', (holders) => holders.length === 3);
       }
     };
+    /** Adds files on the entry node until `work` has ended. An add may fail during an election. */
+    const underAdds = async (work: () => Promise<void>): Promise<void> => {
+      let isDone = false;
+      const adding = async (): Promise<void> => {
+        for (; !isDone; await wait(250)) {
+          const cid = await addFile(cluster, entryNode, 2, 3, 1000).catch(() => null);
+          if (cid !== null) files.set(cid, await download(cluster, entryNode, cid));
+        }
+      };
+      await Promise.all([
+        adding(),
+        work().finally(() => {
+          isDone = true;
+        }),
+      ]);
+    };
     const nodesWithRows = (): string[] =>
       names.filter((name) => existsSync(rowFileIn(join(cluster.node(name).data, 'content'))));
 
@@ -129,15 +146,19 @@ test.for(releases)(
         async () => (await fetch(`${cluster.node(name).url}/safe-to-stop`)).ok || null,
         { deadlineMs },
       );
-      await cluster.signal(name, 'SIGTERM');
-      await moreWrites();
-      expect(nodesWithRows()).toEqual([]);
-      upgraded.add(name);
-      cluster.start(name);
-      await cluster.voters(3);
-      await cluster.leads('master-1');
-      await moreWrites();
+      await underAdds(async () => {
+        await cluster.signal(name, 'SIGTERM');
+        await moreWrites();
+        expect(nodesWithRows()).toEqual([]);
+        upgraded.add(name);
+        cluster.start(name);
+        await cluster.voters(3);
+        await cluster.leads('master-1');
+        await moreWrites();
+      });
       await addFileOn(name);
+      // The last node to be upgraded sends content to the newer ones.
+      if (name !== 'worker-2') await addFileOn('worker-2');
     }
     await writer.stop();
     expect(nodesWithRows()).toEqual(names);
