@@ -81,7 +81,7 @@ async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEn
   let isEmpty = true;
   for await (const { path, content } of entries) {
     isEmpty = false;
-    yield { path: `folder/${path}`, content };
+    yield { path: `folder/${path}`, content: content && swept(content) };
   }
   if (isEmpty) yield { path: 'folder', content: null };
 }
@@ -96,7 +96,7 @@ function withoutWrapper(thrown: unknown): never {
 /** A truncated body is the client's error, not an internal one. */
 async function* whole(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   try {
-    yield* content;
+    yield* swept(content);
   } catch (cause) {
     throw new AgentError('bad-request', 'the body broke off before its end', { cause });
   }
@@ -149,7 +149,7 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     result,
   } = await reading(source, (body) =>
     isCar
-      ? agent.addCar(swept(whole(body)), options)
+      ? agent.addCar(whole(body), options)
       : agent.add(isTar ? oneFolder(readTar(body)) : oneFile(body), options),
   ).catch(withoutWrapper);
   const { version, index, value } = appliedOf(result);
