@@ -3,41 +3,21 @@
  * implements the engine's operations. The parts start in order and stop in reverse. Tests run the
  * same service in their own thread.
  */
-import type { CID } from 'multiformats/cid';
-import { present } from '../base/assert.ts';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
-import type { SmallFile } from './api.ts';
+import { type Adds, createAdds } from './adds.ts';
 import {
   type BlockPlace,
-  type CopyTo,
   type ListedFile,
   type LooseRoots,
   type PinStatus,
   type Provider,
   pinPageMax,
-  type StoredItem,
 } from './api.ts';
 import { type BackendDeps, openBackend } from './backend.ts';
-import { readWholeCar } from './formats/car-file.ts';
-import {
-  type BlockKey,
-  blockKey,
-  cidText,
-  parseCid,
-  rawCidOf,
-  wantedCid,
-} from './formats/cid-text.ts';
-import { listDag } from './formats/dag.ts';
-import type { ImportProfile } from './formats/import-profile.ts';
+import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
 import type { OnPage } from './formats/list-tree.ts';
-import {
-  type ImportEntry,
-  importSmallFile,
-  importUnixfs,
-  type PutBlock,
-} from './formats/unixfs-import.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
 import { createCollector, discardHolder } from './pins/gc.ts';
 import { createListAudit } from './pins/list-audit.ts';
@@ -64,7 +44,7 @@ import type { EmbeddedOptions } from './stores/options.ts';
 import { createBlockExchange } from './transfer/block-exchange.ts';
 import { createContentHost } from './transfer/content-host.ts';
 import { openHostKey } from './transfer/host-key.ts';
-import { type RefusedPeer, smallFileAdd } from './transfer/transport.ts';
+import type { RefusedPeer } from './transfer/transport.ts';
 
 /** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
 const stallMsDefault = 120_000;
@@ -75,25 +55,13 @@ const addressesMax = 16;
 const addressCheckMs: Ms = 5000;
 const storeCheckMs: Ms = 1000;
 
-export interface ContentService {
+export interface ContentService extends Adds {
   provider(): Provider;
   setProviders(providers: readonly Provider[]): void;
   /** Applies to new connections. */
   setNetworkKeys(keys: NetworkKeys): void;
   setKubo(link: KuboLink): void;
   setWritesRows(writesRows: boolean): void;
-  addSmall(file: SmallFile, profile?: ImportProfile, copyTo?: CopyTo): Promise<StoredItem>;
-  add(
-    entries: AsyncIterable<ImportEntry>,
-    onProgress: (bytes: number) => void,
-    profile?: ImportProfile,
-    copyTo?: CopyTo,
-  ): Promise<StoredItem>;
-  addCar(
-    car: AsyncIterable<Uint8Array>,
-    onProgress: (bytes: number) => void,
-    copyTo?: CopyTo,
-  ): Promise<StoredItem[]>;
   releaseAdded(cids: readonly CidText[]): void;
   block(where: BlockPlace, options: ReadOptions): Promise<Uint8Array>;
   cat(where: FilePart, options: ReadOptions): AsyncGenerator<Uint8Array>;
@@ -245,109 +213,24 @@ export async function openContentService(
     ...createSharedByReads(),
   };
   const addedRoots = createAddedRoots();
+  const adds = createAdds({
+    store,
+    sound,
+    table,
+    runner,
+    addedRoots,
+    host,
+    watch,
+    signal,
+    newHolder,
+    discard,
+    ready: backend.ready,
+    connect: exchange.connect,
+    onPinChange: deps.onPinChange,
+  });
   /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
   const exporting = new Set<number>();
   let collecting: Promise<{ blocks: number; bytes: number }> | null = null;
-
-  /** Claims and pins roots whose blocks are stored and held. If that fails, none stays claimed. */
-  async function pinStored(roots: readonly CID[]): Promise<StoredItem[]> {
-    watch.checkOpenFiles();
-    const cids = roots.map(cidText);
-    for (const cid of cids) addedRoots.claim(cid);
-    try {
-      const items: StoredItem[] = [];
-      for (const root of roots) items.push(await pinRoot(root));
-      return items;
-    } catch (thrown) {
-      addedRoots.release(cids);
-      throw thrown;
-    }
-  }
-
-  async function pinRoot(root: CID): Promise<StoredItem> {
-    const cid = cidText(root);
-    const list = await listDag(root, { store, sound }, { signal });
-    let isNew = false;
-    await runner.exclusively(cid, async () => {
-      isNew = table.find(cid) === null;
-      const [row] = table.ensure([cid], Date.now());
-      if (row === undefined || row.state === 'pinned') return;
-      await sound
-        .whileSound(list.keys, () => table.complete(row.id, list.keys, list.bytes, Date.now()))
-        .catch(async (thrown: unknown) => {
-          if (isNew) await table.remove(row.id);
-          throw thrown;
-        });
-      store.release(row.id);
-      deps.onPinChange(statusOf(present(table.find(cid), 'the pin just made')));
-    });
-    const given = root.version === 0 && { given: root.toString() };
-    return { cid, ...given, bytes: list.bytes, blocks: list.keys.length, files: 0, isNew };
-  }
-
-  /** Stores the blocks of an add, and sends those that are new here to the other holders. */
-  function putterOf(holder: number, copyTo: CopyTo, add: number = -holder % 2 ** 32): PutBlock {
-    if (!copyTo.every(host.connected)) exchange.connect();
-    return async (cid, bytes) => {
-      const key = blockKey(cid);
-      const peers = copyTo.length === 0 || store.has(key) ? [] : copyTo;
-      const pushes = peers.map((peer) => host.push(peer, add, cid, bytes));
-      await Promise.all([sound.put(holder, key, bytes), ...pushes]);
-    };
-  }
-
-  const add: ContentService['add'] = (entries, onProgress, profile, copyTo = []) =>
-    holding(async (holder) => {
-      const { root, ...sizes } = await importUnixfs(
-        putterOf(holder, copyTo),
-        entries,
-        onProgress,
-        profile,
-      );
-      await store.flush(holder);
-      const [item] = await pinStored([root]);
-      return { ...present(item, 'the added root'), ...sizes };
-    });
-
-  const addSmall: ContentService['addSmall'] = (file, profile, copyTo = []) =>
-    holding(async (holder) => {
-      // Only a raw block is known to be a whole file.
-      const isRaw = profile !== 'unixfs-v0-2015' && file.bytes.length > 0;
-      const put = putterOf(holder, copyTo, isRaw ? smallFileAdd : undefined);
-      const { root, ...sizes } = await importSmallFile(put, file, profile);
-      await store.flush(holder);
-      const [item] = await pinStored([root]);
-      return { ...present(item, 'the added root'), ...sizes };
-    });
-
-  const addCar: ContentService['addCar'] = (car, onProgress, copyTo = []) =>
-    holding(async (holder) => {
-      const put = putterOf(holder, copyTo);
-      let done = 0;
-      const keep = async (key: BlockKey, bytes: Uint8Array): Promise<void> => {
-        await put(rawCidOf(key), bytes);
-        done += bytes.length;
-        onProgress(done);
-      };
-      const roots = await readWholeCar(car, keep, store.get);
-      await store.flush(holder);
-      return pinStored(roots);
-    });
-
-  /** Runs an import under a holder of its own. If it fails, its blocks are discarded. */
-  async function holding<T>(work: (holder: number) => Promise<T>): Promise<T> {
-    await backend.ready();
-    const holder = newHolder();
-    try {
-      const result = await work(holder);
-      store.release(holder);
-      return result;
-    } catch (thrown) {
-      watch.check(); // if the store is gone, that is the cause
-      await discard(holder);
-      throw thrown;
-    }
-  }
 
   async function unpin(cid: CidText): Promise<void> {
     const text = cidText(parseCid(cid, 'cid'));
@@ -399,9 +282,7 @@ export async function openContentService(
     setNetworkKeys: (next) => {
       keys = next;
     },
-    add,
-    addSmall,
-    addCar,
+    ...adds,
     releaseAdded: addedRoots.release,
     block: (where, read) => readBlock({ ...reading, table }, where, read),
     cat: (where, read) => readFile(reading, where, read),

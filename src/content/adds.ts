@@ -1,0 +1,164 @@
+/**
+ * Imports files and CARs into the store, and pins their roots here. Blocks go to the other holders
+ * as they are cut. A failed import leaves no block behind on this node.
+ */
+import type { CID } from 'multiformats/cid';
+import { present } from '../base/assert.ts';
+import type { CopyTo, PinStatus, SmallFile, StoredItem } from './api.ts';
+import { readWholeCar } from './formats/car-file.ts';
+import { type BlockKey, blockKey, cidText, rawCidOf } from './formats/cid-text.ts';
+import { listDag } from './formats/dag.ts';
+import type { ImportProfile } from './formats/import-profile.ts';
+import {
+  type ImportEntry,
+  importSmallFile,
+  importUnixfs,
+  type PutBlock,
+} from './formats/unixfs-import.ts';
+import type { AddedRoots } from './pins/added-roots.ts';
+import type { PinRunner } from './pins/pin-runner.ts';
+import { type PinTable, statusOf } from './pins/pin-table.ts';
+import type { VerifiedBlocks } from './pins/verified-blocks.ts';
+import type { BlockStore } from './stores/block-store.ts';
+import type { StoreWatch } from './stores/embedded/store-watch.ts';
+import type { ContentHost } from './transfer/content-host.ts';
+import { smallFileAdd } from './transfer/transport.ts';
+
+export interface Adds {
+  addSmall(file: SmallFile, profile?: ImportProfile, copyTo?: CopyTo): Promise<StoredItem>;
+  add(
+    entries: AsyncIterable<ImportEntry>,
+    onProgress: (bytes: number) => void,
+    profile?: ImportProfile,
+    copyTo?: CopyTo,
+  ): Promise<StoredItem>;
+  addCar(
+    car: AsyncIterable<Uint8Array>,
+    onProgress: (bytes: number) => void,
+    copyTo?: CopyTo,
+  ): Promise<StoredItem[]>;
+}
+
+export interface AddsDeps {
+  readonly store: BlockStore;
+  readonly sound: VerifiedBlocks;
+  readonly table: PinTable;
+  readonly runner: PinRunner;
+  readonly addedRoots: AddedRoots;
+  readonly host: Pick<ContentHost, 'connected' | 'push'>;
+  readonly watch: StoreWatch;
+  readonly signal: AbortSignal;
+  /** Resolves when the store can take blocks. */
+  readonly ready: () => Promise<void>;
+  /** Dials the members that are not connected. */
+  readonly connect: () => void;
+  readonly newHolder: () => number;
+  readonly discard: (holder: number) => Promise<void>;
+  readonly onPinChange: (status: PinStatus) => void;
+}
+
+export function createAdds(deps: AddsDeps): Adds {
+  const { store, sound, table, runner, addedRoots, host, watch, signal } = deps;
+
+  /** Claims and pins roots whose blocks are stored and held. If that fails, none stays claimed. */
+  async function pinStored(roots: readonly CID[]): Promise<StoredItem[]> {
+    watch.checkOpenFiles();
+    const cids = roots.map(cidText);
+    for (const cid of cids) addedRoots.claim(cid);
+    try {
+      const items: StoredItem[] = [];
+      for (const root of roots) items.push(await pinRoot(root));
+      return items;
+    } catch (thrown) {
+      addedRoots.release(cids);
+      throw thrown;
+    }
+  }
+
+  async function pinRoot(root: CID): Promise<StoredItem> {
+    const cid = cidText(root);
+    const list = await listDag(root, { store, sound }, { signal });
+    let isNew = false;
+    await runner.exclusively(cid, async () => {
+      isNew = table.find(cid) === null;
+      const [row] = table.ensure([cid], Date.now());
+      if (row === undefined || row.state === 'pinned') return;
+      await sound
+        .whileSound(list.keys, () => table.complete(row.id, list.keys, list.bytes, Date.now()))
+        .catch(async (thrown: unknown) => {
+          if (isNew) await table.remove(row.id);
+          throw thrown;
+        });
+      store.release(row.id);
+      deps.onPinChange(statusOf(present(table.find(cid), 'the pin just made')));
+    });
+    const given = root.version === 0 && { given: root.toString() };
+    return { cid, ...given, bytes: list.bytes, blocks: list.keys.length, files: 0, isNew };
+  }
+
+  /** Stores the blocks of an add, and sends those that are new here to the other holders. */
+  function putterOf(holder: number, copyTo: CopyTo, add: number = -holder % 2 ** 32): PutBlock {
+    if (!copyTo.every(host.connected)) deps.connect();
+    return async (cid, bytes) => {
+      const key = blockKey(cid);
+      const peers = copyTo.length === 0 || store.has(key) ? [] : copyTo;
+      const pushes = peers.map((peer) => host.push(peer, add, cid, bytes));
+      await Promise.all([sound.put(holder, key, bytes), ...pushes]);
+    };
+  }
+
+  const add: Adds['add'] = (entries, onProgress, profile, copyTo = []) =>
+    holding(async (holder) => {
+      const { root, ...sizes } = await importUnixfs(
+        putterOf(holder, copyTo),
+        entries,
+        onProgress,
+        profile,
+      );
+      await store.flush(holder);
+      const [item] = await pinStored([root]);
+      return { ...present(item, 'the added root'), ...sizes };
+    });
+
+  const addSmall: Adds['addSmall'] = (file, profile, copyTo = []) =>
+    holding(async (holder) => {
+      // Only a raw block is known to be a whole file.
+      const isRaw = profile !== 'unixfs-v0-2015' && file.bytes.length > 0;
+      const put = putterOf(holder, copyTo, isRaw ? smallFileAdd : undefined);
+      const { root, ...sizes } = await importSmallFile(put, file, profile);
+      await store.flush(holder);
+      const [item] = await pinStored([root]);
+      return { ...present(item, 'the added root'), ...sizes };
+    });
+
+  const addCar: Adds['addCar'] = (car, onProgress, copyTo = []) =>
+    holding(async (holder) => {
+      const put = putterOf(holder, copyTo);
+      let done = 0;
+      const keep = async (key: BlockKey, bytes: Uint8Array): Promise<void> => {
+        await put(rawCidOf(key), bytes);
+        done += bytes.length;
+        onProgress(done);
+      };
+      const roots = await readWholeCar(car, keep, store.get);
+      await store.flush(holder);
+      return pinStored(roots);
+    });
+
+  /** Runs an import under a holder of its own. If it fails, its blocks are discarded. */
+  async function holding<T>(work: (holder: number) => Promise<T>): Promise<T> {
+    await deps.ready();
+    const holder = deps.newHolder();
+    try {
+      const result = await work(holder);
+      store.release(holder);
+      return result;
+    } catch (thrown) {
+      watch.check(); // if the store is gone, that is the cause
+      await deps.discard(holder);
+      throw thrown;
+    }
+  }
+
+  return { add, addSmall, addCar };
+}
