@@ -15,7 +15,6 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { deserializeError } from '../../system/call-protocol.ts';
 import { type Caller, createCaller } from '../../system/caller.ts';
-import { createSemaphore } from '../../system/semaphore.ts';
 import type {
   AddEntry,
   BackendEvent,
@@ -33,10 +32,10 @@ import type { RefusedPeer } from '../transfer/transport.ts';
 import { spawnContentWorker } from './content-thread.ts';
 import { createPartReader, createPartWriter, sendEntries } from './part-stream.ts';
 import { smallFileOf } from './small-file.ts';
+import { createStreamSlots } from './stream-slots.ts';
 import type { FromWorker, Operations } from './worker-protocol.ts';
 
 const pendingMax = 10_000;
-/** Each streamed add has megabytes in flight. Further ones wait, and are not read meanwhile. */
 const streamedAddsMax = 16;
 const deathWindowMs: Ms = 600_000;
 const restartPauseMsMin: Ms = 500;
@@ -91,7 +90,7 @@ export function createEmbeddedEngine(
 ): ContentEngine & { setKubo(link: KuboLink): void; setWritesRows(writesRows: boolean): void } {
   const listeners = new Set<(status: PinStatus) => void>();
   const deathsMs: Ms[] = [];
-  const streamedAdds = createSemaphore(streamedAddsMax);
+  const inSlot = createStreamSlots(streamedAddsMax);
   const toPin = new Set<CidText>();
   let worker: Worker | null = null;
   let caller: Caller<Operations> | null = null;
@@ -249,7 +248,8 @@ export function createEmbeddedEngine(
     throw sending.reason;
   }
 
-  const send: typeof sendNow = (...how) => streamedAdds.run(() => sendNow(...how));
+  const send: typeof sendNow = (entries, ...how) =>
+    inSlot(entries, (watched) => sendNow(watched, ...how));
 
   /** The bytes that the content thread sends through the port it is handed. */
   async function* received(
