@@ -14,6 +14,7 @@ import { rememberEngine } from '../../node/config/engine.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { trialVariable } from '../../operations/update/state.ts';
+import { saveMemoryWhenIdle } from '../../system/memory-saver.ts';
 import { version } from '../../system/version.ts';
 import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
@@ -205,6 +206,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   const started = agent.start().then(
     () => {
       limitYoungGeneration();
+      saveMemoryWhenIdle();
       return ended;
     },
     (error: Error): End & { thrown: Error } => ({

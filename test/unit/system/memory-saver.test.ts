@@ -1,0 +1,26 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import { saveMemoryWhenIdle } from '../../../src/system/memory-saver.ts';
+
+afterEach(() => void vi.useRealTimers());
+
+test('saves memory after three quiet seconds, and stops with the first busy check', () => {
+  vi.useFakeTimers();
+  const flags: string[] = [];
+  let cpuMs = 0;
+  const run = (ms: number, share: number): string[] => {
+    for (let passedMs = 0; passedMs < ms; passedMs += 100) {
+      cpuMs += 100 * share;
+      vi.advanceTimersByTime(100);
+    }
+    return flags.splice(0);
+  };
+  saveMemoryWhenIdle(
+    () => cpuMs,
+    (flag) => void flags.push(flag),
+  );
+  expect(run(10_000, 0.5)).toEqual([]);
+  expect(run(2500, 0.05)).toEqual([]);
+  expect(run(10_000, 0.05)).toEqual(['--memory-saver-mode']);
+  expect(run(500, 0.5)).toEqual(['--no-memory-saver-mode']);
+  expect(run(2500, 0.05)).toEqual([]);
+});
