@@ -34,24 +34,40 @@ interface Wait extends WantedCopies {
   dueMs: Ms;
 }
 
+type Described = CopiesAnswer['pins'][number];
+
+const verifiedOf = ({ copies }: Described): number =>
+  copies.filter(({ verified }) => verified).length;
+
+/** Says why a pin lacks copies, as far as the leader's answer shows it. */
+function causesOf({ states }: Described, min: number, isPaused: boolean): string[] {
+  const causes = (states ?? [])
+    .filter(({ state }) => state !== 'vouched' && state !== 'proved')
+    .map(({ state, cause }) => `one is ${state}${cause === null ? '' : ` (${cause})`}`);
+  if (states === undefined || states.length >= min) return causes;
+  return [...causes, isPaused ? 'the cluster is paused' : 'no further node takes a copy'];
+}
+
 /** `askLeader` gives null if no leader answers. */
 export function createCopyWaits(
   askLeader: (cids: readonly CidText[]) => Promise<CopiesAnswer | null>,
+  isPaused: () => boolean,
 ): WaitForCopies {
   const waits = new Set<Wait>();
   let isRunning = false;
 
-  /** `verified` is undefined if the leader has not told. Returns whether the wait has ended. */
-  function judge(wait: Wait, verified: number | undefined): boolean {
+  /** `pin` is undefined if the leader has not told. Returns whether the wait has ended. */
+  function judge(wait: Wait, pin: Described | undefined): boolean {
     const nowMs = performance.now();
     const waitedMs = nowMs - wait.begunMs;
     wait.dueMs = nowMs + Math.min(apartMsMax, waitedMs * apartShare);
-    if (verified !== undefined && verified >= wait.min) wait.ended.resolve();
+    if (pin !== undefined && verifiedOf(pin) >= wait.min) wait.ended.resolve();
     else if (wait.signal.aborted) wait.ended.reject(wait.signal.reason);
     else if (waitedMs < wait.timeoutMs) return false;
     else {
-      const seen = verified === undefined ? 'the leader has not told how many' : `${verified}`;
-      const why = `after ${wait.timeoutMs} ms, ${seen} of its ${wait.min} copies are verified`;
+      const seen = pin === undefined ? 'the leader has not told how many' : verifiedOf(pin);
+      const count = `after ${wait.timeoutMs} ms, ${seen} of its ${wait.min} copies are verified`;
+      const why = [count, ...(pin ? causesOf(pin, wait.min, isPaused()) : [])].join('; ');
       wait.ended.reject(new AgentError('timeout', `${wait.cid} is stored and pinned, but ${why}`));
     }
     return true;
@@ -59,10 +75,8 @@ export function createCopyWaits(
 
   async function ask(due: readonly Wait[]): Promise<void> {
     const answer = await askLeader([...new Set(due.map(({ cid }) => cid))]);
-    const counts = new Map<CidText, number>();
-    for (const { cid, copies } of answer?.pins ?? [])
-      counts.set(cid, copies.filter(({ verified }) => verified).length);
-    for (const wait of due) if (judge(wait, counts.get(wait.cid))) waits.delete(wait);
+    const pins = new Map(answer?.pins.map((pin) => [pin.cid, pin]));
+    for (const wait of due) if (judge(wait, pins.get(wait.cid))) waits.delete(wait);
   }
 
   async function run(): Promise<void> {

@@ -227,7 +227,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
       return adding.add(entries, options);
     },
     addCar: (car, options) => started().then(() => adding.addCar(car, options)),
-    waitForCopies: createCopyWaits(requests.copies),
+    waitForCopies: createCopyWaits(requests.copies, deps.paused),
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),
     cat,
     async *catEach(files) {

@@ -3,6 +3,8 @@ import { expect, test, vi } from 'vitest';
 import { createCopyWaits } from '../../../src/replication/copy-waits.ts';
 
 const { signal } = new AbortController();
+const waitsOf = (ask: Parameters<typeof createCopyWaits>[0], isPaused = false) =>
+  createCopyWaits(ask, () => isPaused);
 
 function leaderWith(verified: Record<string, boolean[]>) {
   return vi.fn(async (cids: readonly string[]) => {
@@ -14,7 +16,7 @@ function leaderWith(verified: Record<string, boolean[]>) {
 test('waits share one question, and each ends when its own copies are verified', async () => {
   const verified = { a: [true, true], b: [true, false] };
   const ask = leaderWith(verified);
-  const wait = createCopyWaits(ask);
+  const wait = waitsOf(ask);
   const onB = vi.fn();
   const b = wait({ cid: 'b', min: 2, timeoutMs: 60_000, signal }).then(onB);
   await wait({ cid: 'a', min: 2, timeoutMs: 60_000, signal });
@@ -26,11 +28,11 @@ test('waits share one question, and each ends when its own copies are verified',
 
 test('a wait that runs out says that the pin exists, and how many copies it has', async () => {
   const wanted = { cid: 'a', min: 2, timeoutMs: 1, signal };
-  await expect(createCopyWaits(leaderWith({ a: [true, false] }))(wanted)).rejects.toMatchObject({
+  await expect(waitsOf(leaderWith({ a: [true, false] }))(wanted)).rejects.toMatchObject({
     code: 'timeout',
     message: 'a is stored and pinned, but after 1 ms, 1 of its 2 copies are verified',
   });
-  await expect(createCopyWaits(async () => null)(wanted)).rejects.toThrow('leader has not told');
+  await expect(waitsOf(async () => null)(wanted)).rejects.toThrow('leader has not told');
 });
 
 test('a wait ends when its client has gone', async () => {
@@ -40,5 +42,19 @@ test('a wait ends when its client has gone', async () => {
     timeoutMs: 60_000,
     signal: AbortSignal.abort(new Error('gone')),
   };
-  await expect(createCopyWaits(leaderWith({}))(wanted)).rejects.toThrow('gone');
+  await expect(waitsOf(leaderWith({}))(wanted)).rejects.toThrow('gone');
+});
+
+test.each([
+  [false, 'one is unknown (silent); no further node takes a copy'],
+  [true, 'one is unknown (silent); the cluster is paused'],
+])('a wait that runs out names the causes (paused: %s)', async (isPaused, causes) => {
+  const states = [
+    { state: 'vouched', cause: null },
+    { state: 'unknown', cause: 'silent' },
+  ];
+  const ask = async () => ({ pins: [{ cid: 'a', copies: [{ verified: true }], states }] }) as never;
+  await expect(waitsOf(ask, isPaused)({ cid: 'a', min: 3, timeoutMs: 1, signal })).rejects.toThrow(
+    `1 of its 3 copies are verified; ${causes}`,
+  );
 });
