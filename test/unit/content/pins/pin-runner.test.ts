@@ -34,7 +34,7 @@ function openRunner(exchange: Partial<BlockExchange>, deps: Partial<PinRunnerDep
   return createPinRunner(
     {
       table: createPinTable(db),
-      store: { has: () => false } as unknown as BlockStore,
+      store: { has: () => false, bytesOf: () => null } as unknown as BlockStore,
       sound: {} as VerifiedBlocks,
       exchange: exchange as BlockExchange,
       pushed: { takeSmallFile: () => null, adopt: () => false, bytes: () => 0 },
@@ -104,7 +104,12 @@ test.each([
   const small = nobodysCid(1000);
   const begun = new Set<string>();
   const states = new Map<string, string>();
-  const store = { has: () => false, ensureSpace: () => undefined, flush: async () => undefined };
+  const store = {
+    has: () => false,
+    bytesOf: () => null,
+    ensureSpace: () => undefined,
+    flush: async () => undefined,
+  };
   const runner = openRunner(
     {
       lookup: async () => ({ peers: new Set() }),
