@@ -4,17 +4,12 @@
  */
 import type { CID } from 'multiformats/cid';
 import { present } from '../base/assert.ts';
-import type { CopyTo, PinStatus, SmallFile, StoredItem } from './api.ts';
+import type { ContentEngine, CopyTo, PinStatus, SmallFile, StoredItem } from './api.ts';
 import { readWholeCar } from './formats/car-file.ts';
 import { type BlockKey, blockKey, cidText, rawCidOf } from './formats/cid-text.ts';
 import { listDag } from './formats/dag.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
-import {
-  type ImportEntry,
-  importSmallFile,
-  importUnixfs,
-  type PutBlock,
-} from './formats/unixfs-import.ts';
+import { importSmallFile, importUnixfs, type PutBlock } from './formats/unixfs-import.ts';
 import type { AddedRoots } from './pins/added-roots.ts';
 import type { PinRunner } from './pins/pin-runner.ts';
 import { type PinTable, statusOf } from './pins/pin-table.ts';
@@ -24,19 +19,8 @@ import type { StoreWatch } from './stores/embedded/store-watch.ts';
 import type { ContentHost } from './transfer/content-host.ts';
 import { smallFileAdd } from './transfer/transport.ts';
 
-export interface Adds {
+export interface Adds extends Pick<ContentEngine, 'add' | 'addCar'> {
   addSmall(file: SmallFile, profile?: ImportProfile, copyTo?: CopyTo): Promise<StoredItem>;
-  add(
-    entries: AsyncIterable<ImportEntry>,
-    onProgress: (bytes: number) => void,
-    profile?: ImportProfile,
-    copyTo?: CopyTo,
-  ): Promise<StoredItem>;
-  addCar(
-    car: AsyncIterable<Uint8Array>,
-    onProgress: (bytes: number) => void,
-    copyTo?: CopyTo,
-  ): Promise<StoredItem[]>;
 }
 
 export interface AddsDeps {

@@ -21,7 +21,7 @@ import { createReconciler } from './reconciler.ts';
 import { takeReport } from './report-intake.ts';
 import { sampleCopies } from './samples.ts';
 import { stopImpactOf } from './stop-impact.ts';
-import { takersOf } from './takers.ts';
+import { listTakers } from './takers.ts';
 
 const periodMs: Ms = 5000;
 /** In a burst, a round rests as after this much work, so that its groups grow. */
@@ -94,7 +94,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
       },
       copies: ({ cids }) => knownCopies(context, cids),
       gaps: ({ after }) => knownGaps(context, after),
-      takers: () => immediately(takersOf(context)),
+      takers: () => immediately(listTakers(context)),
       stopImpact: (question) => stopImpactOf(context, question, stopProofs),
     },
   });

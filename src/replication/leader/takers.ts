@@ -9,7 +9,7 @@ const isAwaited = ({ role, claim }: NodeView): boolean =>
   isStoring(role) && claim.type === 'none' && claim.cause === 'not-reported';
 
 /** Names no node if the pins should wait for the planner, as they do while holders are behind. */
-export function takersOf(context: LeaderContext): TakersAnswer {
+export function listTakers(context: LeaderContext): TakersAnswer {
   const { term, observed, limits } = context;
   const cluster = context.cluster();
   const nodes = [...cluster.nodes.values()];

@@ -73,9 +73,10 @@ const basic = (login: string): string => `Basic ${Buffer.from(login).toString('b
 function authorizationFor(url: URL, settings: Settings): string | null {
   if (url.username !== '') return basic(decodeURIComponent(`${url.username}:${url.password}`));
   for (let at = `//${url.host}${url.pathname}`; at !== '//'; at = at.replace(/([^/]+|\/)$/, '')) {
-    const [token, auth, user, password] = ['_authToken', '_auth', 'username', '_password'].map(
-      (key) => settings.get(`${at}:${key}`),
-    );
+    const token = settings.get(`${at}:_authToken`);
+    const auth = settings.get(`${at}:_auth`);
+    const user = settings.get(`${at}:username`);
+    const password = settings.get(`${at}:_password`);
     if (token) return `Bearer ${token}`;
     if (auth) return `Basic ${auth}`;
     if (user && password) return basic(`${user}:${Buffer.from(password, 'base64')}`);

@@ -33,7 +33,10 @@ function openGate(versions: Record<string, string | null>, { hasRows = false } =
     const owner = { pid: 1, started: '' };
     return writeState(path, {
       installed: { node: '', program: '', version: '0.1.0', stamp: '' },
-      ...{ current: null, previous: null, superseded: null, last: null },
+      current: null,
+      previous: null,
+      superseded: null,
+      last: null,
       attempt: from === null ? null : { ...trial, from, owner, child: null },
     });
   }
