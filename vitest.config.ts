@@ -54,6 +54,7 @@ function needsIsolation(file: string): boolean {
 const projects: [name: string, files: RegExp | ((file: string) => boolean), options: Options][] = [
   // .ci/long
   ['filecoin', /^test\/filecoin\//, agents],
+  ['opensearch', /^test\/opensearch\//, slowAgents],
   ['containers', /^test\/containers\//, slowAgents],
   ['daemons-long', /^test\/daemons\/.*\.long\.test\.ts$/, agents],
   ['e2e-long', /\.long\.test\.ts$/, slowAgents],

@@ -58,6 +58,15 @@ content:
 
 index:
   enabled: true # false: this node neither indexes nor searches
+  engine: embedded # or opensearch, for an index that outgrows one machine; the same on all nodes
+  opensearch:
+    url: null # such as https://search.example.org:9200
+    username: null # for a Basic login
+    passwordFile: null # file with that user's password
+    caFile: null # PEM certificates to trust in place of the default ones
+    prefix: bellwether # the start of the index's name
+    shards: 2 # of a new index
+    replicas: 1 # of each shard of a new index
   embedder: local # local, none, or the URL of an OpenAI-compatible API
   model: null # the model's name at that API or in modelDir; null: Xenova/all-MiniLM-L6-v2
   modelDir: null # folder with the model; null: download it when first needed

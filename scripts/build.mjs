@@ -162,6 +162,7 @@ const { metafile, outputFiles } = await build({
     [`extract-process-${id}`]: 'src/search/extract/extract-process.ts',
     [`embed-process-${id}`]: 'src/search/embed/embed-process.ts',
     [`index-process-${id}`]: 'src/search/local/index-process.ts',
+    [`opensearch-process-${id}`]: 'src/search/opensearch/opensearch-process.ts',
     [`history-process-${id}`]: 'src/monitoring/history/history-process.ts',
     ...(asked.entry === undefined ? {} : { [parse(asked.entry).name]: asked.entry }),
   },

@@ -1,18 +1,23 @@
-/** Answers searches from this node's index, with their freshness and what may be missing. */
+/** Answers searches from the right engine, with their freshness and what may be missing. */
 import type { Ms } from '../base/brand.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import type { Replica } from '../node/replica/replica.ts';
-import { within } from '../system/deadline.ts';
-import type { Answer, ReadOptions, SearchApi } from './api.ts';
+import { withDeadline, within } from '../system/deadline.ts';
+import { isReserved } from '../wire/reserved-keys.ts';
+import type { Answer, IndexTotals, ReadOptions, SearchApi } from './api.ts';
 import type { Embedder } from './embed/embedder.ts';
+import type { Engine, FileEngine } from './file-engine.ts';
+import type { Meaning } from './find-files.ts';
 import type { RowReader } from './jobs/row-reader.ts';
-import type { Meaning } from './local/file-query.ts';
-import type { IndexCall, LocalIndex } from './local/local-index.ts';
+import type { LocalIndex } from './local/local-index.ts';
+import type { RemoteIndex } from './opensearch/remote-index.ts';
 
 export interface QueriesDeps {
   readonly replica: Pick<Replica, 'read' | 'staleMs'>;
   readonly reader: RowReader;
   readonly local: LocalIndex;
+  /** Has the files and their vectors, unless it is null. */
+  readonly remote: RemoteIndex | null;
   readonly embedder: Embedder;
   /** Why this node keeps no search index, or null. */
   readonly whyOff: () => string | null;
@@ -22,23 +27,29 @@ type Queries = Pick<SearchApi, 'files' | 'text' | 'vectors' | 'neighbors' | 'pat
 
 const totalsWaitMs: Ms = 5000;
 
-export function createQueries({ replica, reader, local, embedder, whyOff }: QueriesDeps): Queries {
+export function createQueries(deps: QueriesDeps): Queries {
+  const { replica, reader, local, remote, embedder, whyOff } = deps;
+  const files: FileEngine = remote ?? local;
+
   async function prepare({ consistency, timeoutMs }: ReadOptions): Promise<void> {
     const why = whyOff();
     if (why !== null) throw new AgentError('forbidden', `this node does not search: ${why}`);
     if (consistency === 'linearizable') await replica.read(timeoutMs);
   }
 
-  async function ask<T>(
+  async function ask<Asked, T>(
+    engine: Engine<Asked>,
     { consistency, timeoutMs }: ReadOptions,
-    query: (call: IndexCall) => Promise<T>,
+    query: (queries: Asked) => Promise<T>,
   ): Promise<Answer<T>> {
     const isLocal = consistency === 'local';
     const staleMs = isLocal ? replica.staleMs() : 0;
     // A local read prefers an incomplete answer to none.
-    const asked = local.ask(isLocal ? timeoutMs / 2 : timeoutMs, query);
-    const { behindMs, ...answer } = await within(timeoutMs, 'the search index', asked);
-    const lag = "this node's search index is still catching up";
+    const waitMs = isLocal ? timeoutMs / 2 : timeoutMs;
+    const { behindMs, ...answer } = await withDeadline(timeoutMs, engine.name, (signal) =>
+      engine.ask({ waitMs, signal }, query),
+    );
+    const lag = `${engine.name} is still catching up`;
     if (behindMs !== 0 && !isLocal) throw new AgentError('timeout', lag);
     return {
       ...answer,
@@ -60,12 +71,25 @@ export function createQueries({ replica, reader, local, embedder, whyOff }: Quer
     }
   }
 
-  const prepared =
-    <Query, T>(query: (call: IndexCall, asked: Query) => Promise<T>) =>
-    async (asked: Query, options: ReadOptions): Promise<Answer<T>> => {
-      await prepare(options);
-      return ask(options, (call) => query(call, asked));
-    };
+  async function read<Asked, T>(
+    engine: Engine<Asked>,
+    options: ReadOptions,
+    query: (queries: Asked) => Promise<T>,
+  ): Promise<Answer<T>> {
+    await prepare(options);
+    return ask(engine, options, query);
+  }
+
+  async function totals(): Promise<IndexTotals> {
+    const how = { waitMs: totalsWaitMs, signal: new AbortController().signal };
+    const [{ value }, others] = await Promise.all([
+      local.ask(how, (index) => index.totals()),
+      remote?.collections().catch(errorText) ?? [],
+    ]);
+    if (typeof others !== 'string')
+      return { ...value, collections: [...others, ...value.collections] };
+    return { ...value, notice: [value.notice, others].filter(Boolean).join('. ') };
+  }
 
   return {
     files: async (query, options) => {
@@ -76,7 +100,7 @@ export function createQueries({ replica, reader, local, embedder, whyOff }: Quer
         : query.words;
       const meaning = query.mode === 'text' ? null : await meaningOf(prose, options.timeoutMs);
       const usable = typeof meaning === 'string' ? null : meaning;
-      const answer = await ask(options, (call) => call('files', query, usable));
+      const answer = await ask(files, options, (index) => index.files(query, usable));
       if (answer.value.mode === query.mode) return answer;
       const why =
         usable === null
@@ -85,11 +109,13 @@ export function createQueries({ replica, reader, local, embedder, whyOff }: Quer
       const notices = [`searched by text only: ${why}`, answer.notice];
       return { ...answer, notice: notices.filter(Boolean).join('. ') };
     },
-    text: prepared((call, query) => call('text', query)),
-    vectors: prepared((call, query) => call('vectors', query)),
-    neighbors: prepared((call, query) => call('neighbors', query)),
-    path: prepared((call, query) => call('path', query)),
-    totals: async () =>
-      whyOff() === null ? (await local.ask(totalsWaitMs, (call) => call('totals'))).value : null,
+    text: (query, options) => read(files, options, (index) => index.text(query)),
+    vectors: (query, options) => {
+      const engine: FileEngine = isReserved(query.collection ?? '') ? files : local;
+      return read(engine, options, (index) => index.vectors(query));
+    },
+    neighbors: (query, options) => read(local, options, (index) => index.neighbors(query)),
+    path: (query, options) => read(local, options, (index) => index.path(query)),
+    totals: async () => (whyOff() === null ? totals() : null),
   };
 }

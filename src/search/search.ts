@@ -2,6 +2,7 @@
  * Wires up search on one node: the leader's scheduler, this node's indexer, its search index and
  * its embedder. None of them starts a process or a reader thread before there is work.
  */
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
@@ -28,6 +29,7 @@ import { createIndexer, type IndexerDeps } from './jobs/indexer.ts';
 import { createRowReader } from './jobs/row-reader.ts';
 import { createScheduler } from './jobs/scheduler.ts';
 import { createLocalIndex } from './local/local-index.ts';
+import { createRemoteIndex } from './opensearch/remote-index.ts';
 import { cidIn, indexerVersion, type Row } from './plan/rows.ts';
 import { createQueries } from './queries.ts';
 
@@ -58,6 +60,9 @@ const proposeTimeoutMs: Ms = 10_000;
 /** These come with an election or a stop, and the next round repeats the work. */
 const passing = new Set<ErrorCode>(['not-leader', 'no-quorum', 'outcome-unknown', 'stopped']);
 
+/** With OpenSearch, a node's own index has only the users' vectors and the graph. */
+const folders = { embedded: 'search', opensearch: 'search-rows' } as const;
+
 const indexes = (role: Role): boolean => role === 'master' || role === 'worker';
 
 export function startSearch(deps: SearchDeps): Search {
@@ -73,12 +78,27 @@ export function startSearch(deps: SearchDeps): Search {
     if (!config.enabled) return 'index.enabled is false';
     return node.certificate().role === 'witness' ? 'a witness keeps no search index' : null;
   };
+  const { epoch } = node.member;
+  const hasFiles = config.engine === 'embedded';
+  const unused = join(deps.dataDir, hasFiles ? folders.opensearch : folders.embedded);
+  rm(unused, { recursive: true, force: true }).catch((error: unknown) =>
+    deps.onFailure("the other engine's search index was not deleted", error),
+  );
   const local = createLocalIndex({
-    location: { dir: join(deps.dataDir, 'search'), epoch: node.member.epoch },
+    location: { dir: join(deps.dataDir, folders[config.engine]), epoch, hasFiles },
     catalog: stores.catalog,
     isKept: () => whyOff() === null,
     onFailure: (error) => deps.onFailure('the search index did not catch up', error),
   });
+  const remote = hasFiles
+    ? null
+    : createRemoteIndex({
+        settings: { ...config.opensearch, epoch },
+        catalog: stores.catalog,
+        actingTerm: () => replica.mayAct()?.term ?? null,
+        searches: () => whyOff() === null,
+        onFailure: (error) => deps.onFailure('indexing waits for OpenSearch', error),
+      });
 
   const ownAnswer = (): IndexerAnswer => ({
     model: embedder.isUsable() ? embedder.model : null,
@@ -105,13 +125,14 @@ export function startSearch(deps: SearchDeps): Search {
     catalogBytes: () => largestDatabaseIn(deps.catalogDir),
     nowMs: () => performance.now(),
   });
+  const whyWaiting = async (): Promise<string | null> => remote?.problem() ?? room.whyWaiting();
   const schedule = createScheduler({
     reader,
     model: embedder.model,
     actingTerm: () => (deps.isPaused() ? null : (replica.mayAct()?.term ?? null)),
     appliedIndex: stores.catalog.appliedIndex,
     changedIndex: stores.catalog.changedIndex,
-    lacksRoom: async () => (await room.whyWaiting()) !== null,
+    mustWait: async () => (await whyWaiting()) !== null,
     wallMs,
     candidates: () =>
       members()
@@ -160,6 +181,7 @@ export function startSearch(deps: SearchDeps): Search {
   };
   stores.catalog.onRowsChanged((rows) => {
     local.onRowsChanged(rows);
+    remote?.onRowsChanged(rows);
     if (rows?.length !== 0) onApplied();
   });
   // A leader schedules even with indexing off, since other members may have it on.
@@ -172,13 +194,13 @@ export function startSearch(deps: SearchDeps): Search {
       : [{ cid: cidIn(key), path: 'path' in value ? value.path : '', error: value.error }];
 
   return {
-    ...createQueries({ replica, reader, local, embedder, whyOff }),
+    ...createQueries({ replica, reader, local, remote, embedder, whyOff }),
     isEnabled: config.enabled,
     status: async () => {
-      const { queue, embed, job, file, failed, textless } = await reader.counts();
+      const { queue, embed, job, pin, file, failed, textless } = await reader.counts();
       const indexed = Math.max(0, file - failed);
-      const pending = queue + embed + job;
-      const waiting = pending > 0 ? await room.whyWaiting() : null;
+      const pending = Math.max(queue + embed + job, remote?.pending(pin) ?? 0);
+      const waiting = pending > 0 ? await whyWaiting() : null;
       return {
         pending,
         indexed,
@@ -200,8 +222,8 @@ export function startSearch(deps: SearchDeps): Search {
     },
     onApplied,
     stop: async () => {
-      const parts = [scheduling, working, indexer, extractor, embedder, local];
-      await Promise.all(parts.map((part) => part.stop()));
+      const parts = [scheduling, working, indexer, extractor, embedder, local, remote];
+      await Promise.all(parts.map((part) => part?.stop()));
     },
   };
 }

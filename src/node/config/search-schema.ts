@@ -6,12 +6,45 @@ const isEndpoint = (text: string): boolean => {
   return /^https?:$/.test(url?.protocol ?? '') && url?.password === '';
 };
 
+const isPlainUrl = (text: string): boolean => isEndpoint(text) && !/[@?#]/.test(text);
+
 const isEmbedder = (text: string): boolean =>
   text === 'local' || text === 'none' || isEndpoint(text);
+
+const opensearchSchema = z.strictObject({
+  url: z
+    .string()
+    .refine(isPlainUrl, 'must be an http(s) URL without a login or a query')
+    .nullable()
+    .default(null),
+  username: z
+    .string()
+    .regex(/^[^:]+$/, 'must be a name without a colon')
+    .nullable()
+    .default(null),
+  passwordFile: z.string().min(1).nullable().default(null),
+  /** PEM certificates that are trusted in place of the default ones. */
+  caFile: z.string().min(1).nullable().default(null),
+  /** The start of the index's name. */
+  prefix: z
+    .string()
+    .regex(
+      /^[a-z\d][a-z\d_-]{0,99}$/,
+      'must be up to 100 of a-z, 0-9, _ and -, not starting with _ or -',
+    )
+    .default('bellwether'),
+  /** These two apply when the index is created. */
+  shards: z.int().min(1).max(1024).default(2),
+  replicas: z.int().min(0).max(16).default(1),
+});
+export type OpenSearchConfig = Readonly<z.infer<typeof opensearchSchema>>;
 
 export const indexSchema = z.strictObject({
   /** false: this node neither indexes nor searches, and what it adds is not indexed. */
   enabled: z.boolean().default(true),
+  /** Where the files are indexed. */
+  engine: z.enum(['embedded', 'opensearch']).default('embedded'),
+  opensearch: opensearchSchema.prefault({}),
   /** `local`, `none`, or the URL of an OpenAI-compatible API. */
   embedder: z
     .string()
@@ -44,10 +77,23 @@ export const mcpSchema = z.strictObject({
   port: z.int().min(0).max(65_535).default(9998),
 });
 
-export function indexIssues({ embedder, model, modelDir }: IndexConfig): string[] {
+function engineIssues({ engine, opensearch }: IndexConfig): string[] {
+  if (engine === 'opensearch' && opensearch.url === null)
+    return ['index.opensearch.url: the engine opensearch needs it'];
+  if ((opensearch.username === null) !== (opensearch.passwordFile === null))
+    return ['index.opensearch: username and passwordFile must be set together'];
+  return [];
+}
+
+function embedderIssues({ embedder, model, modelDir }: IndexConfig): string[] {
   if (embedder === 'local' && model !== null && modelDir === null)
     return ['index.model: only the default model is downloaded; name its folder in index.modelDir'];
   if (embedder !== 'local' && embedder !== 'none' && model === null)
     return ['index.model: an endpoint needs the name of its model'];
   return [];
 }
+
+export const indexIssues = (config: IndexConfig): string[] => [
+  ...engineIssues(config),
+  ...embedderIssues(config),
+];

@@ -20,8 +20,8 @@ export interface SchedulerDeps {
   readonly appliedIndex: () => LogIndex;
   /** The last applied entry that may have removed a pin. */
   readonly changedIndex: () => LogIndex;
-  /** Whether a member is near its disk reserve. */
-  readonly lacksRoom: () => Promise<boolean>;
+  /** Whether a member is near its disk reserve, or the engine takes no results. */
+  readonly mustWait: () => Promise<boolean>;
   readonly wallMs: () => Ms;
   /** The masters and workers that are alive and not draining. */
   readonly candidates: () => readonly PeerId[];
@@ -103,7 +103,7 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
   async function refresh(term: Term): Promise<boolean> {
     if (outdated?.term === term && outdated.pins.isDone()) return false;
     const able = await indexers();
-    if (able.length === 0 || !able.every(isCurrent) || (await deps.lacksRoom())) return false;
+    if (able.length === 0 || !able.every(isCurrent) || (await deps.mustWait())) return false;
     if (outdated?.term !== term) outdated = { term, pins: createOutdatedPins(reader) };
     await outdated.pins.next(
       async (commands) =>
@@ -124,7 +124,7 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
     const texts = jobs.filter(({ value }) => value.stage === 'text').length;
     const able = await indexers();
     const embeds = able.some(({ model }) => model !== null);
-    const onlyRemovals = await deps.lacksRoom();
+    const onlyRemovals = await deps.mustWait();
     const queue = await waiting('queue', onlyRemovals ? jobsMax.text : jobsMax.text - texts);
     const embed = await waiting('embed', embeds ? jobsMax.vectors - (jobs.length - texts) : 0);
     const pinOf = await statesOf([...jobs, ...queue, ...embed].map(({ key }) => cidIn(key)));

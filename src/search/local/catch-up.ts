@@ -31,7 +31,7 @@ function* pagesOfNamedRows(rows: readonly RowName[]): Generator<Source[]> {
   yield rows.map((row) => [row.slice(0, row.indexOf(' ')), row.slice(row.indexOf(' ') + 1)]);
 }
 
-function* pagesOfDifferingRows(db: DatabaseSync): Generator<Source[]> {
+function* pagesOfDifferingRows(db: DatabaseSync, hasFiles: boolean): Generator<Source[]> {
   const inRange = 'type = ?1 AND key > ?2 AND key <= ?3';
   const pageEnd = statement(
     db,
@@ -47,9 +47,8 @@ function* pagesOfDifferingRows(db: DatabaseSync): Generator<Source[]> {
      SELECT key FROM sources AS here WHERE ${inRange}
        AND version IS NOT (SELECT version FROM index_rows WHERE type = ?1 AND key = here.key)`,
   );
-  for (const [type, prefix] of searchedRanges) {
-    const end = `${prefix}\u{10ffff}`;
-    for (let after = prefix; after !== end; ) {
+  for (const [type, start, end] of searchedRanges(hasFiles)) {
+    for (let after = start; after !== end; ) {
       const last = String(pageEnd.get(type, after, end)?.key ?? end);
       yield differing.all(type, after, last).map(({ key }) => [type, String(key)]);
       after = last;
@@ -73,11 +72,13 @@ export async function catchUp(
   db: DatabaseSync,
   derive: ReturnType<typeof createDerive>,
   { fromIndex, toIndex, rows }: Changes,
+  hasFiles: boolean,
 ): Promise<void> {
   const reached = Number(progressOf(db, 'index') ?? 0);
   const isContinued = rows !== null && reached === fromIndex;
-  const rowPages = isContinued ? pagesOfNamedRows(rows) : pagesOfDifferingRows(db);
-  for (const pages of [rowPages, pagesOfChangedPins(db, Math.min(reached, toIndex))])
+  const rowPages = isContinued ? pagesOfNamedRows(rows) : pagesOfDifferingRows(db, hasFiles);
+  const pinPages = hasFiles ? pagesOfChangedPins(db, Math.min(reached, toIndex)) : [];
+  for (const pages of [rowPages, pinPages])
     for (const page of pages) {
       let done = 0;
       do {

@@ -44,6 +44,8 @@ export interface IndexLocation {
   readonly dir: string;
   /** Log indexes of different epochs do not compare. */
   readonly epoch: string;
+  /** False if another engine indexes the files. The users' vectors and the graph remain. */
+  readonly hasFiles: boolean;
 }
 
 const fileIn = (dir: string): string => join(dir, 'index.sqlite');

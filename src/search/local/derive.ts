@@ -1,9 +1,9 @@
 /** Brings what the search index derives from one row, or one pin, in line with the catalog. */
 import type { DatabaseSync, SQLInputValue } from 'node:sqlite';
-import { showGiven } from '../../catalog/given-cid.ts';
 import { statement } from '../../catalog/query.ts';
 import { decode as decodeCbor } from '../../wire/cbor.ts';
 import { kindOf } from '../../wire/reserved-keys.ts';
+import { pinWordsOf } from '../pin-words.ts';
 import { cidIn } from '../plan/rows.ts';
 import { defaultCollection, vectorIn } from '../plan/vectors.ts';
 import { indexedTermsOf } from '../plan/words.ts';
@@ -42,10 +42,9 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces) {
   }
 
   function addPin(id: number, cid: string, { name, labels }: Value): void {
-    const shown = showGiven({ cid, labels: JSON.parse(String(labels)) as Record<string, string> });
-    const pairs = Object.entries(shown.labels).map((pair) => pair.join('='));
+    const pin = { cid, name: String(name), labels: JSON.parse(String(labels)) };
     addPart(id, cid, {});
-    addWords('names', id, [name, ...pairs].join(' ').trim());
+    addWords('names', id, pinWordsOf(pin));
   }
 
   function addVector(id: number, value: Value): void {

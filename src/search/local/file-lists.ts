@@ -5,32 +5,24 @@
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { statement } from '../../catalog/query.ts';
-import type { FileQuery, Hit } from '../api.ts';
+import type { FileQuery } from '../api.ts';
+import {
+  chunksMax,
+  type FileLists,
+  type Found,
+  labelIn,
+  nameOf,
+  rankedMin,
+  sectionsMax,
+} from '../find-files.ts';
 import { chunkCharactersMax } from '../plan/chunks.ts';
-import type { Clause, ParsedQuery, Phrase, Requirement } from '../plan/query.ts';
+import type { Clause, ParsedQuery, Phrase } from '../plan/query.ts';
 import { onePerFile, sumScores } from '../plan/ranking.ts';
 import { cidIn, idOf, keyOf, numbersIn } from '../plan/rows.ts';
+import { floatsOf } from '../plan/vectors.ts';
 import type { Space } from './vector-graph.ts';
 import type { Condition, VectorSpaces } from './vector-spaces.ts';
 
-/** A hit whose snippet has yet to be made. */
-export interface Found extends Omit<Hit, 'snippet' | 'marks'> {
-  /** Of the section, name or vector that was found. */
-  readonly id: number;
-  text(): string;
-}
-
-export interface FileLists {
-  byTerms(clauses: readonly Clause[]): Found[];
-  holding(literal: Requirement): Found[];
-  byVector(space: Space, vector: Float32Array): Found[];
-}
-
-/** Each ranking is this long before they are fused. */
-const rankedMax = 100;
-/** A file has many sections and chunks, so more of those are read. */
-const sectionsMax = 2000;
-const chunksMax = 400;
 const tables = ['texts', 'names'] as const;
 
 /** A pin's own part has no media type. It takes that of the file at its root. */
@@ -60,7 +52,7 @@ const meets = (name: string): string =>
     .join(' UNION ALL ')})`;
 
 function conditionOf({ mediaType: type, labels }: FileQuery, parsed: ParsedQuery): Condition {
-  const pairs = labels.map((label) => /^([^=]*)(?:=(.*))?$/s.exec(label)?.slice(1));
+  const pairs = labels.map(labelIn);
   const filters = [...parsed.required, ...parsed.excluded];
   const tests = filters.map(
     (_, at) => `AND ${at < parsed.required.length ? '' : 'NOT'} ${meets(`filter${at}`)}`,
@@ -83,25 +75,22 @@ function conditionOf({ mediaType: type, labels }: FileQuery, parsed: ParsedQuery
   };
 }
 
-function foundIn(row: Record<string, unknown>, score: number, text: () => string): Found {
+function foundIn(row: Record<string, unknown>, score: number): Found<number> {
   const path = String(row.path);
   const pinName = String(row.name);
-  const name = path.split('/').at(-1) || pinName;
-  const type = row.type as string | null;
   return {
     id: Number(row.id),
     cid: String(row.cid),
     path,
-    name,
+    name: nameOf(path, pinName),
     pinName,
-    mediaType: type,
+    mediaType: row.type as string | null,
     score,
-    text,
   };
 }
 
-const bodyOf = (db: DatabaseSync, id: number): string =>
-  String(statement(db, 'SELECT body FROM bodies WHERE id = ?').get(id)?.body ?? '');
+const bodyOf = (db: DatabaseSync, id: number): string | undefined =>
+  statement(db, 'SELECT body FROM bodies WHERE id = ?').get(id)?.body as string | undefined;
 
 /** The start of the chunk that a vector was made from. */
 function chunkText(db: DatabaseSync, id: number): string {
@@ -109,13 +98,14 @@ function chunkText(db: DatabaseSync, id: number): string {
     db,
     "SELECT key, fields ->> 'start' AS start FROM sources JOIN vectors USING (id) WHERE id = ?",
   ).get(id);
-  const key = String(row?.key);
+  if (row === undefined) return '';
+  const key = String(row.key);
   const section = statement(
     db,
     "SELECT id FROM sources WHERE type = 'content_metadata' AND key = ?",
   ).get(keyOf('text', idOf(cidIn(key), ...numbersIn(key).slice(0, 2))));
-  const start = Number(row?.start);
-  return bodyOf(db, Number(section?.id ?? 0)).slice(start, start + chunkCharactersMax);
+  const start = Number(row.start);
+  return bodyOf(db, Number(section?.id ?? 0))?.slice(start, start + chunkCharactersMax) ?? '';
 }
 
 export function createFileLists(
@@ -123,11 +113,15 @@ export function createFileLists(
   spaces: VectorSpaces,
   query: FileQuery,
   parsed: ParsedQuery,
-): FileLists {
+): FileLists<number> {
   const { sql, args } = conditionOf(query, parsed);
-  const filesMax = Math.max(rankedMax, query.limit);
+  const filesMax = Math.max(rankedMin, query.limit);
 
-  function ranked(table: (typeof tables)[number], match: string, pattern: string | null): Found[] {
+  function ranked(
+    table: (typeof tables)[number],
+    match: string,
+    pattern: string | null,
+  ): Found<number>[] {
     const rows = statement(
       db,
       `SELECT ${columns}, -rank AS score FROM ${table} CROSS JOIN ${withPin}
@@ -135,23 +129,28 @@ export function createFileLists(
          AND ($pattern IS NULL OR holds((SELECT body FROM bodies WHERE id = parts.id), $pattern))
        ORDER BY rank LIMIT ${sectionsMax}`,
     ).iterate({ ...args, match, pattern });
-    const files = new Map<string, Found>();
+    const files = new Map<string, Found<number>>();
     for (const row of rows) {
       const file = `${row.cid}/${row.path}`;
-      const text = (): string => bodyOf(db, Number(row.id));
-      if (!files.has(file)) files.set(file, foundIn(row, Number(row.score), text));
+      if (!files.has(file)) files.set(file, foundIn(row, Number(row.score)));
       if (files.size >= filesMax) break;
     }
     return [...files.values()];
   }
 
-  const inBoth = (match: string, pattern: string | null): Found[] =>
+  const inBoth = (match: string, pattern: string | null): Found<number>[] =>
     sumScores(tables.map((table) => ranked(table, match, pattern))).slice(0, filesMax);
+
+  const spaceOf = (collection: string, dimensions: number): Space | undefined =>
+    spaces.list().find((each) => each.collection === collection && each.dimensions === dimensions);
 
   return {
     byTerms: (clauses) => (clauses.length === 0 ? [] : inBoth(matchOf(clauses), null)),
     holding: ({ clause, pattern }) => inBoth(matchOf([clause]), pattern),
-    byVector: (space, vector) => {
+    hasVectors: (collection, dimensions) => spaceOf(collection, dimensions) !== undefined,
+    byVector: (collection, vector) => {
+      const space = spaceOf(collection, vector.length);
+      if (space === undefined) return [];
       const where = {
         sql: `EXISTS (SELECT 1 FROM ${withPin} WHERE parts.id = vectors.id AND ${sql})`,
         args,
@@ -160,9 +159,20 @@ export function createFileLists(
       const chunks = spaces.nearest(space, { vector, count: chunksMax, exact: false, where });
       const found = chunks.flatMap(({ id, score }) => {
         const row = partOf.get(id);
-        return row === undefined ? [] : [foundIn(row, score, () => chunkText(db, id))];
+        return row === undefined ? [] : [foundIn(row, score)];
       });
       return onePerFile(found).slice(0, filesMax);
+    },
+    texts: (ids) => ids.map((id) => bodyOf(db, id) ?? chunkText(db, id)),
+    vectors: (ids) =>
+      ids.flatMap((id) => {
+        const row = statement(db, 'SELECT vector FROM vectors WHERE id = ?').get(id);
+        return row === undefined ? [] : [floatsOf(row.vector as Uint8Array)];
+      }),
+    idfs: (terms) => {
+      const sections = Number(statement(db, 'SELECT count(*) AS n FROM texts_docsize').get()?.n);
+      const holding = statement(db, 'SELECT doc FROM vocabulary WHERE term = ?');
+      return terms.map((term) => Math.log(sections / Number(holding.get(term)?.doc ?? sections)));
     },
   };
 }

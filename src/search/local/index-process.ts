@@ -2,6 +2,7 @@
 import { AgentError } from '../../base/error.ts';
 import { parentInput, serveParent } from '../../system/child-server.ts';
 import type { FileQuery, NeighborsQuery, PathQuery, TextQuery, VectorQuery } from '../api.ts';
+import { findFiles, type Meaning } from '../find-files.ts';
 import { loadUsearch } from '../native/load.ts';
 import { type Changes, catchUp } from './catch-up.ts';
 import {
@@ -12,7 +13,7 @@ import {
   openIndexDatabase,
 } from './database.ts';
 import { createDerive } from './derive.ts';
-import { findFiles, type Meaning } from './file-query.ts';
+import { createFileLists } from './file-lists.ts';
 import { findNeighbors, findPath } from './graph-query.ts';
 import { readText } from './text-query.ts';
 import { createTotals } from './totals.ts';
@@ -67,7 +68,7 @@ const functions = {
   catchUp: async (changes: Changes) => {
     if (index?.catalogPath !== changes.catalogPath || isDeleted(location)) close();
     index ??= openIndex(changes.catalogPath);
-    await using(({ db, derive }) => catchUp(db, derive, changes));
+    await using(({ db, derive }) => catchUp(db, derive, changes, location.hasFiles));
     // The graphs wait for a pause in a burst of writes, which would otherwise be slower.
     if ((changes.rows?.length ?? 0) >= burstRows) building?.refresh();
     building ??= setTimeout(() => {
@@ -77,7 +78,9 @@ const functions = {
     }, pauseMs);
   },
   files: (query: FileQuery, meaning: Meaning | null) =>
-    using(({ db, spaces }) => findFiles(db, spaces, query, meaning)),
+    using(({ db, spaces }) =>
+      findFiles((...asked) => createFileLists(db, spaces, ...asked), query, meaning),
+    ),
   text: (query: TextQuery) => using(({ db }) => readText(db, query)),
   vectors: (query: VectorQuery) => using(({ db, spaces }) => findVectors(db, spaces, query)),
   neighbors: (query: NeighborsQuery) => using(({ db }) => findNeighbors(db, query)),

@@ -7,25 +7,22 @@ import { asAgentError } from '../../base/error.ts';
 import { workerFile } from '../../base/worker-file.ts';
 import type { RowName } from '../../catalog/index-changes.ts';
 import type { CatalogStore } from '../../store/api.ts';
-import { type ChildService, createChildService } from '../../system/child-service.ts';
+import { createChildService } from '../../system/child-service.ts';
 import { within } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
-import { searchedRanges } from '../plan/rows.ts';
+import type { IndexTotals, Neighbors, NeighborsQuery, Path, PathQuery } from '../api.ts';
+import type { Engine, EngineAnswer, FileQueries } from '../file-engine.ts';
+import { resultKeyIn } from '../plan/rows.ts';
 import type { IndexLocation } from './database.ts';
 import type { IndexFunctions } from './index-process.ts';
 
-export type IndexCall = ChildService<IndexFunctions>['call'];
-
-export interface LocalAnswer<T> {
-  readonly value: T;
-  readonly appliedIndex: LogIndex;
-  /** How long ago the index was as new as the catalog: 0 if it is now, and null if it never was. */
-  readonly behindMs: Ms | null;
+export interface LocalQueries extends FileQueries {
+  neighbors(query: NeighborsQuery): Promise<Neighbors>;
+  path(query: PathQuery): Promise<Path>;
+  totals(): Promise<IndexTotals>;
 }
 
-export interface LocalIndex {
-  /** Waits at most `waitMs` for the index to have all that is applied here, then asks it. */
-  ask<T>(waitMs: Ms, query: (call: IndexCall) => Promise<T>): Promise<LocalAnswer<T>>;
+export interface LocalIndex extends Engine<LocalQueries> {
   /** See `CatalogStore.onRowsChanged`. */
   onRowsChanged(rows: readonly RowName[] | null): void;
   stop(): Promise<void>;
@@ -41,8 +38,8 @@ export interface LocalIndexDeps {
 /** With more changes than this, comparing all rows is cheaper than listing them. */
 const changedMax = 50_000;
 
-const isSearched = (row: RowName): boolean =>
-  searchedRanges.some(([type, prefix]) => row.startsWith(`${type} ${prefix}`));
+const isSearched = (row: RowName, hasFiles: boolean): boolean =>
+  resultKeyIn(row) === null ? /^(knowledge_graph|embeddings) /.test(row) : hasFiles;
 
 export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalIndex {
   const child = createChildService<IndexFunctions>({
@@ -53,6 +50,14 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
     // A rebuild is one call.
     callMsMax: 6 * 3_600_000,
   });
+  const queries: LocalQueries = {
+    files: (query, meaning) => child.call('files', query, meaning),
+    text: (query) => child.call('text', query),
+    vectors: (query) => child.call('vectors', query),
+    neighbors: (query) => child.call('neighbors', query),
+    path: (query) => child.call('path', query),
+    totals: () => child.call('totals'),
+  };
   let fromIndex = catalog.appliedIndex();
   let changed: Set<RowName> | null = new Set();
   let hasChanges = false;
@@ -60,20 +65,24 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
   let catchingUp: Promise<void> | null = null;
 
   async function sendChanges(): Promise<void> {
-    const [toIndex, atMs] = [catalog.appliedIndex(), performance.now()];
+    const toIndex = catalog.appliedIndex();
+    const atMs = performance.now();
     const changes = {
       catalogPath: catalog.path(),
       fromIndex,
       toIndex,
       rows: changed && [...changed],
     };
-    [fromIndex, changed, hasChanges] = [toIndex, new Set(), false];
+    fromIndex = toIndex;
+    changed = new Set();
+    hasChanges = false;
     if (!child.isRunning()) reached = null;
     try {
       await child.call('catchUp', changes);
       reached = { index: toIndex, atMs };
     } catch (thrown) {
-      [changed, reached] = [null, null];
+      changed = null;
+      reached = null;
       throw thrown;
     } finally {
       catchingUp = null;
@@ -104,7 +113,7 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
   following.start();
 
   function onRowsChanged(all: readonly RowName[] | null): void {
-    const rows = all?.filter(isSearched) ?? null;
+    const rows = all?.filter((row) => isSearched(row, deps.location.hasFiles)) ?? null;
     if (rows?.length === 0) return;
     if (rows === null || (changed?.size ?? 0) + rows.length > changedMax) changed = null;
     for (const row of rows ?? []) changed?.add(row);
@@ -114,8 +123,8 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
 
   async function ask<T>(
     waitMs: Ms,
-    query: (call: IndexCall) => Promise<T>,
-  ): Promise<LocalAnswer<T>> {
+    query: (queries: LocalQueries) => Promise<T>,
+  ): Promise<EngineAnswer<T>> {
     const wanted = catalog.appliedIndex();
     if (!hasReached(wanted))
       await within(waitMs, 'the search index', reach(wanted)).catch((thrown: unknown) => {
@@ -123,12 +132,13 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
       });
     const ageMs = reached === null ? null : performance.now() - reached.atMs;
     const state = { appliedIndex: reached?.index ?? 0, behindMs: hasReached(wanted) ? 0 : ageMs };
-    return { ...state, value: await query(child.call) };
+    return { ...state, value: await query(queries) };
   }
 
   return {
+    name: "this node's search index",
     onRowsChanged,
-    ask: (waitMs, query) =>
+    ask: ({ waitMs }, query) =>
       ask(waitMs, query).catch((thrown: unknown) => {
         // The process died, or found its file damaged. Another catch-up rebuilds what is lost.
         if (asAgentError(thrown).code !== 'unavailable') throw thrown;

@@ -1,14 +1,10 @@
 /** Answers a query by a user's own vector. */
 import type { DatabaseSync } from 'node:sqlite';
-import { AgentError } from '../../base/error.ts';
 import { statement } from '../../catalog/query.ts';
 import { decode as decodeCbor } from '../../wire/cbor.ts';
-import { isReserved } from '../../wire/reserved-keys.ts';
 import type { VectorHit, VectorQuery } from '../api.ts';
-import { defaultCollection, unitVector } from '../plan/vectors.ts';
+import { checkVectorQuery, queryVectorOf } from '../plan/vector-query.ts';
 import type { Condition, VectorSpaces } from './vector-spaces.ts';
-
-const namesShown = 20;
 
 /** Every field equals the wanted value, or is a list that contains it. Nothing here becomes SQL. */
 function conditionOf(filter: VectorQuery['filter']): Condition | null {
@@ -30,26 +26,10 @@ export function findVectors(
   spaces: VectorSpaces,
   query: VectorQuery,
 ): VectorHit[] {
-  const vector = unitVector(query.vector);
-  if (typeof vector === 'string') throw new AgentError('bad-request', `vector: ${vector}`);
-  const { collection = defaultCollection, limit, exact } = query;
-  const all = spaces.list();
-  const space = all.find((each) => each.collection === collection);
-  if (space === undefined) {
-    const names = [...new Set(all.map((each) => each.collection))];
-    if (query.collection === undefined && names.every(isReserved)) return [];
-    const known = names.slice(0, namesShown).join(', ') || 'none';
-    throw new AgentError(
-      'bad-request',
-      `there is no collection '${collection}'; there are: ${known}`,
-    );
-  }
-  if (space.dimensions !== vector.length)
-    throw new AgentError(
-      'bad-request',
-      `vector: it has ${vector.length} dimensions; ` +
-        `collection '${collection}' has ${space.dimensions}`,
-    );
+  const { limit, exact } = query;
+  const vector = queryVectorOf(query);
+  const space = checkVectorQuery(query, spaces.list());
+  if (space === null) return [];
   const rowOf = statement(
     db,
     'SELECT key, value FROM sources CROSS JOIN index_rows USING (type, key) WHERE id = ?',

@@ -27,7 +27,7 @@ export interface PlanInput {
   readonly nowMs: Ms;
   /** The leader's model. Only nodes with the same one embed, so that all vectors compare. */
   readonly model: string | null;
-  /** While a disk is near its reserve, only the jobs of removed pins start. @default false */
+  /** While indexing waits, only the jobs of removed pins start. @default false */
   readonly onlyRemovals?: boolean;
   readonly indexers: readonly Indexer[];
   readonly jobs: readonly Row<'job'>[];

@@ -13,8 +13,13 @@ const topicWordsMin = 5;
 export const isAboutTopic = ({ clauses, literals, required }: ParsedQuery): boolean =>
   clauses.length >= topicWordsMin && literals.length + required.length === 0;
 
-/** The terms that are frequent in these texts, best first, and by `idfOf` rare in the others. */
-export function feedbackTerms(texts: readonly string[], idfOf: (term: string) => number): string[] {
+export interface Candidate {
+  readonly term: string;
+  readonly weight: number;
+}
+
+/** The terms that are frequent in these texts, best first. */
+export function feedbackCandidates(texts: readonly string[]): Candidate[] {
   const terms = new Map<string, { weight: number; texts: number }>();
   for (const [rank, text] of texts.entries()) {
     const words = wordsOf(searchable(text));
@@ -31,7 +36,13 @@ export function feedbackTerms(texts: readonly string[], idfOf: (term: string) =>
     .filter(([, counts]) => counts.texts > 1)
     .sort(([, a], [, b]) => b.weight - a.weight)
     .slice(0, candidatesMax)
-    .map(([term, { weight }]) => ({ term, weight: weight * idfOf(term) }))
+    .map(([term, { weight }]) => ({ term, weight }));
+}
+
+/** The best candidates that are also rare in other texts. `idfs` has one number for each. */
+export function feedbackTerms(candidates: readonly Candidate[], idfs: readonly number[]): string[] {
+  return candidates
+    .map(({ term, weight }, at) => ({ term, weight: weight * (idfs[at] ?? 0) }))
     .sort((a, b) => b.weight - a.weight)
     .slice(0, termsMax)
     .map(({ term }) => term);

@@ -61,13 +61,37 @@ export interface Row<Kind extends IndexingKind> {
   readonly version: LogIndex;
 }
 
-/** The types and key prefixes of the rows from which each node derives its search index. */
-export const searchedRanges = [
-  ['content_metadata', prefixOf('file')],
-  ['content_metadata', prefixOf('text')],
-  ['knowledge_graph', ''],
-  ['embeddings', ''],
-] as const;
+/** The keys of one index that are above `after` and up to `last`. */
+type KeyRange = readonly [type: string, after: string, last: string];
+
+/** Sorts after every key with this prefix. */
+export const above = (prefix: string): string => `${prefix}\u{10ffff}`;
+
+/** The kinds of rows from which an engine finds files. */
+export const resultKinds = ['file', 'text', 'vector'] as const;
+export type ResultKind = (typeof resultKinds)[number];
+
+const resultRanges: readonly KeyRange[] = resultKinds.map((kind) => [
+  indexingKinds[kind],
+  prefixOf(kind),
+  above(prefixOf(kind)),
+]);
+
+const otherRanges: readonly KeyRange[] = [
+  ['knowledge_graph', '', above('')],
+  ['embeddings', '', prefixOf('vector')],
+  ['embeddings', above(prefixOf('vector')), above('')],
+];
+
+/** The rows from which a node derives its own search index. */
+export const searchedRanges = (hasFiles: boolean): readonly KeyRange[] =>
+  hasFiles ? [...resultRanges, ...otherRanges] : otherRanges;
+
+/** The key in a row's name, `TYPE KEY`, if it is a result; else null. */
+export function resultKeyIn(name: string): string | null {
+  const range = resultRanges.find(([type, prefix]) => name.startsWith(`${type} ${prefix}`));
+  return range === undefined ? null : name.slice(range[0].length + 1);
+}
 
 /** The part of a key after its kind. Numbers are padded so that keys sort by them. */
 export const idOf = (cid: CidText, ...numbers: readonly number[]): string =>

@@ -50,7 +50,7 @@ test('the default mode finds a known file first 95 times in 100, and nothing for
   }
   const first = async (words: string) => {
     const meaning = { model, vector: await embed(words), similarityMin: embedder.similarityMin };
-    return files(words, {}, meaning).hits[0]?.path;
+    return (await files(words, {}, meaning)).hits[0]?.path;
   };
   const queries = rows.flatMap(([path, , ...all]) => all.map((words) => ({ path, words })));
   const missed: string[] = [];

@@ -1,27 +1,19 @@
-/** Queries of the search index. */
+/** The embedded index: its file, users' vectors and the graph. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import * as usearch from '#native/usearch';
 import { createPrng } from '../../../../src/base/prng.ts';
 import type { VectorQuery } from '../../../../src/search/api.ts';
-import { idOf, putRow } from '../../../../src/search/plan/rows.ts';
 import { bytesOf } from '../../../../src/search/plan/vectors.ts';
-import { cidOf, pin, put } from '../../catalog/log-writer.ts';
-
+import { chunk, file, named } from '../../../search-conformance/fixture.ts';
+import { cidOf, put } from '../../catalog/log-writer.ts';
 import { setUp } from './index-fixture.ts';
 
-const [c1, c2] = [cidOf(1), cidOf(2)];
-const named = (cid: string, name: string, labels = {}) => ({ ...pin(cid), name, labels });
-const file = (
-  cid: string,
-  number: number,
-  path: string,
-  mediaType: string,
-  ...bodies: string[]
-) => [
-  putRow('file', idOf(cid, number), { path, mediaType, bytes: 1 }),
-  ...bodies.map((body, at) => putRow('text', idOf(cid, number, at), { path, mediaType, body })),
+const cid = cidOf(1);
+const walrus = [
+  named(cid, 'arctic'),
+  ...file(cid, 0, 'walrus.md', 'text/markdown', 'It has tusks.'),
 ];
 const vector = (key: string, value: Record<string, unknown>) =>
   ({ ...put(key, value), index: 'embeddings' }) as const;
@@ -29,83 +21,19 @@ const remove = (index: 'embeddings' | 'knowledge_graph', key: string) =>
   ({ type: 'index.rm', index, key, expectedVersion: null }) as const;
 const keys = (hits: { key: string }[]) => hits.map(({ key }) => key);
 
-async function withFiles() {
-  const search = setUp();
-  await search.write(
-    named(c1, 'arctic', { team: 'biology' }),
-    ...file(c1, 0, 'sea/walrus.md', 'text/markdown', 'Walruses swim.', 'A walrus has tusks.'),
-    ...file(c1, 1, 'city.html', 'text/html', 'Köln 東京都の天気'),
-    named(c2, 'report.pdf'),
-    ...file(c2, 0, '', 'application/pdf', 'One walrus among many other animals of the cold sea.'),
-  );
-  const found = (words: string, more = {}) =>
-    search.files(words, more).hits.map(({ name }) => name);
-  return { ...search, found };
-}
-
-test('text search gives one hit a file, and finds stems, accents, CJK, names and labels', async () => {
-  const { files, found } = await withFiles();
-  expect(files('the tusk')).toMatchObject({
-    mode: 'text',
-    hits: [
-      {
-        cid: c1,
-        path: 'sea/walrus.md',
-        mediaType: 'text/markdown',
-        snippet: 'A walrus has tusks.',
-      },
-    ],
-  });
-  expect(found('walrus')).toEqual(['walrus.md', 'report.pdf']);
-  expect([found('koln'), found('天気'), found('気天')]).toEqual([['city.html'], ['city.html'], []]);
-  expect([found('biology'), found('report')]).toEqual([['arctic'], ['report.pdf']]);
-});
-
-test('filters by media type and label', async () => {
-  const { found } = await withFiles();
-  expect(found('walrus', { mediaType: 'text/*' })).toEqual(['walrus.md']);
-  expect(found('report', { mediaType: 'application/pdf' })).toEqual(['report.pdf']);
-  expect(found('walrus', { labels: ['team=biology', 'team'] })).toEqual(['walrus.md']);
-  expect(found('walrus', { labels: ['team=bio'] })).toEqual([]);
-});
-
-test('query text is never syntax', async () => {
-  const { found } = await withFiles();
-  for (const text of ['"', 'AND', 'words:', '*', '^', 'NEAR(x y)', "'; --", '\0', '-'])
-    expect([found(text), found(`${text} tusks`)]).toEqual([[], ['walrus.md']]);
-});
-
-test('a removed pin is no hit while its rows remain, and a renamed one has its new name', async () => {
-  const { found, write } = await withFiles();
-  await write({ type: 'pin.rm', cid: c1, expectedVersion: null }, named(c2, 'summary.pdf'));
-  expect([found('walrus'), found('report')]).toEqual([['summary.pdf'], []]);
-});
-
-test("meaning uses only the query's model, and hybrid fuses both rankings", async () => {
-  const { files, write } = await withFiles();
-  const embedded = (cid: string, path: string, model: string, numbers: number[]) =>
-    putRow('vector', idOf(cid, 0, 0, 0), {
-      path,
-      mediaType: 'text/plain',
-      collection: `$bw/${model}`,
-      start: 4,
-      vectorBase64: bytesOf(Float32Array.from(numbers)).toString('base64'),
-    });
-  await write(embedded(c2, '', 'm', [1, 1]), embedded(c1, 'sea/walrus.md', 'other', [1, 0]));
-  const meaning = (model: string) => ({ model, vector: Float32Array.of(1, 0), similarityMin: 0 });
-  expect(files('x', { mode: 'semantic' }, meaning('m')).hits).toMatchObject([
-    { cid: c2, snippet: expect.stringMatching(/^walrus among/) },
-  ]);
-  expect(files('walrus', {}, meaning('m'))).toMatchObject({
-    mode: 'hybrid',
-    hits: [{ cid: c2 }, { cid: c1 }],
-  });
-  expect(files('walrus', { mode: 'semantic' }, meaning('third')).mode).toBe('text');
+test("beside another engine it has the users' vectors, and nothing of the files", async () => {
+  const { apply, restart, files, totals } = setUp(usearch, false);
+  const own = ['!', 'a'].map((key) => vector(key, { vector: [1, 0] }));
+  apply([...walrus, chunk(cid, 0, 'walrus.md', 'm', [1, 0]), ...own]);
+  await restart();
+  expect((await files('arctic walrus tusks')).hits).toEqual([]);
+  expect(totals().collections).toMatchObject([{ name: 'default', vectors: 2 }]);
 });
 
 test('after a restart it finds what changed meanwhile, and it rebuilds a damaged file', async () => {
-  const { apply, restart, location, vectors, write, found } = await withFiles();
-  await write(vector('a', { vector: [1, 0] }), vector('b', { vector: [0, 1] }));
+  const { apply, restart, location, vectors, write, files } = setUp();
+  const found = async (words: string) => (await files(words)).hits.map(({ name }) => name);
+  await write(...walrus, vector('a', { vector: [1, 0] }), vector('b', { vector: [0, 1] }));
   await restart(() =>
     apply([
       remove('embeddings', 'a'),
@@ -115,7 +43,7 @@ test('after a restart it finds what changed meanwhile, and it rebuilds a damaged
   );
   expect(keys(vectors([1, 0]))).toEqual(['b', 'c']);
   await restart(() => writeFileSync(join(location.dir, 'index.sqlite'), 'no database'.repeat(500)));
-  expect([keys(vectors([1, 0])), found('tusks'), found('arctic')]).toEqual([
+  expect([keys(vectors([1, 0])), await found('tusks'), await found('arctic')]).toEqual([
     ['b', 'c'],
     ['walrus.md'],
     ['arctic'],

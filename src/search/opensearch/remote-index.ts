@@ -1,0 +1,171 @@
+/**
+ * The agent's side of the index in OpenSearch. The leader has its OpenSearch process write the
+ * changes and record how far it has come. Every node compares that record with its own catalog, to
+ * know how fresh an answer is and which pins are pending.
+ */
+import type { CidText, LogIndex, Ms, Term } from '../../base/brand.ts';
+import { errorText } from '../../base/error.ts';
+import { workerFile } from '../../base/worker-file.ts';
+import type { RowName } from '../../catalog/index-changes.ts';
+import type { CatalogStore } from '../../store/api.ts';
+import { createChildService } from '../../system/child-service.ts';
+import { pause, withDeadline } from '../../system/deadline.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import type { IndexTotals } from '../api.ts';
+import type { FileEngine } from '../file-engine.ts';
+import { createBacklog } from './backlog.ts';
+import { createClient, requestMsMax } from './client.ts';
+import type { EngineFunctions } from './engine.ts';
+import { createIndexApi, type IndexSettings, indexNameOf } from './index-api.ts';
+
+export interface RemoteIndex extends FileEngine {
+  /** See `CatalogStore.onRowsChanged`. */
+  onRowsChanged(rows: readonly RowName[] | null): void;
+  /** Why this node's last round could not read or write, or null. */
+  problem(): string | null;
+  /** About how many of the `indexed` pins have results that OpenSearch lacks. */
+  pending(indexed: number): number;
+  collections(): Promise<IndexTotals['collections']>;
+  stop(): Promise<void>;
+}
+
+export interface RemoteIndexDeps {
+  readonly settings: IndexSettings;
+  readonly catalog: Pick<CatalogStore, 'appliedIndex' | 'changedIndex' | 'path'>;
+  /** null unless this node leads and may act. */
+  readonly actingTerm: () => Term | null;
+  readonly searches: () => boolean;
+  readonly onFailure: (error: unknown) => void;
+}
+
+const progressMsMax: Ms = 5000;
+const pollMs: Ms = 50;
+/** An idle leader notices within this time that the index is gone. */
+const checkEveryMs: Ms = 5000;
+/** By then, the last requests of the former leader have ended. */
+const firstAuditMs: Ms = requestMsMax;
+const auditEveryMs: Ms = 3_600_000;
+
+export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDeps): RemoteIndex {
+  const child = createChildService<EngineFunctions>({
+    name: 'the OpenSearch process',
+    file: workerFile('opensearch-process', import.meta.url),
+    input: settings,
+    idleMs: 600_000,
+    // A rebuild is one call.
+    callMsMax: 7 * 24 * 3_600_000,
+  });
+  const client = createClient(settings);
+  const stopping = new AbortController();
+  const backlog = createBacklog(catalog.appliedIndex());
+  /** null before the first answer. It is 0 while the index is missing or being built. */
+  let progress: LogIndex | null = null;
+  let checkedMs: Ms = 0;
+  /** When OpenSearch last had all that was applied here. */
+  let currentMs: Ms | null = null;
+  let problem: string | null = null;
+  let writing: AbortController | null = null;
+  let auditing: { term: Term; dueMs: Ms; after: CidText | null } | null = null;
+
+  const wantedIndex = (): LogIndex => Math.max(backlog.lastIndex(), catalog.changedIndex());
+
+  async function readProgress(signal: AbortSignal): Promise<LogIndex | null> {
+    const read = await createIndexApi(client, settings, signal).progress(progressMsMax);
+    progress = read ?? 0;
+    checkedMs = performance.now();
+    if (progress >= wantedIndex()) currentMs = checkedMs;
+    backlog.trim(progress);
+    return read;
+  }
+
+  /** An audit reads one page in each round, so that new content does not wait for it. */
+  async function write(term: Term, signal: AbortSignal): Promise<void> {
+    if (auditing?.term !== term)
+      auditing = { term, dueMs: performance.now() + firstAuditMs, after: null };
+    if (performance.now() - checkedMs > checkEveryMs || problem !== null)
+      await readProgress(signal);
+    if ((progress ?? 0) < catalog.appliedIndex()) {
+      await child.callWith(
+        { signal },
+        'sync',
+        catalog.path(),
+        backlog.changes(catalog.appliedIndex()),
+      );
+      await readProgress(signal);
+    }
+    if (performance.now() < auditing.dueMs) return;
+    const version = catalog.appliedIndex();
+    auditing.after = await child.callWith(
+      { signal },
+      'audit',
+      catalog.path(),
+      auditing.after,
+      version,
+    );
+    if (auditing.after === null) auditing.dueMs = performance.now() + auditEveryMs;
+    else following.trigger();
+  }
+
+  async function round(): Promise<void> {
+    const term = deps.actingTerm();
+    writing = term === null ? null : new AbortController();
+    if (term !== null && writing !== null) await write(term, writing.signal);
+    else if (deps.searches() && (problem !== null || (progress ?? -1) < wantedIndex()))
+      await readProgress(stopping.signal);
+    problem = null;
+  }
+
+  const following = createReconcileLoop({
+    periodMs: 1000,
+    gatherMs: 50,
+    apartMs: 250,
+    run: () => round().then(() => 0),
+    onFailure: (error) => {
+      if (stopping.signal.aborted || writing?.signal.aborted) return;
+      if (problem === null) deps.onFailure(error);
+      problem = errorText(error);
+    },
+  });
+  following.start();
+
+  return {
+    name: 'the index in OpenSearch',
+    ask: async ({ waitMs, signal }, query) => {
+      const appliedIndex = catalog.appliedIndex();
+      const wanted = wantedIndex();
+      const endMs = performance.now() + waitMs;
+      let reached = await readProgress(signal);
+      while ((reached ?? -1) < wanted && performance.now() + pollMs < endMs) {
+        await pause(pollMs, signal);
+        reached = await readProgress(signal);
+      }
+      if (reached === null)
+        throw client.failure(`the leader has not created the index ${indexNameOf(settings)} yet`);
+      const ageMs = currentMs === null ? null : Math.max(1, performance.now() - currentMs);
+      const value = await query({
+        files: (...asked) => child.callWith({ signal }, 'files', catalog.path(), ...asked),
+        text: (asked) => child.callWith({ signal }, 'text', catalog.path(), asked),
+        vectors: (asked) => child.callWith({ signal }, 'vectors', catalog.path(), asked),
+      });
+      return reached >= wanted
+        ? { value, appliedIndex, behindMs: 0 }
+        : { value, appliedIndex: reached, behindMs: ageMs };
+    },
+    onRowsChanged: (rows) => {
+      backlog.note(rows, catalog.appliedIndex());
+      if (deps.actingTerm() === null) writing?.abort();
+      if (problem === null && (progress ?? 0) < wantedIndex()) following.trigger();
+    },
+    problem: () => problem,
+    pending: (indexed) => (!deps.searches() ? 0 : progress === 0 ? indexed : backlog.size()),
+    collections: () =>
+      withDeadline(progressMsMax, 'OpenSearch', (signal) =>
+        child.callWith({ signal }, 'collections', catalog.path()),
+      ),
+    stop: async () => {
+      stopping.abort();
+      writing?.abort();
+      await Promise.all([following.stop(), child.stop(), client.close()]);
+    },
+  };
+}
