@@ -153,6 +153,14 @@ test('a deleted index takes no writes, and is built again from the stored result
   expect(await nearest([1, 0], { collection: '$bw/m' })).toHaveLength(1);
 });
 
+test('an index whose creation was interrupted is completed', async () => {
+  const { write, name, sync, files } = setUp();
+  await write(...pinned(c1, 'walrus'));
+  await server.call('DELETE', `/${name}-data/_alias/${name}`);
+  await sync();
+  expect((await files('walrus')).hits).toHaveLength(1);
+});
+
 test('an audit restores lost documents and deletes stray ones, over several pages', async () => {
   const { write, index, appliedIndex, audit, written } = setUp();
   const cids = Array.from({ length: 600 }, (_, at) => cidOf(at + 1));

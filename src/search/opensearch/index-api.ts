@@ -180,8 +180,17 @@ export function createIndexApi(client: Client, settings: IndexSettings, stop: Ab
         // A deleted document's version is kept this long, and refuses a former leader's writes.
         gc_deletes: '10m',
       };
-      const body = { settings: { index }, mappings, aliases: { [name]: {} } };
-      await send({ method: 'PUT', path: '-data', body });
+      const body = { settings: { index }, mappings };
+      const { error } = await send<{ error?: Cause }>({
+        method: 'PUT',
+        path: '-data',
+        body,
+        accepted: [400],
+      });
+      if (error !== undefined && error.type !== 'resource_already_exists_exception')
+        throw client.failure(`the index was not created: ${reasonOf(error)}`);
+      // The alias comes last, because reads fail while the shards start.
+      await send({ method: 'PUT', path: `-data/_alias/${name}` });
     },
   };
 }

@@ -14,7 +14,7 @@ export interface FileCondition {
 }
 
 /** A term is rare if no more sections and names have it. */
-export const rareMax = 500;
+const rareMax = 500;
 const pageSections = 200;
 
 const matching = ({ clause }: Requirement): Dsl[] =>
