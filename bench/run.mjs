@@ -22,6 +22,7 @@ const benches = {
   'status-load': () => import('./status-load.mjs'),
   get: () => import('./get.mjs'),
   search: () => import('./search.mjs'),
+  ranking: () => import('./ranking.mjs'),
   vectors: () => import('./vectors.mjs'),
   'car-import': () => import('./car-import.mjs'),
   gossip: () => import('./gossip.mjs'),

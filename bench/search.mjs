@@ -1,12 +1,10 @@
-// Retrieval quality and indexing time on a test collection in the BEIR layout: corpus.jsonl,
-// queries.jsonl and qrels.tsv. Each document is added as a file with its own pin, and the queries
-// go to a leecher's HTTP port.
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+// Retrieval quality and indexing time on a test collection. Each document is added as a file with
+// its own pin, and the queries go to a leecher's HTTP port.
 import { Readable } from 'node:stream';
 import { pageOf, until } from '../src/cli/demo/wait.ts';
 import { startFive } from './cluster.mjs';
-import { median, row } from './figures.mjs';
+import { measure, readCollection } from './collection.mjs';
+import { row } from './figures.mjs';
 
 export const indexes = true;
 
@@ -14,35 +12,20 @@ const ndcgMin = { text: 0.35, semantic: 0.36, hybrid: 0.43 };
 const textSecondsMax = 15;
 const clients = 8;
 
-const linesOf = (file) => readFileSync(file, 'utf8').trim().split('\n');
-
-/** As trec_eval's ndcg_cut_10, with the judgment as the gain. */
-function ndcg(ranked, gains) {
-  const dcg = (list) =>
-    list.slice(0, 10).reduce((sum, gain, i) => sum + gain / Math.log2(i + 2), 0);
-  const ideal = dcg([...gains.values()].sort((a, b) => b - a));
-  return ideal === 0 ? 0 : dcg(ranked.map((id) => gains.get(id) ?? 0)) / ideal;
-}
-
 async function addAll(node, documents) {
   const rest = documents.values();
   const addRest = async () => {
-    for (const { id, title, text } of rest) {
-      const body = Readable.from([Buffer.from(`${title}\n\n${text}\n`)]);
+    for (const { name, content } of rest) {
+      const body = Readable.from([Buffer.from(content)]);
       const stream = { type: 'application/octet-stream', body };
-      await node.client().call('POST', '/v1/content', { query: { name: `${id}.txt` }, stream });
+      await node.client().call('POST', '/v1/content', { query: { name }, stream });
     }
   };
   await Promise.all(Array.from({ length: clients }, addRest));
 }
 
 export async function run({ corpus, say }) {
-  if (corpus === undefined) throw new Error('name the test collection: --corpus FOLDER');
-  const [documents, queries] = ['corpus', 'queries'].map((name) =>
-    linesOf(join(corpus, `${name}.jsonl`)).map((line) => JSON.parse(line)),
-  );
-  const judgments = linesOf(join(corpus, 'qrels.tsv')).map((line) => line.split('\t'));
-  const gainsOf = Map.groupBy(judgments.slice(1), ([query]) => query);
+  const { documents, queries } = readCollection(corpus);
   const { cluster, leader, end } = await startFive(say);
   try {
     const leecher = cluster.node('leecher-1');
@@ -52,7 +35,7 @@ export async function run({ corpus, say }) {
     const beganMs = performance.now();
     await addAll(leader, documents);
     const addedMs = performance.now();
-    const distinct = new Set(documents.map(({ title, text }) => `${title}\n\n${text}`)).size;
+    const distinct = new Set(documents.map(({ content }) => content)).size;
     await until('all text', 300_000, async () => (await indexing())?.indexed === distinct || null);
     await search({ q: documents.at(-1).title, mode: 'text' });
     const textSeconds = (performance.now() - addedMs) / 1000;
@@ -67,27 +50,11 @@ export async function run({ corpus, say }) {
     ];
     let ok = textSeconds <= textSecondsMax && elections === 0;
     for (const [mode, least] of Object.entries(ndcgMin)) {
-      const [scores, times] = [[], []];
-      for (const { id, text } of queries) {
-        const begunMs = performance.now();
-        const answer = await search({ q: text, mode, limit: 10 });
-        times.push(performance.now() - begunMs);
-        if (answer.mode !== mode) throw new Error(answer.notice);
-        const gains = new Map(
-          gainsOf.get(id)?.map(([, document, gain]) => [document, Number(gain)]),
-        );
-        scores.push(
-          ndcg(
-            answer.hits.map(({ name }) => name.replace(/\.txt$/, '')),
-            gains,
-          ),
-        );
-      }
-      const mean = scores.reduce((sum, score) => sum + score) / scores.length;
-      ok &&= mean >= least;
+      const { ndcg, ms } = await measure(queries, mode, (q) => search({ q, mode, limit: 10 }));
+      ok &&= ndcg >= least;
       rows.push(
-        row({ what: `${mode}: nDCG@10`, unit: 'mean', ours: mean, digits: 3 }),
-        row({ what: `${mode}: a query`, unit: 'ms, median', ours: median(times) }),
+        row({ what: `${mode}: nDCG@10`, unit: 'mean', ours: ndcg, digits: 3 }),
+        row({ what: `${mode}: a query`, unit: 'ms, median', ours: ms }),
       );
     }
     const { totals } = await leecher.client().call('GET', '/v1/indexing');
