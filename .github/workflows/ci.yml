@@ -50,5 +50,12 @@ jobs:
           key: ${{ steps.lotus.outputs.cache-primary-key }}
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run
+      # scripts/opensearch installs OpenSearch with micromamba, and its k-NN plugin with Maven.
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: apt-get update -qq && apt-get install -y -qq --no-install-recommends maven
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: .ci/long
