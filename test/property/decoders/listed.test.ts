@@ -86,6 +86,8 @@ const own: Readonly<Record<string, string>> = {
   'search/local/derive.ts': 'rows of this catalog',
   'search/local/text-query.ts': 'rows of this catalog',
   'search/local/vector-query.ts': 'rows of this catalog',
+  'search/opensearch/client.ts': "answers of the operator's OpenSearch, decoded under a catch",
+  'search/opensearch/vector-query.ts': 'names that the leader has written to OpenSearch',
   'search/embed/model-files.ts': 'a model with a pinned hash, or one that the operator named',
   'search/native/download.ts': 'a tarball that tar-stream reads; only a pinned file is kept',
   'search/native/npm-settings.ts': "the output of the user's npm, decoded under a catch",
