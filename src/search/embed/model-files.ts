@@ -3,10 +3,11 @@
  */
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AgentError, errorText } from '../../base/error.ts';
 import { withHttpClient } from '../../system/http-client.ts';
+import { writeCached } from '../cache-file.ts';
 
 export const defaultModel = 'Xenova/all-MiniLM-L6-v2';
 
@@ -48,15 +49,11 @@ async function download(url: string, name: FileName, path: string): Promise<Buff
     throw missing(`${url} cannot be downloaded: ${why}; ${remedy}`);
   }
   if (!isPinned(name, bytes)) throw missing(`${url} does not have the expected SHA-256; ${remedy}`);
-  // Several agents of one user may download at once, so each writes a file of its own first.
-  const draft = `${path}.${process.pid}`;
   try {
     await mkdir(dirname(path), { recursive: true });
-    await writeFile(draft, bytes);
-    await rename(draft, path);
+    await writeCached(path, bytes);
   } catch {
     // Without a cache, the model still works and is downloaded again next time.
-    await rm(draft, { force: true }).catch(() => undefined);
   }
   return bytes;
 }

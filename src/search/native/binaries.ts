@@ -1,10 +1,11 @@
 /** Checks a folder of native binaries against their pinned hashes, and adds those that it lacks. */
-import { createHash, hash, randomUUID } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText } from '../../base/error.ts';
 import { makeFolder } from '../../system/make-folder.ts';
+import { needCacheRoom, writeCached } from '../cache-file.ts';
 import type { Binary, NativePart } from './pins.ts';
 
 export interface Defect {
@@ -65,14 +66,8 @@ export async function complete(folder: string, part: NativePart, sources: Source
   for (const binary of part.binaries) {
     if ((await defectOf(folder, binary)) === null) continue;
     makeFolder(folder);
-    const content = await contentOf(part, binary, sources);
-    // No fsync: a file that a power cut has torn fails the next check, and is replaced.
-    const draft = join(folder, `${binary.name}.${randomUUID()}`);
-    try {
-      await writeFile(draft, content, { mode: 0o755 });
-      await rename(draft, join(folder, binary.name));
-    } finally {
-      await rm(draft, { force: true });
-    }
+    const path = join(folder, binary.name);
+    await needCacheRoom(path, binary.bytes);
+    await writeCached(path, await contentOf(part, binary, sources), 0o755);
   }
 }

@@ -73,6 +73,23 @@ test.for<[string, () => Promise<Buffer | null>, string]>([
   expect(readdirSync(target)).toEqual([]);
 });
 
+test('nothing is downloaded for a disk that is too full for it', async () => {
+  const registry = await serveRegistry(await packageWith(library));
+  const huge = { ...part, binaries: [{ name: 'lib.so', bytes: 2 ** 52, sha256: '' }] };
+  const sources = { folders: [], registry: registry.url, env: envOf() };
+  await expect(complete(target, huge, sources)).rejects.toThrow(
+    `the disk of ${target} is too full for lib.so`,
+  );
+  expect(registry.requests).toEqual([]);
+});
+
+test("a killed writer's draft is removed", async () => {
+  const { url } = await serveRegistry(await packageWith(library));
+  write('target', 'lib.so.killed.part', forged);
+  await fetchFrom(url);
+  expect(readdirSync(target)).toEqual(['lib.so']);
+});
+
 test('a wrong file is replaced by a copy on this machine, but not by a wrong copy', async () => {
   const registry = await serveRegistry(null);
   write('target', 'lib.so', forged);
