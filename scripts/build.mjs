@@ -204,12 +204,14 @@ if (outdir === 'dist') {
   writeNotices(root, made, [
     ...ofAgent,
     ...ofWeb,
-    join(root, 'node_modules/pdfjs-dist/package.json'),
+    join(root, 'node_modules/pdfjs-dist/cmaps/LICENSE'),
     ...nativeManifests(root),
   ]);
 }
 // A full disk must not leave half a program under a good one's name; the entry comes last.
 mkdirSync(made, { recursive: true });
+if (outdir === 'dist') copyNative(root, made, asked.offline);
+copyCMaps(root, made);
 const entry = join(made, 'bellwether.mjs');
 const files = outputFiles.sort((a, b) => Number(a.path === entry) - Number(b.path === entry));
 try {
@@ -229,6 +231,4 @@ sweep(
   await agentRuns(),
 );
 emptyCache(made);
-if (outdir === 'dist') copyNative(root, made, asked.offline);
-copyCMaps(root, made);
 if (outdir === 'dist') await fillCache(made);

@@ -31,9 +31,11 @@ function isNeeded(path, wanted) {
   return !/\.(map|ts|md)$/.test(path);
 }
 
-/** A file of each package that is copied. */
+/** A file of each package that is copied, and of the one that is compiled into the bindings. */
 export const nativeManifests = (root) =>
-  packages.map((name) => join(root, 'native/node_modules', name, 'package.json'));
+  [...packages, 'node-addon-api'].map((name) =>
+    join(root, 'native/node_modules', name, 'package.json'),
+  );
 
 export function copyNative(root, outdir, isOffline) {
   const from = join(root, 'native/node_modules');

@@ -16,6 +16,16 @@ export async function agentRuns(): Promise<boolean> {
 /** Builds that stay while an agent runs, which may have been started by any of them. */
 const runningMax = 10;
 
+/** What every build writes under the same name, beside the bundler's files. */
+const shared = [
+  'cache',
+  'client',
+  'components.cdx.json',
+  'THIRD_PARTY_NOTICES',
+  'node_modules',
+  'web',
+];
+
 /** `there`: files of before the build; `built`: those that it made; names in `folder`, sorted. */
 export function sweep(
   folder: string,
@@ -29,17 +39,12 @@ export function sweep(
   const known = Array.isArray(listed) ? (listed as (readonly string[])[]) : [there];
   const others = known.filter((names) => names.join() !== built.join());
   const builds = [built, ...others].slice(0, runs ? runningMax : 2);
-  const kept = new Set([
-    ...builds.flat(),
-    basename(list),
-    'cache',
-    'client',
-    'components.cdx.json',
-    'THIRD_PARTY_NOTICES',
-    'node_modules',
-    'web',
-  ]);
+  const kept = new Set([...builds.flat(), basename(list), ...shared]);
   for (const name of readdirSync(folder))
     if (!kept.has(name)) rmSync(join(folder, name), { recursive: true });
   writeFileSync(list, JSON.stringify(builds));
+  // `npm pack` takes only this build.
+  const earlier = builds.flat().filter((name) => !built.includes(name) && !shared.includes(name));
+  const ignored = new Set([basename(list), ...earlier]);
+  writeFileSync(join(folder, '.npmignore'), [...ignored].map((name) => `/${name}\n`).join(''));
 }

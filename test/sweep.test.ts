@@ -15,6 +15,6 @@ test.each([
     writeFileSync(join(folder, name), '');
     sweep(folder, there, [name], runs);
   }
-  expect(readdirSync(folder).filter((name) => name !== 'builds.json')).toEqual(left);
+  expect(readdirSync(folder)).toEqual(['.npmignore', 'builds.json', ...left]);
   rmSync(folder, { recursive: true });
 });

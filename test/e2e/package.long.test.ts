@@ -1,5 +1,6 @@
 /** What the build puts beside the bundle, and a program whose native libraries are missing. */
-import { readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
@@ -36,4 +37,13 @@ test('the notices name what is bundled, and missing native libraries are reporte
   await expect
     .poll(() => run('index', 'status'), { timeout: 60_000 })
     .toContain('scans all vectors');
+});
+
+test('a build that cannot copy what the bundle needs leaves no bundle that counts as built', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'bellwether-build-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, 'node_modules'), 'not a folder');
+  const script = join(import.meta.dirname, '../../scripts/build.mjs');
+  await expect(execa(nodeBinary(), [script, '--outdir', folder])).rejects.toThrow('ENOTDIR');
+  expect(readdirSync(folder)).toEqual(['node_modules']);
 });
