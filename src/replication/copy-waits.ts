@@ -17,6 +17,8 @@ const restShare = 2;
 const restMsMax: Ms = 100;
 /** The pause between two questions about a pin is this share of the time waited. */
 const apartShare = 1 / 20;
+/** From then on the leader is told of the wait, and soon replaces a holder that has failed. */
+const longMs: Ms = 3000;
 
 export interface WantedCopies {
   readonly cid: CidText;
@@ -50,7 +52,7 @@ function causesOf({ states }: Described, min: number, isPaused: boolean): string
 
 /** `askLeader` gives null if no leader answers. */
 export function createCopyWaits(
-  askLeader: (cids: readonly CidText[]) => Promise<CopiesAnswer | null>,
+  askLeader: (cids: readonly CidText[], isLong: boolean) => Promise<CopiesAnswer | null>,
   isPaused: () => boolean,
 ): WaitForCopies {
   const waits = new Set<Wait>();
@@ -73,8 +75,8 @@ export function createCopyWaits(
     return true;
   }
 
-  async function ask(due: readonly Wait[]): Promise<void> {
-    const answer = await askLeader([...new Set(due.map(({ cid }) => cid))]);
+  async function ask(due: readonly Wait[], isLong: boolean): Promise<void> {
+    const answer = await askLeader([...new Set(due.map(({ cid }) => cid))], isLong);
     const pins = new Map(answer?.pins.map((pin) => [pin.cid, pin]));
     for (const wait of due) if (judge(wait, pins.get(wait.cid))) waits.delete(wait);
   }
@@ -85,7 +87,9 @@ export function createCopyWaits(
       await sleep(Math.max(apartMsMin, restMs), undefined, { ref: false });
       const nowMs = performance.now();
       const due = [...waits].filter(({ dueMs }) => dueMs <= nowMs);
-      for (let at = 0; at < due.length; at += askedMax) await ask(due.slice(at, at + askedMax));
+      for (const [isLong, group] of Map.groupBy(due, ({ begunMs }) => nowMs - begunMs >= longMs))
+        for (let at = 0; at < group.length; at += askedMax)
+          await ask(group.slice(at, at + askedMax), isLong);
       restMs = Math.min(restMsMax, restShare * (performance.now() - nowMs));
     }
     isRunning = false;

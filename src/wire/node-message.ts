@@ -189,7 +189,11 @@ export const reportAnswerSchema = z.looseObject({
 export type ReportAnswer = z.infer<typeof reportAnswerSchema>;
 
 /** Who holds these pins? Asked of the leader, which hears every node's reports. */
-export const copiesSchema = z.looseObject({ cids: z.array(cid).max(1000) });
+export const copiesSchema = z.looseObject({
+  cids: z.array(cid).max(1000),
+  /** A client has been waiting for these copies for a while. */
+  awaited: z.boolean().optional(),
+});
 export type Copies = z.infer<typeof copiesSchema>;
 
 export const copiesAnswerSchema = z.looseObject({

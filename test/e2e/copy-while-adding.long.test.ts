@@ -70,3 +70,29 @@ test('an add outlives a holder that is killed, which gets its copy when it retur
   await copiesWhere(cluster, cid, 'three', (on) => on.length === 3);
   expect(names.filter(isWholeOn)).toEqual(names);
 });
+
+test('a wait for exactly two copies outlives a frozen holder', async () => {
+  const add = async (): Promise<string> => {
+    const query = 'name=file&min=2&max=2&wait=true&waitMs=40000';
+    const response = await fetch(`${cluster.node('master-1').url}/v1/content?${query}`, {
+      method: 'POST',
+      headers: {
+        authorization: `Bearer ${cluster.token('master-1')}`,
+        'content-type': 'application/octet-stream',
+      },
+      body: randomBytes(1000),
+    });
+    expect(response.status).toBe(201);
+    return ((await response.json()) as { cid: string }).cid;
+  };
+  await add();
+  await cluster.signal('worker-1', 'SIGSTOP');
+  try {
+    // Each add chooses the frozen node with a chance of a half.
+    const cids = await Promise.all(Array.from({ length: 20 }, add));
+    for (const name of ['master-1', 'master-2'])
+      expect(cids.filter((cid) => blocksOf(cid, [storeOf(name)]) === null)).toEqual([]);
+  } finally {
+    await cluster.signal('worker-1', 'SIGCONT');
+  }
+});

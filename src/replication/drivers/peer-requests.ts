@@ -7,6 +7,7 @@ import { asAgentError } from '../../base/error.ts';
 import type { ContentEngine } from '../../content/api.ts';
 import { within } from '../../system/deadline.ts';
 import {
+  type Copies,
   type CopiesAnswer,
   copiesAnswerSchema,
   copiesSchema,
@@ -36,7 +37,7 @@ export interface PeerRequests {
   report(leader: PeerId, report: Report): Promise<ReportAnswer>;
   readonly holdings: LeaderPorts['holdings'];
   /** Asks the leader; null if none answers. */
-  copies(cids: readonly CidText[]): Promise<CopiesAnswer | null>;
+  copies(cids: readonly CidText[], awaited?: boolean): Promise<CopiesAnswer | null>;
   /** Likewise. A leader of an older release does not know this request. */
   gaps(after: CidText | null): Promise<GapsAnswer | null>;
   /** Likewise. */
@@ -77,8 +78,8 @@ export function createPeerRequests(
       flapsForMs: 0,
     });
 
-  const onCopies = (cids: readonly CidText[]): Promise<CopiesAnswer> =>
-    ifLeading(leader('copies', { cids }), { leads: false, gathering: false, pins: [] });
+  const onCopies = (question: Copies): Promise<CopiesAnswer> =>
+    ifLeading(leader('copies', question), { leads: false, gathering: false, pins: [] });
 
   async function askLeader<T>(ask: (to: PeerId) => Promise<T>): Promise<T | null> {
     const to = leadership.view().leader;
@@ -92,7 +93,7 @@ export function createPeerRequests(
       );
       peers.serve('order', 'leads', orders.take);
       peers.serve('copies', 'member', async (_from, body) =>
-        encodeNodeMessage(await onCopies(decodeNodeMessage('copies', copiesSchema, body).cids)),
+        encodeNodeMessage(await onCopies(decodeNodeMessage('copies', copiesSchema, body))),
       );
       peers.serve('gaps', 'member', async (_from, body) =>
         encodeNodeMessage(await leader('gaps', decodeNodeMessage('gaps', gapsSchema, body))),
@@ -113,10 +114,11 @@ export function createPeerRequests(
       const answer = await send(to, 'holdings', { cids: [...cids] }, timeoutMs);
       return decodeNodeMessage('holdings answer', holdingsAnswerSchema, answer).pins;
     },
-    copies: (cids) =>
+    copies: (cids, awaited = false) =>
       askLeader(async (to) => {
-        if (to === self) return onCopies(cids);
-        const answer = await send(to, 'copies', { cids: [...cids] }, askTimeoutMs);
+        const question = { cids: [...cids], awaited };
+        if (to === self) return onCopies(question);
+        const answer = await send(to, 'copies', question, askTimeoutMs);
         return decodeNodeMessage('copies answer', copiesAnswerSchema, answer);
       }),
     takers: () =>

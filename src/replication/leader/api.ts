@@ -54,8 +54,8 @@ export interface StopImpact {
 
 export interface LeaderServices {
   report(args: { from: PeerId; report: Report }): ReportAnswer;
-  /** Where the copies of these pins are. */
-  copies(args: { cids: readonly CidText[] }): CopiesAnswer;
+  /** Where the copies of these pins are. `awaited`: a client has been waiting for them. */
+  copies(args: { cids: readonly CidText[]; awaited?: boolean | undefined }): CopiesAnswer;
   /** The next pins with allocated copies that do not count although their nodes do. */
   gaps(args: { after: CidText | null }): GapsAnswer;
   /** The nodes that take the first copies of new content. */

@@ -92,7 +92,13 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
           byException: true,
         };
       },
-      copies: ({ cids }) => knownCopies(context, cids),
+      copies: ({ cids, awaited }) => {
+        if (awaited) {
+          reconciler.noteAwaited(cids);
+          onCopies(cids);
+        }
+        return knownCopies(context, cids);
+      },
       gaps: ({ after }) => knownGaps(context, after),
       takers: () => immediately(listTakers(context)),
       stopImpact: (question) => stopImpactOf(context, question, stopProofs),

@@ -8,6 +8,7 @@ import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { expectedStateOf, type Holders, holdersOf } from '../../catalog/placements.ts';
 import type { Survey } from '../../catalog/query-placements.ts';
 import { type Summary, unknownNodesMax } from '../../wire/node-message.ts';
+import { reportLastsMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { causeOf, restingStateOf } from '../plan/copy-state.ts';
 import { isStoring } from '../plan/observed.ts';
@@ -21,6 +22,7 @@ import {
 import { createRepairBudget } from '../plan/repair-budget.ts';
 import { createPlanRound, type Plan } from '../plan/replication.ts';
 import type { LeaderContext } from './api.ts';
+import { createAwaitedPins } from './awaited-pins.ts';
 import { recordFirstAllocations } from './first-allocation-events.ts';
 import { createPacing } from './pacing.ts';
 import { type Change, commitChanges, takersOf } from './plan-changes.ts';
@@ -49,6 +51,8 @@ export interface Reconciler {
   isBusy(): boolean;
   /** Marks pins whose copies have changed. */
   touch(cids: readonly CidText[]): void;
+  /** Marks pins that a client waits for. */
+  noteAwaited(cids: readonly CidText[]): void;
   /** null before the first round. */
   counts(): Counts | null;
   /**
@@ -84,6 +88,7 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
   const deviations = createDeviations();
   const scope = createPlanScope(context, deviations.cids);
   const pacing = createPacing(context);
+  const awaited = createAwaitedPins(limits.touched);
   const surplus = createSurplus(limits.report);
   const sizes = createStoredSizes(context, scope.touch);
   const reportShortfalls = createShortfallEvents(runtime);
@@ -111,6 +116,7 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
       nodes: [...cluster.nodes.values()],
       term: context.term,
       sizes: sizes.known,
+      awaited: { cids: awaited.at(cluster.nowMs), graceMs: reportLastsMs(cluster.nodes.size) },
       wallMs: round.wallMs,
       repairBytes: budget.available(cluster.nowMs),
       prng: context.prng,
@@ -239,6 +245,7 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
     round,
     isBusy: scope.isBusy,
     touch: scope.touch,
+    noteAwaited: (cids) => awaited.note(cids, runtime.nowMs()),
     counts: () => counts,
     releasable: (peer) => (context.mayAct() ? surplus.of(peer, context.cluster) : []),
   };

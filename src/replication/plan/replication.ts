@@ -34,6 +34,8 @@ export interface PlanInput extends Moment {
   readonly term: Term;
   /** The stored bytes of some pins, as their holders have measured them. */
   readonly sizes?: ReadonlyMap<CidText, number>;
+  /** Pins that a client waits for, and their shorter grace time while they lack copies. */
+  readonly awaited?: { readonly cids: ReadonlySet<CidText>; readonly graceMs: Ms };
   /** Wall time, ms, for expiry only. */
   readonly wallMs: Ms;
   /** Bytes that repairs may start to copy now; a repair is begun while any is left. */
@@ -153,6 +155,13 @@ export function createPlanRound(input: PlanInput): PlanRound {
     return chosen;
   };
 
+  const statesOf = (pin: PinRecord): PinCopies => {
+    const { awaited } = input;
+    const states = pinCopiesOf(pin, cluster);
+    if (!awaited?.cids.has(pin.cid) || states.verified.length >= pin.min) return states;
+    return pinCopiesOf(pin, { ...cluster, graceMs: Math.min(cluster.graceMs, awaited.graceMs) });
+  };
+
   const consider = (states: PinCopies): void => {
     const { pin } = states;
     if (pin.expiresAtMs !== null && pin.expiresAtMs <= input.wallMs) {
@@ -186,7 +195,7 @@ export function createPlanRound(input: PlanInput): PlanRound {
   return {
     page: (pins) =>
       pins.map((pin) => {
-        const states = pinCopiesOf(pin, cluster);
+        const states = statesOf(pin);
         countPin(totals, states);
         consider(states);
         return states;

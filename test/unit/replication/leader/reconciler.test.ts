@@ -36,6 +36,25 @@ test('an expired pin is removed', () => {
   expect(machine.summary()?.pins).toBe(0);
 });
 
+test.each(['stops reporting', 'has never reported', 'stops vouching', 'cannot store it'])(
+  'a holder that %s is replaced within the grace time, for an awaited pin only',
+  (fault) => {
+    const { settle, node, catalog, ask } = startLeader(pairs(2));
+    const cids = [cidAt(0), cidAt(1)];
+    if (fault !== 'has never reported') settle();
+    if (fault === 'cannot store it') node('b').listed = cids.map((cid) => pinStatus(cid, 'failed'));
+    else if (fault === 'stops vouching') node('b').through = catalog.appliedIndex();
+    else node('b').isSilent = true;
+    for (const cid of cids) catalog.allocate(cid, { peers: ['a', 'b'], reason: 'new-pin' });
+    for (let passedMs = 0; passedMs < graceMs / 2; passedMs += 1000) {
+      ask('copies', { cids: [cidAt(0)], awaited: true });
+      settle(1000);
+    }
+    expect(catalog.get(cidAt(0)).allocation.peers).toContain('c');
+    expect(catalog.get(cidAt(1)).allocation.peers).toEqual(['a', 'b']);
+  },
+);
+
 describe('the counts', () => {
   test('take 3,000 resting pins as verified without reading them', () => {
     const { settle, seen, machine } = startLeader(pairs(3000));
