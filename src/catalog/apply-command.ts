@@ -115,10 +115,11 @@ export function createApplyCommand(db: DatabaseSync): ApplyCommand {
     apply: (context: ApplyContext, member: T) => CommandResult,
     typeOf: (member: T) => string,
   ): CommandResult {
-    const { digest, counters, placements } = context.tables;
+    const { digest, counters, placements, pins } = context.tables;
     const before = { digest: digest.text(), counters: counters.mark() };
     const placed = placements.mark();
     savepoint.run();
+    pins.defer();
     const versions: (number | null)[] = [];
     const values: unknown[] = [];
     for (const [at, member] of members.entries()) {
@@ -128,6 +129,7 @@ export function createApplyCommand(db: DatabaseSync): ApplyCommand {
         values.push(result.value);
         continue;
       }
+      pins.discard();
       rollback.run();
       release.run();
       digest.load(before.digest);
@@ -138,6 +140,7 @@ export function createApplyCommand(db: DatabaseSync): ApplyCommand {
         detail: `command ${at} of the batch (${typeOf(member)}): ${result.detail}`,
       };
     }
+    pins.flush();
     release.run();
     const hasValues = values.some((value) => value !== null);
     return done(context, context.index, { versions, ...(hasValues && { values }) });

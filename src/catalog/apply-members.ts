@@ -3,17 +3,11 @@
  * that a leecher holds no copies. Consensus keeps its own configuration and does not use this copy,
  * which travels with the rest of the catalog.
  */
-import { decode as decodeCbor, encode as encodeCbor } from '../wire/cbor.ts';
+import { encode as encodeCbor } from '../wire/cbor.ts';
 import type { Configuration } from '../wire/configuration.ts';
-import type { Certificate } from '../wire/member.ts';
 import { stopScope } from './apply-operations.ts';
 import type { MemberRow } from './schema.ts';
 import type { Tables } from './tables.ts';
-
-/** The certificate as it was stored; rows were checked when they were applied. */
-export function decodeMember(row: MemberRow | null): Certificate | null {
-  return row === null ? null : (decodeCbor(row.certificate) as Certificate);
-}
 
 export function applyConfiguration(tables: Tables, configuration: Configuration): void {
   const wanted = new Map<string, MemberRow>();
@@ -41,5 +35,6 @@ export function applyConfiguration(tables: Tables, configuration: Configuration)
   }
   const known = new Map(before.map((row) => [row.peer, row]));
   for (const row of wanted.values()) tables.members.put(row, known.get(row.peer) ?? null);
+  tables.roles.reset();
   tables.counters.add('members', wanted.size - before.length);
 }

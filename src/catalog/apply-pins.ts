@@ -12,7 +12,6 @@
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
 import { dropAddedMetadata } from './apply-index.ts';
-import { decodeMember } from './apply-members.ts';
 import { isOver } from './apply-operations.ts';
 import { type PinPolicy, type PinPut, withKept } from './pin-request.ts';
 import type { PinRow, TombstoneRow } from './schema.ts';
@@ -125,7 +124,7 @@ function allocationProblem(
   const before = peersOf(old);
   for (const peer of peers) {
     if (before.includes(peer)) continue;
-    const role = decodeMember(context.tables.members.get(peer))?.role;
+    const role = context.tables.roles.of(peer);
     if (role === 'leecher' || role === 'witness') return `a ${role} holds no copies (${peer})`;
   }
   const relied = new Set(reliesOn);

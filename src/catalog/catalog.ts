@@ -57,6 +57,7 @@ export function openCatalog(
     const applied = meta.applied();
     if (memoryAt !== applied) {
       applyEntry.reset();
+      tables.roles.reset();
       tables.counters.load();
       if (meta.counted() !== applied) tables.counters.recount();
       tables.digest.load(meta.digest());
@@ -76,6 +77,7 @@ export function openCatalog(
     } catch (thrown) {
       memoryAt = null;
       tables.placements.returnTo(0);
+      tables.pins.discard();
       if (db.isTransaction) db.exec('ROLLBACK');
       throw thrown;
     }

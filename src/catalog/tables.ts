@@ -4,8 +4,10 @@
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { type Counters, createCounters } from './counters.ts';
+import { type DeferredPuts, withDeferredPuts } from './deferred-puts.ts';
 import { createSetDigest, emptyDigest, type SetDigest } from './digest.ts';
 import { createIndexChanges, type IndexChanges } from './index-changes.ts';
+import { createMemberRoles, type MemberRoles } from './member-roles.ts';
 import { createPlacementCounts, type PlacementCounts } from './placement-counts.ts';
 import type {
   BallotRow,
@@ -32,7 +34,8 @@ import { createTable, type Row, type Table } from './table.ts';
 
 export interface Tables {
   readonly members: Table<MemberRow>;
-  readonly pins: Table<PinRow>;
+  readonly roles: MemberRoles;
+  readonly pins: DeferredPuts<PinRow>;
   readonly tombstones: Table<TombstoneRow>;
   readonly index: Table<IndexRow>;
   readonly sessions: Table<SessionRow>;
@@ -74,7 +77,7 @@ export function createTables(db: DatabaseSync): Tables {
     'INSERT INTO allocated (peer, cid) VALUES (?, ?) ON CONFLICT DO NOTHING',
   );
   const removeAllocated = db.prepare('DELETE FROM allocated WHERE peer = ? AND cid = ?');
-  const pins = table<PinRow>('pins');
+  const pins = withDeferredPuts(table<PinRow>('pins'));
   const allocate = (peer: string, cid: string): void => {
     insertAllocated.run(peer, cid);
   };
@@ -102,6 +105,7 @@ export function createTables(db: DatabaseSync): Tables {
   return {
     ...named,
     state,
+    roles: createMemberRoles(named.members),
     counters,
     placements,
     digest,

@@ -1,0 +1,53 @@
+/**
+ * Merges consecutive puts of one row within a batch. An add creates a pin and allocates it, which
+ * would otherwise write the row, its indexes and its hash twice.
+ */
+import type { Row, Table } from './table.ts';
+
+export interface DeferredPuts<R extends Row> extends Table<R> {
+  /** From now on the last put waits in memory. Only `get`, `put` and `remove` may be used. */
+  defer(): void;
+  /** Writes the waiting put, and ends the deferral. */
+  flush(): void;
+  /** Drops the waiting put, and ends the deferral. */
+  discard(): void;
+}
+
+/** The table's key must be a single column. */
+export function withDeferredPuts<R extends Row>(table: Table<R>): DeferredPuts<R> {
+  const [column = ''] = table.spec.key;
+  let isDeferring = false;
+  let waiting: { readonly row: R; readonly stored: R | null } | null = null;
+
+  function write(): void {
+    if (waiting !== null) table.put(waiting.row, waiting.stored);
+    waiting = null;
+  }
+
+  function discard(): void {
+    waiting = null;
+    isDeferring = false;
+  }
+
+  return {
+    ...table,
+    get: (key) => (waiting !== null && waiting.row[column] === key ? waiting.row : table.get(key)),
+    put: (row, old) => {
+      if (waiting?.row[column] !== row[column]) write();
+      waiting = { row, stored: waiting === null ? old : waiting.stored };
+      if (!isDeferring) write();
+    },
+    remove: (old) => {
+      write();
+      table.remove(old);
+    },
+    defer: () => {
+      isDeferring = true;
+    },
+    flush: () => {
+      write();
+      discard();
+    },
+    discard,
+  };
+}
