@@ -23,6 +23,7 @@ import { promisify } from 'node:util';
 import { AgentError, systemCode } from '../../../base/error.ts';
 import type { Semaphore } from '../../../system/semaphore.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
+import { createDirectWrites } from './direct-writes.ts';
 
 export const fdatasync: (fd: number) => Promise<void> = promisify(fdatasyncCallback);
 const fsync = promisify(fsyncCallback);
@@ -96,6 +97,7 @@ export const blockFileOf = (dir: string, key: BlockKey): string =>
 export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: string }): BlockFiles {
   const { blocks: folder, temporary } = blockFoldersOf(options.dir);
   const unsynced = new Set<string>();
+  const writeDirect = createDirectWrites();
   let serial = 0;
   rmSync(temporary, { recursive: true, force: true });
   mkdirSync(temporary, { recursive: true, mode: 0o700 });
@@ -108,7 +110,7 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
     await deps.lanes.run(async () => {
       serial += 1;
       const from = join(temporary, String(serial));
-      const fd = writeTemporary(from, bytes);
+      const fd = (await writeDirect(from, bytes)) ?? writeTemporary(from, bytes);
       try {
         await fdatasync(fd);
       } catch (thrown) {

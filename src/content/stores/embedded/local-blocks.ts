@@ -10,7 +10,8 @@ import type { BlockKey } from '../../formats/cid-text.ts';
 import { type BlockFiles, blockFileOf, blockFoldersOf, createBlockFiles } from './block-files.ts';
 import { type BlockRows, rowBytesMax } from './block-rows.ts';
 
-const diskLanesMax = 2; // of libuv's four threads; the others are the consensus log's
+/** Half of libuv's threads (cli/main.ts), so that the consensus log never waits for one. */
+const diskLanesMax = Math.ceil(Math.min(16, Number(process.env.UV_THREADPOOL_SIZE) || 4) / 2);
 const samples = 16;
 
 export interface LocalBlocks extends BlockFiles {
