@@ -16,9 +16,10 @@ process.env.UV_THREADPOOL_SIZE ??= '16';
 setFlagsFromString('--semi-space-growth-factor=1');
 
 /**
- * Re-executes an agent in place with three settings that are read only at process start:
+ * Re-executes an agent in place with four settings that are read only at process start:
  * - A fixed mmap threshold. Otherwise glibc stops returning large buffers to the system, and an
  *   agent that served a 1 GB file keeps 1 GB.
+ * - Two malloc arenas. With one for each thread, memory that one has freed is lost to the others.
  * - The compile cache beside the bundle, which saves a quarter of the start-up work.
  * - No memory protection keys, with which V8 sometimes aborts a multi-threaded process ("Check
  *   failed: jit_page.has_value()", github.com/nodejs/node/issues/64500).
@@ -32,6 +33,7 @@ function startAnew(): void {
   const compiled = { NODE_COMPILE_CACHE: cache, NODE_COMPILE_CACHE_PORTABLE: '1' };
   const settings = {
     ...(existsSync(cache) ? compiled : {}),
+    MALLOC_ARENA_MAX: '2',
     ...env,
     MALLOC_MMAP_THRESHOLD_: '131072',
   };

@@ -17,10 +17,11 @@ export function releaseProgram(data: string, id: string): Program {
 /** The environment without what main.ts set for this program. The next one sets its own. */
 export function passedEnv(): NodeJS.ProcessEnv {
   const { env } = process;
-  const { MALLOC_MMAP_THRESHOLD_, NODE_COMPILE_CACHE, ...others } = env;
+  const { MALLOC_ARENA_MAX, MALLOC_MMAP_THRESHOLD_, NODE_COMPILE_CACHE, ...others } = env;
   const isOwnCache = NODE_COMPILE_CACHE === join(dirname(ownProgram), 'cache');
   return {
     ...others,
+    ...(MALLOC_ARENA_MAX !== '2' && { MALLOC_ARENA_MAX }),
     ...(MALLOC_MMAP_THRESHOLD_ !== '131072' && { MALLOC_MMAP_THRESHOLD_ }),
     ...(!isOwnCache && { NODE_COMPILE_CACHE }),
   };
