@@ -52,6 +52,21 @@ describe('pins', () => {
     expect(ask(db, 'pins.get', { cid: c1 })).toMatchObject(now);
   });
 
+  test('a batch that changes one pin several times stores its last state, or nothing', () => {
+    const { db, run, catalog } = createBench();
+    const c2 = cidOf(2);
+    const changes = [pin(c1), allocate(c1, ['a'], 0), pin(c2), remove(c2), pin(c1, 1, 5)];
+    const refused = run({ type: 'batch', commands: [...changes, allocate(c1, ['b'], 0)] });
+    expect(refused).toMatchObject({ code: 'conflict' });
+    expect(run(remove(c1))).toMatchObject({ code: 'not-found' });
+    expect(run({ type: 'batch', commands: changes })).toMatchObject({ ok: true });
+    expect(ask(db, 'pins.getMany', { cids: [c1, c2] }).pins).toMatchObject([
+      { max: 5, allocation: { peers: ['a'] } },
+      null,
+    ]);
+    expect(catalog.digest()).toBe(catalog.recomputedDigest());
+  });
+
   test('a batch tells what its commands told', () => {
     const { run } = createBench();
     const commands = [pinPut(c1, { min: 1 }), pin(cidOf(2))];
@@ -203,6 +218,11 @@ describe('allocations', () => {
     for (const peer of ['reader', 'judge'])
       expect(run(allocate(c1, ['w', peer], 0))).toMatchObject({ code: 'bad-request' });
     expect(run(allocate(c1, ['w'], 0))).toMatchObject({ ok: true });
+    const members = [member('reader', 'worker'), member('w', 'leecher')];
+    apply(log.config({ members, voters: ['reader'], outgoing: null }));
+    run(pin(cidOf(2)));
+    expect(run(allocate(cidOf(2), ['w'], 0))).toMatchObject({ code: 'bad-request' });
+    expect(run(allocate(cidOf(2), ['reader'], 0))).toMatchObject({ ok: true });
   });
 });
 
