@@ -33,7 +33,7 @@ export const problemKinds: Readonly<Record<ErrorCode, ProblemKind>> = {
   'authority-retired': kind(403, 'Signed by a retired authority'),
   'role-not-certified': kind(403, 'The certificate does not allow it'),
   'not-found': kind(404, 'Not found'),
-  conflict: kind(409, 'The version is not the expected one'),
+  conflict: kind(409, 'It conflicts with the current state'),
   'epoch-mismatch': kind(409, 'Another epoch of the cluster'),
   'cluster-mismatch': kind(409, 'Another cluster'),
   'daemon-external': kind(409, 'The daemon is not ours to start or stop'),

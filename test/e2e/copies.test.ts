@@ -151,6 +151,7 @@ test('an add that waits for more copies than there are nodes ends with 504, and 
   const path = '/v1/content?name=file&min=4&wait=true&waitMs=1s';
   const { status, text } = await call('master-1', 'POST', path, randomBytes(100));
   expect(status).toBe(504);
-  const [, cid = ''] = /(baf\w+) is stored and pinned, but .* of its 4 copies/.exec(text) ?? [];
+  const { cid, detail } = JSON.parse(text);
+  expect(detail).toMatch(new RegExp(`${cid} is stored and pinned, but .* of its 4 copies`));
   expect(await pinOf(cluster, 'master-1', cid)).toMatchObject({ min: 4 });
 });

@@ -5,7 +5,7 @@
 import { PassThrough, Readable } from 'node:stream';
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
-import { AgentError } from '../../base/error.ts';
+import { AgentError, asAgentError } from '../../base/error.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import { importProfiles } from '../../content/formats/import-profile.ts';
@@ -25,6 +25,7 @@ import {
 } from '../fields.ts';
 import { folderArchive } from '../folder-archive.ts';
 import { carType, mediaTypeOf } from '../media-type.ts';
+import { ProblemError } from '../problem.ts';
 import { readersOf } from '../readers.ts';
 import { type Exchange, type Route, route, type Sent } from '../route.ts';
 import { pathInside, readTar } from '../tar-folder.ts';
@@ -163,7 +164,10 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     const mins = values.flatMap((one) => one?.min ?? []);
     const wait = (cid: string, i: number): Promise<void> =>
       agent.waitForCopies({ cid, min: mins[i] ?? policy.min, ...how });
-    await Promise.all(roots.map(wait));
+    await Promise.all(roots.map(wait)).catch((thrown: unknown) => {
+      const { code, message } = asAgentError(thrown);
+      throw code === 'timeout' ? new ProblemError(code, message, { cid: stored.cid }) : thrown;
+    });
   }
   reply.code(201).header('location', `/v1/pins/${stored.cid}`);
   return { given: stored.cid, ...stored, roots, name, ...policy, version, index, task };
