@@ -60,9 +60,17 @@ function isMail(text: string): boolean {
   return hasOnlyHeaders && /@/.test(headers) && (headers.match(known)?.length ?? 0) >= 3;
 }
 
+/**
+ * The line before each mail of a mailbox, in text or in UTF-8 read as Latin-1. A copy from a page
+ * or a terminal may have no-break spaces or colours in it.
+ */
+export const mailboxSeparator =
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: colours begin with ESC
+  /^(?:\x1b\[[\d;]*m)*From(?: |\xc2?\xa0)\S+[ \xa0].*\r?\n(?=[\w-]+:)/m;
+
 function typeOfText(named: string | null, text: string): string {
   if (text.trimStart().startsWith('{\\rtf')) return 'application/rtf';
-  if (/^From \S+ .*\r?\n[\w-]+:/.test(text)) return 'application/mbox';
+  if (text.search(mailboxSeparator) === 0) return 'application/mbox';
   if (named === 'application/pdf') return named;
   if (named !== null && isTextual(named) && formatOf(named) !== 'rtf') return named;
   if (/^\s*(<\?xml[^>]*>\s*)?<(!doctype html|html)\b/i.test(text)) return 'text/html';

@@ -1,6 +1,7 @@
 /** Reads a mail or a mailbox: the main headers, the body and the attachments. */
 import PostalMime, { type Address } from 'postal-mime';
 import { decodeText } from '../decode-text.ts';
+import { mailboxSeparator } from '../media-type.ts';
 import { addLine, type TextSink } from '../text-sink.ts';
 import { readHtml } from './html.ts';
 
@@ -57,7 +58,7 @@ export async function readMailbox(
 ): Promise<void> {
   // Each mail may have its own charset, so the bytes are split undecoded.
   const all = Buffer.from(sourceOf(bytes)).toString('latin1');
-  for (const mail of all.split(/^From \S+ .*\r?\n(?=[\w-]+:)/m)) {
+  for (const mail of all.split(mailboxSeparator)) {
     const unquoted = mail.replace(/^>(>*From )/gm, '$1');
     if (mail !== '') await readMail(Buffer.from(unquoted, 'latin1'), sink, readAttachment);
     sink.separate('\n\n');

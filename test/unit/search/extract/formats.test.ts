@@ -28,3 +28,15 @@ test.each([
     for (const passage of passages) expect(text).toContain(passage);
   }
 });
+
+test.each([
+  ['no-break spaces', (line: string) => line.replaceAll(' ', '\xa0')],
+  ['terminal colours', (line: string) => `\x1b[32m${line}\x1b[0m`],
+])('a mailbox with %s in its separators gives the same text', async (_, change) => {
+  const textOf = async (text: string) => {
+    const bytes = Buffer.from(text);
+    return (await extract(bytes, await mediaTypeOf('', bytes.subarray(0, 8192)))).sections;
+  };
+  const original = readFileSync(join(folder, 'py.mbox'), 'utf8');
+  expect(await textOf(original.replace(/^From .*/gm, change))).toEqual(await textOf(original));
+});
