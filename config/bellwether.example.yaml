@@ -58,6 +58,7 @@ content:
 
 index:
   enabled: true # false: this node neither indexes nor searches
+  serve: true # false: keep no search index here, and pass queries to a member that does
   engine: embedded # or opensearch, for an index that outgrows one machine; the same on all nodes
   opensearch:
     url: null # such as https://search.example.org:9200

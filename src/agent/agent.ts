@@ -273,7 +273,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       readiness: view.readiness,
     });
     const { maintenanceState } = maintenance;
-    replication = startContent(started, maintenanceState, health);
+    const mayWriteNewFormats = createRowsGate(started, folder);
+    replication = startContent(started, maintenanceState, health, mayWriteNewFormats);
     search = startSearch({
       node: started,
       config: config.index,
@@ -283,6 +284,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       clock,
       health,
       content: replication,
+      mayPack: mayWriteNewFormats,
       isPaused: () => maintenanceState.pause() !== null,
       isDraining: maintenanceState.isDraining,
       event,
@@ -353,6 +355,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     started: Node,
     maintenanceState: MaintenanceState,
     watch: HealthWatch,
+    mayWriteRows: () => Promise<boolean>,
   ): Replication {
     const made = createReplication({
       node: started,
@@ -364,7 +367,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       event,
       incarnation: started.mesh.incarnation,
       health: watch,
-      mayWriteRows: createRowsGate(started, folder),
+      mayWriteRows,
       paused: () => maintenanceState.pause() !== null,
       isDraining: maintenanceState.isDraining,
       onEngine: engineEvents(started.refusalLog, event),

@@ -7,6 +7,7 @@ import type { CommandResult, SimpleCommand } from '../wire/command.ts';
 import type { IndexWrite } from '../wire/index-write.ts';
 import { isReserved, kindOf } from '../wire/reserved-keys.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
+import { rowsInPack } from './packs.ts';
 import type { IndexRow } from './schema.ts';
 
 type Of<T extends SimpleCommand['type']> = Extract<SimpleCommand, { type: T }>;
@@ -44,6 +45,11 @@ function put(context: ApplyContext, { index: type, key, value, expectedVersion }
       return conflict(context, `${type} ${key}`, old?.version ?? 0);
     tables.index.put(row, old);
     if (old !== null) tables.changes.note(old);
+    // Only the row of a pack counts by its value.
+    if (old !== null && kindOf(type, key) === 'pack') {
+      count(context, old, -1);
+      count(context, row, 1);
+    }
   } else count(context, row, 1);
   tables.changes.note(row);
   return done(context, index);
@@ -72,6 +78,9 @@ function count({ tables: { counters } }: ApplyContext, row: IndexRow, delta: 1 |
   counters.add(`reserved.${row.type}`, delta);
   const kind = kindOf(row.type, row.key);
   if (kind !== null) counters.add(`indexing.${kind}`, delta);
+  if (kind !== 'pack') return;
+  for (const [packed, rows] of rowsInPack(row.value))
+    counters.add(`indexing.${packed}`, delta * rows);
 }
 
 /**

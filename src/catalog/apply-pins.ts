@@ -10,6 +10,7 @@
  * - A removed pin leaves a tombstone, because absence alone does not prove that a node may delete.
  */
 import type { CommandResult, SimpleCommand } from '../wire/command.ts';
+import { isPackPin } from '../wire/reserved-keys.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
 import { dropAddedMetadata } from './apply-index.ts';
 import { isOver } from './apply-operations.ts';
@@ -148,6 +149,7 @@ function count(context: ApplyContext, row: PinRow, delta: 1 | -1): void {
   const { counters, placements } = context.tables;
   placements.add(row, delta);
   counters.add('pins', delta);
+  if (isPackPin(row)) counters.add('pins_of_packs', delta);
   if (row.copies < row.copies_min) counters.add('pins_below_min', delta);
   if (row.copies < row.copies_max) counters.add('pins_below_max', delta);
   if (row.copies > row.copies_max) counters.add('pins_above_max', delta);

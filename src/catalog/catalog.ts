@@ -30,6 +30,7 @@ import { emptyDigest } from './digest.ts';
 import { dumpState, restoreState } from './dump.ts';
 import { createIdempotency } from './idempotency.ts';
 import { type CatalogLimits, catalogLimits } from './limits.ts';
+import { packPinIndex } from './packs.ts';
 import { fixUpAfterRestore } from './restore-fixup.ts';
 import { ensureSchema } from './schema.ts';
 import { createSessions } from './sessions.ts';
@@ -47,6 +48,7 @@ export function openCatalog(
   limits: CatalogLimits = catalogLimits,
 ): CheckedCatalog {
   ensureSchema(db);
+  db.exec(packPinIndex);
   const tables = createTables(db);
   const meta = createMeta(db);
   const applyEntry = createApplyEntry(db, tables, limits);

@@ -6,7 +6,8 @@
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { indexTypes } from '../wire/command.ts';
-import { indexingKinds, reservedPrefix } from '../wire/reserved-keys.ts';
+import { indexingKinds, prefixOf, reservedPrefix } from '../wire/reserved-keys.ts';
+import { isPackPinSql, rowsInPack } from './packs.ts';
 import { statement } from './query.ts';
 
 export interface Counters {
@@ -28,6 +29,7 @@ const rowsBelow = (type: string, prefix: string): string =>
 const sources: ReadonlyMap<string, string> = new Map([
   ['members', 'members'],
   ['pins', 'pins'],
+  ['pins_of_packs', `pins WHERE ${isPackPinSql}`],
   ['pins_below_min', 'pins WHERE copies < copies_min'],
   ['pins_below_max', 'pins WHERE copies < copies_max'],
   ['pins_above_max', 'pins WHERE copies > copies_max'],
@@ -90,6 +92,12 @@ export function createCounters(db: DatabaseSync): Counters {
     },
     recount: () => {
       for (const { name, total } of statement(db, countAll).all()) set(String(name), Number(total));
+      const packs = `SELECT value FROM ${rowsBelow(indexingKinds.pack, prefixOf('pack'))}`;
+      const packed = new Map<string, number>();
+      for (const { value } of statement(db, packs).iterate())
+        for (const [kind, rows] of rowsInPack(value as Uint8Array))
+          packed.set(`indexing.${kind}`, (packed.get(`indexing.${kind}`) ?? 0) + rows);
+      for (const [name, rows] of packed) set(name, (totals.get(name) ?? 0) + rows);
     },
   };
 }

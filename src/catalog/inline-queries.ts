@@ -28,6 +28,7 @@ export const inlineQueries: ReadonlySet<QueryName> = new Set([
 export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'pins.getMany',
   'pins.changed',
+  'pins.packs',
   'index.list',
   'allocations.forPeer',
   'allocations.count',

@@ -34,6 +34,7 @@ import {
   pinsGet,
   pinsGetMany,
   pinsList,
+  pinsPacks,
   tombstonesGet,
   tombstonesList,
 } from './query-pins.ts';
@@ -48,6 +49,7 @@ import { ballotsGet, ballotsList, membersList, stats, takeoversList } from './qu
 const table = {
   'members.list': membersList,
   'pins.list': pinsList,
+  'pins.packs': pinsPacks,
   'pins.grouped': pinsGrouped,
   'pins.get': pinsGet,
   'pins.getMany': pinsGetMany,

@@ -118,11 +118,10 @@ export const indexCounts = defineQuery(
     ) as Record<(typeof indexTypes)[number], number>,
 );
 
-/** Rows per kind that indexing has written. */
-export const indexingCounts = defineQuery(
-  z.object({}),
-  (db) =>
-    Object.fromEntries(
-      Object.keys(indexingKinds).map((kind) => [kind, counter(db, `indexing.${kind}`)]),
-    ) as Record<IndexingKind, number>,
-);
+/** Rows per kind that indexing has written, with those in packs, and the pins of packs. */
+export const indexingCounts = defineQuery(z.object({}), (db) => ({
+  ...(Object.fromEntries(
+    Object.keys(indexingKinds).map((kind) => [kind, counter(db, `indexing.${kind}`)]),
+  ) as Record<IndexingKind, number>),
+  packPins: counter(db, 'pins_of_packs'),
+}));

@@ -6,6 +6,7 @@ import {
   monitoringRowNames,
   monitoringRowOf,
 } from '../wire/monitoring-rows.ts';
+import { isPackPin } from '../wire/reserved-keys.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 import { type IndexRecord, indexGet } from './query-index.ts';
 import type { PinRow } from './schema.ts';
@@ -37,6 +38,7 @@ export interface PinGroup {
   readonly peers: readonly PeerId[];
   readonly min: number;
   readonly max: number;
+  /** Without those of packs, whose bytes count all the same. */
   readonly pins: number;
   /** The sum of the known sizes. */
   readonly bytes: number;
@@ -51,11 +53,11 @@ export interface PinGroupPage {
 export const pinsGrouped = defineQuery(
   z.object({ after: pageArgs.after, limit: z.int().min(1).max(20_000).default(5000) }),
   (db, { after, limit }): PinGroupPage => {
-    const sql = `SELECT cid, peers, copies_min, copies_max, bytes FROM pins
+    const sql = `SELECT cid, name, peers, copies_min, copies_max, bytes FROM pins
       WHERE cid > ? ORDER BY cid LIMIT ?`;
     const groups = new Map<string, PinGroup & { pins: number; bytes: number }>();
     const rows = statement(db, sql).all(after ?? '', limit) as unknown as PinRow[];
-    for (const { cid, peers, copies_min: min, copies_max: max, bytes } of rows) {
+    for (const { cid, name, peers, copies_min: min, copies_max: max, bytes } of rows) {
       const key = `${min} ${max} ${peers}`;
       const group = groups.get(key) ?? {
         cid,
@@ -65,7 +67,7 @@ export const pinsGrouped = defineQuery(
         pins: 0,
         bytes: 0,
       };
-      group.pins += 1;
+      group.pins += Number(!isPackPin({ name }));
       group.bytes += bytes ?? 0;
       groups.set(key, group);
     }

@@ -2,6 +2,7 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
+import { isPackPinSql } from './packs.ts';
 import { defineQuery, pageArgs, pageLimitMax, pageOf, statement } from './query.ts';
 import type { PinRow } from './schema.ts';
 
@@ -90,6 +91,28 @@ export const pinsList = defineQuery(
       db,
       `SELECT * FROM pins WHERE cid > ? ${condition} ORDER BY cid LIMIT ?`,
       { args: [after ?? ''], limit, item: pinRecord, keyOf: (pin) => pin.cid },
+    );
+    return { pins: items, next };
+  },
+);
+
+/** The pins of packs by name and CID; with `name`, only those of one source. */
+export const pinsPacks = defineQuery(
+  z.object({ ...pageArgs, name: z.string().max(512).nullable().default(null) }),
+  (db, { after, limit, name }) => {
+    const space = after?.indexOf(' ') ?? 0;
+    const from =
+      after === null ? [name ?? '', ''] : [after.slice(space + 1), after.slice(0, space)];
+    const { items, next } = pageOf(
+      db,
+      `SELECT * FROM pins INDEXED BY pins_of_packs
+       WHERE (name, cid) > (?, ?) AND name <= ? AND ${isPackPinSql} ORDER BY name, cid LIMIT ?`,
+      {
+        args: [...from, name ?? above('')],
+        limit,
+        item: pinRecord,
+        keyOf: (pin) => `${pin.cid} ${pin.name}`,
+      },
     );
     return { pins: items, next };
   },

@@ -21,12 +21,18 @@ const placementOf = (row: Record<string, unknown>): Placement => ({
   max: Number(row.copies_max),
 });
 
-function* placementsOf(db: DatabaseSync): Generator<Placement & { pins: number }> {
-  for (const row of statement(db, 'SELECT * FROM placements').iterate())
-    yield { ...placementOf(row), pins: Number(row.pins) };
+/** `packs` of the `pins` belong to packs. */
+function* placementsOf(db: DatabaseSync): Generator<Placement & { pins: number; packs: number }> {
+  const sql = `SELECT placements.*, packs.pins AS packs
+    FROM placements LEFT JOIN pack_placements AS packs USING (peers, copies_min, copies_max)`;
+  for (const row of statement(db, sql).iterate())
+    yield { ...placementOf(row), pins: Number(row.pins), packs: Number(row.packs ?? 0) };
 }
 
-/** Numbers of pins, as their placements and the holders' states let one expect. */
+/**
+ * Numbers of pins, as their placements and the holders' states let one expect. The first four are
+ * shown to users, and leave out the pins of packs.
+ */
 export interface Survey {
   pins: number;
   short: number;
@@ -44,13 +50,14 @@ export const placementsSurvey = defineQuery(
     const counts = { pins: 0, short: 0, checking: 0, aboveMax: 0, unsettled: 0 };
     let leastStanding: number | null = null;
     for (const placement of placementsOf(db)) {
-      const { pins, peers, min, max } = placement;
+      const { peers, min, max } = placement;
+      const pins = placement.pins - placement.packs;
       const state = expectedStateOf(placement, holders);
       counts.pins += pins;
       if (state !== 'placed') counts[state] += pins;
       if (peers.length > max) counts.aboveMax += pins;
       if (!isUnsettled(placement, holders)) continue;
-      counts.unsettled += pins;
+      counts.unsettled += placement.pins;
       const standing = standingOf(placement, holders);
       if (standing < min) leastStanding = Math.min(standing, leastStanding ?? standing);
     }

@@ -19,6 +19,10 @@ export interface CatalogStats {
   readonly counts: Readonly<Record<string, number>>;
 }
 
+/** The pins that users have made, which those of search's packs are not. */
+export const usersPinsIn = ({ counts }: Pick<CatalogStats, 'counts'>): number =>
+  (counts.pins ?? 0) - (counts.pins_of_packs ?? 0);
+
 /** Every member, by peer id; a cluster has at most 1000. */
 export const membersList = defineQuery(z.object({}), (db) => ({
   members: statement(db, 'SELECT * FROM members ORDER BY peer')

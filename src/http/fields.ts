@@ -2,6 +2,7 @@
  * Request fields that several routes share: CIDs, versions for compare-and-set, timeouts, cursors
  * and freshness. An invalid value is refused with the field's name.
  */
+
 import { hash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -11,6 +12,7 @@ import { AgentError, errorText } from '../base/error.ts';
 import { parseDuration } from '../base/units.ts';
 import { pinnableCid } from '../content/formats/cid-text.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
+import { isPackPin, prefixOf } from '../wire/reserved-keys.ts';
 import { cidOf } from './cid-reference.ts';
 import { ProblemError } from './problem.ts';
 import { wrongField } from './validation.ts';
@@ -21,7 +23,13 @@ const timeoutMsMax = 60_000;
 /** A CID in any form that `cidOf` takes; a gateway URL can be long. */
 export const cidField = z.string().min(1).max(2048);
 
-export const pinName = z.string().max(512);
+export const pinName = z
+  .string()
+  .max(512)
+  .refine(
+    (name) => !isPackPin({ name }),
+    `Names that begin with ${prefixOf('pack')} are reserved for the agents`,
+  );
 
 /** The CID, if the nodes can hold its content; throws `bad-request`. */
 export function contentCidOf(text: string): CidText {

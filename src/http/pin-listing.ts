@@ -4,6 +4,7 @@ import type { Agent } from '../agent/api.ts';
 import { AgentError } from '../base/error.ts';
 import { showGiven } from '../catalog/given-cid.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
+import { isPackPin } from '../wire/reserved-keys.ts';
 
 export type ShownPin = PinReport & { readonly given: string };
 
@@ -46,6 +47,7 @@ function hasLabel({ labels }: ShownPin, label: string): boolean {
 }
 
 const matches = (pin: ShownPin, { state, name, label = [], node }: PinFilter): boolean =>
+  !isPackPin(pin) &&
   (state === undefined || hasState(pin, state)) &&
   (name === undefined || pin.name.toLowerCase().includes(name.toLowerCase())) &&
   [label].flat().every((each) => hasLabel(pin, each)) &&
@@ -56,7 +58,7 @@ export async function listPins(
   agent: Pick<Agent, 'pins'>,
   { after, limit, ...filter }: PinFilter & { after?: string | undefined; limit: number },
 ): Promise<{ pins: ShownPin[]; next: string | null }> {
-  const size = Object.keys(filter).length === 0 ? limit : scannedPageSize;
+  let size = Object.keys(filter).length === 0 ? limit : scannedPageSize;
   const pins: ShownPin[] = [];
   let next = after ?? null;
   for (let pages = 0; pages < scannedPagesMax; pages++) {
@@ -64,6 +66,8 @@ export async function listPins(
     pins.push(...page.pins.map(showGiven).filter((pin) => matches(pin, filter)));
     next = pins.length > limit ? (pins[limit - 1]?.cid ?? null) : page.next;
     if (next === null || pins.length >= limit) break;
+    // The page had pins of packs. Larger ones reach the end of a long run of them.
+    size = Math.max(size, Math.min(scannedPageSize, 2 * size));
   }
   return { pins: pins.slice(0, limit), next };
 }

@@ -16,6 +16,7 @@ import type { IndexedResult } from '../store/api.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
+import { isPackPin } from '../wire/reserved-keys.ts';
 import {
   type AssumedMember,
   createGroupPlanner,
@@ -140,7 +141,8 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       const { value } = await stores.catalog.query('pins.getMany', { cids });
       for (const [i, pin] of value.pins.entries()) {
         if (pin === null) continue;
-        const group = { ...pin, peers: pin.allocation.peers, pins: 1, bytes: pin.bytes ?? 0 };
+        const pins = Number(!isPackPin(pin));
+        const group = { ...pin, peers: pin.allocation.peers, pins, bytes: pin.bytes ?? 0 };
         tally(sums, group, plan(group), -1);
         tally(sums, group, plan(group, page.pins[i]?.peers), 1);
         if (i % gapsPerTurn === 0) await nextTurn();

@@ -1,5 +1,6 @@
 /** The interface of search: queries on this node's copy, and the state of indexing. */
 import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import type { PageRange, RowPage } from './packs/pack-reader.ts';
 
 export const searchModes = ['hybrid', 'text', 'semantic'] as const;
 export type SearchMode = (typeof searchModes)[number];
@@ -187,6 +188,8 @@ export interface SearchApi {
   path(query: PathQuery, options: ReadOptions): Promise<Answer<Path>>;
   /** null on a node that keeps no search index. */
   totals(): Promise<IndexTotals | null>;
+  /** Adds the rows in packs to a page of the catalog, if this node serves search. */
+  withPacked(page: RowPage, range: PageRange): Promise<RowPage>;
   status(): Promise<IndexingStatus>;
   problems(limit: number): Promise<IndexingProblems>;
 }

@@ -14,6 +14,8 @@ export interface EngineAnswer<T> {
   readonly appliedIndex: LogIndex;
   /** How long ago the index was as new as the catalog: 0 if it is now, and null if it never was. */
   readonly behindMs: Ms | null;
+  /** Says which stored results the index lacks because they cannot be read, or is null. */
+  readonly missing: string | null;
 }
 
 export interface Engine<Queries> {

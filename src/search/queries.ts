@@ -46,7 +46,7 @@ export function createQueries(deps: QueriesDeps): Queries {
     const staleMs = isLocal ? replica.staleMs() : 0;
     // A local read prefers an incomplete answer to none.
     const waitMs = isLocal ? timeoutMs / 2 : timeoutMs;
-    const { behindMs, ...answer } = await withDeadline(timeoutMs, engine.name, (signal) =>
+    const { behindMs, missing, ...answer } = await withDeadline(timeoutMs, engine.name, (signal) =>
       engine.ask({ waitMs, signal }, query),
     );
     const lag = `${engine.name} is still catching up`;
@@ -54,7 +54,7 @@ export function createQueries(deps: QueriesDeps): Queries {
     return {
       ...answer,
       staleMs: staleMs === null || behindMs === null ? null : staleMs + behindMs,
-      notice: behindMs === 0 ? null : `${lag}, so results may be missing`,
+      notice: behindMs === 0 ? missing : `${lag}, so results may be missing`,
     };
   }
 
@@ -82,13 +82,14 @@ export function createQueries(deps: QueriesDeps): Queries {
 
   async function totals(): Promise<IndexTotals> {
     const how = { waitMs: totalsWaitMs, signal: new AbortController().signal };
-    const [{ value }, others] = await Promise.all([
+    const [{ value, missing }, others] = await Promise.all([
       local.ask(how, (index) => index.totals()),
       remote?.collections().catch(errorText) ?? [],
     ]);
-    if (typeof others !== 'string')
-      return { ...value, collections: [...others, ...value.collections] };
-    return { ...value, notice: [value.notice, others].filter(Boolean).join('. ') };
+    const hasFailed = typeof others === 'string';
+    const notice = [value.notice, missing, hasFailed && others].filter(Boolean).join('. ');
+    const collections = [...(hasFailed ? [] : others), ...value.collections];
+    return { ...value, collections, ...(notice && { notice }) };
   }
 
   return {

@@ -4,9 +4,9 @@
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Ms, PeerId } from '../base/brand.ts';
+import type { Ms, PeerId, Term } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
-import { asAgentError, type ErrorCode } from '../base/error.ts';
+import { asAgentError } from '../base/error.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { IndexConfig } from '../node/config/search-schema.ts';
 import type { Node } from '../node/node.ts';
@@ -21,15 +21,20 @@ import {
 } from '../wire/indexer-message.ts';
 import type { Role } from '../wire/member.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
+import { searchRequest } from '../wire/search-message.ts';
 import type { Problem, SearchApi } from './api.ts';
 import { createEmbedder } from './embed/embedder.ts';
 import { createExtractor } from './extract/extractor.ts';
 import { createDiskRoom, largestDatabaseIn, type MemberDisk } from './jobs/disk-room.ts';
-import { createIndexer, type IndexerDeps } from './jobs/indexer.ts';
+import { createIndexer, type IndexerDeps, passingCodes } from './jobs/indexer.ts';
+import { createPackUpkeep, type PackUpkeepDeps } from './jobs/pack-upkeep.ts';
 import { createRowReader } from './jobs/row-reader.ts';
 import { createScheduler } from './jobs/scheduler.ts';
 import { createLocalIndex } from './local/local-index.ts';
 import { createRemoteIndex } from './opensearch/remote-index.ts';
+import { createPackLoader, createPackReader } from './packs/pack-reader.ts';
+import { createPackStore, type PackContent } from './packs/pack-store.ts';
+import { answerPassed, createPassedQueries } from './passed-queries.ts';
 import { cidIn, indexerVersion, type Row } from './plan/rows.ts';
 import { createQueries } from './queries.ts';
 
@@ -42,7 +47,9 @@ export interface SearchDeps {
   readonly reserveBytes: number;
   readonly clock: Clock;
   readonly health: Pick<HealthWatch, 'of'>;
-  readonly content: IndexerDeps['content'];
+  readonly content: IndexerDeps['content'] & PackContent & PackUpkeepDeps['copies'];
+  /** Whether every member can read packs, and none can be rolled back to a release that can't. */
+  readonly mayPack: () => Promise<boolean>;
   readonly isPaused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
   readonly event: EmitEvent;
@@ -57,8 +64,7 @@ export interface Search extends SearchApi {
 
 const askTimeoutMs: Ms = 2000;
 const proposeTimeoutMs: Ms = 10_000;
-/** These come with an election or a stop, and the next round repeats the work. */
-const passing = new Set<ErrorCode>(['not-leader', 'no-quorum', 'outcome-unknown', 'stopped']);
+const upkeepEveryMs: Ms = 5000;
 
 /** With OpenSearch, a node's own index has only the users' vectors and the graph. */
 const folders = { embedded: 'search', opensearch: 'search-rows' } as const;
@@ -76,17 +82,23 @@ export function startSearch(deps: SearchDeps): Search {
     replica.proposer.propose(command, { idempotency: null, timeoutMs: proposeTimeoutMs });
   const whyOff = (): string | null => {
     if (!config.enabled) return 'index.enabled is false';
-    return node.certificate().role === 'witness' ? 'a witness keeps no search index' : null;
+    if (node.certificate().role === 'witness') return 'a witness keeps no search index';
+    return config.serve ? null : 'index.serve is false';
   };
+  const stopping = new AbortController();
+  const packStore = createPackStore(deps.content, stopping.signal);
+  const packs = createPackReader(reader, createPackLoader(packStore.read));
   const { epoch } = node.member;
   const hasFiles = config.engine === 'embedded';
-  const unused = join(deps.dataDir, hasFiles ? folders.opensearch : folders.embedded);
-  rm(unused, { recursive: true, force: true }).catch((error: unknown) =>
-    deps.onFailure("the other engine's search index was not deleted", error),
-  );
+  for (const [engine, folder] of Object.entries(folders))
+    if (engine !== config.engine || !config.serve)
+      rm(join(deps.dataDir, folder), { recursive: true, force: true }).catch((error: unknown) =>
+        deps.onFailure('a search index that is not used any more was not deleted', error),
+      );
   const local = createLocalIndex({
     location: { dir: join(deps.dataDir, folders[config.engine]), epoch, hasFiles },
     catalog: stores.catalog,
+    readPack: packStore.read,
     isKept: () => whyOff() === null,
     onFailure: (error) => deps.onFailure('the search index did not catch up', error),
   });
@@ -96,16 +108,18 @@ export function startSearch(deps: SearchDeps): Search {
         settings: { ...config.opensearch, epoch },
         catalog: stores.catalog,
         actingTerm: () => replica.mayAct()?.term ?? null,
+        readPack: packStore.read,
         searches: () => whyOff() === null,
         onFailure: (error) => deps.onFailure('indexing waits for OpenSearch', error),
       });
 
-  const ownAnswer = (): IndexerAnswer => ({
+  const ownAnswer = async (): Promise<IndexerAnswer> => ({
     model: embedder.isUsable() ? embedder.model : null,
     indexer: indexerVersion,
+    packs: await deps.mayPack(),
   });
   if (config.enabled)
-    node.peers.serve(indexerRequest, 'member', async () => encodeNodeMessage(ownAnswer()));
+    node.peers.serve(indexerRequest, 'member', async () => encodeNodeMessage(await ownAnswer()));
 
   const isUp = (peer: PeerId): boolean => !['failed', 'left'].includes(deps.health.of(peer).state);
   const members = () => node.directory.configuration().members;
@@ -126,10 +140,11 @@ export function startSearch(deps: SearchDeps): Search {
     nowMs: () => performance.now(),
   });
   const whyWaiting = async (): Promise<string | null> => remote?.problem() ?? room.whyWaiting();
+  const actingTerm = (): Term | null => (deps.isPaused() ? null : (replica.mayAct()?.term ?? null));
   const schedule = createScheduler({
     reader,
     model: embedder.model,
-    actingTerm: () => (deps.isPaused() ? null : (replica.mayAct()?.term ?? null)),
+    actingTerm,
     appliedIndex: stores.catalog.appliedIndex,
     changedIndex: stores.catalog.changedIndex,
     mustWait: async () => (await whyWaiting()) !== null,
@@ -155,19 +170,27 @@ export function startSearch(deps: SearchDeps): Search {
     wallMs,
     propose,
     room,
+    packs,
+    packStore,
+    mayPack: deps.mayPack,
     content: deps.content,
     isPaused: deps.isPaused,
     onChange: () => working.trigger(),
     onGaveUp: (cid, detail) => deps.event('indexing-failed', { cid, detail }),
   });
 
-  const loopOf = (what: string, round: () => Promise<unknown>): ReconcileLoop =>
+  const loopOf = (
+    what: string,
+    round: () => Promise<unknown>,
+    periodMs: Ms = 1000,
+  ): ReconcileLoop =>
     createReconcileLoop({
-      periodMs: 1000,
+      periodMs,
       gatherMs: 20,
       apartMs: 150,
       run: () => round().then(() => 0),
-      onFailure: (error) => passing.has(asAgentError(error).code) || deps.onFailure(what, error),
+      onFailure: (error) =>
+        passingCodes.has(asAgentError(error).code) || deps.onFailure(what, error),
     });
   const scheduling: ReconcileLoop = loopOf('indexing jobs were not assigned', async () => {
     if (await schedule()) scheduling.trigger();
@@ -175,6 +198,13 @@ export function startSearch(deps: SearchDeps): Search {
   const working = loopOf('indexing jobs were not started', async () => {
     if (indexes(node.certificate().role)) await indexer.round();
   });
+  const nowMs = (): Ms => performance.now();
+  const keepPacks = createPackUpkeep({ reader, copies: deps.content, actingTerm, nowMs, propose });
+  const upkeep: ReconcileLoop = loopOf(
+    'the stored results were not checked',
+    async () => (await keepPacks()) && upkeep.trigger(),
+    upkeepEveryMs,
+  );
   const onApplied = (): void => {
     scheduling.trigger();
     working.trigger();
@@ -186,6 +216,7 @@ export function startSearch(deps: SearchDeps): Search {
   });
   // A leader schedules even with indexing off, since other members may have it on.
   scheduling.start();
+  upkeep.start();
   if (config.enabled) working.start();
 
   const problemOf = ({ key, value }: Row<'failed' | 'queue' | 'embed'>): Problem[] =>
@@ -193,8 +224,22 @@ export function startSearch(deps: SearchDeps): Search {
       ? []
       : [{ cid: cidIn(key), path: 'path' in value ? value.path : '', error: value.error }];
 
+  const own = createQueries({ replica, reader, local, remote, embedder, whyOff });
+  node.peers.serve(searchRequest, 'member', (_, body) => answerPassed(own, body));
+  const passed = createPassedQueries({
+    candidates: () =>
+      members().filter(({ peerId, role }) => peerId !== self && role !== 'witness' && isUp(peerId)),
+    request: (peer, body, timeoutMs) => node.mesh.request(peer, searchRequest, body, { timeoutMs }),
+  });
+
   return {
-    ...createQueries({ replica, reader, local, remote, embedder, whyOff }),
+    ...own,
+    ...(config.enabled && !config.serve && passed),
+    withPacked: async (page, range) => {
+      if (whyOff() !== null || (await reader.counts()).pack === 0) return page;
+      const { entries, next } = await packs.complete(page, range);
+      return { entries: entries.map(({ pack: _, ...row }) => row), next };
+    },
     isEnabled: config.enabled,
     status: async () => {
       const { queue, embed, job, pin, file, failed, textless } = await reader.counts();
@@ -222,7 +267,8 @@ export function startSearch(deps: SearchDeps): Search {
     },
     onApplied,
     stop: async () => {
-      const parts = [scheduling, working, indexer, extractor, embedder, local, remote];
+      stopping.abort();
+      const parts = [scheduling, upkeep, working, indexer, extractor, embedder, local, remote];
       await Promise.all(parts.map((part) => part?.stop()));
     },
   };

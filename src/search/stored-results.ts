@@ -1,20 +1,25 @@
 /** Reads the pins and what indexing has stored for them, for an engine that keeps its own copy. */
 import { DatabaseSync } from 'node:sqlite';
 import type { CidText, LogIndex } from '../base/brand.ts';
+import { asAgentError, errorText } from '../base/error.ts';
+import { queries } from '../catalog/queries.ts';
 import { statement } from '../catalog/query.ts';
 import { indexGet } from '../catalog/query-index.ts';
 import { type PinRecord, pinsChanged, pinsGet, pinsList } from '../catalog/query-pins.ts';
-import { type IndexingKind, indexingKinds, prefixOf } from '../wire/reserved-keys.ts';
-import { above, cidIn, keyOf, type ResultKind, type Values } from './plan/rows.ts';
+import { type IndexingKind, indexingKinds, isPackPin } from '../wire/reserved-keys.ts';
+import { packsOf } from './jobs/pin-packs.ts';
+import { createRowReader } from './jobs/row-reader.ts';
+import { createPackLoader, createPackReader, listDerived } from './packs/pack-reader.ts';
+import type { ReadPack } from './packs/pack-store.ts';
+import { above, cidIn, idOf, keyOf, type ResultKind, type Row } from './plan/rows.ts';
 
-export interface ResultName {
-  /** See `idOf`. */
-  readonly id: string;
-  /** It differs whenever the value does. */
-  readonly version: LogIndex;
-}
+export type ResultRow<Kind extends ResultKind> = Row<Kind> & {
+  /** The pack that holds it, if it is not in the catalog. */
+  readonly pack?: CidText;
+};
 
 export interface StoredResults {
+  /** null for the pin of a pack. */
   pin(cid: CidText): PinRecord | null;
   /** The next pins, in the order of their CIDs. */
   pinsAfter(after: CidText | null, limit: number): { cids: CidText[]; next: CidText | null };
@@ -22,9 +27,17 @@ export interface StoredResults {
   pinsChanged(index: LogIndex): Iterable<CidText[]>;
   /** Pins whose results may have changed above this log index. It reads a row of every pin. */
   resultsChanged(index: LogIndex): Iterable<CidText[]>;
-  /** In the order of their ids. */
-  list(kind: ResultKind, cid: CidText): AsyncIterable<ResultName>;
-  read<Kind extends ResultKind>(kind: Kind, id: string): Promise<Values[Kind] | null>;
+  packs(cid: CidText): Promise<Row<'pack'>[]>;
+  /** In the order of their keys, without the rows of the `skipped` packs and of unreadable ones. */
+  list<Kind extends ResultKind>(
+    kind: Kind,
+    cid: CidText,
+    skipped: ReadonlySet<CidText>,
+  ): AsyncIterable<ResultRow<Kind>>;
+  /** The media type of a pin that is one file, or null. */
+  mediaTypeOf(cid: CidText, packs: readonly Row<'pack'>[]): string | null;
+  /** The pins with a pack that `list` could not read, with the cause. */
+  readonly unread: ReadonlyMap<CidText, string>;
   close(): void;
 }
 
@@ -32,17 +45,24 @@ const limit = 500;
 /** A job changes one of these with every commit of results. */
 const jobKinds = ['pin', 'job', 'queue', 'embed'] as const;
 
-export function openStoredResults(catalogPath: string): StoredResults {
+export function openStoredResults(catalogPath: string, readPack: ReadPack): StoredResults {
   const db = new DatabaseSync(catalogPath, { readOnly: true, timeout: 10_000 });
+  const reader = createRowReader({
+    query: async (name, args) => ({ value: queries[name](db, args), appliedIndex: 0 }),
+    appliedIndex: () => 0,
+  });
+  const load = createPackLoader(readPack);
+  const unread = new Map<CidText, string>();
+  const unreadPacks = new Set<CidText>();
 
   /** Each page is its own read, since a long one would keep the catalog's WAL from being cut. */
-  function* pagesOf(kind: IndexingKind, below: string) {
+  function* pagesOf(kind: IndexingKind) {
     const page = statement(
       db,
       `SELECT key, version FROM index_rows WHERE type = ? AND key > ? AND key < ?
        ORDER BY key LIMIT ${limit}`,
     );
-    const prefix = keyOf(kind, below);
+    const prefix = keyOf(kind, '');
     for (let after: string | undefined = prefix; after !== undefined; ) {
       const rows = page.all(indexingKinds[kind], after, above(prefix)) as {
         key: string;
@@ -53,7 +73,10 @@ export function openStoredResults(catalogPath: string): StoredResults {
     }
   }
 
-  const pin = (cid: CidText): PinRecord | null => pinsGet(db, { cid });
+  function pin(cid: CidText): PinRecord | null {
+    const found = pinsGet(db, { cid });
+    return found !== null && isPackPin(found) ? null : found;
+  }
 
   return {
     pin,
@@ -78,18 +101,37 @@ export function openStoredResults(catalogPath: string): StoredResults {
     },
     *resultsChanged(index) {
       for (const kind of jobKinds)
-        for (const rows of pagesOf(kind, ''))
+        for (const rows of pagesOf(kind))
           yield rows.filter(({ version }) => version > index).map(({ key }) => cidIn(key));
     },
-    async *list(kind, cid) {
-      for (const rows of pagesOf(kind, `${cid}/`))
-        for (const { key, version } of rows)
-          yield { id: key.slice(prefixOf(kind).length), version };
+    packs: (cid) => packsOf(reader, cid),
+    async *list<Kind extends ResultKind>(kind: Kind, cid: CidText, skipped: ReadonlySet<CidText>) {
+      const packs = createPackReader(reader, async (pack) => {
+        if (skipped.has(pack) || unreadPacks.has(pack)) return [];
+        return load(pack).catch((thrown: unknown) => {
+          if (asAgentError(thrown).code === 'stopped') throw thrown;
+          unreadPacks.add(pack);
+          unread.set(cid, errorText(thrown));
+          return [];
+        });
+      });
+      let after: string | null = null;
+      do {
+        const page: { entries: ResultRow<Kind>[]; next: string | null } = await listDerived(
+          { reader, packs },
+          kind,
+          { below: `${cid}/`, after, limit },
+        );
+        yield* page.entries;
+        after = page.next;
+      } while (after !== null);
     },
-    read: async <Kind extends ResultKind>(kind: Kind, id: string) => {
-      const row = indexGet(db, { index: indexingKinds[kind], key: keyOf(kind, id) });
-      return (row?.value ?? null) as Values[Kind] | null;
+    mediaTypeOf: (cid, packs) => {
+      const first = indexGet(db, { index: indexingKinds.file, key: keyOf('file', idOf(cid, 0)) });
+      if (first?.value.path === '') return String(first.value.mediaType);
+      return packs.find(({ value }) => value.mediaType)?.value.mediaType ?? null;
     },
+    unread,
     close: () => db.close(),
   };
 }

@@ -26,6 +26,8 @@ export const indexingKinds = {
   job: 'content_metadata',
   /** A pin that has, or is getting, derived rows. */
   pin: 'content_metadata',
+  /** Content that holds derived rows of a pin in place of the log. */
+  pack: 'content_metadata',
   file: 'content_metadata',
   failed: 'content_metadata',
   /** A file that has not failed, but gave no text. */
@@ -36,9 +38,17 @@ export const indexingKinds = {
 } as const satisfies Record<string, IndexType>;
 export type IndexingKind = keyof typeof indexingKinds;
 
+/** The kinds of rows that packs hold, in the order of their keys. */
+export const packedKinds = ['edge', 'file', 'text', 'vector'] as const;
+export type PackedKind = (typeof packedKinds)[number];
+
 export const isReserved = (key: string): boolean => key.startsWith(reservedPrefix);
 
 export const prefixOf = (kind: IndexingKind): string => `${reservedPrefix}${kind}/`;
+
+/** The pin of a pack is replicated like any other, but users neither see nor count it. */
+export const isPackPin = ({ name }: { readonly name: string }): boolean =>
+  name.startsWith(prefixOf('pack'));
 
 /** The kind of a row that indexing wrote; null for any other row. */
 export function kindOf(type: string, key: string): IndexingKind | null {

@@ -74,7 +74,7 @@ afterAll(() => Promise.all([cluster.stop(), server.remove()]));
 
 test('a change of the engine builds the index from the stored results, and deletes the local one', async () => {
   notes = await add('notes', {
-    'cats.md': '# Cats\n\nKittens purr and chase mice. See [bread](food.html).',
+    'cats.md': `# Cats\n\n${'Kittens purr and chase mice. '.repeat(20)}See [bread](food.html).`,
     'food.html': '<h1>Baking</h1><p>Knead the dough, and put it in a hot oven.</p>',
   });
   await untilIndexed(2);

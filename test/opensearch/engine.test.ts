@@ -7,12 +7,13 @@ import { createClient } from '../../src/search/opensearch/client.ts';
 import type { Document } from '../../src/search/opensearch/documents.ts';
 import { createEngine } from '../../src/search/opensearch/engine.ts';
 import { createIndexApi, indexNameOf } from '../../src/search/opensearch/index-api.ts';
-import { putRow } from '../../src/search/plan/rows.ts';
+import { putRow, removeRow } from '../../src/search/plan/rows.ts';
 import type { SimpleCommand } from '../../src/wire/command.ts';
 import {
   chunk,
   createCatalogFile,
   file,
+  inPacks,
   named,
   withDefaults,
 } from '../search-conformance/fixture.ts';
@@ -26,13 +27,13 @@ beforeAll(server.start);
 afterAll(server.remove);
 
 function setUp() {
-  const { catalogPath, catalog, apply } = createCatalogFile();
+  const { catalogPath, catalog, apply, packs } = createCatalogFile();
   const { opensearch } = indexSchema.parse({ opensearch: { url: server.url, replicas: 0 } });
   const settings = { ...opensearch, epoch: randomBytes(16).toString('hex') };
   const name = indexNameOf(settings);
   const client = createClient(settings);
   const { signal } = new AbortController();
-  const engine = { ...createEngine(client, settings), signal };
+  const engine = { ...createEngine(client, settings, packs.read), signal };
   let backlog = createBacklog(0);
   const deleteIndex = () => server.call('DELETE', `/${name}-data`);
   onTestFinished(async () => {
@@ -49,6 +50,8 @@ function setUp() {
 
   return {
     name,
+    packs,
+    compare: (cid: string) => engine.compare(catalogPath, [cid], catalog.appliedIndex()),
     apply,
     sync,
     deleteIndex,
@@ -65,7 +68,7 @@ function setUp() {
     },
     audit: async () => {
       let after: string | null = null;
-      do after = await engine.audit(catalogPath, after, catalog.appliedIndex());
+      do after = (await engine.audit(catalogPath, after, catalog.appliedIndex())).value;
       while (after !== null);
     },
     /** The sequence number of each document's last write. */
@@ -92,6 +95,8 @@ describe('conformance', () => {
   testQueries(setUp);
   testRealFiles(setUp);
 });
+
+describe('conformance with results in packs', () => testQueries(inPacks(setUp)));
 
 const c1 = cidOf(1);
 const c2 = cidOf(2);
@@ -194,4 +199,29 @@ test('a refused write is reported with its cause, and is made once it is allowed
   await server.call('PUT', `/${name}/_settings`, { 'index.blocks.write': false });
   await sync();
   expect((await files('walrus')).hits).toHaveLength(1);
+});
+
+test('a pack is read once, and one that cannot be read holds up nothing else', async () => {
+  const { write, packs, audit, compare, written, files } = setUp();
+  const rows = file(c1, 0, 'a.txt', 'text/plain', 'walrus');
+  await write(named(c1, 'notes'), ...rows);
+  const moved = await packs.packed(rows);
+  const [pack = ''] = packs.stored.keys();
+  packs.away.add(pack);
+  const removals = [
+    removeRow('file', `$bw/file/${c1}/000000`),
+    removeRow('text', `$bw/text/${c1}/000000/000000`),
+  ];
+  await write(...moved, ...removals, ...(await packs.packed(pinned(c2, 'narwhal'))));
+  expect((await files('walrus narwhal')).hits).toHaveLength(2);
+  expect((await compare(c1)).unread).toEqual([[c1, `no node has ${pack}`]]);
+  packs.away.clear();
+  expect((await compare(c1)).unread).toEqual([]);
+  const before = await written();
+  expect(Object.keys(before)).toHaveLength(7);
+  packs.reads.length = 0;
+  await audit();
+  expect([packs.reads, await written()]).toEqual([[], before]);
+  await write(removeRow('pack', `$bw/pack/${c1}/${pack}`));
+  expect((await files('walrus')).hits).toEqual([]);
 });

@@ -1,17 +1,77 @@
 /** What the conformance suite needs of an engine, and the real catalog file that it follows. */
+import { hash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { onTestFinished } from 'vitest';
+import { present } from '../../src/base/assert.ts';
+import { AgentError } from '../../src/base/error.ts';
 import { openCatalog } from '../../src/catalog/catalog.ts';
+import { queries } from '../../src/catalog/queries.ts';
 import type { FileQuery, VectorQuery } from '../../src/search/api.ts';
 import type { FileQueries } from '../../src/search/file-engine.ts';
 import type { Meaning } from '../../src/search/find-files.ts';
-import { idOf, putRow } from '../../src/search/plan/rows.ts';
+import { createRowReader } from '../../src/search/jobs/row-reader.ts';
+import { encodePack } from '../../src/search/packs/format.ts';
+import {
+  divide,
+  type PackedRow,
+  packedKindOf,
+  packNameOf,
+  summaryOf,
+} from '../../src/search/plan/packs.ts';
+import { cidIn, idOf, putRow, removeRow } from '../../src/search/plan/rows.ts';
 import { bytesOf } from '../../src/search/plan/vectors.ts';
-import type { SimpleCommand } from '../../src/wire/command.ts';
+import {
+  type Command,
+  type CommandResult,
+  decodeResult,
+  type SimpleCommand,
+} from '../../src/wire/command.ts';
 import { createLogWriter, pin, sessionA } from '../unit/catalog/log-writer.ts';
+
+/** Stands in for the content engine. */
+function createMemoryPacks() {
+  const stored = new Map<string, Uint8Array>();
+  /** Packs that cannot be read for now. */
+  const away = new Set<string>();
+  const reads: string[] = [];
+
+  async function store(rows: readonly PackedRow[]): Promise<string> {
+    const bytes = await encodePack(rows.map(({ key, value }) => ({ key, value })));
+    const cid = `bafk${hash('sha256', bytes).slice(0, 20)}`;
+    stored.set(cid, bytes);
+    return cid;
+  }
+
+  return {
+    stored,
+    away,
+    reads,
+    store,
+    read: async (cid: string): Promise<Uint8Array> => {
+      reads.push(cid);
+      const bytes = away.has(cid) ? undefined : stored.get(cid);
+      if (bytes === undefined) throw new AgentError('unavailable', `no node has ${cid}`);
+      return bytes;
+    },
+    /** The same commands with the derived rows in packs, as a job commits them. */
+    packed: async (commands: readonly SimpleCommand[]): Promise<SimpleCommand[]> => {
+      const rows = commands.flatMap((command) =>
+        command.type === 'index.put' && packedKindOf(command.key) !== null ? [command] : [],
+      );
+      const rest = commands.filter((command) => !rows.includes(command as never));
+      for (const [source, own] of Map.groupBy(rows, ({ key }) => cidIn(key)))
+        for (const some of divide(own)) {
+          const cid = await store(some);
+          rest.push(named(cid, packNameOf(source)));
+          rest.push(putRow('pack', `${source}/${cid}`, summaryOf(some)));
+        }
+      return rest;
+    },
+  };
+}
 
 export function createCatalogFile() {
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-search-'));
@@ -29,7 +89,16 @@ export function createCatalogFile() {
     for (let at = 0; at < commands.length; at += 1000)
       catalog.apply([log.command({ type: 'batch', commands: commands.slice(at, at + 1000) })]);
   };
-  return { dir, catalogPath, catalog, apply };
+  const reader = createRowReader({
+    query: async (name, args) => ({
+      value: queries[name](db, args),
+      appliedIndex: catalog.appliedIndex(),
+    }),
+    appliedIndex: catalog.appliedIndex,
+  });
+  const propose = async (command: Command): Promise<CommandResult> =>
+    decodeResult(present(catalog.apply([log.command(command)])[0], 'a result').result);
+  return { dir, catalogPath, db, catalog, apply, reader, propose, packs: createMemoryPacks() };
 }
 
 /** The queries, with defaults for what a test leaves out. */
@@ -49,6 +118,37 @@ export type SetUp = () => ReturnType<typeof withDefaults> & {
   /** Applies the commands without the engine. */
   apply(commands: SimpleCommand[]): void;
 };
+
+/** The same engine with its results in packs. A write that changes a pin's rows replaces its packs. */
+export const inPacks =
+  (setUp: () => ReturnType<SetUp> & Pick<ReturnType<typeof createCatalogFile>, 'packs'>): SetUp =>
+  () => {
+    const engine = setUp();
+    const rows = new Map<string, SimpleCommand>();
+    const keyIn = (command: SimpleCommand): string => ('key' in command ? String(command.key) : '');
+    let packKeys: string[] = [];
+
+    async function write(...commands: SimpleCommand[]): Promise<void> {
+      const derived = commands.filter((command) => packedKindOf(keyIn(command)) !== null);
+      for (const command of derived)
+        if (command.type === 'index.put') rows.set(command.key, command);
+        else rows.delete(keyIn(command));
+      const sources = new Set(derived.map((command) => cidIn(keyIn(command))));
+      const isChanged = (key: string): boolean => sources.has(cidIn(key));
+      const packed = await engine.packs.packed(
+        [...rows.values()].filter((row) => isChanged(keyIn(row))),
+      );
+      const removals = packKeys.filter(isChanged).map((key) => removeRow('pack', key));
+      packKeys = [
+        ...packKeys.filter((key) => !isChanged(key)),
+        ...packed.map(keyIn).filter(Boolean),
+      ];
+      const others = commands.filter((command) => !derived.includes(command));
+      await engine.write(...others, ...removals, ...packed);
+    }
+
+    return { ...engine, write };
+  };
 
 export const named = (cid: string, name: string, labels = {}): SimpleCommand => ({
   ...pin(cid),

@@ -1,5 +1,5 @@
 /** A failed update from the last release finds the content that was added during its trial. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createCluster, until } from '../e2e/cluster.ts';
@@ -12,7 +12,7 @@ import { programOfCommit, releasedCommits } from './releases.ts';
 const name = 'master-1';
 const deadlineMs = 60_000;
 
-test('a release on trial stores small blocks where the old one reads them', async () => {
+test('a release on trial stores small blocks and search results where the old one reads them', async () => {
   const released = programOfCommit(releasedCommits['0.2.0']);
   const cluster = await createCluster({ names: [name], bare: [name], programOf: () => released });
   onTestFinished(cluster.stop);
@@ -36,6 +36,12 @@ test('a release on trial stores small blocks where the old one reads them', asyn
   const updating = run('update');
   await runs(builtVersion);
   const cid = await addFile(cluster, name, 1, 1, 1000);
+  const notes = join(cluster.dir, 'notes.txt');
+  writeFileSync(notes, `${'Many words. '.repeat(2000)} A walrus.`);
+  await run('add', notes);
+  const found = async () =>
+    ((await (await fetch(`${url}/v1/search?q=walrus`)).json()) as { hits: unknown[] }).hits;
+  await expect.poll(found, { timeout: deadlineMs }).toHaveLength(1);
   const { attempt } = JSON.parse(readFileSync(join(data, 'update/state.json'), 'utf8'));
   process.kill(attempt.child.pid, 'SIGKILL');
   expect((await updating).exit).toBe(4);
@@ -46,4 +52,5 @@ test('a release on trial stores small blocks where the old one reads them', asyn
   expect(response.status).toBe(200);
   expect(await response.bytes()).toHaveLength(1000);
   expect(embeddedBlocks(join(data, 'content')).rowKeys()).toEqual([]);
+  await expect.poll(found, { timeout: deadlineMs }).toHaveLength(1);
 });

@@ -16,6 +16,7 @@ import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../../catalog/queries.ts';
+import { usersPinsIn } from '../../catalog/query-records.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { privatePrefixes } from '../../wire/reserved-keys.ts';
 import { timeoutMsDefault } from '../fields.ts';
@@ -156,8 +157,8 @@ export function createPinningRows(agent: Pick<Agent, 'query' | 'copiesDefault'>)
       const count = write({ requests: Math.max(0, requests - 1), pinVersion: made });
       if (options?.keepPin || requests > 1 || pin?.version !== made) return [count];
       // With `ofPins` the leader's guard against mass removals counts it.
-      const { counts } = await read('stats', {}, 'local');
-      return [{ type: 'pin.rm', cid, expectedVersion: made, ofPins: counts.pins ?? 0 }, count];
+      const ofPins = usersPinsIn(await read('stats', {}, 'local'));
+      return [{ type: 'pin.rm', cid, expectedVersion: made, ofPins }, count];
     },
   };
 }

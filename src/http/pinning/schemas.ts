@@ -1,6 +1,7 @@
 /** The objects and the list filters of the IPFS Pinning Service API, version 1.0.0. */
+
 import { z } from 'zod';
-import { cidField, wholeNumber } from '../fields.ts';
+import { cidField, pinName, wholeNumber } from '../fields.ts';
 import type { Sent } from '../route.ts';
 
 const pinBytesMax = 32 * 1024;
@@ -8,7 +9,7 @@ const originsMax = 20;
 
 export const statuses = ['queued', 'pinning', 'pinned', 'failed'] as const;
 
-const name = z.string().max(255);
+const name = pinName.max(255);
 const meta = z
   .record(z.string(), z.string())
   .refine((pairs) => Object.keys(pairs).length <= 1000, 'It takes at most 1000 keys');

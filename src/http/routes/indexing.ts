@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
 import { cidOf } from '../cid-reference.ts';
 import { after, appliedOf, cidField, limit, timeoutMs, withFreshness } from '../fields.ts';
 import { type Route, route } from '../route.ts';
@@ -20,10 +21,11 @@ export function createIndexingRoutes(agent: Agent): Route[] {
     const how = { consistency: 'linearizable', timeoutMs: timeout } as const;
     if (cid === undefined) {
       const { value } = await agent.query('pins.list', { after: from, limit: pinsPerRequest }, how);
-      return value;
+      return { pins: value.pins.filter((pin) => !isPackPin(pin)), next: value.next };
     }
     const { value } = await agent.query('pins.get', { cid: cidOf(cid) }, how);
-    if (value === null) throw new AgentError('not-found', `no pin ${cidOf(cid)}`);
+    if (value === null || isPackPin(value))
+      throw new AgentError('not-found', `no pin ${cidOf(cid)}`);
     return { pins: [value], next: null };
   }
 
@@ -40,7 +42,8 @@ export function createIndexingRoutes(agent: Agent): Route[] {
       },
       handle: async ({ query }, { reply }) => {
         const search = agent.search();
-        const [fresh, sizes] = [agent.freshness(), await search.totals()];
+        const fresh = agent.freshness();
+        const sizes = await search.totals();
         const report = { ...(await search.status()), ...(await search.problems(query.limit)) };
         return withFreshness(reply, fresh, { ...report, totals: sizes });
       },

@@ -2,12 +2,14 @@
  * `POST /v1/pins/batch`: pins and unpins many CIDs with one log entry. An invalid item gets its own
  * error and does not stop the others. The valid items are committed together or not at all.
  */
+
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
+import { usersPinsIn } from '../../catalog/query-records.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { cidOf, cidReferenceOf } from '../cid-reference.ts';
 import {
@@ -102,7 +104,7 @@ async function withRemovalsChecked(items: Item[], agent: Agent, query: Query): P
   const how = { consistency: 'linearizable', timeoutMs: query.timeoutMs } as const;
   const found = (await agent.query('pins.getMany', { cids }, how)).value;
   const stats = await agent.query('stats', {}, { ...how, consistency: 'local' });
-  const ofPins = stats.value.counts.pins ?? 0;
+  const ofPins = usersPinsIn(stats.value);
   const pins = new Map(cids.map((cid, i) => [cid, found.pins[i] ?? null]));
   return items.map((item) => {
     const { cid, action, change } = item;

@@ -8,6 +8,7 @@ import type { Ms } from '../../base/brand.ts';
 import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import { usersPinsIn } from '../../catalog/query-records.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import type { Command } from '../../wire/command.ts';
 import { cidOf, cidReferenceOf } from '../cid-reference.ts';
@@ -77,8 +78,7 @@ async function countedOf(agent: Agent, cid: string, expected: number | null, unt
   const pin = await recordOf(agent, cid);
   if (pin === null || (expected ?? pin.version) !== pin.version) return {};
   if (pin.expiresAtMs !== null && pin.expiresAtMs <= untilMs) return {};
-  const { counts } = (await agent.query('stats', {}, local)).value;
-  return { ofPins: counts.pins ?? 0 };
+  return { ofPins: usersPinsIn((await agent.query('stats', {}, local)).value) };
 }
 
 interface End {

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { type Command, indexTypes, type SimpleCommand } from '../../wire/command.ts';
-import { isPrivate, isReserved, reservedPrefix } from '../../wire/reserved-keys.ts';
+import { isPrivate, isReserved, kindOf, reservedPrefix } from '../../wire/reserved-keys.ts';
 import { hasScope } from '../access.ts';
 import {
   after,
@@ -66,7 +66,11 @@ export function createIndexRoutes(agent: Agent): Route[] {
     const args = { index: params.type, key: params.key };
     const options = { consistency: wanted, timeoutMs: timeout };
     const fresh = await agent.query('index.get', args, options);
-    return { fresh, entry: fresh.value };
+    if (fresh.value !== null || kindOf(params.type, params.key) === null)
+      return { fresh, entry: fresh.value };
+    const range = { index: params.type, prefix: params.key, after: null, limit: 1 };
+    const [packed] = (await agent.search().withPacked({ entries: [], next: null }, range)).entries;
+    return { fresh, entry: packed?.key === params.key ? packed : null };
   }
 
   /** Reads the entry, or with `waitMs` waits until its version differs from the caller's. */
@@ -127,7 +131,12 @@ export function createIndexRoutes(agent: Agent): Route[] {
           hidePrivate: !hasScope(request, 'admin'),
         };
         const fresh = await agent.query('index.list', args, query);
-        return withFreshness(reply, fresh, fresh.value);
+        if (!query.derived && !isReserved(prefix ?? ''))
+          return withFreshness(reply, fresh, fresh.value);
+        const page = await agent
+          .search()
+          .withPacked(fresh.value, { ...args, prefix: prefix ?? '' });
+        return withFreshness(reply, fresh, page);
       },
     }),
     route({

@@ -42,6 +42,8 @@ export type OpenSearchConfig = Readonly<z.infer<typeof opensearchSchema>>;
 export const indexSchema = z.strictObject({
   /** false: this node neither indexes nor searches, and what it adds is not indexed. */
   enabled: z.boolean().default(true),
+  /** false: this node keeps no search index, and passes queries to a member that does. */
+  serve: z.boolean().default(true),
   /** Where the files are indexed. */
   engine: z.enum(['embedded', 'opensearch']).default('embedded'),
   opensearch: opensearchSchema.prefault({}),

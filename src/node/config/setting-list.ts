@@ -61,6 +61,7 @@ const descriptions: Readonly<Record<string, string>> = {
   'content.scrubPeriodMs': 'How often every stored copy is read and verified',
   'content.port': 'Port for block transfers; 0 picks a free one',
   'index.enabled': 'This node indexes and searches',
+  'index.serve': 'Keep a search index here; if false, queries are passed to a member that does',
   'index.engine': 'Where files are indexed: embedded or opensearch',
   'index.opensearch.url': 'Address of OpenSearch',
   'index.opensearch.username': 'User that logs in to OpenSearch',

@@ -9,6 +9,7 @@ import type { CatalogStore, IndexedResult } from '../../store/api.ts';
 import { openCatalogStore } from '../../store/catalog-store.ts';
 import { openLogStore } from '../../store/log-store.ts';
 import { type Certificate, rankOf, rightsOf } from '../../wire/member.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
 
 export interface Origin {
   readonly clusterId: string;
@@ -91,7 +92,7 @@ export async function installCatalog(dir: string, snapshot: string): Promise<Cat
         after,
         limit: pageLimit,
       });
-      pins.push(...page.value.pins.map(({ cid }) => cid));
+      pins.push(...page.value.pins.filter((pin) => !isPackPin(pin)).map(({ cid }) => cid));
       after = page.value.next;
     } while (after !== null);
     return { index, digest: await catalog.digest(), pins };

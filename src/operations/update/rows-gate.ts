@@ -1,7 +1,7 @@
 /**
- * Decides whether this node may store small blocks as rows. Releases before 0.3 can't read rows, so
- * the first one is written only when no member runs such a release or can be rolled back to it.
- * From then on, a member that is down or updating changes nothing.
+ * Decides whether this node may store small blocks as rows, and search results as packs. Releases
+ * before 0.3 can't read either, so the first one is written only when no member runs such a release
+ * or can be rolled back to it. From then on, a member that is down or updating changes nothing.
  */
 import { existsSync } from 'node:fs';
 import { rowFileOf } from '../../content/stores/embedded/block-rows.ts';

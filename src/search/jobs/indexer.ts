@@ -5,14 +5,19 @@
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
-import { asAgentError } from '../../base/error.ts';
+import { AgentError, asAgentError, type ErrorCode } from '../../base/error.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { Command, CommandResult } from '../../wire/command.ts';
 import type { Embedder } from '../embed/embedder.ts';
 import type { Extractor } from '../extract/extractor.ts';
+import type { PackReader } from '../packs/pack-reader.ts';
+import type { PackStore } from '../packs/pack-store.ts';
 import { cidIn, idOf, putRow, type Row, removeRow, type Stage } from '../plan/rows.ts';
 import type { DiskRoom } from './disk-room.ts';
 import { createJobLog } from './job-log.ts';
+import { runPackJob } from './pack-job.ts';
+import { packWriterOf } from './pin-packs.ts';
 import type { RowReader } from './row-reader.ts';
 import { type ContentSource, runTextJob } from './text-job.ts';
 import { runVectorJob } from './vector-job.ts';
@@ -24,6 +29,10 @@ export interface IndexerDeps {
     /** Those of the CIDs that are stored here completely. */
     held(cids: readonly CidText[]): Promise<readonly CidText[]>;
   };
+  readonly packs: PackReader;
+  readonly packStore: PackStore;
+  /** False while a member may need the results in the log. */
+  readonly mayPack: () => Promise<boolean>;
   readonly extractor: Extractor;
   readonly embedder: Embedder;
   readonly room: DiskRoom;
@@ -42,7 +51,7 @@ export interface Indexer {
   stop(): Promise<void>;
 }
 
-const runningMax: Readonly<Record<Stage, number>> = { text: 16, vectors: 2 };
+const runningMax: Readonly<Record<Stage, number>> = { text: 16, vectors: 2, pack: 2 };
 const attemptsMax = 6;
 /** A job gives way to others if its content has not arrived here by then. */
 const contentWaitMs: Ms = 10_000;
@@ -52,14 +61,22 @@ const retryMsMax: Ms = 120_000;
 /** Thrown when results cannot be committed now. The job itself is not at fault. */
 class Interrupted extends Error {}
 
-const isRemoval = (job: Row<'job'>, name: string | null): boolean =>
-  job.value.stage === 'text' && name === null;
+/** These come with an election or a stop, and the next round repeats the work. */
+export const passingCodes: ReadonlySet<ErrorCode> = new Set([
+  'not-leader',
+  'no-quorum',
+  'outcome-unknown',
+  'stopped',
+]);
+
+const isRemoval = (job: Row<'job'>, pin: PinRecord | null): boolean =>
+  job.value.stage === 'text' && pin === null;
 
 export function createIndexer(deps: IndexerDeps): Indexer {
   const { reader, embedder } = deps;
   const running = new Map<CidText, { stage: Stage; done: Promise<void> }>();
   /** The jobs that are ready to start, and since when the others have waited for content. */
-  let ready: { job: Row<'job'>; name: string | null }[] = [];
+  let ready: { job: Row<'job'>; pin: PinRecord | null }[] = [];
   let waitingSince = new Map<CidText, Ms>();
   const ended = new Set<CidText>();
   const largeJobs = createSemaphore(1);
@@ -72,16 +89,29 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     return result;
   }
 
-  async function proposeWithRoom(command: Command, characters: number): Promise<CommandResult> {
-    for (; !isStopped; await wait(roomCheckMs)) {
+  async function withRoom<T>(characters: number, write: () => Promise<T>): Promise<T> {
+    for (; !isStopped && !deps.isPaused(); await wait(roomCheckMs)) {
       const answer = await deps.room.take(characters);
-      if (answer === 'granted') return propose(command);
+      if (answer === 'granted') return write();
       if (answer === 'refused') break;
     }
     // The jobs that are ready would be refused as well.
-    ready = ready.filter(({ job, name }) => isRemoval(job, name));
+    ready = ready.filter(({ job, pin }) => isRemoval(job, pin));
     throw new Interrupted();
   }
+
+  const proposeWithRoom = (command: Command, characters: number): Promise<CommandResult> =>
+    withRoom(characters, () => propose(command));
+
+  /** A pack that cannot be stored is not the fault of its source, so the job never gives up. */
+  const storeWithRoom = <T>(characters: number, store: () => Promise<T>): Promise<T> =>
+    withRoom(characters, () =>
+      store().catch((thrown: unknown) => {
+        const { code, message } = asAgentError(thrown);
+        if (isStopped || passingCodes.has(code)) throw new Interrupted();
+        throw new AgentError('overloaded', `its results were not stored: ${message}`);
+      }),
+    );
 
   /** Only reading can fail for good. Missing content and a missing model are waited for. */
   async function giveBack(job: Row<'job'>, error: string, mayGiveUp: boolean): Promise<void> {
@@ -91,7 +121,7 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     const givesUp = mayGiveUp && attempts >= attemptsMax;
     const next = givesUp
       ? putRow('failed', idOf(cid, 0), { path: '', error })
-      : putRow(job.value.stage === 'text' ? 'queue' : 'embed', cid, {
+      : putRow(job.value.stage === 'vectors' ? 'embed' : 'queue', cid, {
           attempts,
           notBeforeMs,
           error,
@@ -106,13 +136,19 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     if (givesUp) deps.onGaveUp(cid, error);
   }
 
-  async function run(job: Row<'job'>, name: string | null): Promise<void> {
-    const log = createJobLog(job, isRemoval(job, name) ? propose : proposeWithRoom);
+  async function run(job: Row<'job'>, pin: PinRecord | null): Promise<void> {
+    const log = createJobLog(job, isRemoval(job, pin) ? propose : proposeWithRoom);
     const isText = job.value.stage === 'text';
+    const packs = pin !== null && (await deps.mayPack());
+    const writePack = packs ? packWriterOf(deps.packStore, pin, storeWithRoom) : null;
+    const embeds = embedder.model !== null;
     try {
       if (isText)
-        await runTextJob({ ...deps, embeds: embedder.model !== null, largeJobs }, log, name);
-      else await runVectorJob(reader, embedder, log);
+        await runTextJob({ ...deps, embeds, largeJobs, writePack }, log, pin?.name ?? null);
+      else if (pin === null) await log.finish();
+      else if (job.value.stage === 'vectors') await runVectorJob({ ...deps, writePack }, log);
+      else if (writePack !== null) await runPackJob(reader, log, writePack);
+      else throw new AgentError('unavailable', 'a member may still need its results in the log');
     } catch (thrown) {
       if (thrown instanceof Interrupted) return;
       const { code, message } = asAgentError(thrown);
@@ -138,10 +174,11 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     if (isStopped || deps.isPaused()) return;
     const load = (stage: Stage) =>
       [...running.values()].filter((job) => job.stage === stage).length;
-    ready = ready.filter(({ job, name }) => {
+    ready = ready.filter(({ job, pin }) => {
       const { stage } = job.value;
-      const starts = load(stage) < runningMax[stage] && (stage === 'text' || embedder.isUsable());
-      if (starts) track(job, run(job, name));
+      const starts =
+        load(stage) < runningMax[stage] && (stage !== 'vectors' || embedder.isUsable());
+      if (starts) track(job, run(job, pin));
       return !starts;
     });
   }
@@ -160,13 +197,13 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     waitingSince = new Map();
     for (const [at, job] of mine.entries()) {
       const cid = cidIn(job.key);
-      const pin = pins[at];
+      const pin = pins[at] ?? null;
       // A job that ran while the rows were read may have changed its row since.
       if (running.has(cid) || ended.has(cid)) continue;
-      if (!hasRoom && !isRemoval(job, pin?.name ?? null)) continue;
+      if (!hasRoom && !isRemoval(job, pin)) continue;
       const isComing = pin?.allocation.peers.includes(deps.self) === true && !held.has(cid);
       const sinceMs = waited.get(cid) ?? performance.now();
-      if (job.value.stage === 'vectors' || !isComing) ready.push({ job, name: pin?.name ?? null });
+      if (job.value.stage !== 'text' || !isComing) ready.push({ job, pin });
       else if (performance.now() - sinceMs < contentWaitMs) waitingSince.set(cid, sinceMs);
       else track(job, giveBack(job, 'its content has not arrived yet', false));
     }

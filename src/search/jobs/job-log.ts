@@ -14,6 +14,10 @@ export interface JobLog {
   add(command: SimpleCommand): Promise<void>;
   /** All work up to this cursor has been added. */
   reach(cursor: string): Promise<void>;
+  /** Commits what has been added, if anything. */
+  flush(): Promise<void>;
+  /** Commits these commands now, in one entry with the cursor if one is given. */
+  commit(commands: readonly SimpleCommand[], cursor?: string): Promise<void>;
   /** Commits the rest with these commands, and ends the job. */
   finish(...commands: SimpleCommand[]): Promise<void>;
 }
@@ -37,7 +41,7 @@ export function createJobLog(
   let committedMs = performance.now();
 
   async function commit(...last: SimpleCommand[]): Promise<void> {
-    const commands = [...last, ...batch];
+    const commands = [...batch, ...last];
     const size = characters;
     batch = [];
     characters = 0;
@@ -47,7 +51,8 @@ export function createJobLog(
     committedMs = performance.now();
   }
 
-  const flush = (): Promise<void> => commit(putRow('job', cid, { ...job.value, cursor }, version));
+  const flush = (...more: SimpleCommand[]): Promise<void> =>
+    commit(putRow('job', cid, { ...job.value, cursor }, version), ...more);
 
   return {
     cid,
@@ -60,6 +65,13 @@ export function createJobLog(
     reach: async (reached) => {
       cursor = reached;
       if (performance.now() - committedMs > commitEveryMs) await flush();
+    },
+    flush: async () => {
+      if (batch.length > 0) await flush();
+    },
+    commit: (commands, reached) => {
+      cursor = reached ?? cursor;
+      return flush(...commands);
     },
     finish: (...commands) => commit(removeRow('job', job.key, version), ...commands),
   };

@@ -1,6 +1,7 @@
 /**
- * Finds what earlier releases have left to do: pins that they indexed, and rows of the kind
- * `textless`, which they do not delete with a pin. It walks both once, a page in each round.
+ * Finds what earlier releases have left to do: pins that they indexed or whose results are in the
+ * log for their sake, and rows of the kind `textless`, which they do not delete with a pin. It
+ * walks both once, a page in each round.
  */
 import type { SimpleCommand } from '../../wire/command.ts';
 import { cidIn, indexerVersion, putRow, removeRow } from '../plan/rows.ts';
@@ -21,11 +22,13 @@ const limit = 400;
 /** So few pins are queued at a time that new content does not wait behind them. */
 export const queuedMax = 20;
 
-export function createOutdatedPins(reader: RowReader): OutdatedPins {
+/** `packs`: results are stored in packs by now. */
+export function createOutdatedPins(reader: RowReader, packs: boolean): OutdatedPins {
   async function requests(after: string | null): Promise<Page> {
     const page = await reader.list('pin', { after, limit });
     const outdated = page.entries
-      .filter(({ value }) => value.hasText && value.indexer < indexerVersion)
+      .filter(({ value }) => value.hasText)
+      .filter(({ value }) => value.indexer < indexerVersion || (packs && !value.isPacked))
       .slice(0, queuedMax);
     const cids = outdated.map(({ key }) => cidIn(key));
     const queued = await reader.rows('queue', cids);

@@ -13,7 +13,7 @@ export interface Range {
   readonly limit: number;
 }
 
-export type RowCounts = Readonly<Record<IndexingKind, number>>;
+export type RowCounts = Readonly<Record<IndexingKind | 'packPins', number>>;
 
 export function createRowReader(catalog: Pick<CatalogStore, 'query' | 'appliedIndex'>) {
   const query: CatalogQuery = async (name, args) => (await catalog.query(name, args)).value;

@@ -6,8 +6,9 @@ import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { IndexerAnswer } from '../../wire/indexer-message.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
 import { type Indexer, jobsMax, type PinState, planJobs } from '../plan/assign.ts';
-import { cidIn, indexerVersion, type Row, requestIndexing } from '../plan/rows.ts';
+import { cidIn, indexerVersion, type Row, requestIndexing, type Stage } from '../plan/rows.ts';
 import { createOutdatedPins, type OutdatedPins, queuedMax } from './outdated-pins.ts';
 import { createRemovedPins, type RemovedPins } from './removed-pins.ts';
 import type { RowReader } from './row-reader.ts';
@@ -34,13 +35,14 @@ const answerLastsMs: Ms = 2000;
 const groupsPerBatch = 200;
 
 const isCurrent = ({ indexer = 1 }: IndexerAnswer): boolean => indexer >= indexerVersion;
+const packs = (answer: IndexerAnswer): boolean => answer.packs === true;
 
 /** Returns the round. It resolves with true if another one should follow soon. */
 export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
   const { reader } = deps;
   let leading: { term: Term; removed: RemovedPins; sweptIndex: LogIndex | null } | null = null;
   let answers: { atMs: Ms; indexers: (Indexer & IndexerAnswer)[] } | null = null;
-  let outdated: { term: Term; pins: OutdatedPins } | null = null;
+  let outdated: { term: Term; packs: boolean; pins: OutdatedPins } | null = null;
   /** Reading resumes here, so that pins that cannot be assigned never hide the others. */
   const cursors: Record<'queue' | 'embed', string | null> = { queue: null, embed: null };
 
@@ -51,7 +53,7 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
       const found = asked.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
       answers = { atMs: performance.now(), indexers: found };
       // What such a node does now has to be done again after its upgrade.
-      if (!found.every(isCurrent)) outdated = null;
+      if (!found.every(isCurrent) || (outdated?.packs && !found.every(packs))) outdated = null;
     }
     return answers.indexers;
   }
@@ -73,7 +75,8 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
     const places = new Map(cids.map((cid, at) => [cid, at]));
     return (cid) => {
       const at = places.get(cid) ?? -1;
-      const holders = pins[at]?.allocation.peers ?? null;
+      const pin = pins[at];
+      const holders = pin && !isPackPin(pin) ? pin.allocation.peers : null;
       return { holders, marker: markers[at] ?? null, embed: embeds[at] ?? null };
     };
   }
@@ -101,10 +104,13 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
 
   /** Queues some of the pins that an earlier release indexed, once no node would do the same. */
   async function refresh(term: Term): Promise<boolean> {
-    if (outdated?.term === term && outdated.pins.isDone()) return false;
+    if (outdated?.term === term && outdated.packs && outdated.pins.isDone()) return false;
     const able = await indexers();
     if (able.length === 0 || !able.every(isCurrent) || (await deps.mustWait())) return false;
-    if (outdated?.term !== term) outdated = { term, pins: createOutdatedPins(reader) };
+    const allPack = able.every(packs);
+    if (outdated?.term !== term || outdated.packs !== allPack)
+      outdated = { term, packs: allPack, pins: createOutdatedPins(reader, allPack) };
+    if (outdated.pins.isDone()) return false;
     await outdated.pins.next(
       async (commands) =>
         deps.actingTerm() === term && (await deps.propose({ type: 'batch', commands })).ok,
@@ -121,12 +127,12 @@ export function createScheduler(deps: SchedulerDeps): () => Promise<boolean> {
     const sweeps = (counts.pin > 0 && (await sweep(term))) || refreshes;
     if (counts.queue + counts.embed + counts.job === 0) return sweeps;
     const { entries: jobs } = await reader.list('job', { limit: 1000 });
-    const texts = jobs.filter(({ value }) => value.stage === 'text').length;
+    const load = (stage: Stage): number => jobs.filter(({ value }) => value.stage === stage).length;
     const able = await indexers();
     const embeds = able.some(({ model }) => model !== null);
     const onlyRemovals = await deps.mustWait();
-    const queue = await waiting('queue', onlyRemovals ? jobsMax.text : jobsMax.text - texts);
-    const embed = await waiting('embed', embeds ? jobsMax.vectors - (jobs.length - texts) : 0);
+    const queue = await waiting('queue', onlyRemovals ? jobsMax.text : jobsMax.text - load('text'));
+    const embed = await waiting('embed', embeds ? jobsMax.vectors - load('vectors') : 0);
     const pinOf = await statesOf([...jobs, ...queue, ...embed].map(({ key }) => cidIn(key)));
     const input = { term, nowMs: deps.wallMs(), model: deps.model, indexers: able, onlyRemovals };
     const groups = planJobs({ ...input, jobs, queue, embed, pinOf });

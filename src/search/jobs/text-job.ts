@@ -9,9 +9,19 @@ import type { Listing, Span } from '../../content/api.ts';
 import type { Semaphore } from '../../system/semaphore.ts';
 import type { Extractor, FileText } from '../extract/extractor.ts';
 import { linkTarget, nodeOf } from '../plan/links.ts';
-import { idOf, indexerVersion, keyOf, putRow, removeRow, type Values } from '../plan/rows.ts';
+import {
+  above,
+  idOf,
+  indexerVersion,
+  keyOf,
+  putRow,
+  removeRow,
+  type Values,
+} from '../plan/rows.ts';
 import { rowsBelow, writeEntry } from './file-rows.ts';
 import type { JobLog } from './job-log.ts';
+import { createPackingLog, type WritePack } from './packing-log.ts';
+import { packRequest, packsOf, removePacks } from './pin-packs.ts';
 import type { RowReader } from './row-reader.ts';
 
 export interface ContentSource {
@@ -24,6 +34,8 @@ export interface TextJobDeps {
   readonly content: ContentSource;
   readonly extractor: Extractor;
   readonly embeds: boolean;
+  /** null while results must go into the log. */
+  readonly writePack: WritePack | null;
   /** Jobs with a long listing take turns, because each keeps its listing in memory. */
   readonly largeJobs: Semaphore;
 }
@@ -36,9 +48,10 @@ const jobMsMax: Ms = 24 * 3_600_000;
 const readAhead = 8;
 const derivedKinds = ['file', 'text', 'failed', 'textless', 'vector', 'edge'] as const;
 
-async function deleteDerived(reader: RowReader, log: JobLog): Promise<void> {
+/** Deletes the rows in the log of the entries from this number on. */
+async function deleteRows(reader: RowReader, log: JobLog, from: number): Promise<void> {
   for (const kind of derivedKinds) {
-    let after: string | null = null;
+    let after: string | null = from === 0 ? null : above(keyOf(kind, idOf(log.cid, from - 1)));
     do {
       const page = await reader.keys(kind, { below: `${log.cid}/`, after, limit: 1000 });
       for (const key of page.keys) await log.add(removeRow(kind, key));
@@ -111,9 +124,11 @@ async function writeEntries(
     const first = written.next;
     const group = entries.slice(first, first + readAhead);
     const texts = await Promise.all(group.map(read));
-    for (const [at, entry] of group.entries()) await write(first + at, entry, texts[at] ?? null);
-    written.next += group.length;
-    await log.reach(String(written.next - 1));
+    for (const [at, entry] of group.entries()) {
+      await write(first + at, entry, texts[at] ?? null);
+      written.next += 1;
+      await log.reach(String(first + at));
+    }
   }
   if (all.length > entriesMax) throw tooLarge(`it has ${all.length} entries`);
 }
@@ -136,19 +151,26 @@ async function versionUpTo(reader: RowReader, cid: CidText, cursor: string): Pro
 /** A pin beyond a limit is finished like any other, with the reason, so it is not tried again. */
 export async function runTextJob(
   deps: TextJobDeps,
-  log: JobLog,
+  jobLog: JobLog,
   name: string | null,
 ): Promise<void> {
-  const { reader, content } = deps;
-  const { cid, resumeAfter } = log;
+  const { reader, content, writePack } = deps;
+  const { cid, resumeAfter } = jobLog;
   const [marker] = await reader.rows('pin', [cid]);
-  const keepsRows = marker?.value.hasText === true;
-  if ((resumeAfter === null && !keepsRows) || name === null) await deleteDerived(reader, log);
-  if (name === null) return log.finish(removeRow('pin', keyOf('pin', cid)));
+  // Rows in packs cannot be replaced one by one.
+  const keepsRows = marker?.value.hasText === true && (await packsOf(reader, cid)).length === 0;
+  const packs = writePack !== null && !keepsRows;
   const written = {
     hasSections: resumeAfter !== null || keepsRows,
-    next: Number(resumeAfter ?? -1) + 1,
+    next: name === null ? 0 : Number(resumeAfter ?? -1) + 1,
   };
+  if (name === null || !keepsRows) {
+    // An earlier attempt may have left rows beyond its cursor, which a pack would repeat.
+    await deleteRows(reader, jobLog, written.next);
+    await removePacks(reader, jobLog, () => written.next === 0);
+  }
+  if (name === null) return jobLog.finish(removeRow('pin', keyOf('pin', cid)));
+  const log = packs ? createPackingLog(jobLog, writePack) : jobLog;
   const write = (all: readonly Listing[]) =>
     writeEntries(deps, log, { name, all, written, keepsRows });
   let error: string | null = null;
@@ -162,8 +184,10 @@ export async function runTextJob(
   }
   const indexer =
     resumeAfter === null ? indexerVersion : await versionUpTo(reader, cid, resumeAfter);
+  const isPacked = packs && resumeAfter === null;
   await log.finish(
-    putRow('pin', cid, { indexer, hasText: true, model: null }),
+    putRow('pin', cid, { indexer, hasText: true, model: null, ...(isPacked && { isPacked }) }),
+    ...(writePack === null || isPacked ? [] : await packRequest(reader, cid)),
     ...(error === null ? [] : [putRow('failed', idOf(cid, written.next), { path: '', error })]),
     ...(deps.embeds && written.hasSections ? [putRow('embed', cid, {})] : []),
   );

@@ -1,6 +1,9 @@
 /** The second stage of indexing a pin: embed the chunks of its committed text. */
+import type { CidText } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
 import type { Embedder } from '../embed/embedder.ts';
+import { listDerived, type PackReader } from '../packs/pack-reader.ts';
+import { keysIn } from '../plan/packs.ts';
 import {
   collectionOf,
   idOf,
@@ -14,11 +17,14 @@ import {
 import { bytesOf } from '../plan/vectors.ts';
 import { rowsBelow } from './file-rows.ts';
 import type { JobLog } from './job-log.ts';
+import { createPackingLog, type WritePack } from './packing-log.ts';
+import { packRequest, packsOf, removePacks } from './pin-packs.ts';
 import type { RowReader } from './row-reader.ts';
 
 /** Only the start of a long file is embedded: about a million characters. */
 const sectionsMax = 200;
 const sectionsPerRequest = 8;
+const sectionsPerPage = 200;
 
 interface Chunk {
   readonly id: string;
@@ -29,14 +35,29 @@ interface Chunk {
   readonly text: string;
 }
 
-export async function runVectorJob(
-  reader: RowReader,
-  embedder: Embedder,
-  log: JobLog,
-): Promise<void> {
-  const { cid } = log;
+export interface VectorJobDeps {
+  readonly reader: RowReader;
+  readonly packs: PackReader;
+  readonly embedder: Embedder;
+  /** null while results must go into the log. */
+  readonly writePack: WritePack | null;
+}
+
+/** The key of the last section that an earlier attempt has embedded into a pack, or null. */
+async function lastPacked(reader: RowReader, cid: CidText): Promise<string | null> {
+  const keys = (await packsOf(reader, cid)).flatMap((pack) => keysIn(pack, 'vector')?.last ?? []);
+  const last = keys.sort().at(-1);
+  return last === undefined ? null : keyOf('text', idOf(cid, ...numbersIn(last).slice(0, 2)));
+}
+
+export async function runVectorJob(deps: VectorJobDeps, jobLog: JobLog): Promise<void> {
+  const { reader, embedder, writePack } = deps;
+  const { cid } = jobLog;
   const model = embedder.model ?? '';
   const collection = collectionOf(model);
+  const [marker] = await reader.rows('pin', [cid]);
+  const isPacked = writePack !== null && marker?.value.isPacked === true;
+  const log = isPacked ? createPackingLog(jobLog, writePack) : jobLog;
 
   /** The chunks that have no vector yet. It removes the vectors of a section that is cut anew. */
   async function missingChunks(all: readonly Row<'text'>[]): Promise<Chunk[]> {
@@ -61,7 +82,7 @@ export async function runVectorJob(
           (row, i) => row.value.collection === collection && row.value.start === chunks[i]?.start,
         );
       if (isDone) continue;
-      const kept = new Set(chunks.map(({ id }) => keyOf('vector', id)));
+      const kept = new Set(isPacked ? [] : chunks.map(({ id }) => keyOf('vector', id)));
       for (const row of stored) if (!kept.has(row.key)) await log.add(removeRow('vector', row.key));
       missing.push(...chunks);
     }
@@ -88,15 +109,23 @@ export async function runVectorJob(
     }
   }
 
-  let after = log.resumeAfter;
+  await removePacks(reader, jobLog, ({ value }) => (value.collection ?? collection) !== collection);
+  let after = log.resumeAfter ?? (await lastPacked(reader, cid));
   do {
-    const page = await reader.list('text', { below: `${cid}/`, after, limit: sectionsPerRequest });
-    await embed(await missingChunks(page.entries));
-    after = page.next;
-    if (after !== null) await log.reach(after);
+    const range = { below: `${cid}/`, after, limit: sectionsPerPage };
+    const { entries, next } = await listDerived(deps, 'text', range);
+    for (let at = 0; at < entries.length; at += sectionsPerRequest) {
+      const sections = entries.slice(at, at + sectionsPerRequest);
+      await embed(await missingChunks(sections));
+      const last = sections.at(-1);
+      if (last !== undefined && (next !== null || last !== entries.at(-1)))
+        await log.reach(last.key);
+    }
+    after = next;
   } while (after !== null);
-  const [marker] = await reader.rows('pin', [cid]);
+  const indexer = marker?.value.indexer ?? 1;
   await log.finish(
-    putRow('pin', cid, { indexer: marker?.value.indexer ?? 1, hasText: true, model }),
+    putRow('pin', cid, { indexer, hasText: true, model, ...(isPacked && { isPacked }) }),
+    ...(writePack === null || isPacked ? [] : await packRequest(reader, cid)),
   );
 }

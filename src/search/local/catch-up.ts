@@ -9,9 +9,10 @@ import type { LogIndex } from '../../base/brand.ts';
 import type { RowName } from '../../catalog/index-changes.ts';
 import { statement } from '../../catalog/query.ts';
 import { type PinChange, pinsChanged } from '../../catalog/query-pins.ts';
+import type { PackedRow } from '../plan/packs.ts';
 import { searchedRanges } from '../plan/rows.ts';
 import { inTransaction, progressOf, setProgress } from './database.ts';
-import { type createDerive, pinType } from './derive.ts';
+import { type Derive, pinType } from './derive.ts';
 
 /** What the agent has applied since the last catch-up. */
 export interface Changes {
@@ -42,9 +43,9 @@ function* pagesOfDifferingRows(db: DatabaseSync, hasFiles: boolean): Generator<S
     db,
     `SELECT key FROM index_rows AS here WHERE ${inRange}
        AND (type <> 'knowledge_graph' OR instr(value, x'6466726f6d'))
-       AND NOT EXISTS (SELECT 1 FROM sources WHERE type = ?1 AND key = here.key)
+       AND NOT EXISTS (SELECT 1 FROM sources WHERE type = ?1 AND key = here.key AND pack IS NULL)
      UNION ALL
-     SELECT key FROM sources AS here WHERE ${inRange}
+     SELECT key FROM sources AS here WHERE ${inRange} AND pack IS NULL
        AND version IS NOT (SELECT version FROM index_rows WHERE type = ?1 AND key = here.key)`,
   );
   for (const [type, start, end] of searchedRanges(hasFiles)) {
@@ -68,9 +69,22 @@ function* pagesOfChangedPins(db: DatabaseSync, above: LogIndex): Generator<Sourc
   } while (after !== null);
 }
 
+/** The next keys of the rows of packs that have not been read. */
+export const unreadPacks = (db: DatabaseSync, after: string): string[] =>
+  statement(db, `SELECT key FROM unread WHERE key > ? ORDER BY key LIMIT ${pageRows}`)
+    .all(after)
+    .map(({ key }) => String(key));
+
+export function readPack(db: DatabaseSync, derive: Derive, key: string, rows: PackedRow[]): void {
+  inTransaction(db, () => {
+    derive.unpack(key, rows);
+    derive.settle();
+  });
+}
+
 export async function catchUp(
   db: DatabaseSync,
-  derive: ReturnType<typeof createDerive>,
+  derive: Derive,
   { fromIndex, toIndex, rows }: Changes,
   hasFiles: boolean,
 ): Promise<void> {
@@ -85,10 +99,11 @@ export async function catchUp(
         const endMs = performance.now() + transactionMsMax;
         inTransaction(db, () => {
           while (done < page.length && performance.now() < endMs)
-            derive(...(page[done++] as Source));
+            derive.follow(...(page[done++] as Source));
         });
         await nextTurn();
       } while (done < page.length);
     }
+  inTransaction(db, derive.settle);
   if (reached !== toIndex) setProgress(db, 'index', toIndex);
 }

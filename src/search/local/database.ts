@@ -1,7 +1,7 @@
 /**
  * The SQLite file of this node's search index, with the catalog attached read-only. Everything in
- * it follows from the catalog, so a file that is damaged, or from another format or epoch, is
- * deleted.
+ * it follows from the catalog and its packs, so a file that is damaged, or from another format or
+ * epoch, is deleted.
  */
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,17 +11,24 @@ import { statement } from '../../catalog/query.ts';
 import { holds } from '../plan/query.ts';
 
 /** Raise it with any change of the schema, or of what is derived from a row. */
-const format = 2;
+const format = 3;
 /** The terms come from plan/words.ts, and FTS5 only splits them at spaces. */
 const terms = "words, word_parts, content='', contentless_delete=1, tokenize='ascii'";
 
-/** `sources` lists the rows and pins that have been read. Its id is the id in all other tables. */
+/**
+ * `sources` lists the rows and pins that have been read. Its id is the id in all other tables. Its
+ * `pack` is the key of the pack that the row came from. A row that has left the log for a pack that
+ * is still `unread` has the CID of its pin there, and that CID is in `moving`.
+ */
 const schema = `
 CREATE TABLE progress (name TEXT PRIMARY KEY, value ANY) STRICT;
 CREATE TABLE sources (id INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT NOT NULL, key TEXT NOT NULL,
-  version INTEGER NOT NULL, UNIQUE (type, key)) STRICT;
-CREATE TABLE parts (id INTEGER PRIMARY KEY, cid TEXT NOT NULL, path TEXT NOT NULL, media_type TEXT)
-  STRICT;
+  version INTEGER NOT NULL, pack TEXT, UNIQUE (type, key)) STRICT;
+CREATE INDEX sources_by_pack ON sources (pack) WHERE pack IS NOT NULL;
+CREATE TABLE unread (key TEXT PRIMARY KEY) WITHOUT ROWID, STRICT;
+CREATE TABLE moving (cid TEXT PRIMARY KEY) WITHOUT ROWID, STRICT;
+CREATE TABLE parts (id INTEGER PRIMARY KEY, cid TEXT NOT NULL, path TEXT NOT NULL, media_type TEXT,
+  is_plain INTEGER) STRICT;
 CREATE INDEX parts_of_root ON parts (cid) WHERE path = '' AND media_type IS NOT NULL;
 CREATE INDEX parts_of_file ON parts (cid, path);
 CREATE TABLE bodies (id INTEGER PRIMARY KEY, body TEXT NOT NULL) STRICT;

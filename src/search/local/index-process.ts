@@ -4,7 +4,8 @@ import { parentInput, serveParent } from '../../system/child-server.ts';
 import type { FileQuery, NeighborsQuery, PathQuery, TextQuery, VectorQuery } from '../api.ts';
 import { findFiles, type Meaning } from '../find-files.ts';
 import { loadUsearch } from '../native/load.ts';
-import { type Changes, catchUp } from './catch-up.ts';
+import { decodePack } from '../packs/format.ts';
+import { type Changes, catchUp, readPack, unreadPacks } from './catch-up.ts';
 import {
   discard,
   type IndexLocation,
@@ -28,7 +29,8 @@ function openIndex(catalogPath: string) {
   const db = openIndexDatabase(location, catalogPath);
   const spaces = createVectorSpaces(db, usearch, location.dir);
   const totals = createTotals(db, spaces, location.dir);
-  return { catalogPath, db, spaces, totals, derive: createDerive(db, spaces), isBuilding: false };
+  const derive = createDerive(db, spaces, location.hasFiles);
+  return { catalogPath, db, spaces, totals, derive, isBuilding: false };
 }
 type Index = ReturnType<typeof openIndex>;
 
@@ -64,18 +66,28 @@ async function buildGraphs(open: Index): Promise<void> {
   open.isBuilding = false;
 }
 
+/** The graphs wait for a pause in a burst of writes, which would otherwise be slower. */
+function buildGraphsSoon(changedRows: number): void {
+  if (changedRows >= burstRows) building?.refresh();
+  building ??= setTimeout(() => {
+    building = null;
+    // Queries are exact for as long as this fails.
+    using(buildGraphs).catch(() => undefined);
+  }, pauseMs);
+}
+
 const functions = {
   catchUp: async (changes: Changes) => {
     if (index?.catalogPath !== changes.catalogPath || isDeleted(location)) close();
     index ??= openIndex(changes.catalogPath);
     await using(({ db, derive }) => catchUp(db, derive, changes, location.hasFiles));
-    // The graphs wait for a pause in a burst of writes, which would otherwise be slower.
-    if ((changes.rows?.length ?? 0) >= burstRows) building?.refresh();
-    building ??= setTimeout(() => {
-      building = null;
-      // Queries are exact for as long as this fails.
-      using(buildGraphs).catch(() => undefined);
-    }, pauseMs);
+    buildGraphsSoon(changes.rows?.length ?? 0);
+  },
+  unread: (after: string) => using(({ db }) => unreadPacks(db, after)),
+  unpack: async (key: string, bytes: Uint8Array) => {
+    const rows = await decodePack(bytes);
+    await using(({ db, derive }) => readPack(db, derive, key, rows));
+    buildGraphsSoon(rows.length);
   },
   files: (query: FileQuery, meaning: Meaning | null) =>
     using(({ db, spaces }) =>

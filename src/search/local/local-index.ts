@@ -10,11 +10,14 @@ import type { CatalogStore } from '../../store/api.ts';
 import { createChildService } from '../../system/child-service.ts';
 import { within } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { prefixOf } from '../../wire/reserved-keys.ts';
 import type { IndexTotals, Neighbors, NeighborsQuery, Path, PathQuery } from '../api.ts';
 import type { Engine, EngineAnswer, FileQueries } from '../file-engine.ts';
+import type { ReadPack } from '../packs/pack-store.ts';
 import { resultKeyIn } from '../plan/rows.ts';
 import type { IndexLocation } from './database.ts';
 import type { IndexFunctions } from './index-process.ts';
+import { createPackFeed } from './pack-feed.ts';
 
 export interface LocalQueries extends FileQueries {
   neighbors(query: NeighborsQuery): Promise<Neighbors>;
@@ -31,15 +34,19 @@ export interface LocalIndex extends Engine<LocalQueries> {
 export interface LocalIndexDeps {
   readonly location: IndexLocation;
   readonly catalog: Pick<CatalogStore, 'appliedIndex' | 'path'>;
+  readonly readPack: ReadPack;
   readonly isKept: () => boolean;
   readonly onFailure: (error: unknown) => void;
 }
 
 /** With more changes than this, comparing all rows is cheaper than listing them. */
 const changedMax = 50_000;
+const packRetryMs: Ms = 2000;
 
 const isSearched = (row: RowName, hasFiles: boolean): boolean =>
-  resultKeyIn(row) === null ? /^(knowledge_graph|embeddings) /.test(row) : hasFiles;
+  resultKeyIn(row) === null
+    ? /^(knowledge_graph|embeddings) /.test(row)
+    : hasFiles || row.includes(` ${prefixOf('pack')}`);
 
 export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalIndex {
   const child = createChildService<IndexFunctions>({
@@ -58,6 +65,11 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
     path: (query) => child.call('path', query),
     totals: () => child.call('totals'),
   };
+  const packs = createPackFeed({
+    read: deps.readPack,
+    unread: (after) => child.call('unread', after),
+    unpack: (key, bytes) => child.call('unpack', key, bytes),
+  });
   let fromIndex = catalog.appliedIndex();
   let changed: Set<RowName> | null = new Set();
   let hasChanges = false;
@@ -79,6 +91,7 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
     if (!child.isRunning()) reached = null;
     try {
       await child.call('catchUp', changes);
+      await packs.feed();
       reached = { index: toIndex, atMs };
     } catch (thrown) {
       changed = null;
@@ -100,6 +113,8 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
     }
   }
 
+  const onFailure = (error: unknown): unknown =>
+    asAgentError(error).code === 'stopped' || deps.onFailure(error);
   const following = createReconcileLoop({
     periodMs: 60_000,
     gatherMs: 250,
@@ -108,9 +123,25 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
       if (hasChanges && deps.isKept()) await reach(catalog.appliedIndex());
       return 0;
     },
-    onFailure: (error) => asAgentError(error).code === 'stopped' || deps.onFailure(error),
+    onFailure,
   });
   following.start();
+
+  const retrying = createReconcileLoop({
+    periodMs: packRetryMs,
+    gatherMs: packRetryMs,
+    apartMs: packRetryMs,
+    run: async () => {
+      if (!(await packs.retry())) return 0;
+      // A catch-up that is under way may have passed the pack.
+      await catchingUp?.catch(() => undefined);
+      catchingUp ??= sendChanges();
+      await catchingUp;
+      return 0;
+    },
+    onFailure,
+  });
+  retrying.start();
 
   function onRowsChanged(all: readonly RowName[] | null): void {
     const rows = all?.filter((row) => isSearched(row, deps.location.hasFiles)) ?? null;
@@ -132,7 +163,7 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
       });
     const ageMs = reached === null ? null : performance.now() - reached.atMs;
     const state = { appliedIndex: reached?.index ?? 0, behindMs: hasReached(wanted) ? 0 : ageMs };
-    return { ...state, value: await query(queries) };
+    return { ...state, missing: packs.missing(), value: await query(queries) };
   }
 
   return {
@@ -145,6 +176,6 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
         reached = null;
         return ask(waitMs, query);
       }),
-    stop: async () => void (await Promise.all([following.stop(), child.stop()])),
+    stop: async () => void (await Promise.all([following.stop(), retrying.stop(), child.stop()])),
   };
 }

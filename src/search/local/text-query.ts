@@ -1,10 +1,8 @@
 /** Reads a part of the text that was extracted from a file. */
 import type { DatabaseSync } from 'node:sqlite';
 import { statement } from '../../catalog/query.ts';
-import { decode as decodeCbor } from '../../wire/cbor.ts';
 import { prefixOf } from '../../wire/reserved-keys.ts';
 import type { TextPart, TextQuery } from '../api.ts';
-import type { Values } from '../plan/rows.ts';
 import { textPartOf } from '../plan/text-part.ts';
 
 const rowsOfFile = `FROM parts CROSS JOIN sources USING (id) CROSS JOIN pins USING (cid)`;
@@ -12,15 +10,19 @@ const ofKind = 'WHERE parts.cid = ? AND path = ? AND instr(sources.key, ?) = 1';
 
 export function readText(db: DatabaseSync, query: TextQuery): TextPart {
   const { cid, path } = query;
-  const row = statement(
-    db,
-    `SELECT value ${rowsOfFile} CROSS JOIN index_rows USING (type, key) ${ofKind}`,
-  ).get(cid, path, prefixOf('file'));
+  const row = statement(db, `SELECT media_type, is_plain ${rowsOfFile} ${ofKind}`).get(
+    cid,
+    path,
+    prefixOf('file'),
+  );
   const sections = statement(
     db,
     `SELECT body ${rowsOfFile} CROSS JOIN bodies USING (id) ${ofKind} ORDER BY sources.key`,
   ).all(cid, path, prefixOf('text'));
-  const file = row && (decodeCbor(row.value as Uint8Array) as Values['file']);
+  const file = row && {
+    mediaType: String(row.media_type),
+    isPlain: row.is_plain === null ? undefined : row.is_plain === 1,
+  };
   const bodies = sections.map(({ body }) => String(body));
   return textPartOf(query, file, bodies);
 }

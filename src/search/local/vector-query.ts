@@ -2,6 +2,7 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { statement } from '../../catalog/query.ts';
 import { decode as decodeCbor } from '../../wire/cbor.ts';
+import { isReserved } from '../../wire/reserved-keys.ts';
 import type { VectorHit, VectorQuery } from '../api.ts';
 import { checkVectorQuery, queryVectorOf } from '../plan/vector-query.ts';
 import type { Condition, VectorSpaces } from './vector-spaces.ts';
@@ -21,6 +22,14 @@ function conditionOf(filter: VectorQuery['filter']): Condition | null {
   };
 }
 
+/** The catalog has no value for a row that is in a pack, or for one that has just been removed. */
+function valueIn(row: Record<string, unknown>): VectorHit['value'] | null {
+  if (row.value !== null) return decodeCbor(row.value as Uint8Array) as VectorHit['value'];
+  if (!isReserved(String(row.key))) return null;
+  const vectorBase64 = Buffer.from(row.vector as Uint8Array).toString('base64');
+  return { vectorBase64, ...JSON.parse(String(row.fields)) };
+}
+
 export function findVectors(
   db: DatabaseSync,
   spaces: VectorSpaces,
@@ -32,13 +41,14 @@ export function findVectors(
   if (space === null) return [];
   const rowOf = statement(
     db,
-    'SELECT key, value FROM sources CROSS JOIN index_rows USING (type, key) WHERE id = ?',
+    `SELECT key, value, fields, vector FROM sources CROSS JOIN vectors USING (id)
+     LEFT JOIN index_rows USING (type, key) WHERE id = ?`,
   );
   const where = conditionOf(query.filter);
   return spaces.nearest(space, { vector, count: limit, exact, where }).flatMap(({ id, score }) => {
     const row = rowOf.get(id);
-    if (row === undefined) return [];
-    const value = decodeCbor(row.value as Uint8Array) as VectorHit['value'];
+    const value = row === undefined ? null : valueIn(row);
+    if (row === undefined || value === null) return [];
     return [{ key: String(row.key), score: Math.max(-1, Math.min(1, score)), value }];
   });
 }

@@ -2,8 +2,10 @@
 import { hash } from 'node:crypto';
 import type { CidText } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import { prefixOf } from '../../wire/reserved-keys.ts';
 import { pinWordsOf } from '../pin-words.ts';
-import { idOf, type ResultKind, type Values } from '../plan/rows.ts';
+import { packIn } from '../plan/packs.ts';
+import { type ResultKind, type Row, resultKinds, type Values } from '../plan/rows.ts';
 import { vectorIn } from '../plan/vectors.ts';
 import { indexedTermsOf } from '../plan/words.ts';
 import type { StoredResults } from '../stored-results.ts';
@@ -35,8 +37,7 @@ export interface Document {
 }
 
 export interface Wanted extends Pick<Document, 'id' | 'stamp'> {
-  /** null if its result has been removed meanwhile. */
-  make(): Promise<Document | null>;
+  make(): Document;
 }
 
 /** Stands in for text that may be longer than a keyword. */
@@ -81,43 +82,48 @@ const fieldsOf: { [Kind in ResultKind]: (value: Values[Kind]) => Partial<Documen
   },
 };
 
-/** What OpenSearch should hold of a pin, in the order of the ids. */
-export async function* documentsOf(results: StoredResults, pin: PinRecord): AsyncGenerator<Wanted> {
-  const { cid } = pin;
-  const labels = Object.entries(pin.labels)
+const labelTermsOf = ({ labels }: PinRecord): string[] =>
+  Object.entries(labels)
     .flatMap(([key, value]) => [labelTermOf([key]), labelTermOf([key, value])])
     .sort();
+
+/** `origin` is the CID of the result's pack, or the version of its row. */
+const stampOf = (origin: string | number, labelsHash: string): string => `${origin} ${labelsHash}`;
+
+/** The stamp that all documents of a pack have, and their number. */
+export const documentsIn = (pin: PinRecord, { key, value }: Row<'pack'>) => ({
+  stamp: stampOf(packIn(key), hashOf(labelTermsOf(pin).join())),
+  count: resultKinds.reduce((sum, kind) => sum + (value[kind]?.count ?? 0), 0),
+});
+
+/** What OpenSearch should hold of a pin in the order of the ids, apart from the `skipped` packs. */
+export async function* documentsOf(
+  results: StoredResults,
+  pin: PinRecord,
+  { packs, skipped }: { packs: readonly Row<'pack'>[]; skipped: ReadonlySet<CidText> },
+): AsyncGenerator<Wanted> {
+  const { cid } = pin;
+  const labels = labelTermsOf(pin);
   const labelsHash = hashOf(labels.join());
   const common = (path: string) => ({ cid, path, file: fileOf(cid, path), labels });
 
   async function* ofKind<Kind extends ResultKind>(kind: Kind): AsyncGenerator<Wanted> {
-    for await (const result of results.list(kind, cid)) {
-      const name = { id: documentIdOf(kind, result.id), stamp: `${result.version} ${labelsHash}` };
-      const make = async (): Promise<Document | null> => {
-        const value = await results.read(kind, result.id);
-        if (value === null) return null;
-        const { path, mediaType } = value;
-        return { ...name, kind, ...common(path), mediaType, ...fieldsOf[kind](value) };
-      };
+    for await (const { key, value, version, pack } of results.list(kind, cid, skipped)) {
+      const id = documentIdOf(kind, key.slice(prefixOf(kind).length));
+      const name = { id, stamp: stampOf(pack ?? version, labelsHash) };
+      const { path, mediaType } = value;
+      const make = () => ({ ...name, kind, ...common(path), mediaType, ...fieldsOf[kind](value) });
       yield { ...name, make };
     }
   }
 
   yield* ofKind('file');
-  const first = await results.read('file', idOf(cid, 0));
-  const mediaType = first?.path === '' ? first.mediaType : null;
+  const mediaType = results.mediaTypeOf(cid, packs);
   const name = { id: `${cid}/pin`, stamp: `${pin.version} ${mediaType}` };
   const body = pinWordsOf(pin);
   yield {
     ...name,
-    make: async () => ({
-      ...name,
-      kind: 'pin',
-      ...common(''),
-      mediaType,
-      body,
-      names: termsOf(body),
-    }),
+    make: () => ({ ...name, kind: 'pin', ...common(''), mediaType, body, names: termsOf(body) }),
   };
   yield* ofKind('text');
   yield* ofKind('vector');

@@ -1,4 +1,5 @@
 /** What the OpenSearch process does. Each call names the catalog's file, which may be replaced. */
+import type { CidText } from '../../base/brand.ts';
 import type { CallContext } from '../../system/call-server.ts';
 import type { FileQuery, VectorQuery } from '../api.ts';
 import { findFiles, type Meaning } from '../find-files.ts';
@@ -6,20 +7,36 @@ import { openStoredResults, type StoredResults } from '../stored-results.ts';
 import type { Client } from './client.ts';
 import { createFileLists } from './file-lists.ts';
 import { createIndexApi, type IndexApi, type IndexSettings } from './index-api.ts';
-import { audit, sync } from './sync.ts';
+import { audit, compare, sync } from './sync.ts';
 import { readText } from './text-query.ts';
 import { collectionsIn, findVectors } from './vector-query.ts';
 
-export function createEngine(client: Client, settings: IndexSettings) {
-  const served = <Args extends unknown[], T>(
-    work: (index: IndexApi, results: StoredResults, ...args: Args) => Promise<T>,
-  ) =>
+type Work<Args extends unknown[], T> = (
+  index: IndexApi,
+  results: StoredResults,
+  ...args: Args
+) => Promise<T>;
+
+/** Also returns the pins with a pack that could not be read, each with the cause. */
+const withUnread =
+  <Args extends unknown[], T>(work: Work<Args, T>) =>
+  async (index: IndexApi, results: StoredResults, ...args: Args) => ({
+    value: await work(index, results, ...args),
+    unread: [...results.unread],
+  });
+
+export function createEngine(
+  client: Client,
+  settings: IndexSettings,
+  readPack: (cid: CidText, signal: AbortSignal) => Promise<Uint8Array>,
+) {
+  const served = <Args extends unknown[], T>(work: Work<Args, T>) =>
     async function (
       this: Pick<CallContext, 'signal'>,
       catalogPath: string,
       ...args: Args
     ): Promise<T> {
-      const results = openStoredResults(catalogPath);
+      const results = openStoredResults(catalogPath, (cid) => readPack(cid, this.signal));
       try {
         return await work(createIndexApi(client, settings, this.signal), results, ...args);
       } finally {
@@ -28,8 +45,9 @@ export function createEngine(client: Client, settings: IndexSettings) {
     };
 
   return {
-    sync: served(sync),
-    audit: served(audit),
+    sync: served(withUnread(sync)),
+    audit: served(withUnread(audit)),
+    compare: served(withUnread(compare)),
     files: served((index, results, query: FileQuery, meaning: Meaning | null) =>
       findFiles((...asked) => createFileLists(index, results, ...asked), query, meaning),
     ),

@@ -3,6 +3,8 @@ import { parentInput, serveParent } from '../../system/child-server.ts';
 import { createClient } from './client.ts';
 import { createEngine } from './engine.ts';
 import type { IndexSettings } from './index-api.ts';
+import { createPackRelay } from './pack-relay.ts';
 
 const settings = parentInput<IndexSettings>();
-serveParent(createEngine(createClient(settings), settings));
+const relay = createPackRelay();
+serveParent({ ...createEngine(createClient(settings), settings, relay.read), ...relay.functions });

@@ -13,10 +13,12 @@ import { pause, withDeadline } from '../../system/deadline.ts';
 import { createReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { IndexTotals } from '../api.ts';
 import type { FileEngine } from '../file-engine.ts';
+import type { ReadPack } from '../packs/pack-store.ts';
 import { createBacklog } from './backlog.ts';
 import { createClient, requestMsMax } from './client.ts';
 import type { EngineFunctions } from './engine.ts';
 import { createIndexApi, type IndexSettings, indexNameOf } from './index-api.ts';
+import { type RelayFunctions, supplyingPacks } from './pack-relay.ts';
 
 export interface RemoteIndex extends FileEngine {
   /** See `CatalogStore.onRowsChanged`. */
@@ -34,6 +36,7 @@ export interface RemoteIndexDeps {
   readonly catalog: Pick<CatalogStore, 'appliedIndex' | 'changedIndex' | 'path'>;
   /** null unless this node leads and may act. */
   readonly actingTerm: () => Term | null;
+  readonly readPack: ReadPack;
   readonly searches: () => boolean;
   readonly onFailure: (error: unknown) => void;
 }
@@ -45,9 +48,11 @@ const checkEveryMs: Ms = 5000;
 /** By then, the last requests of the former leader have ended. */
 const firstAuditMs: Ms = requestMsMax;
 const auditEveryMs: Ms = 3_600_000;
+const retryEveryMs: Ms = 5000;
+const retriedMax = 8;
 
 export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDeps): RemoteIndex {
-  const child = createChildService<EngineFunctions>({
+  const child = createChildService<EngineFunctions & RelayFunctions>({
     name: 'the OpenSearch process',
     file: workerFile('opensearch-process', import.meta.url),
     input: settings,
@@ -66,6 +71,9 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
   let problem: string | null = null;
   let writing: AbortController | null = null;
   let auditing: { term: Term; dueMs: Ms; after: CidText | null } | null = null;
+  /** On the leader: the pins with a pack that it could not read, and why. */
+  const unread = new Map<CidText, string>();
+  let retryDueMs: Ms = 0;
 
   const wantedIndex = (): LogIndex => Math.max(backlog.lastIndex(), catalog.changedIndex());
 
@@ -78,6 +86,24 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
     return read;
   }
 
+  /** Supplies the packs that a call needs, and notes the pins that must be compared again. */
+  async function withPacks<T>(
+    call: Promise<{ value: T; unread: [CidText, string][] }>,
+    retried: readonly CidText[] = [],
+  ): Promise<T> {
+    const ended = await supplyingPacks(child, deps.readPack, call);
+    for (const cid of retried) unread.delete(cid);
+    for (const [cid, cause] of ended.unread) unread.set(cid, cause);
+    if (retried.length > 0) retryDueMs = performance.now() + retryEveryMs;
+    return ended.value;
+  }
+
+  function missing(): string | null {
+    const [cause] = unread.values();
+    if (cause === undefined) return null;
+    return `results of ${unread.size} pins may be missing, since ${cause}`;
+  }
+
   /** An audit reads one page in each round, so that new content does not wait for it. */
   async function write(term: Term, signal: AbortSignal): Promise<void> {
     if (auditing?.term !== term)
@@ -85,22 +111,18 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
     if (performance.now() - checkedMs > checkEveryMs || problem !== null)
       await readProgress(signal);
     if ((progress ?? 0) < catalog.appliedIndex()) {
-      await child.callWith(
-        { signal },
-        'sync',
-        catalog.path(),
-        backlog.changes(catalog.appliedIndex()),
-      );
+      const changes = backlog.changes(catalog.appliedIndex());
+      await withPacks(child.callWith({ signal }, 'sync', catalog.path(), changes));
       await readProgress(signal);
     }
-    if (performance.now() < auditing.dueMs) return;
     const version = catalog.appliedIndex();
-    auditing.after = await child.callWith(
-      { signal },
-      'audit',
-      catalog.path(),
-      auditing.after,
-      version,
+    if (unread.size > 0 && performance.now() >= retryDueMs) {
+      const cids = [...unread.keys()].slice(0, retriedMax);
+      await withPacks(child.callWith({ signal }, 'compare', catalog.path(), cids, version), cids);
+    }
+    if (performance.now() < auditing.dueMs) return;
+    auditing.after = await withPacks(
+      child.callWith({ signal }, 'audit', catalog.path(), auditing.after, version),
     );
     if (auditing.after === null) auditing.dueMs = performance.now() + auditEveryMs;
     else following.trigger();
@@ -108,6 +130,7 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
 
   async function round(): Promise<void> {
     const term = deps.actingTerm();
+    if (term === null) unread.clear();
     writing = term === null ? null : new AbortController();
     if (term !== null && writing !== null) await write(term, writing.signal);
     else if (deps.searches() && (problem !== null || (progress ?? -1) < wantedIndex()))
@@ -148,8 +171,8 @@ export function createRemoteIndex({ catalog, settings, ...deps }: RemoteIndexDep
         vectors: (asked) => child.callWith({ signal }, 'vectors', catalog.path(), asked),
       });
       return reached >= wanted
-        ? { value, appliedIndex, behindMs: 0 }
-        : { value, appliedIndex: reached, behindMs: ageMs };
+        ? { value, appliedIndex, behindMs: 0, missing: missing() }
+        : { value, appliedIndex: reached, behindMs: ageMs, missing: missing() };
     },
     onRowsChanged: (rows) => {
       backlog.note(rows, catalog.appliedIndex());

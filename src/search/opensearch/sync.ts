@@ -5,8 +5,11 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CidText, LogIndex } from '../../base/brand.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import { packIn } from '../plan/packs.ts';
+import type { Row } from '../plan/rows.ts';
 import type { StoredResults } from '../stored-results.ts';
-import { documentsOf } from './documents.ts';
+import { type Document, documentsIn, documentsOf } from './documents.ts';
 import type { Dsl, IndexApi, Write } from './index-api.ts';
 
 /** What the agent has applied. */
@@ -20,6 +23,28 @@ export interface Changes {
 const pinsMax = 500;
 const writesMax = 500;
 const charactersMax = 1_000_000;
+
+/** The packs that need not be read, since OpenSearch has all their documents, by their stamps. */
+async function wholePacks(
+  index: IndexApi,
+  scope: Dsl,
+  pins: readonly PinRecord[],
+  packs: readonly (readonly Row<'pack'>[])[],
+): Promise<Map<string, CidText>> {
+  const lacking = new Map<string, { pack: CidText; count: number }>();
+  for (const [at, pin] of pins.entries())
+    for (const row of packs[at] ?? []) {
+      const { stamp, count } = documentsIn(pin, row);
+      lacking.set(stamp, { pack: packIn(row.key), count });
+    }
+  if (lacking.size > 0)
+    for await (const { stamp } of index.stamps(scope)) {
+      const rest = lacking.get(stamp);
+      if (rest !== undefined) rest.count -= 1;
+    }
+  const whole = [...lacking].filter(([, { count }]) => count === 0);
+  return new Map(whole.map(([stamp, { pack }]) => [stamp, pack]));
+}
 
 /** `scope` matches the documents of these pins, and any others that are to be deleted. */
 async function reconcile(
@@ -41,16 +66,28 @@ async function reconcile(
 
   // The last comparison may have been interrupted after some writes.
   await index.refresh();
+  const pins = cids.toSorted().flatMap((cid) => results.pin(cid) ?? []);
+  const packs = await Promise.all(pins.map(({ cid }) => results.packs(cid)));
+  const whole = await wholePacks(index, scope, pins, packs);
+  const skipped = new Set(whole.values());
   const present = index.stamps(scope);
   let next = (await present.next()).value;
-  for (const pin of cids.toSorted().flatMap((cid) => results.pin(cid) ?? []))
-    for await (const { id, stamp, make } of documentsOf(results, pin)) {
-      for (; next && next.id < id; next = (await present.next()).value) await add([next.id, null]);
+
+  /** While a pack cannot be read, the documents that it may replace stay. */
+  async function remove({ id, stamp }: Pick<Document, 'id' | 'stamp'>): Promise<void> {
+    if (!whole.has(stamp) && !results.unread.has(id.split('/', 1).join())) await add([id, null]);
+  }
+
+  for (const [at, pin] of pins.entries()) {
+    const wanted = documentsOf(results, pin, { packs: packs[at] ?? [], skipped });
+    for await (const { id, stamp, make } of wanted) {
+      for (; next && next.id < id; next = (await present.next()).value) await remove(next);
       const old = next?.id === id ? next : null;
       if (old) next = (await present.next()).value;
-      if (old?.stamp !== stamp) await add([id, await make()]);
+      if (old?.stamp !== stamp) await add([id, make()]);
     }
-  for (; next; next = (await present.next()).value) await add([next.id, null]);
+  }
+  for (; next; next = (await present.next()).value) await remove(next);
   await index.write(writes, version);
   await index.refresh();
 }
@@ -71,8 +108,7 @@ export async function sync(
   async function flush(): Promise<void> {
     const cids = [...batch];
     batch.clear();
-    if (cids.length > 0)
-      await reconcile(index, results, { cids, scope: { terms: { cid: cids } }, version: toIndex });
+    if (cids.length > 0) await compare(index, results, cids, toIndex);
   }
 
   const sources = [results.pinsChanged(reached)];
@@ -86,6 +122,14 @@ export async function sync(
   await flush();
   await index.setProgress(toIndex);
 }
+
+/** Brings the documents of these pins in line. */
+export const compare = (
+  index: IndexApi,
+  results: StoredResults,
+  cids: readonly CidText[],
+  version: LogIndex,
+): Promise<void> => reconcile(index, results, { cids, scope: { terms: { cid: cids } }, version });
 
 /**
  * Compares the next pins whether they have changed or not, and deletes the documents of CIDs

@@ -12,6 +12,8 @@ export interface Indexer {
   readonly peer: PeerId;
   /** The model that it can embed with now, or null. */
   readonly model: string | null;
+  /** It stores results in packs. */
+  readonly packs?: boolean | undefined;
 }
 
 /** What the catalog has about a pin that waits. */
@@ -37,7 +39,7 @@ export interface PlanInput {
 }
 
 /** Assigned jobs in the cluster. All others wait in rows that nobody has to read yet. */
-export const jobsMax: Readonly<Record<Stage, number>> = { text: 200, vectors: 50 };
+export const jobsMax: Readonly<Record<Stage, number>> = { text: 200, vectors: 50, pack: 20 };
 
 /** Returns groups of commands. The commands of one group must be committed together. */
 export function planJobs(input: PlanInput): SimpleCommand[][] {
@@ -48,7 +50,11 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
   const assigned = input.jobs.map(({ value: { stage, node } }) => ({ stage, node }));
   const embeds = ({ model }: Indexer): boolean =>
     model !== null && model === (input.model ?? model);
-  const able = { text: indexers, vectors: indexers.filter(embeds) };
+  const able = {
+    text: indexers,
+    vectors: indexers.filter(embeds),
+    pack: indexers.filter(({ packs }) => packs),
+  };
   const load = (stage: Stage, peer?: PeerId): number =>
     assigned.filter((job) => job.stage === stage && job.node === (peer ?? job.node)).length;
 
@@ -79,11 +85,18 @@ export function planJobs(input: PlanInput): SimpleCommand[][] {
     const { holders, marker, embed } = pinOf(cid);
     const taken = removeRow('queue', key, version);
     const keepsRows = marker?.value.hasText === true && value.rebuild !== true;
-    if (holders === null ? marker === null : keepsRows && marker.value.indexer >= indexerVersion) {
+    const isIndexed = holders !== null && keepsRows && marker.value.indexer >= indexerVersion;
+    const isDone = isIndexed && (marker.value.isPacked === true || able.pack.length === 0);
+    if (isDone || (holders === null && marker === null)) {
       groups.push([taken]);
       continue;
     }
     if (holders?.length === 0 || (value.notBeforeMs ?? 0) > nowMs) continue;
+    if (isIndexed) {
+      const job = jobs.has(cid) ? null : start('pack', cid, value.attempts);
+      if (job !== null) groups.push([taken, job]);
+      continue;
+    }
     // The job of a removed pin deletes its rows.
     const job = start('text', cid, value.attempts);
     if (job === null) continue;

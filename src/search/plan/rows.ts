@@ -5,12 +5,17 @@
  */
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
-import { type IndexingKind, indexingKinds, prefixOf } from '../../wire/reserved-keys.ts';
+import {
+  type IndexingKind,
+  indexingKinds,
+  type PackedKind,
+  prefixOf,
+} from '../../wire/reserved-keys.ts';
 
 /** Raise it when extraction changes, so that the leader has older content indexed again. */
 export const indexerVersion = 2;
 
-export type Stage = 'text' | 'vectors';
+export type Stage = 'text' | 'vectors' | 'pack';
 
 type Waiting = {
   /** Index it even if that has been done. */
@@ -33,13 +38,28 @@ type Job = {
 
 type File = { readonly path: string; readonly mediaType: string };
 
+/** The rows of one kind in a pack. `first` and `last` are the numbers in their keys. */
+type PackedRange = { readonly first: string; readonly last: string; readonly count: number };
+
 /** The value of each kind of row. */
 export interface Values {
   queue: Waiting;
   embed: Waiting;
   job: Job;
-  /** `model` is null while the pin has no embeddings. */
-  pin: { readonly indexer: number; readonly hasText: boolean; readonly model: string | null };
+  pin: {
+    readonly indexer: number;
+    readonly hasText: boolean;
+    /** null while the pin has no embeddings. */
+    readonly model: string | null;
+    /** The log has no rows of it that belong into a pack. */
+    readonly isPacked?: boolean;
+  };
+  pack: { readonly [Kind in PackedKind]?: PackedRange } & {
+    /** Of the pin itself, if that is a file whose row is in this pack. */
+    readonly mediaType?: string;
+    /** Of its vectors. */
+    readonly collection?: string;
+  };
   /** Release 0.2.0 wrote neither `indexer` nor `isPlain`, which marks UTF-8 text. */
   file: File & { readonly bytes: number; readonly indexer?: number; readonly isPlain?: boolean };
   textless: { readonly path: string; readonly reason: string };
@@ -71,11 +91,14 @@ export const above = (prefix: string): string => `${prefix}\u{10ffff}`;
 export const resultKinds = ['file', 'text', 'vector'] as const;
 export type ResultKind = (typeof resultKinds)[number];
 
-const resultRanges: readonly KeyRange[] = resultKinds.map((kind) => [
+const rangeOf = (kind: IndexingKind): KeyRange => [
   indexingKinds[kind],
   prefixOf(kind),
   above(prefixOf(kind)),
-]);
+];
+
+/** Packs come first, so that an index knows of them before it misses the rows that they replace. */
+const resultRanges: readonly KeyRange[] = (['pack', ...resultKinds] as const).map(rangeOf);
 
 const otherRanges: readonly KeyRange[] = [
   ['knowledge_graph', '', above('')],
@@ -85,9 +108,9 @@ const otherRanges: readonly KeyRange[] = [
 
 /** The rows from which a node derives its own search index. */
 export const searchedRanges = (hasFiles: boolean): readonly KeyRange[] =>
-  hasFiles ? [...resultRanges, ...otherRanges] : otherRanges;
+  hasFiles ? [...resultRanges, ...otherRanges] : [rangeOf('pack'), ...otherRanges];
 
-/** The key in a row's name, `TYPE KEY`, if it is a result; else null. */
+/** The key in a row's name, `TYPE KEY`, if it is a result or a pack; else null. */
 export function resultKeyIn(name: string): string | null {
   const range = resultRanges.find(([type, prefix]) => name.startsWith(`${type} ${prefix}`));
   return range === undefined ? null : name.slice(range[0].length + 1);

@@ -11,6 +11,7 @@ import { linksOf } from '../../../src/content/formats/dag.ts';
 import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
+import { rowsInPackText } from '../../../src/search/packs/format.ts';
 import {
   possessionSchema,
   retirementSchema,
@@ -44,6 +45,7 @@ import { decodeJoinToken, tokenPrefix } from '../../../src/wire/join-token.ts';
 import { decodeMdns, encodeMdns, type MdnsMessage, mdnsSaltBytes } from '../../../src/wire/mdns.ts';
 import * as nodeMessages from '../../../src/wire/node-message.ts';
 import * as operationMessages from '../../../src/wire/operation-message.ts';
+import * as searchMessages from '../../../src/wire/search-message.ts';
 import type { Decoders } from './decoder.ts';
 
 const { decodeNodeMessage } = nodeMessages;
@@ -55,6 +57,7 @@ const schemas = Object.entries<unknown>({
   indexerAnswerSchema,
   ...federationMessages,
   ...operationMessages,
+  ...searchMessages,
 }).filter((entry): entry is [string, z.ZodType] => entry[1] instanceof z.ZodType);
 
 const statements = {
@@ -118,6 +121,7 @@ export const fromPeers: Decoders = {
   decodeSnapshotHeader,
   decodeTokenBody,
   readIndexWrites,
+  readPackText: (bytes) => rowsInPackText(Buffer.from(bytes).toString()),
   decodeSignedRecord,
   decodeDigest,
   decodeSummary,

@@ -178,7 +178,12 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
     },
     whatIf: () => Promise.reject(new AgentError('unavailable', 'the agent has not joined')),
     copiesDefault: { min: 2, max: 3 },
-    search: () => ({ isEnabled: true, totals: async () => null }) as unknown as SearchApi,
+    search: () =>
+      ({
+        isEnabled: true,
+        totals: async () => null,
+        withPacked: async (page: unknown) => page,
+      }) as unknown as SearchApi,
     start: async () => undefined,
     stop: async () => undefined,
     status: async () =>

@@ -132,16 +132,27 @@ test('a job embeds every text but the one that is refused, and names its file', 
   const reader = {
     list: async (kind: string) => ({ entries: kind === 'text' ? entries : [], next: null }),
     rows: async () => [],
+    query: async () => ({ pins: [], next: null }),
   };
   const written: unknown[] = [];
   const add = async (command: unknown): Promise<void> => void written.push(command);
-  await runVectorJob(reader as unknown as RowReader, embedderAt(url), {
-    cid: 'c',
-    resumeAfter: null,
-    add,
-    reach: add,
-    finish: add,
-  });
+  await runVectorJob(
+    {
+      reader: reader as unknown as RowReader,
+      packs: { complete: async (page) => page },
+      embedder: embedderAt(url),
+      writePack: null,
+    },
+    {
+      cid: 'c',
+      resumeAfter: null,
+      add,
+      reach: add,
+      flush: async () => undefined,
+      commit: add,
+      finish: add,
+    },
+  );
   expect(written).toMatchObject([
     {
       key: '$bw/failed/c/000000',

@@ -36,7 +36,8 @@ function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infi
     self: 'self',
     reader: {
       counts: async () => ({ job: 1 }),
-      list: async () => ({ entries: [job] }),
+      list: async (kind: string) => ({ entries: kind === 'job' ? [job] : [], next: null }),
+      query: async () => ({ pins: [], next: null }),
       rows: async () => [job],
       keys: async () => ({ keys: [], next: null }),
       pins: async () => [isRemoved ? null : { name: 'pin', allocation: { peers: [] } }],
@@ -48,6 +49,7 @@ function open({ ls = async () => files, isRemoved = false, batchesThatFit = Infi
       whyWaiting: async () => (isFull() ? 'full' : null),
       take: async () => (isFull() ? 'refused' : 'granted'),
     },
+    mayPack: async () => false,
     isPaused: () => false,
     wallMs: () => 0,
     propose: async ({ commands }: { commands: Written[] }) => ({

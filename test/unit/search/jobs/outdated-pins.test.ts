@@ -20,7 +20,7 @@ test('pins of an earlier release are queued, and the rows that it left behind ar
     rows: async (kind: string, ids: string[]) =>
       ids.map((id) => rows.find(({ key }) => key === `$bw/${kind}/${id}`) ?? null),
   };
-  const outdated = createOutdatedPins(reader as unknown as RowReader);
+  const outdated = createOutdatedPins(reader as unknown as RowReader, false);
   const proposed: unknown[] = [];
   // The first proposal is refused.
   while (!outdated.isDone())

@@ -4,36 +4,47 @@ import { onTestFinished } from 'vitest';
 import * as usearch from '#native/usearch';
 import type { VectorQuery } from '../../../../src/search/api.ts';
 import { findFiles } from '../../../../src/search/find-files.ts';
-import { catchUp } from '../../../../src/search/local/catch-up.ts';
+import { catchUp, readPack, unreadPacks } from '../../../../src/search/local/catch-up.ts';
 import { openIndexDatabase } from '../../../../src/search/local/database.ts';
 import { createDerive } from '../../../../src/search/local/derive.ts';
 import { createFileLists } from '../../../../src/search/local/file-lists.ts';
 import { findNeighbors, findPath } from '../../../../src/search/local/graph-query.ts';
+import { createPackFeed } from '../../../../src/search/local/pack-feed.ts';
 import { readText } from '../../../../src/search/local/text-query.ts';
 import { createTotals } from '../../../../src/search/local/totals.ts';
 import { findVectors } from '../../../../src/search/local/vector-query.ts';
 import { createVectorSpaces } from '../../../../src/search/local/vector-spaces.ts';
+import { decodePack } from '../../../../src/search/packs/format.ts';
 import type { SimpleCommand } from '../../../../src/wire/command.ts';
 import { createCatalogFile, withDefaults } from '../../../search-conformance/fixture.ts';
 
 export function setUp(native: typeof usearch | null = usearch, hasFiles = true) {
-  const { dir, catalogPath, catalog, apply } = createCatalogFile();
+  const { dir, catalogPath, catalog, apply, packs, reader } = createCatalogFile();
   const location = { dir: join(dir, 'search'), epoch: 'e', hasFiles };
   const open = () => {
     const db = openIndexDatabase(location, catalogPath);
     const spaces = createVectorSpaces(db, native, location.dir);
-    return { db, spaces, derive: createDerive(db, spaces) };
+    return { db, spaces, derive: createDerive(db, spaces, hasFiles) };
   };
   let index = open();
   let fromIndex = 0;
   onTestFinished(() => index.db.close());
+  const feed = createPackFeed({
+    read: packs.read,
+    unread: async (after) => unreadPacks(index.db, after),
+    unpack: async (key, bytes) => readPack(index.db, index.derive, key, await decodePack(bytes)),
+  });
   const sync = async (rows: string[] | null) => {
     const toIndex = catalog.appliedIndex();
     await catchUp(index.db, index.derive, { catalogPath, fromIndex, toIndex, rows }, hasFiles);
+    await feed.feed();
     fromIndex = toIndex;
   };
   return {
     location,
+    packs,
+    reader,
+    feed,
     apply,
     spaces: () => index.spaces,
     write: async (...commands: SimpleCommand[]) => {

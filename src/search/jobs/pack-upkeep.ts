@@ -1,0 +1,140 @@
+/**
+ * The leader's care for packs. A pin with a lost pack is indexed again if its own content is there.
+ * Once in each term and hour, it also walks all packs: it removes the pins that interrupted jobs
+ * left without a row, and gives each pack the numbers of copies that its source has now.
+ */
+import type { CidText, Ms, Term } from '../../base/brand.ts';
+import { pinPut } from '../../catalog/pin-request.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
+import { packIn } from '../plan/packs.ts';
+import { cidIn, putRow } from '../plan/rows.ts';
+import { unpin } from './pin-packs.ts';
+import type { RowReader } from './row-reader.ts';
+
+/** What the leader knows of a pin's copies. */
+export interface KnownCopies {
+  readonly verified: number | null;
+  readonly copies: readonly {
+    readonly state?: string;
+    readonly status: { readonly state: string } | null;
+  }[];
+}
+
+export interface PackUpkeepDeps {
+  readonly reader: RowReader;
+  readonly copies: {
+    /** A page of the pins with an allocated copy that does not count. */
+    gaps(after: CidText | null): Promise<{
+      readonly pins: readonly { readonly cid: CidText }[];
+      readonly next: CidText | null;
+    } | null>;
+    pin(cid: CidText): Promise<KnownCopies>;
+  };
+  /** null unless this node leads, may act and is not paused. */
+  readonly actingTerm: () => Term | null;
+  readonly nowMs: () => Ms;
+  readonly propose: (command: Command) => Promise<CommandResult>;
+}
+
+interface Page {
+  readonly commands: SimpleCommand[];
+  readonly next: string | null;
+}
+
+const limit = 400;
+const walkEveryMs: Ms = 3_600_000;
+
+/** A holder has failed to fetch it, and no node that may have it is still to be heard. */
+const isLost = ({ verified, copies }: KnownCopies): boolean =>
+  verified === 0 &&
+  copies.some(({ status }) => status?.state === 'unavailable' || status?.state === 'failed') &&
+  copies.every(({ state }) => state !== 'unknown');
+
+/** Returns the round. It resolves with true if another one should follow soon. */
+export function createPackUpkeep(deps: PackUpkeepDeps): () => Promise<boolean> {
+  const { reader, copies } = deps;
+  let walk: { term: Term; dueMs: Ms; step: number; after: string | null } | null = null;
+  let afterGap: CidText | null = null;
+
+  /** Requests for those sources that can be read, and that no job is about to change. */
+  async function rebuilds(all: readonly CidText[]): Promise<SimpleCommand[]> {
+    const sources = [...new Set(all)];
+    const pins = await reader.pins(sources);
+    const jobs = await reader.rows('job', sources);
+    const queued = await reader.rows('queue', sources);
+    const commands: SimpleCommand[] = [];
+    for (const [at, cid] of sources.entries())
+      if (pins[at] && !jobs[at] && !queued[at] && (await copies.pin(cid)).verified)
+        commands.push(putRow('queue', cid, { rebuild: true }, 0));
+    return commands;
+  }
+
+  const rowsOf = (packs: readonly PinRecord[]) =>
+    reader.rows(
+      'pack',
+      packs.map(({ name, cid }) => `${cidIn(name)}/${cid}`),
+    );
+
+  async function lostPacks(after: string | null): Promise<Page> {
+    const gaps = await copies.gaps(after);
+    const pins = await reader.pins(gaps?.pins.map(({ cid }) => cid) ?? []);
+    const packs = pins.flatMap((pin) => (pin !== null && isPackPin(pin) ? [pin] : []));
+    const sources: CidText[] = [];
+    for (const row of await rowsOf(packs))
+      if (row && !sources.includes(cidIn(row.key)) && isLost(await copies.pin(packIn(row.key))))
+        sources.push(cidIn(row.key));
+    return { commands: await rebuilds(sources), next: gaps?.next ?? null };
+  }
+
+  async function unpinnedPacks(after: string | null): Promise<Page> {
+    const { keys, next } = await reader.keys('pack', { after, limit });
+    const pins = await reader.pins(keys.map(packIn));
+    return { commands: await rebuilds(keys.filter((_, at) => !pins[at]).map(cidIn)), next };
+  }
+
+  async function packPins(after: string | null): Promise<Page> {
+    const { pins, next } = await reader.query('pins.packs', { after, limit });
+    const cids = pins.map(({ name }) => cidIn(name) || name);
+    // In this order: a job that has ended by now has committed the row of each pack that it needs.
+    const jobs = await reader.rows('job', cids);
+    const rows = await rowsOf(pins);
+    const sources = await reader.pins(cids.map((cid) => cid.slice(0, 128)));
+    const commands = pins.flatMap((pack, at) => {
+      if (!rows[at]) return jobs[at] ? [] : [unpin(pack)];
+      const { min, max } = sources[at] ?? pack;
+      if (min === pack.min && max === pack.max) return [];
+      return [pinPut(pack.cid, { min, max }, { expectedVersion: pack.version })];
+    });
+    return { commands, next };
+  }
+
+  const steps = [packPins, unpinnedPacks];
+
+  /** False if the state has moved on. The page is then read again. */
+  async function commit(term: Term, { commands }: Page): Promise<boolean> {
+    if (commands.length === 0) return true;
+    return deps.actingTerm() === term && (await deps.propose({ type: 'batch', commands })).ok;
+  }
+
+  return async () => {
+    const term = deps.actingTerm();
+    if (term === null) return false;
+    const counts = await reader.counts();
+    if (counts.pack + counts.packPins === 0) return false;
+    if (walk?.term !== term || deps.nowMs() >= walk.dueMs)
+      walk = { term, dueMs: deps.nowMs() + walkEveryMs, step: 0, after: null };
+    const step = steps[walk.step];
+    if (step === undefined) {
+      const lost = await lostPacks(afterGap);
+      if (await commit(term, lost)) afterGap = lost.next;
+      return false;
+    }
+    const page = await step(walk.after);
+    if (!(await commit(term, page))) return false;
+    walk.after = page.next;
+    if (page.next === null) walk.step += 1;
+    return true;
+  };
+}
