@@ -1,4 +1,7 @@
-/** Adds a file made of `text` through a node of a flock; its CID. */
+/**
+ * Adds a file made of `text` through a node, and returns its CID. It is not indexed, since its
+ * search results would be further pins in kubo and ipfs-cluster.
+ */
 import type { Cluster } from '../e2e/cluster.ts';
 
 export async function addFile(
@@ -8,7 +11,8 @@ export async function addFile(
   { min, max }: { readonly min: number; readonly max: number },
 ): Promise<string> {
   const { url } = cluster.node(name);
-  const response = await fetch(`${url}/v1/content?name=${text}&min=${min}&max=${max}`, {
+  const query = `name=${text}&min=${min}&max=${max}&index=false`;
+  const response = await fetch(`${url}/v1/content?${query}`, {
     method: 'POST',
     headers: {
       authorization: `Bearer ${cluster.token(name)}`,

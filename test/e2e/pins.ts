@@ -1,4 +1,5 @@
 /** Files added on one node, and who holds verified copies of them by the word of another. */
+import { randomBytes } from 'node:crypto';
 import { type Cluster, getJson, until } from './cluster.ts';
 
 interface Pin {
@@ -24,7 +25,8 @@ export async function addFile(
       authorization: `Bearer ${of.token(name)}`,
       'content-type': 'application/octet-stream',
     },
-    body: Buffer.alloc(bytes, `${name}${performance.now()}`),
+    // Text would bring the pins of its search results along.
+    body: randomBytes(bytes),
   });
   const body = (await response.json()) as { cid?: string };
   if (body.cid === undefined) throw new Error(`not added: ${JSON.stringify(body)}`);
