@@ -73,7 +73,7 @@ const fuzzed: Readonly<Record<string, string>> = {
 /** The others, and whose bytes they read. */
 const own: Readonly<Record<string, string>> = {
   'catalog/apply-index.ts': 'rows of this catalog',
-  'catalog/apply-members.ts': 'rows of this catalog',
+  'catalog/member-roles.ts': 'rows of this catalog',
   'catalog/apply-pins.ts': 'rows of this catalog',
   'catalog/query-federation.ts': 'rows of this catalog',
   'catalog/query-index.ts': 'rows of this catalog',

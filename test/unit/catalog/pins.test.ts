@@ -60,10 +60,8 @@ describe('pins', () => {
     expect(refused).toMatchObject({ code: 'conflict' });
     expect(run(remove(c1))).toMatchObject({ code: 'not-found' });
     expect(run({ type: 'batch', commands: changes })).toMatchObject({ ok: true });
-    expect(ask(db, 'pins.getMany', { cids: [c1, c2] }).pins).toMatchObject([
-      { max: 5, allocation: { peers: ['a'] } },
-      null,
-    ]);
+    const found = ask(db, 'pins.getMany', { cids: [c1, c2] }) as { pins: unknown[] };
+    expect(found.pins).toMatchObject([{ max: 5, allocation: { peers: ['a'] } }, null]);
     expect(catalog.digest()).toBe(catalog.recomputedDigest());
   });
 
