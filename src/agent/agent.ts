@@ -251,6 +251,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       mcp: () => mcp,
       kuboDown: () => kuboDown,
       warnings: access.warnings,
+      alerts: () => monitoring?.knownAlerts() ?? [],
       events: events.newest,
       holdsContent: () => (replication?.provider() ?? null) !== null,
       maintenanceState: () => maintenance?.maintenanceState ?? null,

@@ -7,6 +7,8 @@ import type { LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
+import type { Alert } from '../monitoring/api.ts';
+import { incidentsOf } from '../monitoring/rules/incidents.ts';
 import type { Config } from '../node/config/config.ts';
 import { engineWarnings } from '../node/config/engine.ts';
 import { type Warning, warningsOf } from '../node/config/warnings.ts';
@@ -22,9 +24,11 @@ import { reportClusterMetrics } from './cluster-metrics.ts';
 import type { FederationPage } from './daemon-services.ts';
 import { incidentWarnings, revokedWarnings } from './incident-warnings.ts';
 import { type Mode, modeOf, standsStill } from './mode.ts';
+import { createSituationReader } from './situation.ts';
 import { createStatusCache } from './status-cache.ts';
 import type { MemberDetail, StatusPage } from './status-document.ts';
 import {
+  currentRecordOf,
   leaderRow,
   memberRow,
   type StatusInput,
@@ -49,8 +53,9 @@ export interface NodeViewDeps {
   readonly metrics: AgentMetrics;
   readonly startedAtMs: Ms;
   readonly statusUrl: () => string | null;
-  /** Of the parts that the view does not know. */
+  /** The warnings about API access and TLS. */
   readonly warnings: () => Warning[];
+  readonly alerts: () => readonly Alert[];
   readonly health: HealthWatch;
   readonly replication: () => ReplicationSummary | null;
   /** Why this machine's kubo can't be used, or null. */
@@ -194,6 +199,20 @@ export function createNodeView(
     };
   }
 
+  const situationOf = createSituationReader({
+    query: async (name, args) => (await stores.catalog.query(name, args)).value,
+    monoMs: () => deps.clock.now().monoMs,
+    wallMs: () => deps.clock.wallMs(),
+    repairGraceMs: () => deps.config.timing.repairGraceMs,
+    alerts: deps.alerts,
+  });
+
+  async function build(): Promise<StatusPage> {
+    const known = await input();
+    const page = statusPage(known);
+    return { incidents: incidentsOf(await situationOf(known, page)), ...page };
+  }
+
   const { metrics, health, replication } = deps;
   reportClusterMetrics(metrics, { leader, mode, voting, health, replication });
   return {
@@ -214,7 +233,7 @@ export function createNodeView(
       monoMs: () => deps.clock.now().monoMs,
       appliedIndex: () => stores.catalog.appliedIndex(),
       election: () => replica.status(),
-      build: async () => statusPage(await input()),
+      build,
     }),
     healMesh: deps.health.healMesh,
     clusterWallMs: () => clusterWallMs(deps.clock, directory),
@@ -228,6 +247,7 @@ export function createNodeView(
       const age = recordAgeMs === null ? null : Math.round(recordAgeMs);
       return {
         ...row,
+        stale: currentRecordOf(voting(), certificate.peerId) === null,
         healthReasons: record?.reasons ?? [],
         components: record?.components ?? [],
         healthAgeMs: age,

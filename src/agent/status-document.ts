@@ -6,6 +6,7 @@ import type { LogIndex, Ms, PeerId, Term } from '../base/brand.ts';
 import type { Status } from '../consensus/api.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { MemberHealth } from '../health/api.ts';
+import type { Incident } from '../monitoring/rules/incidents.ts';
 import type { EngineName } from '../node/config/engine.ts';
 import type { Warning } from '../node/config/warnings.ts';
 import type { Stray } from '../node/membership/strays.ts';
@@ -41,6 +42,8 @@ export interface MemberRow extends Pick<MemberHealth, 'state' | 'health' | 'scor
 
 /** `GET /v1/members/{name}`: the row, and the member's last health record with its age. */
 export interface MemberDetail extends MemberRow {
+  /** The member is down or its record is overdue, so the fields below describe the past. */
+  readonly stale: boolean;
   readonly healthReasons: HealthGossip['reasons'];
   readonly components: HealthGossip['components'];
   readonly healthAgeMs: Ms | null;
@@ -102,6 +105,8 @@ export interface DaemonRow
 }
 
 export type StatusPage = Mode & {
+  /** What is wrong now, the most severe first. */
+  readonly incidents: readonly Incident[];
   readonly cluster: {
     readonly id: string;
     readonly name: string;

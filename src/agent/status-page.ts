@@ -73,6 +73,13 @@ export type VotingInput = Pick<
   'consensus' | 'directory' | 'healthOf' | 'clashes' | 'strays' | 'trust'
 >;
 
+/** The peer's health record; null if the peer is down or has not refreshed it in time. */
+export function currentRecordOf(input: VotingInput, peer: PeerId): MemberHealth['record'] {
+  const { state, record, recordAgeMs } = input.healthOf(peer);
+  const lastsMs = recordLastsMs(input.directory.configuration().members.length);
+  return state === 'failed' || state === 'left' || (recordAgeMs ?? 0) >= lastsMs ? null : record;
+}
+
 /**
  * The reason codes in the peer's health record. A record that was not refreshed in time has none.
  */
@@ -252,7 +259,7 @@ function pausedPart(pause: Pause | null) {
   return { by: owner, reason, until };
 }
 
-export function statusPage(input: StatusInput): StatusPage {
+export function statusPage(input: StatusInput): Mode & Omit<StatusPage, 'incidents'> {
   const { consensus, certificate, member, directory } = input;
   const members = [...directory.configuration().members].sort(
     (a, b) => b.rank - a.rank || (a.name < b.name ? -1 : 1),

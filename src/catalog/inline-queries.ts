@@ -33,6 +33,7 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'allocations.forPeer',
   'allocations.count',
   'placements.survey',
+  'placements.outlook',
   'placements.unsettled',
 ]);
 

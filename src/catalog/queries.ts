@@ -41,6 +41,7 @@ import {
 import {
   allocationsCount,
   placementsAtRisk,
+  placementsOutlook,
   placementsSurvey,
   placementsUnsettled,
 } from './query-placements.ts';
@@ -61,6 +62,7 @@ const table = {
   'allocations.pick': allocationsPick,
   'placements.survey': placementsSurvey,
   'placements.unsettled': placementsUnsettled,
+  'placements.outlook': placementsOutlook,
   'placements.atRisk': placementsAtRisk,
   'tombstones.get': tombstonesGet,
   'tombstones.list': tombstonesList,

@@ -137,3 +137,41 @@ export const placementsAtRisk = defineQuery(
     return { count };
   },
 );
+
+/** What an outage means for the pins, by their allocations. `CopyOutlook` explains the counts. */
+export const placementsOutlook = defineQuery(
+  z.object({
+    down: z.array(z.string()),
+    running: z.array(z.string()),
+    /** The running members whose copies count. */
+    holders: z.array(z.string()),
+    /** The holders that have room for more. */
+    takers: z.array(z.string()),
+  }),
+  (db, args) => {
+    const down = new Set(args.down);
+    const running = new Set(args.running);
+    const holders = new Set(args.holders);
+    const takers = new Set(args.takers);
+    const counts = { affected: 0, unreadable: 0, repairable: 0, stuck: 0, tooFewNodes: 0 };
+    const shapes = new Map<string, { left: number; min: number }>();
+    for (const { peers, min, pins } of placementsOf(db)) {
+      const among = (set: ReadonlySet<PeerId>): number =>
+        peers.filter((peer) => set.has(peer)).length;
+      const left = among(holders);
+      const canReachMin = left + takers.size - among(takers) >= min;
+      if (among(down) === 0) {
+        if (!canReachMin) counts.tooFewNodes += pins;
+        continue;
+      }
+      counts.affected += pins;
+      if (among(running) === 0) counts.unreadable += pins;
+      else if (left < min) {
+        counts[canReachMin ? 'repairable' : 'stuck'] += pins;
+        shapes.set(`${left} ${min}`, { left, min });
+      }
+    }
+    const [shape = null] = shapes.values();
+    return { ...counts, copies: shapes.size === 1 ? shape : null };
+  },
+);

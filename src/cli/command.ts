@@ -11,6 +11,8 @@ export interface Context {
   readonly json: boolean;
   /** Prints the result, as one line of JSON or as text. */
   print(value: unknown, text: () => string): void;
+  /** Sets the exit code of a command that has printed its result. */
+  readonly exit: Run;
 }
 
 /** Makes a commander action out of a command that talks to an agent. */

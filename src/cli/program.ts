@@ -60,6 +60,7 @@ function actFor(io: Io, exit: Run): Act {
             args: given.slice(0, -2).flat() as (string | undefined)[],
             options,
             json,
+            exit,
             print: (value, text) => to.out(json ? `${JSON.stringify(value)}\n` : text()),
           });
         const everyMs = options.watch === true ? watchMsDefault : options.watch;

@@ -1,18 +1,12 @@
 /** A daemon type that is disabled on this node. It reports `off` and refuses all requests. */
 import { AgentError } from '../base/error.ts';
+import { daemonTitles } from '../wire/daemon-text.ts';
 import type { Daemon, DaemonAdapter, DaemonType, DaemonView } from './api.ts';
 import { findProcesses } from './proc.ts';
 
-const titles: Readonly<Record<DaemonType, string>> = {
-  ipfs: 'kubo',
-  ipfs_cluster_service: 'ipfs-cluster-service',
-  ipfs_cluster_follow: 'ipfs-cluster-follow',
-  lotus: 'Lotus',
-};
-
 export const offView = (type: DaemonType): DaemonView => ({
   type,
-  title: titles[type],
+  title: daemonTitles[type],
   mode: 'off',
   desired: 'stopped',
   state: 'stopped',
@@ -44,7 +38,8 @@ export function createOffDaemon(type: DaemonType, adapter: DaemonAdapter | null)
   const refuse = (): never => {
     throw new AgentError(
       'daemon-off',
-      `${titles[type]} is off on this node; daemons.${type}.mode in the configuration turns it on`,
+      `${daemonTitles[type]} is off on this node; ` +
+        `daemons.${type}.mode in the configuration turns it on`,
     );
   };
   return {

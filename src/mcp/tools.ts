@@ -57,7 +57,8 @@ export function createMcpServer(client: Client): McpServer {
   tool(
     'status',
     reads,
-    'The cluster as this node sees it: leader, quorum, pins, indexing, warnings.',
+    'The cluster as this node sees it. incidents says what is wrong and what to do, and is empty ' +
+      'if nothing is. Also leader, quorum, pins, indexing and warnings.',
     {},
     () => client.getStatus(),
   );
@@ -67,7 +68,8 @@ export function createMcpServer(client: Client): McpServer {
   tool(
     'health',
     reads,
-    "This node's health score with its reasons, and each member's score; or one member in detail.",
+    "This node's health score with its reasons, and each member's score; or one member in " +
+      'detail; if that says stale, its figures describe the past.',
     { node: z.string().min(1).max(128).optional().describe("A member's name") },
     async ({ node }) => {
       if (node !== undefined) return client.getMember({ name: node });

@@ -50,6 +50,8 @@ export interface MonitoringDeps {
 }
 
 export interface RunningMonitoring extends Monitoring {
+  /** The alerts as of the last round. It does not wait for the catalog. */
+  knownAlerts(): readonly Alert[];
   stop(): Promise<void>;
 }
 
@@ -76,7 +78,8 @@ function factsOf(deps: MonitoringDeps): Facts {
     members: configuration.members.map(({ name, peerId }) => {
       const { state, lastSeenMs } = deps.health.of(peerId);
       const isAssumed = state === 'alive' && lastSeenMs === null && peerId !== deps.node.self;
-      const [draining, record] = [deps.isDraining(peerId), recordOf(deps, peerId)];
+      const draining = deps.isDraining(peerId);
+      const record = recordOf(deps, peerId);
       return { name, state: isAssumed ? null : state, draining, record };
     }),
   };
@@ -123,7 +126,8 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
     if (before === null) return;
     const old = before.settings.values;
     for (const key of Object.keys({ ...old, ...settings.values })) {
-      const [value = null, previous = null] = [settings.values[key], old[key]];
+      const value = settings.values[key] ?? null;
+      const previous = old[key] ?? null;
       if (value !== previous) event('setting-changed', { key, value, previous });
     }
   }
@@ -190,6 +194,7 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
   });
 
   return {
+    knownAlerts: () => alerting.report().alerts,
     settings: createSettings(config, rows, wallMs),
     alerts: {
       report: async () => {

@@ -37,6 +37,7 @@ type ConsensusEvents = {
     voters: Names;
     outgoing: Names | null;
   };
+  'member-joined': Member & { role: Role };
   ballot: Fields<StoredBallot>;
   takeover: { type: 'takeover'; from: string; to: string; result: string };
   resigned: { term: Term; reason: string; to: string | null };

@@ -156,7 +156,7 @@ test('Nodes explains the election, answers what-if, and drains', async () => {
   await page.getByText('lost', { exact: true }).waitFor();
   await checkLooks(page, 'nodes');
   await follow('worker-2');
-  await sees(/It does not lead: in term \d+/);
+  await sees(/worker-2 does not lead: .* leads in term \d+/);
   await press('Drain');
   await confirm('Drain');
   await sees('It is drained');
@@ -211,6 +211,7 @@ test('Overview follows a failover, and Alerts and Events tell of it', async () =
   await cluster.signal(old, 'SIGKILL');
   await leader.getByText(await cluster.leader()).waitFor();
   await page.getByRole('region', { name: 'Needs attention' }).getByText('member-failed').waitFor();
+  await page.getByRole('alert').getByText(`${old} has been down for`).waitFor();
   await checkLooks(page, 'failover');
   await open('Alerts');
   await page

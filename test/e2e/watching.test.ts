@@ -46,7 +46,7 @@ test('--watch and events -f show changes, also across a restart of the agent', a
   await cluster.leader();
   await cli('index', 'put', 'embeddings', 'fresh', '{}');
   await poll(rows).toContain('fresh');
-  await poll(events).toMatch(/Agent is stopping \(SIGTERM\).*Agent started/s);
+  await poll(events).toMatch(/Agent is stopping on master-1 \(SIGTERM\).*Agent started/s);
 });
 
 test('top prints once into a pipe, through the first address that answers', async () => {
@@ -58,7 +58,7 @@ test('top prints once into a pipe, through the first address that answers', asyn
   );
   expect([exit, out]).toEqual([
     0,
-    expect.stringMatching(/^leader master-1, .*\nmaster-1 +LEADER +alive/s),
+    expect.stringMatching(/^No incidents.\n\nleader master-1, .*\nmaster-1 +LEADER +alive/s),
   ]);
 });
 

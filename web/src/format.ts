@@ -1,6 +1,8 @@
 /** Formats numbers, sizes and times. An unknown value is a dash, never a zero. */
 import { sizeOf } from '../../src/cli/table.ts';
 
+export { plural, shortCid } from '../../src/base/words.ts';
+
 export const unknown = '–';
 
 type Maybe = number | null | undefined;
@@ -8,9 +10,6 @@ type Maybe = number | null | undefined;
 export const count = (value: Maybe): string => value?.toLocaleString('en') ?? unknown;
 
 export const size = (bytes: Maybe): string => (typeof bytes === 'number' ? sizeOf(bytes) : unknown);
-
-export const plural = (value: number, noun: string): string =>
-  `${count(value)} ${noun}${value === 1 ? '' : 's'}`;
 
 export function duration(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));
@@ -21,14 +20,14 @@ export function duration(ms: number): string {
     : `${Math.round(seconds / 86_400)} days`;
 }
 
+/** As in the charts. */
+const clock = { hourCycle: 'h23' } as const;
+
 /** The time of day, with the date unless it is today. */
 export function moment(at: string | number): string {
   const date = new Date(at);
   const isToday = date.toDateString() === new Date().toDateString();
-  return isToday ? date.toLocaleTimeString() : date.toLocaleString();
+  return isToday ? date.toLocaleTimeString([], clock) : date.toLocaleString([], clock);
 }
-
-export const shortCid = (cid: string): string =>
-  cid.length > 20 ? `${cid.slice(0, 9)}…${cid.slice(-7)}` : cid;
 
 export const words = (code: string): string => code.replace(/[-_]/g, ' ');

@@ -4,7 +4,6 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { StatusPage } from '../../src/agent/status-document.ts';
 import { keepToken, Overlays, tokenFields } from './actions.tsx';
 import { storedToken, storeToken } from './api.ts';
-import { moment, words } from './format.ts';
 import { type Live, refresh, useLive, useNow } from './live.ts';
 import { AlertsPage } from './pages/alerts.tsx';
 import { Content } from './pages/content.tsx';
@@ -15,8 +14,9 @@ import { Overview } from './pages/overview.tsx';
 import { type Alerts, firing, type PageProps } from './pages/page.ts';
 import { Search } from './pages/search.tsx';
 import { Settings } from './pages/settings.tsx';
+import { Incidents } from './parts/incidents.tsx';
 import { Age, Badge, Empty } from './parts/layout.tsx';
-import { linkTo, onSubmit, useRoute } from './route.ts';
+import { linkTo, onSubmit, type Params, useRoute } from './route.ts';
 
 const pages: ReadonlyMap<string, FunctionComponent<PageProps>> = new Map(
   Object.entries({
@@ -31,18 +31,27 @@ const pages: ReadonlyMap<string, FunctionComponent<PageProps>> = new Map(
   }),
 );
 
-const degraded: Readonly<Record<string, string>> = {
-  'no-quorum': 'Too few voters answer, so there is no quorum and changes are refused',
-  'no-leader': 'An election is running, and changes wait for it',
-  'leader-unheard': 'This node does not hear the leader, so its data may be old',
-};
-
 /** An agent that hangs gives no error, so silence for this long counts as a lost connection. */
 const silenceMsMax = 5000;
 
-function Notices({ live: { data, error, atMs } }: { live: Live<StatusPage> }): VNode {
+interface Place {
+  readonly title: string;
+  readonly params: Params;
+}
+
+/** The Overview has all incidents. Other pages have their own, and those that block changes. */
+function incidentsFor(status: StatusPage, { title, params }: Place): StatusPage['incidents'] {
+  return status.incidents.filter(({ code, nodes }) => {
+    if (title === 'Overview' || code === status.degradedReason || code === 'paused') return true;
+    if (title === 'Daemons') return code === 'daemon-down';
+    if (title !== 'Nodes') return false;
+    return params.name === undefined ? nodes.length > 0 : nodes.includes(params.name);
+  });
+}
+
+function Notices({ live, route }: { live: Live<StatusPage>; route: Place }): VNode {
+  const { data, error, atMs } = live;
   const isSilent = useNow() - atMs > silenceMsMax && !document.hidden;
-  const reason = data?.degradedReason ?? null;
   const isLost = error !== null || (data !== null && isSilent);
   return (
     <div role="alert" class="stack">
@@ -59,16 +68,7 @@ function Notices({ live: { data, error, atMs } }: { live: Live<StatusPage> }): V
           </span>
         </p>
       )}
-      {!isLost && reason !== null && (
-        <p class="notice bad">{degraded[reason] ?? `This node is degraded: ${words(reason)}`}.</p>
-      )}
-      {data?.paused && (
-        <p class="notice warn">
-          Repair and indexing are paused by {data.paused.by}
-          {data.paused.until && ` until ${moment(data.paused.until)}`}
-          {data.paused.reason && `: ${data.paused.reason}`}.
-        </p>
-      )}
+      {!isLost && data && <Incidents of={incidentsFor(data, route)} />}
     </div>
   );
 }
@@ -164,7 +164,7 @@ function App(): VNode {
         {live.error?.status === 401 ? (
           <SignIn reason={live.error.message} />
         ) : (
-          <Notices live={live} />
+          <Notices live={live} route={{ title, params }} />
         )}
         {status && <Page status={status} alerts={alerts} params={params} />}
         {live.data === null && live.error === null && <Empty>Loading…</Empty>}

@@ -4,7 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { errorText } from '../../base/error.ts';
 import type { AgentEvent, EventPage } from '../../client/index.ts';
-import { eventText } from '../../wire/event-text.ts';
+import { type EventNames, eventText } from '../../wire/event-text.ts';
 import { explained } from '../client/failure.ts';
 import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
@@ -14,8 +14,8 @@ import { clean } from '../table.ts';
 const pageLimit = 1000;
 const pollMs = 500;
 
-export function eventLine(event: AgentEvent): string {
-  const { title, cause } = eventText({ ...event, data: { ...event.data } });
+export function eventLine(event: AgentEvent, names: EventNames): string {
+  const { title, cause } = eventText(event, names);
   return `${event.at}  ${clean(cause === '' ? title : `${title} (${cause})`)}\n`;
 }
 
@@ -25,7 +25,7 @@ async function events({ client, io, options, print }: Context): Promise<void> {
     client.listEvents({ ...query, limit: pageLimit });
   const wanted = (page: EventPage): AgentEvent[] =>
     page.events.filter((event) => event.type.startsWith(type));
-  const show = (event: AgentEvent): void => print(event, () => eventLine(event));
+  const show = (event: AgentEvent): void => print(event, () => eventLine(event, page));
   let page = await ask({ last: type === '' ? last : pageLimit });
   wanted(page)
     .slice(last === 0 ? pageLimit : -last)
@@ -38,7 +38,8 @@ async function events({ client, io, options, print }: Context): Promise<void> {
     } catch (thrown) {
       if (!passes(thrown)) throw thrown;
       if (!isLost) io.err(`bellwether: ${errorText(explained(thrown))}; trying again\n`);
-      [isLost, page] = [true, { ...page, events: [] }];
+      isLost = true;
+      page = { ...page, events: [] };
     }
 }
 

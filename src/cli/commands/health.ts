@@ -5,6 +5,7 @@ import type { Member, MemberDetail, Resources } from '../../client/index.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
+import { healthCells } from './status.ts';
 
 type Row = Pick<Member, 'name' | 'role' | 'state' | 'health' | 'score' | 'lastSeenMs'>;
 
@@ -15,8 +16,7 @@ const allText = (members: readonly Row[]): string =>
       each.name,
       each.role,
       each.state,
-      each.health,
-      each.score,
+      ...healthCells(each),
       ageOf(each.lastSeenMs),
     ]),
   );
@@ -34,6 +34,12 @@ function machineText(resources: Resources): string {
 
 function oneText(member: MemberDetail): string {
   const { name, role, state, health, score, healthAgeMs, resources } = member;
+  if (member.stale ?? state !== 'alive') {
+    const last =
+      healthAgeMs === null ? 'has not reported' : `last reported ${ageOf(healthAgeMs)} ago`;
+    const now = state === 'left' ? 'stopped' : state;
+    return `${name}, ${role}: ${now}; it ${last}, so its health is not known\n`;
+  }
   const lines = [
     `${name}, ${role}: ${health}${score === null ? '' : ` ${score}`}, ${state}; ` +
       `reported ${ageOf(healthAgeMs)} ago`,

@@ -6,6 +6,7 @@
 import { hostname, userInfo } from 'node:os';
 import type { Command } from 'commander';
 import { AgentError, asAgentError } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import {
   type Candidate,
   type Client,
@@ -67,7 +68,13 @@ const selfOf = async (client: Client) => (await (await firstAnswering(client)).g
 function drainText(state: Drain): string {
   const { name, drained, leads, pinsAtRisk, allocated } = state;
   if (!state.draining) return `${name} is not draining\n`;
-  if (drained) return `${name} is drained: it does not lead, and no pin depends on it\n`;
+  if (drained) {
+    const staying = allocated
+      ? `It is still allocated ${plural(allocated, 'pin')}. Those that no other node can take ` +
+        'stay below their minimum, and status counts them.\n'
+      : '';
+    return `${name} is drained: it does not lead, and it may be stopped\n${staying}`;
+  }
   const lead = leads ? 'still leads, ' : '';
   const relying =
     pinsAtRisk === null ? 'how many pins rely on it is not known' : `${pinsAtRisk} pins rely on it`;
@@ -216,7 +223,7 @@ function addMemberCommands(program: Command, act: Act): void {
       act(async ({ client, args: [given], print }) => {
         const name = given ?? (await selfOf(client)).name;
         const state = await client.undrainMember({ name });
-        print(state, () => drainText(state));
+        print(state, () => `${name} is back in service\n`);
       }),
     );
   program

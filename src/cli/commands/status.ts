@@ -1,10 +1,12 @@
 /** The `status`, `members` and `leader` commands. */
 
 import type { Command } from 'commander';
-import type { DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
+import type { Client, DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
 import { shortId } from '../../system/release.ts';
+import { whyNotText } from '../../wire/election-text.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
+import { incidentsText } from '../incident-text.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
 
 /** A member or a former one, of which less is known. */
@@ -26,6 +28,14 @@ export const stateText = ({
     ...alarms,
   ].join(', ');
 
+/** Health and score, or nothing for a member that is down: it reports neither. */
+export const healthCells = ({
+  state,
+  health,
+  score,
+}: Pick<MemberRow, 'state' | 'health' | 'score'>): [string | undefined, number | null] =>
+  state === 'failed' || state === 'left' ? [undefined, null] : [health, score ?? null];
+
 const membersTable = (members: readonly MemberRow[], leader: string | null): string =>
   tableOf(
     [
@@ -44,8 +54,7 @@ const membersTable = (members: readonly MemberRow[], leader: string | null): str
       each.name,
       each.role,
       stateText(each),
-      each.health,
-      each.score,
+      ...healthCells(each),
       each.name === leader ? 'yes' : '',
       each.zone,
       each.release ? `${each.version}+${shortId(each.release)}` : (each.version ?? null),
@@ -53,6 +62,13 @@ const membersTable = (members: readonly MemberRow[], leader: string | null): str
       each.statusUrl,
     ]),
   );
+
+export function quorumText({ election, degradedReason }: Status): string {
+  const { quorum, failureTolerance } = election;
+  const needed = `a quorum needs ${quorum}`;
+  if (degradedReason === 'no-quorum') return `${needed}, and is lost`;
+  return `${needed}, and ${failureTolerance === 0 ? 'no' : failureTolerance} more may fail`;
+}
 
 /** Agents of release 0.1.0 leave some of the fields out. */
 function statusText(page: Status): string {
@@ -63,7 +79,7 @@ function statusText(page: Status): string {
   const voters = election.voters.map(({ name }) => name).join(', ');
   const lines: [string, string][] = [
     ['node', `${node.name}, ${node.role}, ${election.state}, version ${node.version}`],
-    ['can lead', node.canLead ? 'yes' : `no: ${node.cannotLeadReason ?? 'no reason given'}`],
+    ['can lead', node.canLead ? 'yes' : `no: ${whyNotText(node.cannotLeadReason ?? '')}`],
     ['cluster', `${cluster.name} ${cluster.id}`],
     ['epoch', `${cluster.epoch}, id ${cluster.epochId}`],
     ...cluster.strays.map(({ name, epoch, epochId }): [string, string] => [
@@ -71,11 +87,8 @@ function statusText(page: Status): string {
       `${name} is in epoch ${epoch} (${epochId}), and neither side hears the other: see rejoin`,
     ]),
     ['leader', `${leads}, term ${election.term}`],
-    ['mode', page.mode === 'normal' ? 'normal' : `degraded: ${page.degradedReason}`],
-    [
-      'voters',
-      `${voters}; quorum ${election.quorum}, may lose ${election.failureTolerance} of them`,
-    ],
+    ['changes', page.mode === 'normal' ? 'accepted' : `not accepted (${page.degradedReason})`],
+    ['voters', `${voters}; ${quorumText(page)}`],
     ['log', `committed ${log.commitIndex}, applied here ${log.appliedIndex}`],
   ];
   for (const { detail, remedy } of page.warnings ?? [])
@@ -90,11 +103,6 @@ function statusText(page: Status): string {
     const short = `under-replicated ${underReplicated}${checking}`;
     lines.push(['pins', `${pins}, ${short}`]);
     lines.push(['copies', `fetching ${fetching}, failed ${failed}`]);
-    for (const { node, cause, forMs, overdue } of replication.unknown ?? []) {
-      const effect = overdue ? 'count as lost' : 'do not count';
-      const since = `${cause} for ${Math.round(forMs / 1000)} s`;
-      lines.push(['unknown', `the copies on ${node} ${effect}: ${since}`]);
-    }
     lines.push(['store', `${sizeOf(bytesStored)}, free ${sizeOf(bytesFree)}`]);
   }
   const { engine = 'embedded' } = page.content ?? {};
@@ -108,12 +116,21 @@ function statusText(page: Status): string {
   if (page.publishesContent)
     lines.push(['public', `${stored} this node's kubo, which serves them to anybody`]);
   const told = lines.map(([name, text]) => `${name.padEnd(9)} ${text}\n`).join('');
-  return `${told}\n${membersTable(page.members, election.leader?.name ?? null)}`;
+  const members = membersTable(page.members, election.leader?.name ?? null);
+  return `${incidentsText(page.incidents)}${told}\n${members}`;
 }
 
 const leaderText = ({ leader, term, acting }: Leadership): string =>
   `${leader?.name} (${leader?.role}) leads in term ${term}${acting ? ', and is this node' : ''}` +
   `${leader?.statusUrl ? `; its API is at ${leader.statusUrl}` : ''}\n`;
+
+async function leaderlessText(client: Client, { reason }: Leadership): Promise<string> {
+  const page = await client.getStatus().catch(() => null);
+  const incident = page?.incidents?.find(({ code }) => code === page.degradedReason);
+  return incident
+    ? `nobody leads. ${incident.text}`
+    : `nobody leads: ${reason ?? 'no reason given'}`;
+}
 
 export function addStatusCommands(program: Command, act: Act): void {
   program
@@ -145,7 +162,7 @@ export function addStatusCommands(program: Command, act: Act): void {
       act(async ({ client, print }) => {
         const answer = await client.getLeader();
         if (answer.leader === null)
-          throw new ExitError('no leader', `nobody leads: ${answer.reason ?? 'no reason given'}`);
+          throw new ExitError('no leader', await leaderlessText(client, answer));
         print(answer, () => leaderText(answer));
       }),
     );

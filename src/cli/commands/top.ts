@@ -1,39 +1,44 @@
 /** The `top` command: the cluster on one screen. */
 
 import type { Command } from 'commander';
+import { plural } from '../../base/words.ts';
 import type { Status } from '../../client/index.ts';
+import { daemonTitle } from '../../wire/daemon-text.ts';
+import { alertText, notableEvents } from '../../wire/event-text.ts';
 import type { Act, Context } from '../command.ts';
+import { incidentsText } from '../incident-text.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 import { eventLine } from './events.ts';
-import { stateText } from './status.ts';
+import { healthCells, quorumText, stateText } from './status.ts';
 
 /** Those with the lowest scores are shown. */
 const membersMax = 30;
 const eventsShown = 8;
+/** Most events are routine, and left out of the screen. */
+const eventsRead = 200;
 
 const percent = (value: number | null | undefined): string | null =>
   typeof value === 'number' ? `${Math.round(value)}%` : null;
 
-function summaryOf({ election, replication, indexing, counts, ...page }: Status): string[] {
-  const { leader, term, voters, failureTolerance } = election;
-  const state = page.degradedReason === null ? 'normal' : `DEGRADED: ${page.degradedReason}`;
+function summaryOf(status: Status): string[] {
+  const { election, replication, indexing, counts, node } = status;
+  const { leader, term, voters } = election;
   return [
-    `leader ${leader?.name ?? 'none'}, term ${term}, ${state}${page.paused ? ', PAUSED' : ''}`,
-    `${counts.healthy} of ${counts.total} members healthy; ` +
-      `${voters.length} voters, ${failureTolerance} may fail`,
+    `leader ${leader?.name ?? 'none'}, term ${term}; ${counts.healthy} of ${counts.total} healthy`,
+    `${plural(voters.length, 'voter')}; ${quorumText(status)}`,
     replication === null
       ? 'pins: no leader reports'
-      : `${replication.pins} pins, ${replication.underReplicated} under-replicated, ` +
-        `${replication.fetching} fetching; ${sizeOf(replication.bytesStored)} on ${page.node.name}`,
-    `${indexing.indexed} files indexed, ${indexing.pending} pins pending`,
+      : `${plural(replication.pins, 'pin')}, ${replication.underReplicated} under-replicated, ` +
+        `${replication.fetching} fetching; ${sizeOf(replication.bytesStored)} on ${node.name}`,
+    `${plural(indexing.indexed, 'file')} indexed, ${plural(indexing.pending, 'pin')} pending`,
   ];
 }
 
 async function top({ client, print }: Context): Promise<void> {
-  const [status, { alerts }, { events }] = await Promise.all([
+  const [status, { alerts }, history] = await Promise.all([
     client.getStatus(),
     client.listAlerts(),
-    client.listEvents({ last: eventsShown }),
+    client.listEvents({ last: eventsRead, limit: eventsRead }),
   ]);
   const worst = status.members
     .toSorted((a, b) => (a.score ?? -1) - (b.score ?? -1))
@@ -44,25 +49,34 @@ async function top({ client, print }: Context): Promise<void> {
       .map(({ name }) => client.getMember({ name })),
   );
   const firing = alerts.filter(({ state }) => state === 'firing');
-  print({ status, members, alerts: firing, events }, () => {
+  print({ status, members, alerts: firing, events: history.events.slice(-eventsShown) }, () => {
     const rows = members.map(({ resources, ...member }) => {
-      const now = member.state === 'alive' ? resources : null;
+      const isCurrent = member.state === 'alive' && !member.stale;
+      const now = isCurrent ? resources : null;
       const daemons = Object.values(member.daemons).filter(({ mode }) => mode !== 'off');
       return [
         member.name,
         member.name === status.election.leader?.name ? 'LEADER' : member.role,
         stateText(member),
-        member.score,
+        healthCells(member)[1],
         ...[now?.cpuPercent, now?.memoryPercent, now?.diskPercent].map(percent),
-        daemons.map(({ type, state }) => `${type} ${state}`).join(', '),
+        isCurrent
+          ? daemons.map(({ type, state }) => `${daemonTitle(type)} ${state}`).join(', ')
+          : null,
       ];
     });
-    const alarms = firing.map(({ severity, rule, detail }) => `${severity} ${rule}: ${detail}`);
+    const alarms = firing.map(
+      (alert) => `alert ${alert.rule}${alert.silenced ? ' (silenced)' : ''}: ${alertText(alert)}`,
+    );
+    const events = notableEvents(history.events, history, eventsShown);
     return [
-      `${summaryOf(status).map(clean).join('\n')}\n`,
+      `${incidentsText(status.incidents)}${summaryOf(status).map(clean).join('\n')}\n`,
       tableOf(['NAME', 'ROLE', 'STATE', 'SCORE', 'CPU', 'MEMORY', 'DISK', 'DAEMONS'], rows),
       `${alarms.map(clean).join('\n') || 'no alert is firing'}\n`,
-      events.toReversed().map(eventLine).join(''),
+      events
+        .toReversed()
+        .map((event) => eventLine(event, history))
+        .join(''),
     ].join('\n');
   });
 }

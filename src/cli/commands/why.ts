@@ -2,7 +2,8 @@
 
 import type { Command } from 'commander';
 import type { Client, ElectionReport, TermReport } from '../../client/index.ts';
-import type { Act } from '../command.ts';
+import { refusalText, whyNotSentence, whyNotText } from '../../wire/election-text.ts';
+import type { Act, Context } from '../command.ts';
 import { tableOf } from '../table.ts';
 
 type NameOf = (peer: string) => string;
@@ -20,21 +21,21 @@ function electionText(account: ElectionReport, nameOf: NameOf): string {
   const list = (peers: readonly string[]): string => peers.map(nameOf).join(', ') || 'nobody';
   const how = ballot.transfer ? 'by hand-over' : 'by election';
   const outcome = ballot.won ? `won ${how}` : 'did not win';
-  const no = refused.map(({ peer, code }) => `${nameOf(peer)} (${code})`);
+  const no = refused.map(({ peer, code }) => `${nameOf(peer)} (${refusalText(code)})`);
   const lines = [
     `${nameOf(ballot.candidate)} ${outcome} in term ${ballot.term}`,
     `voters   ${list(ballot.voters)}${ballot.outgoing ? ` and ${list(ballot.outgoing)}` : ''}`,
     `granted  ${list(granted)}`,
     `refused  ${no.join(', ') || 'nobody'}`,
-    `recount  ${recount}${agrees ? '' : ', WHICH IS NOT WHAT HAPPENED'}`,
+    agrees ? 'A recount of the stored votes agrees.' : `A RECOUNT DISAGREES: it says ${recount}.`,
   ];
-  const rows = others.map(({ peer, code }) => [nameOf(peer), code]);
+  const rows = others.map(({ peer, code }) => [nameOf(peer), whyNotText(code)]);
   return `${lines.join('\n')}\n\n${tableOf(['OTHER VOTER', 'WHY NOT'], rows)}`;
 }
 
 function attemptText({ ballot, recount, agrees, refused }: ElectionReport, nameOf: NameOf): string {
   const what = ballot.kind === 'vote' ? 'asked for votes' : 'asked whether it could win';
-  const no = refused.map(({ peer, code }) => `${nameOf(peer)} (${code})`).join(', ');
+  const no = refused.map(({ peer, code }) => `${nameOf(peer)} (${refusalText(code)})`).join(', ');
   const outcome = ballot.heldBack ? 'held back' : ballot.won ? 'it could' : 'in vain';
   const doubt = agrees ? '' : `, COUNTED AGAIN: ${recount}`;
   const by = no === '' ? '' : `; refused by ${no}`;
@@ -51,6 +52,14 @@ function termText({ term, election, attempts, unheard }: TermReport, nameOf: Nam
     parts.push(`\n${attempts.map((one) => attemptText(one, nameOf)).join('\n')}`);
   if (unheard.length > 0) parts.push(`\nnot heard: ${unheard.map(nameOf).join(', ')}`);
   return `${parts.join('\n')}\n`;
+}
+
+async function whyNot({ client, args: [name = ''], print }: Context): Promise<void> {
+  const answer = await client.explainMember({ name });
+  const { members } = await client.getStatus();
+  const member = members.find((one) => one.name === name) ?? { name, state: 'alive' };
+  const leader = members.find(({ peerId }) => peerId === answer.winner)?.name ?? answer.winner;
+  print(answer, () => `${whyNotSentence(member, { ...answer, leader })}\n`);
 }
 
 export function addWhyCommands(program: Command, act: Act): void {
@@ -86,12 +95,5 @@ export function addWhyCommands(program: Command, act: Act): void {
     .command('why-not')
     .description('show why a member is not the leader')
     .argument('<name>')
-    .action(
-      act(async ({ client, args: [name = ''], print }) => {
-        const answer = await client.explainMember({ name });
-        const nameOf = await namesOf(client);
-        const { term, winner, code } = answer;
-        print(answer, () => `${name}: ${code} (term ${term}, ${nameOf(winner)} leads)\n`);
-      }),
-    );
+    .action(act(whyNot));
 }

@@ -90,17 +90,24 @@ function refusedFindings({ trust }: Page, wallMs: number): Finding[] {
   ];
 }
 
-function linksFindings(members: readonly Links[]): Finding[] {
-  return members.flatMap(({ name, unreachable }) =>
-    unreachable.map((other) =>
-      problem(
-        `link ${name} to ${other}`,
-        `${name} does not reach ${other}`,
-        `is ${other} up; does a firewall let its mesh port through; does it announce an ` +
-          'address that others can dial (announce)',
-      ),
-    ),
-  );
+/** A member that has failed has a finding of its own, and its last report is old. */
+function linksFindings(page: Page, members: readonly Links[]): Finding[] {
+  const isUp = (name: string): boolean =>
+    page.members.find((member) => member.name === name)?.state !== 'failed';
+  return members
+    .filter(({ name }) => isUp(name))
+    .flatMap(({ name, unreachable }) =>
+      unreachable
+        .filter(isUp)
+        .map((other) =>
+          problem(
+            `link ${name} to ${other}`,
+            `${name} does not reach ${other}`,
+            `is ${other} up; does a firewall let its mesh port through; does it announce an ` +
+              'address that others can dial (announce)',
+          ),
+        ),
+    );
 }
 
 /** Remedies for local causes. Any other cause is about unreachable members. */
@@ -132,7 +139,7 @@ export function findingsOf(
   const remedy =
     remedies[degradedReason ?? ''] ??
     'bring back members that are failed below, and free disk space on unhealthy ones; ' +
-      'see docs/troubleshooting.md';
+      'if they are gone for good, see docs/recovery.md';
   const undecided = problem('cluster', `nothing is decided: ${degradedReason}`, remedy);
   return [
     ...(mode === 'degraded' ? [up, undecided] : [up]),
@@ -145,8 +152,20 @@ export function findingsOf(
       .map(({ code, detail, remedy }) => problem(code, detail, remedy)),
     ...membersFindings(page),
     ...refusedFindings(page, wallMs),
-    ...linksFindings(members),
+    ...linksFindings(page, members),
   ];
+}
+
+/** Whether an incident says the same as the finding, or names its cause. */
+export function isToldBy(incidents: Status['incidents'], { state, what }: Finding): boolean {
+  return (
+    state === 'problem' &&
+    incidents.some(({ code, nodes }) => {
+      if (nodes.some((name) => what === `member ${name}`)) return true;
+      // Without a quorum, the scores of the agent and its mesh fall too.
+      return code === 'no-quorum' && ['cluster', 'agent', 'mesh'].includes(what);
+    })
+  );
 }
 
 export async function checkCluster(

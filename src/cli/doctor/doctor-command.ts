@@ -9,23 +9,30 @@ import type { Command } from 'commander';
 import { listeningPorts } from '../../daemons/port-table.ts';
 import { expandHome, homeFolder } from '../../system/home.ts';
 import type { Act } from '../command.ts';
-import { tableOf } from '../table.ts';
+import { exitCodes } from '../exit-code.ts';
+import { incidentsText } from '../incident-text.ts';
+import { clean, tableOf } from '../table.ts';
 import { findInstalls, type Install, proposalOf } from './adopt.ts';
-import { checkCluster } from './cluster.ts';
+import { checkCluster, isToldBy } from './cluster.ts';
 import { engineFinding, engineFor } from './engine-advice.ts';
 import { checkMachine, type Finding } from './machine.ts';
 import { checkNativeLibraries } from './native-libraries.ts';
 
-const findingsText = (findings: readonly Finding[]): string =>
-  tableOf(
+/** The problems with their remedies, and then all other findings. */
+function findingsText(findings: readonly Finding[]): string {
+  const problems = findings
+    .filter(({ state }) => state === 'problem')
+    .map(({ what, detail, remedy }) => `problem   ${clean(`${what}: ${detail}; ${remedy}`)}\n`);
+  const others = findings.filter(({ state }) => state !== 'problem');
+  const table = tableOf(
     ['STATE', 'WHAT', 'DETAIL'],
-    findings.map(({ state, what, detail }) => [state, what, detail]),
-  ) +
-  findings
+    others.map(({ state, what, detail }) => [state, what, detail]),
+  );
+  const advice = others
     .filter(({ remedy }) => remedy !== null)
-    .map(({ what, remedy }) => `\n${what}: ${remedy}`)
-    .join('') +
-  '\n';
+    .map(({ what, remedy }) => `${what}: ${remedy}\n`);
+  return [problems.join(''), table, advice.join('')].filter(Boolean).join('\n');
+}
 
 function installsText(
   installs: readonly Install[],
@@ -49,10 +56,12 @@ function installsText(
 export function addDoctorCommand(program: Command, act: Act): void {
   program
     .command('doctor')
-    .description('check this machine and the cluster, and suggest remedies')
+    .description(
+      'check this machine and the cluster, and suggest remedies; exits with 5 without a quorum',
+    )
     .option('--adopt', 'find existing daemons and propose a configuration; changes nothing')
     .action(
-      act(async ({ client, print, options, io }) => {
+      act(async ({ client, print, options, io, exit }) => {
         const home = homeFolder(io.env) ?? '/';
         const installs = await findInstalls({
           home,
@@ -85,7 +94,13 @@ export function addDoctorCommand(program: Command, act: Act): void {
         const libraries = await checkNativeLibraries(dataFolder);
         const findings = [...machine, ...libraries, engine, ...cluster];
         const problems = findings.filter(({ state }) => state === 'problem').length;
-        print({ problems, findings }, () => findingsText(findings));
+        const incidents = page?.incidents;
+        const untold = findings.filter((finding) => !isToldBy(incidents ?? [], finding));
+        print(
+          { problems, findings, incidents },
+          () => incidentsText(incidents) + findingsText(untold),
+        );
+        if (page?.degradedReason === 'no-quorum') exit(exitCodes['no leader']);
       }),
     );
 }

@@ -113,6 +113,16 @@ export type AgentEvent =
   | {
       seq: number;
       at: string;
+      type: 'member-joined';
+      data: {
+        name: string;
+        peer: string;
+        role: Role;
+      };
+    }
+  | {
+      seq: number;
+      at: string;
       type: 'ballot';
       data: Ballot;
     }
@@ -2410,6 +2420,8 @@ export interface LeaderNode {
   statusUrl: string | null;
 }
 export interface Status {
+  /** What is wrong now, the most severe first */
+  incidents: Incident[];
   mode: 'normal' | 'degraded';
   degradedReason: string | null;
   cluster: {
@@ -2506,6 +2518,16 @@ export interface Status {
     reason: string;
     until: string | null;
   } | null;
+}
+export interface Incident {
+  code: string;
+  severity: 'info' | 'warning' | 'critical';
+  /** The members that it is about */
+  nodes: string[];
+  /** How long it has lasted, if that is known */
+  forMs: number | null;
+  /** What is wrong, what is at risk and what to do; commands in backquotes */
+  text: string;
 }
 export interface Election {
   state: 'leader' | 'candidate' | 'follower' | 'learner';
@@ -2694,6 +2716,8 @@ export interface MemberDetail {
   dialable: boolean | null;
   notDialledBy: string[];
   incarnation: number | null;
+  /** It is down or its record is overdue, so the figures describe the past */
+  stale: boolean;
   healthReasons: HealthReason[];
   components: HealthComponent[];
   healthAgeMs: number | null;
@@ -3194,6 +3218,12 @@ export interface EventPage {
   events: AgentEvent[];
   next: number;
   restarted: boolean;
+  /** The node whose events these are; absent before it has joined */
+  node?: string;
+  /** The names of their members and pins, by peer id or CID */
+  names: {
+    [k: string]: string;
+  };
 }
 export interface Ballot {
   term: number;

@@ -57,6 +57,7 @@ const daemon = z.object({
   version: text.nullable(),
 });
 export const MemberDetail = Member.extend({
+  stale: flag.describe('It is down or its record is overdue, so the figures describe the past'),
   healthReasons: z.array(HealthReason),
   components: z.array(HealthComponent),
   healthAgeMs: number.nullable(),

@@ -55,6 +55,7 @@ const dataOf = {
     voters: texts,
     outgoing: texts.nullable(),
   }),
+  'member-joined': of({ ...member, role: Role }),
   ballot: Ballot,
   takeover: of({ type: z.literal('takeover'), from: text, to: text, result: text }),
   resigned: of({ term: int, reason: text, to: maybe }),
@@ -210,4 +211,10 @@ export const AgentEvent = z
   )
   .describe('A newer agent may send more types') as z.ZodType as z.ZodType<Event>;
 
-export const EventPage = of({ events: z.array(AgentEvent), next: int, restarted: flag });
+export const EventPage = of({
+  events: z.array(AgentEvent),
+  next: int,
+  restarted: flag,
+  node: text.optional().describe('The node whose events these are; absent before it has joined'),
+  names: z.record(text, text).describe('The names of their members and pins, by peer id or CID'),
+});

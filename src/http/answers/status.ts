@@ -1,6 +1,7 @@
 /** The status page. */
 import { z } from 'zod';
 import { engines } from '../../node/config/engine.ts';
+import { severities } from '../../wire/alert-rules.ts';
 import {
   Health,
   HealthComponent,
@@ -111,7 +112,16 @@ const daemon = Daemon.pick({
   cooldownMsRemaining: true,
 }).extend({ health: Health, score: int.nullable() });
 
+export const Incident = z.object({
+  code: text,
+  severity: z.enum(severities),
+  nodes: z.array(text).describe('The members that it is about'),
+  forMs: number.nullable().describe('How long it has lasted, if that is known'),
+  text: text.describe('What is wrong, what is at risk and what to do; commands in backquotes'),
+});
+
 export const Status = z.object({
+  incidents: z.array(Incident).describe('What is wrong now, the most severe first'),
   mode: z.enum(['normal', 'degraded']),
   degradedReason: text.nullable(),
   cluster: z.object({

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { AgentEvent } from '../../node/telemetry/event-log.ts';
+import { namesIn } from '../event-names.ts';
 import { limit, wholeNumber } from '../fields.ts';
 import { type Exchange, type Route, route, type Sent } from '../route.ts';
 
@@ -145,7 +146,9 @@ export function createEventRoutes(agent: Agent): Route[] {
         const earliest = query.last === undefined ? 0 : beforeLast(query.last);
         const after = Math.max(restarted ? 0 : (query.after ?? 0), earliest);
         const events = await agent.eventsSince(after, query.limit);
-        return { events, next: events.at(-1)?.seq ?? after, restarted } satisfies Sent<'EventPage'>;
+        const next = events.at(-1)?.seq ?? after;
+        const named = await namesIn(agent, events);
+        return { events, next, restarted, ...named } satisfies Sent<'EventPage'>;
       },
     }),
   ];

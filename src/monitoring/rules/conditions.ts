@@ -4,7 +4,9 @@
  * nothing by mistake.
  */
 import type { Ms } from '../../base/brand.ts';
+import { plural } from '../../base/words.ts';
 import type { AlertRules, RuleName } from '../../wire/alert-rules.ts';
+import { daemonStateText, daemonTitle } from '../../wire/daemon-text.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 
 export interface MemberFacts {
@@ -44,9 +46,6 @@ export interface Condition {
 type Report = NonNullable<MemberFacts['record']>;
 type RecordCheck = (record: Report, threshold: number, wallMs: Ms) => Verdict;
 
-const count = (number: number, noun: string): string =>
-  `${number} ${noun}${number === 1 ? '' : 's'}`;
-
 const usage =
   (field: 'diskPercent' | 'memoryPercent' | 'cpuPercent', what: string): RecordCheck =>
   ({ resources }, threshold) => {
@@ -62,22 +61,27 @@ const wanted = ({ daemons }: Report): Report['daemons'] =>
 const shouldRun = (record: Report, daemon: string): boolean =>
   wanted(record).some(({ type }) => type === daemon);
 
+/** The daemons that should run, and neither run nor start. */
+export const failingDaemons = (daemons: Report['daemons']): Report['daemons'] =>
+  daemons.filter(({ score, state }) => score !== null && !['running', 'starting'].includes(state));
+
 const recordChecks = {
   disk: usage('diskPercent', 'disk'),
   memory: usage('memoryPercent', 'memory'),
   cpu: usage('cpuPercent', 'processor'),
   'daemon-down': (record) => {
-    const idle = wanted(record).filter(({ state }) => state !== 'running');
-    const down = idle.filter(({ state }) => state !== 'starting');
-    if (down.length > 0) return down.map(({ type, state }) => `${type}: ${state}`).join(', ');
+    const down = failingDaemons(record.daemons).map(
+      ({ type, state }) => `${daemonTitle(type)} ${daemonStateText(state)}`,
+    );
+    if (down.length > 0) return down.join(', ');
     // A start may still fail.
-    return idle.length > 0 ? null : false;
+    return wanted(record).some(({ state }) => state === 'starting') ? null : false;
   },
   'lotus-behind': (record, threshold) => {
     if (!shouldRun(record, 'lotus')) return false;
     const epochs = record.figures?.lotus_epochs_behind;
     if (epochs === undefined) return null;
-    return epochs > threshold && `the chain head is ${count(epochs, 'epoch')} behind`;
+    return epochs > threshold && `the chain head is ${plural(epochs, 'epoch')} behind`;
   },
   'follower-out-of-sync': (record, threshold) => {
     if (!shouldRun(record, 'ipfs_cluster_follow')) return false;
@@ -86,19 +90,21 @@ const recordChecks = {
     if (connected === 0) return 'ipfs-cluster-follow is connected to no trusted peer';
     // The follower of a foreign cluster has no pin set to compare with.
     if (missing === undefined) return false;
-    return missing > threshold && `ipfs-cluster-follow lacks ${count(missing, 'pin')}`;
+    return missing > threshold && `ipfs-cluster-follow lacks ${plural(missing, 'pin')}`;
   },
   'certificate-expiring': ({ figures }, threshold, wallMs) => {
     if (figures?.certificate_expires === undefined) return null;
     const days = (figures.certificate_expires * 1000 - wallMs) / 86_400_000;
     if (days <= 0) return 'the certificate has expired';
-    return days < threshold && `the certificate expires within ${count(Math.ceil(days), 'day')}`;
+    return days < threshold && `the certificate expires within ${plural(Math.ceil(days), 'day')}`;
   },
   'storage-damage': ({ reasons, figures }, threshold) => {
     const broken = reasons.find(({ code }) => code === 'corrupt' || code === 'store-not-writable');
     if (broken !== undefined) return `${broken.code}: ${broken.detail}`;
     const repairs = figures?.damage_repairs ?? 0;
-    return repairs > threshold && `damaged data was found ${count(repairs, 'time')} within an hour`;
+    return (
+      repairs > threshold && `damaged data was found ${plural(repairs, 'time')} within an hour`
+    );
   },
 } satisfies Partial<Record<RuleName, RecordCheck>>;
 
@@ -133,7 +139,7 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
     if (short === null) return null;
     const causes = overdue.slice(0, namedMax).map((one) => `; ${lostText(one)}`);
     return (
-      short > threshold && `${count(short, 'pin')} below the minimum of copies${causes.join('')}`
+      short > threshold && `${plural(short, 'pin')} below the minimum of copies${causes.join('')}`
     );
   });
   for (const member of facts.members) {

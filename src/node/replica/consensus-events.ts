@@ -48,6 +48,7 @@ export function createConsensusEventSink(
 ): (event: ConsensusEvent, directory: Directory) => void {
   const { clock, metrics, events } = deps;
   const isNews = createRepeats(clock);
+  let membersBefore: ReadonlySet<PeerId> = new Set();
 
   return (event, directory) => {
     const nameOf = (peer: PeerId): string => directory.nameOf(peer);
@@ -77,6 +78,11 @@ export function createConsensusEventSink(
           voters: voters.map(nameOf),
           outgoing: outgoing?.map(nameOf) ?? null,
         });
+        // A new node replays the joins before its own, which are no news.
+        if (membersBefore.has(directory.self))
+          for (const { name, peerId: peer, role } of members)
+            if (!membersBefore.has(peer)) events.append('member-joined', { name, peer, role });
+        membersBefore = new Set(members.map(({ peerId }) => peerId));
         return;
       }
       case 'refused-message':

@@ -23,6 +23,7 @@ const levels: Readonly<Record<string, 'error' | 'warn' | 'info'>> = {
   'tls-certificate-reloaded': 'info',
   'api-token-created': 'info',
   'api-token-revoked': 'info',
+  'member-joined': 'info',
   'member-alive': 'info',
   'daemon-ready': 'info',
   'peer-refused': 'info',
@@ -58,7 +59,10 @@ function createOutput(fd: number): { write(line: string): void } {
   let waiting = '';
   let writing = Buffer.alloc(0);
   const next = (): void => {
-    if (writing.length === 0) [writing, waiting] = [Buffer.from(waiting), ''];
+    if (writing.length === 0) {
+      writing = Buffer.from(waiting);
+      waiting = '';
+    }
     if (writing.length === 0) return;
     write(fd, writing, (error, written) => {
       // The pipe is full for now.

@@ -71,3 +71,19 @@ test('entries about pins do not wake the parts that follow other state', () => {
   expect([catalog.changedIndex(), catalog.controlIndex()]).toEqual([index, before]);
   expect(run({ type: 'ballot.put', ballot: {} }).index).toBe(catalog.controlIndex());
 });
+
+test('the outlook tells pins that can be repaired from those that cannot', () => {
+  const { db } = fivePins();
+  const outlook = (down: string[], running: string[], takers = running) =>
+    ask(db, 'placements.outlook', { down, running, holders: running, takers });
+  const none = { affected: 0, unreadable: 0, repairable: 0, stuck: 0, tooFewNodes: 0 };
+  const copies = { left: 1, min: 2 };
+  expect(outlook(['p1'], ['p2', 'p3'])).toEqual({ ...none, affected: 3, repairable: 3, copies });
+  expect(outlook(['p1'], ['p2', 'p3'], ['p2'])).toMatchObject({ repairable: 0, stuck: 3 });
+  expect(outlook(['p1', 'p2'], ['p3'])).toMatchObject({
+    affected: 4,
+    unreadable: 3,
+    stuck: 1,
+    tooFewNodes: 1,
+  });
+});

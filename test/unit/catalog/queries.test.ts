@@ -207,6 +207,7 @@ test('no page reads a whole table', () => {
     'allocations.pick': [{ peer: 'p', after: '', skip: 1 }],
     'pins.changedCount': [{ above: 1 }],
     'placements.survey': [{ holders: [] }],
+    'placements.outlook': [{ down: [], running: [], holders: [], takers: [] }],
     'placements.unsettled': [{ holders: [] }],
     'placements.atRisk': [{ peer: 'p', others: [], neededMax: 1, except: [] }],
   };

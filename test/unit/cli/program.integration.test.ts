@@ -107,7 +107,7 @@ describe('commands that look', () => {
     const text = await run(['status']);
     expect(text.code).toBe(0);
     expect(text.out).toContain('master-2 (master), term 7');
-    expect(text.out).toContain('no: draining');
+    expect(text.out).toContain('no: it is draining');
     // What `rejoin --accept-epoch` takes, and who needs it.
     expect(text.out).toContain(`epoch     2, id ${'e'.repeat(32)}\n`);
     expect(text.out).toContain(`worker-9 is in epoch 1 (${'d'.repeat(32)})`);
@@ -313,7 +313,9 @@ describe('maintenance', () => {
   });
 
   test('why', async () => {
-    expect((await run(['why-not', 'worker-1'])).out).toContain('worker-1: rank (term 3');
+    expect((await run(['why-not', 'worker-1'])).out).toContain(
+      'worker-1 does not lead: the winner has a higher rank',
+    );
     expect((await run(['why', 'leader'])).out).toContain('leads in term 3');
     expect((await run(['why', 'election', '9'])).code).toBe(3);
     expect((await run(['why', 'election', 'x'])).code).toBe(2);

@@ -190,6 +190,7 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       ({
         node: { name: 'master-1', peerId: 'peer-1', role },
         members: [{ name: 'master-1', peerId: 'peer-1', role }],
+        departed: [],
         content: { engine: 'embedded' },
         replication: {
           pins: 4,

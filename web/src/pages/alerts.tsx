@@ -3,6 +3,7 @@ import type { VNode } from 'preact';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment, unknown } from '../format.ts';
+import { severityTone } from '../parts/incidents.tsx';
 import { Badge, Card, Loaded, Table, type Tone } from '../parts/layout.tsx';
 import { linkTo } from '../route.ts';
 import type { Alert, PageProps } from './page.ts';
@@ -10,7 +11,10 @@ import type { Alert, PageProps } from './page.ts';
 const hourMs = 3_600_000;
 const order = ['firing', 'pending', 'resolved'];
 
-export const severityTone = (severity: string): Tone => (severity === 'critical' ? 'bad' : 'warn');
+function toneOf({ state, severity, silenced }: Alert): Tone {
+  if (state === 'resolved') return 'good';
+  return state === 'firing' && !silenced ? severityTone(severity) : 'plain';
+}
 
 const silence = ({ rule, node }: Alert): Promise<void> =>
   act(
@@ -70,19 +74,7 @@ export const AlertsPage = ({ alerts: live }: PageProps): VNode => (
             empty="No alert is firing, pending or recently resolved."
             columns={{
               Rule: ({ rule }) => <strong>{rule}</strong>,
-              State: ({ state, severity }) => (
-                <Badge
-                  tone={
-                    state === 'firing'
-                      ? severityTone(severity)
-                      : state === 'resolved'
-                        ? 'good'
-                        : 'plain'
-                  }
-                >
-                  {state}
-                </Badge>
-              ),
+              State: (alert) => <Badge tone={toneOf(alert)}>{alert.state}</Badge>,
               Severity: ({ severity }) => severity,
               Node: ({ node }) => node ?? 'cluster',
               Since: ({ since }) => moment(since),

@@ -13,7 +13,7 @@ export function Events({ status }: PageProps): VNode {
   const [filter, setFilter] = useState('');
   const [onlyProblems, setOnlyProblems] = useState(false);
   const matches = (event: AnyEvent): boolean => {
-    const { title, cause, level } = eventText(event);
+    const { title, cause, level } = eventText(event, live.data ?? {});
     const hasText = `${event.type} ${title} ${cause}`.toLowerCase().includes(filter.toLowerCase());
     return hasText && (!onlyProblems || level === 'bad' || level === 'warn');
   };
@@ -33,7 +33,7 @@ export function Events({ status }: PageProps): VNode {
         </button>
       </div>
       <Loaded live={live}>
-        {({ events }) => <Timeline events={events.filter(matches)} withData />}
+        {(page) => <Timeline events={page.events.filter(matches)} names={page} withData />}
       </Loaded>
     </Card>
   );

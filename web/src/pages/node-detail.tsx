@@ -3,6 +3,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { MemberDetail, MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
 import type { DrainState } from '../../../src/operations/api.ts';
+import { daemonTitle } from '../../../src/wire/daemon-text.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { count, duration, plural, size, words } from '../format.ts';
@@ -20,8 +21,6 @@ const spans = {
   '7 days': 168 * hourMs,
   '90 days': 2160 * hourMs,
 };
-/** Members gossip their health more often than this. */
-const recordMsMax = 30_000;
 
 const percent = (value: number): string => `${Math.round(value)}%`;
 const usage = (value: number | null | undefined): VNode => (
@@ -83,9 +82,11 @@ function Actions({ member, leads }: { member: MemberRow; leads: boolean }): VNod
     return <Badge>a {role} holds no copies and never leads</Badge>;
   return (
     <>
-      <button type="button" onClick={switchOver}>
-        {leads ? 'Hand over leadership' : 'Make leader'}
-      </button>
+      {member.state === 'alive' && (
+        <button type="button" onClick={switchOver}>
+          {leads ? 'Hand over leadership' : 'Make leader'}
+        </button>
+      )}
       <button type="button" onClick={draining ? undrain : drain}>
         {draining ? 'End drain' : 'Drain'}
       </button>
@@ -99,14 +100,20 @@ function Health({ detail }: { detail: MemberDetail }): VNode {
     words(one.name),
     <Meter key={one.name} percent={one.score} text={String(one.score)} />,
   ]);
-  const isOld = (healthAgeMs ?? 0) > recordMsMax || detail.state !== 'alive';
-  const age = isOld && healthAgeMs !== null && (
-    <Badge tone="warn">{duration(healthAgeMs)} old</Badge>
-  );
+  if (detail.stale)
+    return (
+      <Card title="Health">
+        <Empty>
+          Not known: {detail.name}{' '}
+          {healthAgeMs === null ? 'has not reported' : `last reported ${duration(healthAgeMs)} ago`}
+          . The history below shows its last figures.
+        </Empty>
+      </Card>
+    );
   const running = Object.values(daemons).filter(({ mode }) => mode !== 'off');
   return (
     <div class="columns">
-      <Card title={`Health score ${count(score)}`} aside={age}>
+      <Card title={`Health score ${count(score)}`}>
         <Facts of={Object.fromEntries(meters)} />
         {healthReasons.length === 0 && <Empty>Nothing lowers the score.</Empty>}
         <ul class="plain-list">
@@ -117,7 +124,7 @@ function Health({ detail }: { detail: MemberDetail }): VNode {
           ))}
         </ul>
       </Card>
-      <Card title="Machine" aside={age}>
+      <Card title="Machine">
         <Facts
           of={{
             CPU: usage(resources?.cpuPercent),
@@ -128,7 +135,10 @@ function Health({ detail }: { detail: MemberDetail }): VNode {
             Size:
               resources?.capacity &&
               `${plural(resources.capacity.cores, 'core')}, ${size(resources.capacity.memoryBytes)}`,
-            Daemons: running.map(({ type, state }) => `${type} (${state})`).join(', ') || 'none',
+            Daemons:
+              running
+                .map(({ type, state }) => `${daemonTitle(type)} (${words(state)})`)
+                .join(', ') || 'none',
           }}
         />
       </Card>
@@ -159,7 +169,7 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
         {drain && (
           <p class={`notice ${drain.drained ? 'good' : 'warn'}`}>
             {drain.drained
-              ? 'It is drained, and may be stopped.'
+              ? `It is drained${member.state === 'alive' ? ', and may be stopped' : ''}.`
               : `Draining: ${count(drain.allocated)} pins are still allocated to it.`}
           </p>
         )}

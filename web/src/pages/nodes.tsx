@@ -1,6 +1,7 @@
 /** All members, or one of them in detail. */
 import type { VNode } from 'preact';
 import type { MemberRow } from '../../../src/agent/status-document.ts';
+import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import { duration, unknown } from '../format.ts';
 import { Badge, Card, Meter, Table } from '../parts/layout.tsx';
 import { MemberState, toneOf } from '../parts/member-state.tsx';
@@ -26,7 +27,11 @@ export function Nodes({ status, params }: PageProps): VNode {
             Name: ({ name }) => <a href={linkTo('nodes', { name })}>{name}</a>,
             State: (member) => <MemberState member={member} />,
             Score: (member) => (
-              <Meter percent={member.score} tone={toneOf(member)} text={String(member.score)} />
+              <Meter
+                percent={isDown(member) ? null : member.score}
+                tone={toneOf(member)}
+                text={String(member.score)}
+              />
             ),
             Role: ({ role }) => role,
             Election: partOf,

@@ -1,26 +1,17 @@
 /** The first page: who leads, how much can fail, and what needs attention. */
 import type { VNode } from 'preact';
 import type { StatusPage } from '../../../src/agent/status-document.ts';
-import { type AnyEvent, eventText } from '../../../src/wire/event-text.ts';
+import { alertText, notableEvents } from '../../../src/wire/event-text.ts';
 import { count, plural, size, unknown } from '../format.ts';
 import { Chart } from '../parts/chart.tsx';
 import { ClusterMap } from '../parts/cluster-map.tsx';
+import { severityTone } from '../parts/incidents.tsx';
 import { Badge, Card, Empty, Loaded, Stat } from '../parts/layout.tsx';
 import { Timeline, useEvents } from '../parts/timeline.tsx';
 import { linkTo } from '../route.ts';
-import { severityTone } from './alerts.tsx';
 import { firing, type PageProps } from './page.ts';
 
 const dayMs = 86_400_000;
-/** Every election and every pin causes several of these. The Events page has them. */
-const routine = /^(ballot|failure|acting-changed|standing|plan-.*|dialable|order-executed)$/;
-
-/** The latest ones that are not routine. Of several with the same words, only the last. */
-function notable(events: readonly AnyEvent[]): AnyEvent[] {
-  const all = events.filter(({ type }) => !routine.test(type));
-  const titles = all.map((event) => eventText(event).title);
-  return all.filter((_, at) => titles.lastIndexOf(titles[at] ?? '') === at).slice(-7);
-}
 
 function Figures({ status }: { status: StatusPage }): VNode {
   const { election, counts, replication, indexing } = status;
@@ -65,7 +56,7 @@ function Figures({ status }: { status: StatusPage }): VNode {
           replication === null
             ? 'no leader reports'
             : short > 0
-              ? `${count(short)} lack copies`
+              ? `${count(short)} below the minimum of copies`
               : pinsNote
         }
         tone={replication === null || short > 0 ? 'warn' : checking > 0 ? 'plain' : 'good'}
@@ -103,14 +94,16 @@ export function Overview({ status, alerts }: PageProps): VNode {
             <Loaded live={alerts}>
               {(all) =>
                 firing(all).length + status.warnings.length === 0 && (
-                  <Empty>No alert is firing.</Empty>
+                  <Empty>
+                    {status.incidents.length > 0 ? 'Nothing but the above.' : 'Nothing.'}
+                  </Empty>
                 )
               }
             </Loaded>
             <ul class="plain-list">
-              {firing(alerts.data).map(({ rule, node, severity, detail }) => (
-                <li key={`${rule} ${node}`}>
-                  <Badge tone={severityTone(severity)}>{rule}</Badge> {detail}
+              {firing(alerts.data).map((alert) => (
+                <li key={`${alert.rule} ${alert.node}`}>
+                  <Badge tone={severityTone(alert.severity)}>{alert.rule}</Badge> {alertText(alert)}
                 </li>
               ))}
               {status.warnings.map(({ code, detail, remedy }) => (
@@ -121,7 +114,9 @@ export function Overview({ status, alerts }: PageProps): VNode {
             </ul>
           </Card>
           <Card title="Recent events" aside={<a href={linkTo('events')}>All events</a>}>
-            <Loaded live={events}>{(page) => <Timeline events={notable(page.events)} />}</Loaded>
+            <Loaded live={events}>
+              {(page) => <Timeline events={notableEvents(page.events, page, 7)} names={page} />}
+            </Loaded>
           </Card>
         </div>
       </div>

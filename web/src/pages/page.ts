@@ -37,5 +37,6 @@ export interface PageProps {
   readonly params: Params;
 }
 
+/** The alerts that fire and are not silenced. */
 export const firing = (alerts: Alerts | null): readonly Alert[] =>
-  alerts?.alerts.filter(({ state }) => state === 'firing') ?? [];
+  alerts?.alerts.filter(({ state, silenced }) => state === 'firing' && !silenced) ?? [];

@@ -1,24 +1,10 @@
 /** Says why a member leads or does not, from the ballot of the present term. */
 import type { VNode } from 'preact';
 import type { MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
+import { whyNotSentence } from '../../../src/wire/election-text.ts';
 import { get, urlOf } from '../api.ts';
-import { words } from '../format.ts';
 import { usePolled } from '../live.ts';
 import { Loaded } from '../parts/layout.tsx';
-
-const reasons: Readonly<Record<string, string>> = {
-  role: 'its role never leads',
-  'not-a-voter': 'it had no vote',
-  rank: 'the winner has a higher rank',
-  'peer-id': "its rank is equal, and the winner's id sorts first",
-  'asked-later': 'the winner asked for votes first',
-  'handed-over': 'the previous leader chose the winner',
-  log: 'it lacked log entries',
-  behind: 'it had not applied the log',
-  unreachable: 'it was not connected',
-  silent: 'it did not answer in time',
-  'veto-void': 'it objected to the winner, but did not campaign',
-};
 
 interface Won {
   readonly election: { ballot: { transfer: boolean }; granted: readonly string[] } | null;
@@ -32,7 +18,7 @@ async function explain(
   if (election === null) return `The ballot of term ${term} has not reached this node yet.`;
   if (member.name !== leader?.name) {
     const { code } = await get<{ code: string }>(urlOf(['v1', 'why', 'members', member.name]));
-    return `It does not lead: in term ${term}, ${reasons[code] ?? `it reported “${words(code)}”`}. ${leader?.name} leads.`;
+    return whyNotSentence(member, { code, term, leader: leader?.name ?? 'Nobody' });
   }
   const names = election.granted.map(
     (peer) => members.find(({ peerId }) => peerId === peer)?.name ?? peer,
@@ -43,7 +29,7 @@ async function explain(
 
 export function WhyNot({ status, member }: { status: StatusPage; member: MemberRow }): VNode {
   const { leader, term } = status.election;
-  const key = leader && `${member.name} ${leader.name} ${term}`;
+  const key = leader && `${member.name} ${member.state} ${leader.name} ${term}`;
   const text = usePolled(key, 3000, async () => ({ text: await explain(status, member) }));
   if (key === null) return <p>Nobody leads now.</p>;
   return <Loaded live={text}>{(data) => <p>{data.text}</p>}</Loaded>;

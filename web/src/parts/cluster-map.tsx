@@ -27,9 +27,13 @@ function Member({
   const { name, role, zone, state, score } = member;
   const radius = leads ? 33 : 23;
   const isAlive = state === 'alive';
-  const note = isAlive ? (leads ? 'leader' : role) : stateOf(member);
+  const duty = leads ? 'leader' : member.draining ? 'draining' : role;
+  const note = isAlive ? duty : stateOf(member);
   return (
-    <a href={linkTo('nodes', { name })} class={`member ${toneOf(member)}`}>
+    <a
+      href={linkTo('nodes', { name })}
+      class={`member ${isAlive && member.draining ? 'warn' : toneOf(member)}`}
+    >
       <title>{titleOf(member)}</title>
       <g transform={`translate(${x} ${y})`}>
         {leads && <circle r={radius + 9} class="halo" />}

@@ -1,12 +1,12 @@
 /** This node's latest events, newest first, each with its cause. */
 import type { VNode } from 'preact';
-import { type AnyEvent, eventText } from '../../../src/wire/event-text.ts';
+import { type AnyEvent, type EventNames, eventText } from '../../../src/wire/event-text.ts';
 import { get, urlOf } from '../api.ts';
 import { moment } from '../format.ts';
 import { type Live, usePolled } from '../live.ts';
 import { Empty } from './layout.tsx';
 
-interface EventPage {
+interface EventPage extends EventNames {
   readonly events: readonly AnyEvent[];
   readonly next: number;
   readonly restarted: boolean;
@@ -19,21 +19,25 @@ export const useEvents = (limit: number): Live<EventPage> =>
       urlOf(['v1', 'events'], { last: limit, after: known?.next, limit }),
     );
     const earlier = known === null || page.restarted ? [] : known.events;
-    return { ...page, events: [...earlier, ...page.events].slice(-limit) };
+    const names = Object.entries({ ...known?.names, ...page.names }).slice(-2 * limit);
+    const events = [...earlier, ...page.events].slice(-limit);
+    return { ...page, events, names: Object.fromEntries(names) };
   });
 
 export function Timeline({
   events,
+  names,
   withData,
 }: {
   events: readonly AnyEvent[];
+  names: EventNames;
   withData?: boolean;
 }): VNode {
   if (events.length === 0) return <Empty>No events.</Empty>;
   return (
     <ol class="timeline">
       {events.toReversed().map((event) => {
-        const { title, cause, level } = eventText(event);
+        const { title, cause, level } = eventText(event, names);
         const text = [
           <span key="title">{title}</span>,
           cause && (

@@ -31,7 +31,7 @@ test.each<[string, Facts]>([
   ['memory b: memory use is 95%, above 90%', using({ memoryPercent: 95 })],
   ['cpu b: processor use is 100%, above 90%', using({ cpuPercent: 100 })],
   ['cpu b: null', using({ cpuPercent: null })],
-  ['daemon-down b: ipfs: crash-loop', daemon('ipfs', 'crash-loop')],
+  ['daemon-down b: kubo keeps crashing', daemon('ipfs', 'crash-loop')],
   ['daemon-down b: null', daemon('ipfs', 'starting')],
   [
     'lotus-behind b: the chain head is 11 epochs behind',

@@ -1,0 +1,83 @@
+/** Gathers what the incidents of the status document are derived from. */
+import type { Ms, PeerId } from '../base/brand.ts';
+import type { Alert } from '../monitoring/api.ts';
+import { type CopyOutlook, isDown, type Situation } from '../monitoring/rules/incidents.ts';
+import { isStoring } from '../replication/plan/observed.ts';
+import type { CatalogQuery } from '../store/api.ts';
+import { within } from '../system/deadline.ts';
+import type { StatusPage } from './status-document.ts';
+import { currentRecordOf, type StatusInput, votes } from './status-page.ts';
+
+/** The outlook reads every placement, so requests share one for this long. */
+const outlookMsMax: Ms = 1000;
+/** The status must answer while the catalog hangs. */
+const queryMsMax: Ms = 500;
+
+export interface SituationDeps {
+  readonly query: CatalogQuery;
+  readonly monoMs: () => Ms;
+  readonly wallMs: () => Ms;
+  readonly repairGraceMs: () => Ms;
+  readonly alerts: () => readonly Alert[];
+}
+
+type Page = Omit<StatusPage, 'incidents'>;
+
+export function createSituationReader(
+  deps: SituationDeps,
+): (input: StatusInput, page: Page) => Promise<Situation> {
+  let cached: { key: string; atMs: Ms; outlook: Promise<CopyOutlook | null> } | null = null;
+
+  function outlookOf(input: StatusInput, page: Page): Promise<CopyOutlook | null> | null {
+    const short = page.replication?.underReplicated ?? 0;
+    const down = page.members.filter(isDown).map(({ peerId }) => peerId);
+    if (down.length === 0 && short === 0) return null;
+    const running = page.members.filter((member) => !isDown(member));
+    const holders = running.filter(({ role, draining }) => isStoring(role) && !draining);
+    const hasRoom = (peer: PeerId): boolean =>
+      currentRecordOf(input, peer)?.figures?.bytes_free !== 0;
+    const args = {
+      down,
+      running: running.map(({ peerId }) => peerId),
+      holders: holders.map(({ peerId }) => peerId),
+      takers: holders.map(({ peerId }) => peerId).filter(hasRoom),
+    };
+    const key = JSON.stringify([args, short]);
+    if (cached?.key !== key || deps.monoMs() - cached.atMs >= outlookMsMax) {
+      const answer = within(queryMsMax, 'placements', deps.query('placements.outlook', args));
+      cached = { key, atMs: deps.monoMs(), outlook: answer.catch(() => null) };
+    }
+    return cached.outlook;
+  }
+
+  return async (input, page) => {
+    const { paused } = input;
+    const ageOf = (wallMs: Ms): Ms => Math.max(0, deps.wallMs() - wallMs);
+    const voters = new Set(page.election.voters.map(({ name }) => name));
+    return {
+      self: page.node.name,
+      degradedReason: page.degradedReason,
+      quorum: page.election.quorum,
+      failureTolerance: page.election.failureTolerance,
+      members: page.members.map((member) => ({
+        ...member,
+        isVoter: voters.has(member.name),
+        canVote: voters.has(member.name) && votes(input, member.peerId),
+        record: currentRecordOf(input, member.peerId),
+      })),
+      strays: page.cluster.strays.map(({ name }) => name),
+      pause: paused && { by: paused.owner, reason: paused.reason, forMs: ageOf(paused.sinceMs) },
+      repairGraceMs: deps.repairGraceMs(),
+      replication: page.replication,
+      alerts: deps
+        .alerts()
+        .filter(({ state }) => state !== 'resolved')
+        .map((alert) => ({
+          ...alert,
+          forMs: ageOf(Date.parse(alert.since)),
+          notifies: alert.state === 'firing' && !alert.silenced,
+        })),
+      outlook: await outlookOf(input, page),
+    };
+  };
+}

@@ -1,0 +1,437 @@
+/**
+ * Turns what one node knows of the cluster into incidents: what is wrong, since when, what is at
+ * risk and what to do. `/status` carries them, and every command and page shows that text as it is.
+ *
+ * What they say about repairs follows the planner (replication/plan/replication.ts): the copies of
+ * a silent node are replaced after the grace time, only for pins below their minimum, only on a
+ * node that has none, and not during a pause.
+ */
+import type { Ms } from '../../base/brand.ts';
+import { listOf, plural, spanOf } from '../../base/words.ts';
+import { type Severity, severities } from '../../wire/alert-rules.ts';
+import { daemonStateText, daemonTitle } from '../../wire/daemon-text.ts';
+import { alertText } from '../../wire/event-text.ts';
+import type { HealthGossip } from '../../wire/health-record.ts';
+import type { Role } from '../../wire/member.ts';
+import { failingDaemons } from './conditions.ts';
+
+export interface Incident {
+  readonly code: string;
+  readonly severity: Severity;
+  /** The members that it is about; empty if it is about the whole cluster. */
+  readonly nodes: readonly string[];
+  /** How long it has lasted; null if that is not known. */
+  readonly forMs: Ms | null;
+  /** Whole sentences. Commands stand in backquotes. */
+  readonly text: string;
+}
+
+export interface MemberSituation {
+  readonly name: string;
+  readonly role: Role;
+  readonly state: 'alive' | 'suspect' | 'failed' | 'left';
+  readonly lastSeenMs: Ms | null;
+  readonly isVoter: boolean;
+  /** It takes part in decisions now, if it is a voter. */
+  readonly canVote: boolean;
+  readonly draining: boolean;
+  readonly alarms: readonly string[];
+  /** null unless the record is current. */
+  readonly record: Pick<HealthGossip, 'daemons'> | null;
+}
+
+/** Numbers of pins, by their allocations. */
+export interface CopyOutlook {
+  /** Pins with a copy on a member that is down. The next three are disjoint parts of these. */
+  readonly affected: number;
+  /** No running member is allocated a copy. */
+  readonly unreadable: number;
+  /** Below the minimum, and enough other members can take copies. */
+  readonly repairable: number;
+  /** Below the minimum, and too few other members can take copies. */
+  readonly stuck: number;
+  /** What is left of the repairable and stuck pins, if it is the same for all. */
+  readonly copies: { readonly left: number; readonly min: number } | null;
+  /** Pins that are not affected, and ask for more copies than there are members to take them. */
+  readonly tooFewNodes: number;
+}
+
+export interface Situation {
+  readonly self: string;
+  readonly degradedReason: string | null;
+  readonly quorum: number;
+  readonly failureTolerance: number;
+  readonly members: readonly MemberSituation[];
+  /** Members in another epoch. */
+  readonly strays: readonly string[];
+  readonly pause: { readonly by: string; readonly reason: string; readonly forMs: Ms } | null;
+  readonly repairGraceMs: Ms;
+  /** The leader's counts; null while no leader reports. */
+  readonly replication: {
+    readonly underReplicated: number;
+    readonly fetching: number;
+    readonly unknown?: readonly UnknownCopies[];
+  } | null;
+  /** null if the catalog did not answer. */
+  readonly outlook: CopyOutlook | null;
+  /** Pending and firing alerts. */
+  readonly alerts: readonly OpenAlert[];
+}
+
+interface UnknownCopies {
+  readonly node: string;
+  readonly cause: string;
+  readonly forMs: Ms;
+  readonly overdue: boolean;
+}
+
+interface OpenAlert {
+  readonly rule: string;
+  readonly node: string | null;
+  readonly severity: Severity;
+  readonly detail: string;
+  readonly forMs: Ms;
+  /** It fires and is not silenced. */
+  readonly notifies: boolean;
+}
+
+type Members = readonly MemberSituation[];
+type Sentences = readonly (string | false | null)[];
+
+const incidentsMax = 20;
+/** Every new pin lacks copies for a moment. */
+const shortMsMin: Ms = 10_000;
+
+export const isDown = ({ state }: Pick<MemberSituation, 'state'>): boolean =>
+  state === 'failed' || state === 'left';
+
+const namesOf = (members: Members): string[] => members.map(({ name }) => name);
+const run = (command: string): string => `\`bellwether ${command}\``;
+const pinsHave = (count: number): string => plural(count, 'pin has', 'pins have');
+const textOf = (sentences: Sentences): string => sentences.filter(Boolean).join(' ');
+const mayLead = ({ role }: MemberSituation): boolean => role === 'master' || role === 'worker';
+
+const alertOf = ({ alerts }: Situation, rule: string, node: string | null): OpenAlert | null =>
+  alerts.find((alert) => alert.rule === rule && alert.node === node) ?? null;
+
+/** Names a member that takes the operator's commands, unless this one does. */
+function whereToRun({ self, members }: Situation): string {
+  const able = members.filter((member) => member.state === 'alive' && mayLead(member));
+  if (able.some(({ name }) => name === self)) return '';
+  return ` on ${able[0]?.name ?? 'a master or worker'}`;
+}
+
+/** For how long all of them have been silent; null if one was never heard. */
+const silentMsOf = (members: Members): Ms | null =>
+  members.some(({ lastSeenMs }) => lastSeenMs === null)
+    ? null
+    : Math.min(...members.map(({ lastSeenMs }) => lastSeenMs ?? 0));
+
+function downSentence(down: Members, self: string): string {
+  const subject = `${listOf(namesOf(down))} ${down.length === 1 ? 'has' : 'have'}`;
+  const forMs = silentMsOf(down);
+  if (forMs === null) return `${subject} not answered since ${self} started.`;
+  const state = down.every((member) => member.state === 'left') ? 'stopped' : 'down';
+  return `${subject} been ${state} for ${spanOf(forMs)}.`;
+}
+
+function unreadableSentence({ outlook }: Situation): string | null {
+  if (!outlook?.unreadable) return null;
+  return `${pinsHave(outlook.unreadable)} no copy on a running node.`;
+}
+
+function noQuorum(situation: Situation): Incident {
+  const { self, members, quorum } = situation;
+  const voters = members.filter(({ isVoter }) => isVoter);
+  const silent = voters.filter(({ state }) => state !== 'alive');
+  const mute = voters.filter(({ state, canVote }) => state === 'alive' && !canVote);
+  const voting = voters.length - silent.length - mute.length;
+  const them = silent.length === 1 ? 'it' : 'them';
+  const they = silent.length === 1 ? 'it is' : 'they are';
+  const text = textOf([
+    `There is no quorum: ${self} counts ${voting} of ${plural(voters.length, 'voter')}`,
+    `and needs ${quorum}, so nothing can be changed or repaired.`,
+    silent.length > 0 && downSentence(silent, self),
+    unreadableSentence(situation),
+    mute.length > 0 && `${listOf(namesOf(mute))} cannot vote; ${run('health NAME')} says why.`,
+    silent.length > 0 &&
+      `Start ${them}, or check the network. Only if ${they} gone for good, run ` +
+        `${run('recover --force-new-epoch')}${whereToRun(situation)}.`,
+  ]);
+  const nodes = namesOf([...silent, ...mute]);
+  const forMs = silent.length > 0 ? silentMsOf(silent) : null;
+  return { code: 'no-quorum', severity: 'critical', nodes, forMs, text };
+}
+
+const recovery = (section: string): string => `"${section}" in docs/recovery.md`;
+
+const alarmTexts = new Map([
+  [
+    'corrupt',
+    (name: string): string =>
+      `The log of ${name} contradicts the leader's. Stop its agent and save its data folder, ` +
+      `then follow ${recovery('A node is corrupt')}.`,
+  ],
+  [
+    'identity-clash',
+    (name: string): string =>
+      `Two machines run with the key of ${name}. Stop the copy, then follow ` +
+      `${recovery('Two machines run with one key')}.`,
+  ],
+]);
+
+const degradedTexts = new Map([
+  ...alarmTexts,
+  ['no-leader', (): string => 'An election is running, and changes wait for it.'],
+  [
+    'leader-unheard',
+    (self: string): string =>
+      `${self} does not hear the leader, so what it shows may be old. ` +
+      `Run ${run('doctor')} to check its links.`,
+  ],
+  [
+    'store-failed',
+    (self: string): string =>
+      `${self} cannot write to its data folder, so it takes no changes. Free 80 MiB on its disk ` +
+      'or repair it, and the agent restarts itself.',
+  ],
+  [
+    'version',
+    (self: string): string =>
+      `The release on ${self} is too old for the cluster's log, so it takes no changes. ` +
+      'Install the release of the other members, and restart its agent.',
+  ],
+  [
+    'not-joined',
+    (self: string): string =>
+      `${self} is not a member. A new node waits until a member answers. One that was revoked ` +
+      `or forgotten must follow ${recovery('Rejoin with a new key')}.`,
+  ],
+]);
+
+function degraded(situation: Situation): Incident[] {
+  const { degradedReason: code, self } = situation;
+  if (code === null) return [];
+  if (code === 'no-quorum') return [noQuorum(situation)];
+  const text =
+    degradedTexts.get(code)?.(self) ?? `${self} cannot tell its state. Its log says why.`;
+  const forMs = alertOf(situation, 'no-leader', self)?.forMs ?? null;
+  if (code === 'no-leader') return [{ code, severity: 'warning', nodes: [], forMs, text }];
+  return [{ code, severity: 'critical', nodes: [self], forMs, text }];
+}
+
+/** When the leader replaces the copies of these members, as a clause. */
+function repairClause(situation: Situation, names: readonly string[]): string {
+  const { pause, replication, repairGraceMs } = situation;
+  if (pause !== null) return 'repair waits until the cluster is resumed';
+  if (replication === null) return 'repair waits for a leader';
+  const waitsMs = situation.members
+    .filter((member) => names.includes(member.name) && mayLead(member) && !member.draining)
+    .map(({ name }) => replication.unknown?.find(({ node }) => node === name))
+    .map((unknown) => (unknown?.overdue ? 0 : Math.max(1, repairGraceMs - (unknown?.forMs ?? 0))));
+  const waitMs = Math.max(0, ...waitsMs);
+  if (waitMs === 0) return 'repair proceeds as bandwidth and free space allow';
+  return `repair starts within ${spanOf(waitMs, Math.ceil)}`;
+}
+
+function copySentences(situation: Situation, down: Members): Sentences {
+  const { outlook, replication } = situation;
+  if (outlook === null || outlook.affected === 0) return [];
+  const { affected, unreadable, repairable, stuck, copies } = outlook;
+  const short = repairable + stuck;
+  if (short + unreadable === 0) {
+    // An allocated copy may be incomplete. Only the leader's count rules that out.
+    const isSure = replication !== null && replication.underReplicated <= outlook.tooFewNodes;
+    const rest = isSure ? ', but none is below its minimum' : '';
+    return [`${pinsHave(affected)} fewer copies${rest}.`];
+  }
+  if (short === 0) return [unreadableSentence(situation)];
+  const lack = copies ? `${copies.left} of ${plural(copies.min, 'copy', 'copies')}` : null;
+  const repair = repairClause(situation, namesOf(down));
+  const noNode = 'too few other nodes can take a copy';
+  const mixed = `${repair}, but for ${stuck} of them ${noNode}`;
+  const next = stuck === 0 ? repair : repairable === 0 ? noNode : mixed;
+  return [
+    unreadableSentence(situation),
+    `${pinsHave(short)} ${lack ?? 'fewer copies than the minimum'}; ${next}.`,
+  ];
+}
+
+/** `forget` needs a leader, and is refused for the last master. It would give up the last copy. */
+function downRemedy(situation: Situation, down: Members): string {
+  const { members, outlook, degradedReason } = situation;
+  const start = down.length === 1 ? 'Start it' : 'Start them';
+  const hasMaster = members.some(({ role, state }) => role === 'master' && state === 'alive');
+  if (!hasMaster && down.some(({ role }) => role === 'master'))
+    return `${start}: without a master, no machine can join and no certificate is renewed.`;
+  if (outlook?.unreadable || degradedReason !== null) return `${start}.`;
+  const [first] = down;
+  const forget = run(`forget ${down.length === 1 ? first?.name : 'NAME'}`);
+  const who = down.length === 1 ? 'it' : 'one';
+  return `${start}, or if ${who} is gone for good, run ${forget}${whereToRun(situation)}.`;
+}
+
+function membersDown(situation: Situation): Incident[] {
+  const { self, outlook, degradedReason, failureTolerance, strays } = situation;
+  const isLost = degradedReason === 'no-quorum';
+  const down = situation.members.filter(
+    (member) => isDown(member) && !(isLost && member.isVoter) && !strays.includes(member.name),
+  );
+  if (down.length === 0) return [];
+  const base = { code: 'member-down', nodes: namesOf(down), forMs: silentMsOf(down) };
+  const since = downSentence(down, self);
+  if (isLost) return [{ ...base, severity: 'warning', text: since }];
+  const isLastVoter = failureTolerance === 0 && down.some(({ isVoter }) => isVoter);
+  const lacking = outlook ? outlook.unreadable + outlook.repairable + outlook.stuck : 0;
+  const isPlanned = lacking === 0 && down.every(({ draining }) => draining);
+  const text = textOf([
+    since,
+    isPlanned && `${down.length === 1 ? 'It was' : 'They were'} drained.`,
+    ...copySentences(situation, down),
+    isLastVoter && 'If one more voter fails, the quorum is lost.',
+    downRemedy(situation, down),
+  ]);
+  return [{ ...base, severity: isPlanned ? 'info' : 'critical', text }];
+}
+
+/** Each try of a daemon that keeps crashing is a start. Its alert lasts through those. */
+function daemonsOf(situation: Situation, member: MemberSituation): HealthGossip['daemons'] {
+  const { detail = '' } = alertOf(situation, 'daemon-down', member.name) ?? {};
+  return (member.record?.daemons ?? []).map((daemon) => {
+    const looping = `${daemonTitle(daemon.type)} ${daemonStateText('crash-loop')}`;
+    const isRetry = daemon.state === 'starting' && detail.includes(looping);
+    return isRetry ? { ...daemon, state: 'crash-loop' } : daemon;
+  });
+}
+
+function daemonsDown(situation: Situation): Incident[] {
+  return situation.members.flatMap((member) =>
+    failingDaemons(daemonsOf(situation, member)).map(({ type, state, mode }): Incident => {
+      const { name } = member;
+      const forMs = alertOf(situation, 'daemon-down', name)?.forMs ?? null;
+      const command = `daemon ${mode === 'managed' ? 'logs' : 'status'} ${type}`;
+      const where = name === situation.self ? '' : ` on ${name}`;
+      const text = textOf([
+        `${daemonTitle(type)} on ${name} ${daemonStateText(state)}.`,
+        forMs !== null && `It has been down for ${spanOf(forMs)}.`,
+        `Run ${run(command)}${where} to see why.`,
+      ]);
+      return { code: 'daemon-down', severity: 'critical', nodes: [name], forMs, text };
+    }),
+  );
+}
+
+/** These causes are incidents at once. The others are normal until the grace time has passed. */
+const storeTroubles = new Map([
+  ['store-down', 'its content store is down'],
+  ['rehashing', 'it found damage and checks them all'],
+]);
+
+function copiesUnknown(situation: Situation): Incident[] {
+  const running = namesOf(situation.members.filter((member) => !isDown(member)));
+  return (situation.replication?.unknown ?? [])
+    .filter(({ node }) => running.includes(node))
+    .filter(({ cause, overdue }) => overdue || storeTroubles.has(cause))
+    .map(({ node, cause, forMs }) => {
+      const why = storeTroubles.get(cause) ?? 'it does not confirm them to the leader';
+      const text =
+        `The copies on ${node} have not counted for ${spanOf(forMs)}: ${why}. For pins below ` +
+        `their minimum, ${repairClause(situation, [node])}. Run ${run(`health ${node}`)}.`;
+      return { code: 'copies-unknown', severity: 'warning', nodes: [node], forMs, text };
+    });
+}
+
+/** The pins below their minimum that no member's outage accounts for. */
+function pinsShort(situation: Situation): Incident[] {
+  const { replication, outlook } = situation;
+  if (replication === null || outlook === null) return [];
+  const { unreadable, repairable, stuck, tooFewNodes } = outlook;
+  const count = replication.underReplicated - unreadable - repairable - stuck;
+  const forMs = alertOf(situation, 'under-replicated', null)?.forMs ?? null;
+  const isNew = forMs !== null && forMs < shortMsMin;
+  if (count <= 0 || (isNew && tooFewNodes === 0)) return [];
+  const isCopying = replication.fetching > 0 && tooFewNodes === 0;
+  const which = tooFewNodes >= count ? '' : ` for ${tooFewNodes} of them`;
+  const text = textOf([
+    `${pinsHave(count)} fewer copies than the minimum.`,
+    tooFewNodes > 0 &&
+      `Too few nodes can take a copy${which}: add a machine, or lower the minimum.`,
+    isCopying && 'Copies are being fetched.',
+    `Run ${run('pin ls --state under-replicated')} to see which.`,
+  ]);
+  return [{ code: 'under-replicated', severity: 'warning', nodes: [], forMs, text }];
+}
+
+function memberAlarms({ members, strays, self, degradedReason }: Situation): Incident[] {
+  const critical = (code: string, name: string, text: string): Incident => {
+    return { code, severity: 'critical', nodes: [name], forMs: null, text };
+  };
+  const alarms = members.flatMap(({ name, alarms: codes }) =>
+    [...alarmTexts]
+      .filter(([code]) => codes.includes(code) && !(name === self && code === degradedReason))
+      .map(([code, text]) => critical(code, name, text(name))),
+  );
+  const strayText = (name: string): string =>
+    `${name} and ${self} are in different epochs and ignore each other. The one in the old epoch ` +
+    `must rejoin: see ${recovery('A majority of the voters is gone for good')}.`;
+  return [...alarms, ...strays.map((name) => critical('stray', name, strayText(name)))];
+}
+
+/** Incidents report these from the state itself, without waiting for the alert to fire. */
+const rulesCovered = ['no-leader', 'member-failed', 'under-replicated', 'daemon-down'];
+
+function otherAlerts(situation: Situation, told: readonly Incident[]): Incident[] {
+  const down = namesOf(situation.members.filter(isDown));
+  const isTold = ({ rule, node }: OpenAlert): boolean =>
+    rulesCovered.includes(rule) ||
+    (rule === 'no-failure-tolerance' && down.length > 0) ||
+    (rule === 'storage-damage' && told.some(({ nodes }) => nodes.includes(node ?? ''))) ||
+    // The last figures of a member that is down are not current.
+    down.includes(node ?? '');
+  return situation.alerts
+    .filter((alert) => alert.notifies && !isTold(alert))
+    .map((alert) => {
+      const { rule, severity, node, forMs } = alert;
+      const text = textOf([
+        `${alertText(alert)} (for ${spanOf(forMs)}).`,
+        `Run ${run(node === null ? 'members' : `health ${node}`)}.`,
+      ]);
+      return { code: rule, severity, nodes: node === null ? [] : [node], forMs, text };
+    });
+}
+
+/** What an operator has asked for, and may have forgotten. */
+function maintenance(situation: Situation): Incident[] {
+  const { pause, members } = situation;
+  const where = whereToRun(situation);
+  const drains = members
+    .filter((member) => member.draining && !isDown(member))
+    .map(({ name }): Incident => {
+      const text =
+        `${name} is draining: it gets no copies, and its own no longer count. ` +
+        `Run ${run(`undrain ${name}`)}${where} to put it back in service.`;
+      return { code: 'draining', severity: 'info', nodes: [name], forMs: null, text };
+    });
+  if (pause === null) return drains;
+  const reason = pause.reason === '' ? '' : ` (${pause.reason})`;
+  const text =
+    `The cluster has been paused by ${pause.by} for ${spanOf(pause.forMs)}${reason}, so nothing ` +
+    `is repaired or indexed. Run ${run('resume')}${where} to end that.`;
+  return [{ code: 'paused', severity: 'warning', nodes: [], forMs: pause.forMs, text }, ...drains];
+}
+
+/** The most severe first, and causes before their effects. */
+export function incidentsOf(situation: Situation): Incident[] {
+  const ofStores = [...memberAlarms(situation), ...copiesUnknown(situation)];
+  const all = [
+    ...degraded(situation),
+    ...membersDown(situation),
+    ...daemonsDown(situation),
+    ...ofStores,
+    ...pinsShort(situation),
+    ...otherAlerts(situation, ofStores),
+    ...maintenance(situation),
+  ];
+  const weightOf = ({ severity }: Incident): number => severities.indexOf(severity);
+  return all.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, incidentsMax);
+}

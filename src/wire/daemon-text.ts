@@ -1,0 +1,22 @@
+/** The names and states of daemons in words. Both may come from a newer member. */
+
+export const daemonTitles = {
+  ipfs: 'kubo',
+  ipfs_cluster_service: 'ipfs-cluster-service',
+  ipfs_cluster_follow: 'ipfs-cluster-follow',
+  lotus: 'Lotus',
+} as const;
+
+const titles = new Map<string, string>(Object.entries(daemonTitles));
+
+export const daemonTitle = (type: string): string => titles.get(type) ?? type;
+
+const states = new Map([
+  ['crash-loop', 'keeps crashing'],
+  ['cooling-down', 'has failed and waits for its next start'],
+  ['unresponsive', 'does not answer'],
+  ['stopped', 'is not running'],
+]);
+
+/** Follows the daemon's name: "kubo keeps crashing". */
+export const daemonStateText = (state: string): string => states.get(state) ?? `is ${state}`;

@@ -1,0 +1,171 @@
+/** The sentences for each kind of incident, and that they agree with the planner's rules. */
+import { expect, test } from 'vitest';
+import {
+  type CopyOutlook,
+  incidentsOf,
+  type MemberSituation,
+  type Situation,
+} from '../../../../src/monitoring/rules/incidents.ts';
+
+const minutes = (count: number): number => count * 60_000;
+const down = { state: 'failed', lastSeenMs: minutes(4.2), canVote: false } as const;
+const noPins = { affected: 0, unreadable: 0, repairable: 0, stuck: 0, tooFewNodes: 0 };
+const outlook = (counts: Partial<CopyOutlook>): CopyOutlook => ({
+  ...noPins,
+  copies: null,
+  ...counts,
+});
+const short = outlook({ affected: 60, repairable: 49, copies: { left: 2, min: 3 } });
+const leaderSays = (underReplicated: number, forMs = minutes(4.2), cause = 'silent') => ({
+  underReplicated,
+  fetching: 0,
+  unknown: [{ node: 'worker-2', cause, forMs, overdue: forMs >= minutes(10) }],
+});
+const alert = (rule: string, node: string | null, forMs: number, notifies = true) =>
+  ({ rule, node, forMs, notifies, severity: 'warning', detail: 'disk use is 95%' }) as const;
+
+/** The texts for a cluster of five, whose first three members vote. */
+function textsOf(
+  changes: Record<string, Partial<MemberSituation>>,
+  more: Partial<Situation> = {},
+): string[] {
+  const names = ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'];
+  const members = names.map((name, at): MemberSituation => {
+    const role = name.slice(0, -2) as MemberSituation['role'];
+    const well = { state: 'alive', lastSeenMs: 0, canVote: true, draining: false } as const;
+    return { name, role, isVoter: at < 3, alarms: [], record: null, ...well, ...changes[name] };
+  });
+  return incidentsOf({
+    self: 'master-1',
+    degradedReason: null,
+    quorum: 2,
+    failureTolerance: 1,
+    members,
+    strays: [],
+    pause: null,
+    repairGraceMs: minutes(10),
+    replication: { underReplicated: 0, fetching: 0 },
+    outlook: outlook({}),
+    alerts: [],
+    ...more,
+  }).map(({ text }) => text);
+}
+
+const ofDeadWorker = (more: Partial<Situation>): string | undefined =>
+  textsOf({ 'worker-2': down }, { outlook: short, replication: leaderSays(49), ...more })[0];
+
+test('a healthy cluster has none, and neither has one with a member that is only suspect', () => {
+  expect(textsOf({})).toEqual([]);
+  expect(textsOf({ 'worker-2': { state: 'suspect' } })).toEqual([]);
+});
+
+test('a dead member: since when, what is at risk, when it is repaired and what to do', () => {
+  expect(textsOf({ 'worker-2': down }, { outlook: short, replication: leaderSays(49) })).toEqual([
+    'worker-2 has been down for 4 min. 49 pins have 2 of 3 copies; repair starts within 6 min. ' +
+      'Start it, or if it is gone for good, run `bellwether forget worker-2`.',
+  ]);
+});
+
+test.each<[string, Partial<Situation>, string]>([
+  [
+    'pins at their minimum are not repaired',
+    { outlook: outlook({ affected: 1 }), replication: leaderSays(0) },
+    '1 pin has fewer copies, but none is below its minimum. Start',
+  ],
+  [
+    'the leader counts more short pins than the allocations explain',
+    { outlook: outlook({ affected: 5 }), replication: leaderSays(2) },
+    '5 pins have fewer copies. Start',
+  ],
+  [
+    'no other node is free',
+    { outlook: { ...short, repairable: 0, stuck: 49 } },
+    '2 of 3 copies; too few other nodes can take a copy. Start',
+  ],
+  [
+    'some find no node',
+    { outlook: { ...short, stuck: 2, copies: null } },
+    '51 pins have fewer copies than the minimum; repair starts within 6 min, but for 2 of them',
+  ],
+  ['a pause', { pause: { by: 'ann', reason: '', forMs: 0 } }, 'waits until the cluster is resumed'],
+  ['no leader reports', { replication: null }, 'repair waits for a leader'],
+  ['the grace time is over', { replication: leaderSays(49, minutes(10)) }, 'repair proceeds'],
+  ['a new leader counts anew', { replication: leaderSays(49, 1000) }, 'within 10 min'],
+  ['a leecher takes no commands', { self: 'leecher-1' }, 'forget worker-2` on master-1.'],
+])('%s', (_, more, words) => {
+  expect(ofDeadWorker(more)).toContain(words);
+});
+
+test('forget is not proposed where it is refused, or gives up the last copy', () => {
+  expect(ofDeadWorker({ outlook: outlook({ affected: 3, unreadable: 3 }) })).toBe(
+    'worker-2 has been down for 4 min. 3 pins have no copy on a running node. Start it.',
+  );
+  const lastMaster = { 'master-1': { role: 'worker' }, 'master-2': down } as const;
+  expect(textsOf(lastMaster, { failureTolerance: 0 })).toEqual([
+    'master-2 has been down for 4 min. If one more voter fails, the quorum is lost. ' +
+      'Start it: without a master, no machine can join and no certificate is renewed.',
+  ]);
+});
+
+test('a lost quorum is one incident, which names recovery', () => {
+  const lost = { degradedReason: 'no-quorum', replication: null, failureTolerance: 0 };
+  expect(textsOf({ 'master-2': down, 'worker-1': down }, lost)).toEqual([
+    'There is no quorum: master-1 counts 1 of 3 voters and needs 2, so nothing can be changed ' +
+      'or repaired. master-2 and worker-1 have been down for 4 min. Start them, or check the ' +
+      'network. Only if they are gone for good, run `bellwether recover --force-new-epoch`.',
+  ]);
+  const [full] = textsOf({ 'master-2': { canVote: false }, 'worker-1': { canVote: false } }, lost);
+  expect(full).toContain('master-2 and worker-1 cannot vote');
+  expect(full).not.toContain('recover');
+});
+
+test('a daemon that should run is named with its machine, and one that was stopped is not', () => {
+  const kubo = { type: 'ipfs', mode: 'managed', state: 'crash-loop', score: 0, version: null };
+  const daemons = [kubo, { ...kubo, type: 'lotus', state: 'stopped', score: null }];
+  const alerts = [alert('daemon-down', 'worker-1', minutes(3))];
+  expect(textsOf({ 'worker-1': { record: { daemons } } }, { alerts })).toEqual([
+    'kubo on worker-1 keeps crashing. It has been down for 3 min. ' +
+      'Run `bellwether daemon logs ipfs` on worker-1 to see why.',
+  ]);
+});
+
+test('pins that lack copies are told unless they are new, and at once if nodes are too few', () => {
+  const replication = { underReplicated: 1, fetching: 0 };
+  const since = (forMs: number) => [alert('under-replicated', null, forMs, false)];
+  expect(textsOf({}, { replication, alerts: since(2000) })).toEqual([]);
+  expect(textsOf({}, { replication, alerts: since(20_000) })[0]).toMatch(/^1 pin has fewer/);
+  const cramped = { replication, alerts: since(0), outlook: outlook({ tooFewNodes: 1 }) };
+  expect(textsOf({}, cramped)[0]).toContain('add a machine, or lower the minimum');
+});
+
+test('a store that is down is told, and one that only starts is not', () => {
+  const of = (cause: string) => textsOf({}, { replication: leaderSays(0, minutes(2), cause) });
+  expect(of('store-down')[0]).toMatch(/^The copies on worker-2 .* 2 min: .* within 8 min/);
+  expect(of('starting')).toEqual([]);
+});
+
+test('other alerts name their machine, unless they are silenced or their machine is down', () => {
+  const alerts = [alert('disk', 'worker-2', minutes(5)), alert('cpu', 'worker-1', 0, false)];
+  expect(textsOf({}, { alerts })).toEqual([
+    'worker-2: disk use is 95% (for 5 min). Run `bellwether health worker-2`.',
+  ]);
+  expect(textsOf({ 'worker-2': down }, { alerts }).join()).not.toContain('disk');
+});
+
+test('the most severe come first', () => {
+  const pause = { by: 'ann', reason: 'move', forMs: minutes(200) };
+  const changes = { 'master-2': { draining: true }, 'worker-1': { alarms: ['corrupt'] } };
+  expect(textsOf(changes, { pause })).toEqual([
+    expect.stringMatching(/^The log of worker-1/),
+    expect.stringMatching(/^The cluster has been paused by ann for 3 h \(move\)/),
+    expect.stringMatching(/^master-2 is draining/),
+  ]);
+});
+
+test('a crash loop stays an incident during each new try, and a first start is none', () => {
+  const kubo = { type: 'ipfs', mode: 'managed', state: 'starting', score: 50, version: null };
+  const changes = { 'worker-1': { record: { daemons: [kubo] } } };
+  const alerts = [{ ...alert('daemon-down', 'worker-1', 0), detail: 'kubo keeps crashing' }];
+  expect(textsOf(changes, { alerts })[0]).toMatch(/^kubo on worker-1 keeps crashing/);
+  expect(textsOf(changes)).toEqual([]);
+});

@@ -1,0 +1,38 @@
+/** The incidents of the status document, in the words that the commands print. */
+import type { VNode } from 'preact';
+import type { Incident } from '../../../src/monitoring/rules/incidents.ts';
+import { linkTo } from '../route.ts';
+import type { Tone } from './layout.tsx';
+
+export const severityTone = (severity: string): Tone =>
+  severity === 'critical' ? 'bad' : severity === 'info' ? 'plain' : 'warn';
+
+/** The page with the details. */
+function linkOf({ code, nodes: [node, ...more] }: Incident): [href: string, label: string] | null {
+  if (code === 'under-replicated') return [linkTo('content', { state: code }), 'Show pins'];
+  if (node === undefined) return null;
+  return more.length > 0
+    ? [linkTo('nodes'), 'Show nodes']
+    : [linkTo('nodes', { name: node }), node];
+}
+
+function IncidentNotice({ incident }: { incident: Incident }): VNode {
+  const link = linkOf(incident);
+  const parts = incident.text
+    .split('`')
+    .map((part, at) => (at % 2 === 1 ? <code key={part}>{part}</code> : part));
+  return (
+    <p class={`notice incident ${severityTone(incident.severity)}`}>
+      <span>{parts}</span>
+      {link && link[0] !== location.hash && <a href={link[0]}>{link[1]}</a>}
+    </p>
+  );
+}
+
+export const Incidents = ({ of }: { of: readonly Incident[] }): VNode => (
+  <>
+    {of.map((incident) => (
+      <IncidentNotice key={`${incident.code} ${incident.text.slice(0, 24)}`} incident={incident} />
+    ))}
+  </>
+);
