@@ -40,10 +40,11 @@ const nameOf = (command: Command): string =>
 const leavesOf = (command: Command): Command[] =>
   command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
 
+const connects = ({ options }: Command): boolean => options.some(({ long }) => long === '--url');
+
 function section(command: Command): string {
-  const connects = command.options.some(({ long }) => long === '--url');
   const isOwn = ({ flags }: Option): boolean =>
-    !connects || !connectionOptions.some((common) => common.flags === flags);
+    !connects(command) || !connectionOptions.some((common) => common.flags === flags);
   const rows = [
     ...command.registeredArguments
       .filter(({ description }) => description !== '')
@@ -54,13 +55,14 @@ function section(command: Command): string {
   return [
     `### ${nameOf(command)}`,
     `\`bellwether ${nameOf(command)} ${command.usage()}\``,
-    `${text}.${connects ? ' Takes the [connection options](#connection-options).' : ''}`,
+    `${text}.${command.alias() ? ` Also \`${command.alias()}\`.` : ''}`,
     ...(rows.length > 0 ? [table(['argument', 'meaning'], rows)] : []),
   ].join('\n\n');
 }
 
 export function cliDocs(): string {
   const commands = leavesOf(createProgram(processIo, () => undefined));
+  const offline = commands.filter((one) => !connects(one)).map((one) => `\`${nameOf(one)}\``);
   const exits = Object.entries(exitMeanings).map(([name, meaning]) => [
     String(exitCodes[name as ExitName]),
     name,
@@ -71,7 +73,13 @@ export function cliDocs(): string {
     'This page is generated from the commands by `npm run docs`.',
     'Results go to standard output; progress, notices and errors go to standard error. With `--json`, ' +
       'a failure prints `{"ok": false, "code", "detail", "exit"}`.',
+    '## Terminals',
+    'Help, tables and progress fit the terminal, or `$COLUMNS`. A table that is too wide leaves out minor columns, and moves long cells below their row. ' +
+      'In a pipe, lines are never broken unless `$COLUMNS` is set. `$NO_COLOR` turns colour off, and `q` ends `top` and `--watch`.',
+    'An agent whose standard error is a terminal logs sentences. Anywhere else it logs JSON lines.',
+    '`completion` completes commands, options and file names, and asks the agent for the names of members and settings.',
     '## Connection options',
+    `All commands take these, except ${offline.join(', ')}.`,
     table(['option', 'meaning'], connectionOptions.map(optionRow)),
     'The token is taken from `--token`, `--token-file`, `--data` or `$BELLWETHER_TOKEN`, in this order. ' +
       'Without these, a call to this machine uses the token in `$BELLWETHER_DATA` or `~/.bellwether`.',

@@ -1,4 +1,4 @@
-/** Puts counts, lists and spans of time into words, for commands, alerts and the dashboard. */
+/** Puts counts, sizes, lists and times into words, for commands, alerts and the dashboard. */
 import type { Ms } from './brand.ts';
 
 /** `1 pin`, `1,200 pins`. */
@@ -24,3 +24,13 @@ export function spanOf(ms: Ms, round: (value: number) => number = Math.floor): s
 
 export const shortCid = (cid: string): string =>
   cid.length > 20 ? `${cid.slice(0, 9)}…${cid.slice(-7)}` : cid;
+
+const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
+
+/** Decimal units, as disks and networks are sold. */
+export function sizeOf(bytes: number | null): string {
+  if (bytes === null) return '-';
+  const power = bytes < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log10(bytes) / 3));
+  const value = bytes / 1000 ** power;
+  return `${power === 0 ? value : value.toFixed(value < 10 ? 2 : 1)} ${units[power]}`;
+}

@@ -22,6 +22,7 @@ import { isOwnUrl } from './client/is-loopback.ts';
 import { ExitError, exitCodeOf, exitCodes } from './exit-code.ts';
 import type { Io } from './io.ts';
 import { clean } from './table.ts';
+import { wrapped } from './terminal.ts';
 import { readCaFile, trustOf } from './trust.ts';
 
 export const urlDefault = 'http://127.0.0.1:9099';
@@ -150,7 +151,8 @@ function urlsOf(options: ConnectionOptions, env: Io['env']): string[] {
   }
   const field = options.url === undefined ? 'BELLWETHER_URL' : '--url';
   return text.split(',').map((one) => {
-    const url = URL.parse(one);
+    // HOST:PORT would parse as a URL with the scheme HOST.
+    const url = URL.parse(/^(\[[\da-f:]+\]|[\w.-]+):\d+$/i.test(one) ? `http://${one}` : one);
     if (url !== null && ['http:', 'https:'].includes(url.protocol))
       return url.href.replace(/\/$/, '');
     throw new ExitError('usage', `${field}: got '${one}'. It takes a URL such as ${urlDefault}`);
@@ -200,7 +202,8 @@ export function reportError(error: unknown, io: Io, json: boolean): number {
   const code = isExit ? thrown.exit.replaceAll(' ', '-') : asAgentError(thrown).code;
   const detail = `${messageOf(thrown)}${ownerText(thrown)}`;
   if (json) io.out(`${JSON.stringify({ ok: false, code, detail, exit })}\n`);
-  io.err(`bellwether: ${detail.split('\n').map(clean).join('\n')}\n`);
+  const text = `bellwether: ${detail.split('\n').map(clean).join('\n')}\n`;
+  io.err(io.watched ? wrapped(text) : text);
   return exit;
 }
 

@@ -1,5 +1,5 @@
 /** Groups the commands by task in `--help`, and adds examples. */
-import type { Command } from 'commander';
+import type { Command, HelpConfiguration } from 'commander';
 
 /** In the order shown. A command that is not named here comes last. */
 const groups: Readonly<Record<string, string>> = {
@@ -30,10 +30,16 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   daemon: ['daemon ls --watch', 'daemon restart ipfs'],
   drain: ['drain worker-2 --reason "new disk"'],
   completion: [
-    'completion bash > ~/.local/share/bash-completion/completions/bellwether',
+    'completion bash >> ~/.bash_completion',
     'completion zsh > ~/.zfunc/_bellwether',
     'completion fish > ~/.config/fish/completions/bellwether.fish',
   ],
+};
+
+/** Commander leaves descriptions unbroken beside a wide first column, so that is kept narrow. */
+export const narrowHelp: HelpConfiguration = {
+  minWidthToWrap: 16,
+  subcommandTerm: (command) => [command.name(), ...command.aliases()].join('|'),
 };
 
 export function arrangeHelp(program: Command): void {

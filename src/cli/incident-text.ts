@@ -1,11 +1,17 @@
 /** The incidents of the status document, as they head `status`, `top` and `doctor`. */
 import type { Status } from '../client/index.ts';
 import { clean } from './table.ts';
+import { labelled, paint } from './terminal.ts';
+
+const labelWidth = 10;
+const colours = { critical: 'red', warning: 'yellow', info: 'dim' } as const;
 
 /** Agents before release 0.3.0 report no incidents, which does not mean that there are none. */
 export function incidentsText(incidents: Status['incidents'] | undefined): string {
   if (incidents === undefined) return '';
-  if (incidents.length === 0) return 'No incidents.\n\n';
-  const lines = incidents.map(({ severity, text }) => `${severity.padEnd(9)} ${clean(text)}\n`);
+  if (incidents.length === 0) return `${paint('green', 'No incidents.')}\n\n`;
+  const lines = incidents.map(({ severity, text }) =>
+    labelled(paint(colours[severity], severity.padEnd(labelWidth)), labelWidth, clean(text)),
+  );
   return `${lines.join('')}\n`;
 }

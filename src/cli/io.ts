@@ -9,6 +9,8 @@ export interface Io {
   err(text: string): void;
   /** Whether `err` is a terminal; only then are progress bars drawn. */
   readonly watched: boolean;
+  /** Set if `out` is a terminal. */
+  readonly screen?: { readonly columns: number } | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
@@ -16,6 +18,7 @@ export const processIo: Io = {
   out: (text) => void process.stdout.write(text),
   err: (text) => void process.stderr.write(text),
   watched: process.stderr.isTTY === true,
+  screen: process.stdout.isTTY ? process.stdout : undefined,
   env: process.env,
 };
 

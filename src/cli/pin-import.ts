@@ -1,7 +1,9 @@
 /** `pin import`: streams a list of pins to the agent in batches, and reports its bad lines. */
+
 import { createReadStream } from 'node:fs';
 import { AgentError, systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
+import { plural } from '../base/words.ts';
 import { cidOf } from '../http/cid-reference.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
@@ -69,7 +71,7 @@ export async function importPins(context: Context): Promise<void> {
       else refuse(line, results[i]?.detail ?? 'the agent gave no result');
     if (!io.watched && performance.now() - toldMs < tellEveryMs) return;
     toldMs = performance.now();
-    io.err(`${erase}${counts.pinned} pins imported${io.watched ? '' : '\n'}`);
+    io.err(`${erase}${plural(counts.pinned, 'pin')} imported${io.watched ? '' : '\n'}`);
   }
 
   function read(text: string, line: number): ListedPin | null {
@@ -111,7 +113,8 @@ export async function importPins(context: Context): Promise<void> {
   } catch (thrown) {
     if (counts.pinned > 0)
       io.err(
-        `${erase}bellwether: stopped after ${counts.pinned} pins; it is safe to run this again\n`,
+        `${erase}bellwether: stopped after ${plural(counts.pinned, 'pin')}; ` +
+          `it is safe to run this again\n`,
       );
     throw thrown;
   }
@@ -119,7 +122,7 @@ export async function importPins(context: Context): Promise<void> {
   const { pinned, skipped, bad } = counts;
   print(
     { ...counts, errors },
-    () => `${pinned} pins imported, ${skipped} lines skipped, ${bad} bad\n`,
+    () => `${plural(pinned, 'pin')} imported, ${plural(skipped, 'line')} skipped, ${bad} bad\n`,
   );
   if (bad > 0) throw new ExitError('failure', `${bad} lines were not imported`);
 }

@@ -37,10 +37,11 @@ import { type ConnectionOptions, clientOf, reportError, withConnection } from '.
 import { addDemoCommand } from './demo/command.ts';
 import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
-import { arrangeHelp } from './help.ts';
+import { arrangeHelp, narrowHelp } from './help.ts';
 import type { Io } from './io.ts';
 import { addKubernetesCommands } from './kubernetes/command.ts';
 import { durationMs, repeated } from './option-values.ts';
+import { columns, linesWithin, useTerminalOf } from './terminal.ts';
 import { watch, watchMsDefault } from './watch.ts';
 
 function actFor(io: Io, exit: Run): Act {
@@ -94,6 +95,8 @@ function expandPaths(command: Command, { env }: Io): void {
 /** The commands that only read, and so can be repeated. */
 const listings = /^(ls|status|members|leader|health|top|alerts)$/;
 
+const helpColumnsDefault = 80;
+
 const exitHelp = Object.entries(exitCodes)
   .map(([name, code]) => `${code} ${name}`)
   .join(', ');
@@ -138,13 +141,27 @@ export function createProgram(io: Io, exit: Run): Command {
   addConfigCommands(program, io, exit, act);
   addDemoCommand(program, io, exit);
   addSimCommand(program, io, exit);
+  program
+    .command('version')
+    .description('print the version of this program')
+    .action(() => io.out(`${version}\n`));
   addCompletionCommand(program, io);
   arrangeHelp(program);
-  program.addHelpText('after', `\nExit codes: ${exitHelp}`);
+  program.addHelpText('after', () => {
+    const lines = linesWithin(`Exit codes: ${exitHelp}`, columns() ?? helpColumnsDefault);
+    return `\n${lines.join('\n')}`;
+  });
   const settle = (command: Command): void => {
     expandPaths(command, io);
     command.exitOverride();
-    command.configureOutput({ writeOut: io.out, writeErr: io.err });
+    const width = (): number => columns() ?? helpColumnsDefault;
+    command.configureOutput({
+      writeOut: io.out,
+      writeErr: io.err,
+      getOutHelpWidth: width,
+      getErrHelpWidth: width,
+    });
+    command.configureHelp(narrowHelp);
     command.showHelpAfterError('(use --help for usage)');
     command.commands.forEach(settle);
   };
@@ -155,6 +172,7 @@ export function createProgram(io: Io, exit: Run): Command {
 /** Runs one command line (without node and script) and resolves with its exit code. */
 export async function runProgram(argv: readonly string[], io: Io): Promise<number> {
   let exit: number = exitCodes.ok;
+  useTerminalOf(io);
   const program = createProgram(io, (code) => {
     exit = code;
   });

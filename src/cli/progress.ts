@@ -1,13 +1,30 @@
 /** A one-line progress bar, drawn only on a terminal and at most ten times a second. */
 import type { Io } from './io.ts';
 import { clean, sizeOf } from './table.ts';
+import { columns, shortened } from './terminal.ts';
 
 const drawEveryMs = 100;
 const barCharacters = 24;
+const figuresCharactersMax = '999.9 MB 999.9 MB/s'.length;
 
 export interface Progress {
   add(bytes: number): void;
   end(): void;
+}
+
+/** A line that fills the terminal would wrap, and could not be drawn over. */
+export const progressColumns = (): number => (columns() ?? (process.stderr.columns || 80)) - 1;
+
+/** The name gives way to the bar and the figures, and the bar to the figures. */
+export function progressLine(
+  { name, share, figures }: { name: string; share: number | null; figures: string },
+  width: number,
+): string {
+  const full = Math.round((share ?? 0) * barCharacters);
+  const hasBar = share !== null && width >= 2 * barCharacters + figuresCharactersMax;
+  const bar = hasBar ? `[${'#'.repeat(full)}${'.'.repeat(barCharacters - full)}] ` : '';
+  const shown = shortened(clean(name), Math.max(1, width - bar.length - figuresCharactersMax - 1));
+  return shortened(`${shown} ${bar}${figures}`, width);
 }
 
 export function createProgress(io: Io, name: string, bytesTotal: number | null): Progress {
@@ -21,11 +38,10 @@ export function createProgress(io: Io, name: string, bytesTotal: number | null):
       const nowMs = performance.now();
       if (nowMs - drawnMs < drawEveryMs) return;
       drawnMs = nowMs;
-      const share = bytesTotal ? Math.min(1, bytes / bytesTotal) : 0;
-      const full = Math.round(share * barCharacters);
-      const bar = bytesTotal ? `[${'#'.repeat(full)}${'.'.repeat(barCharacters - full)}] ` : '';
       const rate = sizeOf(Math.round((bytes * 1000) / Math.max(1, nowMs - startedMs)));
-      io.err(`\r\x1b[K${clean(name)} ${bar}${sizeOf(bytes)} ${rate}/s`);
+      const figures = `${sizeOf(bytes)} ${rate}/s`;
+      const share = bytesTotal ? Math.min(1, bytes / bytesTotal) : null;
+      io.err(`\r\x1b[K${progressLine({ name, share, figures }, progressColumns())}`);
     },
     end: () => io.err('\r\x1b[K'),
   };

@@ -2,38 +2,94 @@
  * Formats tables, sizes and ages. Control characters in cells are replaced, because names come from
  * other machines and must not control the terminal.
  */
+import { columns, labelled, linesWithin, widthOf } from './terminal.ts';
+
+export { sizeOf } from '../base/words.ts';
+
 const unprintable = /\p{Cc}|\p{Cf}/gu;
 
 export const clean = (text: string): string => text.replace(unprintable, '?');
 
-/** Rows under their headings; numbers are aligned to the right. */
-export function tableOf(
-  headings: readonly string[],
-  rows: readonly (readonly (string | number | null | undefined)[])[],
-): string {
-  const cells = rows.map((row) => headings.map((_, i) => clean(String(row[i] ?? '-'))));
-  const widths = headings.map((heading, i) =>
-    Math.max(heading.length, ...cells.map((row) => row[i]?.length ?? 0)),
-  );
-  const right = headings.map(
-    (_, i) => rows.length > 0 && rows.every((row) => typeof row[i] === 'number'),
-  );
-  const line = (row: readonly string[]): string =>
-    row
-      .map((cell, i) => (right[i] ? cell.padStart(widths[i] ?? 0) : cell.padEnd(widths[i] ?? 0)))
-      .join('  ')
-      .trimEnd();
-  return `${[line(headings), ...cells.map(line)].join('\n')}\n`;
+type Cell = string | number | null | undefined;
+
+interface Column {
+  readonly heading: string;
+  readonly cells: readonly string[];
+  readonly isNumeric: boolean;
+  readonly width: number;
 }
 
-const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
+const gap = '  ';
+/** Text that is broken into narrower lines than this reads badly. */
+const brokenColumnsMin = 24;
 
-/** Decimal units, as disks and networks are sold. */
-export function sizeOf(bytes: number | null): string {
-  if (bytes === null) return '-';
-  const power = bytes < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log10(bytes) / 3));
-  const value = bytes / 1000 ** power;
-  return `${power === 0 ? value : value.toFixed(value < 10 ? 2 : 1)} ${units[power]}`;
+const widthOfAll = (shown: readonly Column[]): number =>
+  shown.reduce((sum, { width }) => sum + width + gap.length, -gap.length);
+
+/**
+ * Fits the columns into `limit`. The optional ones are left out first. Then the widest is broken at
+ * its spaces if enough of it remains, or else moves below the rows. No cell is cut short.
+ */
+function layoutOf(all: readonly Column[], optional: readonly string[], limit: number) {
+  let shown = [...all];
+  const below: Column[] = [];
+  for (const heading of optional)
+    if (widthOfAll(shown) > limit) shown = shown.filter((column) => column.heading !== heading);
+  while (widthOfAll(shown) > limit && shown.length > 1) {
+    const widest = shown.reduce((a, b) => (b.width > a.width ? b : a));
+    const width = widest.width - (widthOfAll(shown) - limit);
+    const breaks = (cell: string): boolean =>
+      cell.split(' ').every((word) => widthOf(word) <= width);
+    if (width >= brokenColumnsMin && widest.cells.every(breaks))
+      return { shown: shown.map((one) => (one === widest ? { ...one, width } : one)), below };
+    shown = shown.filter((column) => column !== widest);
+    below.push(widest);
+  }
+  return { shown, below };
+}
+
+/** One row, which takes several lines if a cell is wider than its column. */
+function rowText(shown: readonly Column[], cellOf: (column: Column) => string): string {
+  const broken = shown.map((column) => {
+    const cell = cellOf(column);
+    return widthOf(cell) > column.width ? linesWithin(cell, column.width) : [cell];
+  });
+  const lineAt = (_: unknown, line: number): string => {
+    const parts = shown.map(({ width, isNumeric }, i) => {
+      const part = broken[i]?.[line] ?? '';
+      const padding = ' '.repeat(Math.max(0, width - widthOf(part)));
+      return isNumeric ? padding + part : part + padding;
+    });
+    return `${parts.join(gap).trimEnd()}\n`;
+  };
+  return Array.from({ length: Math.max(...broken.map(({ length }) => length)) }, lineAt).join('');
+}
+
+/**
+ * Rows under their headings; numbers are aligned to the right. On a narrow terminal the `optional`
+ * columns are left out, in their order.
+ */
+export function tableOf(
+  headings: readonly string[],
+  rows: readonly (readonly Cell[])[],
+  optional: readonly string[] = [],
+): string {
+  const all = headings.map((heading, i): Column => {
+    const cells = rows.map((row) => clean(String(row[i] ?? '-')));
+    const width = cells.reduce((most, cell) => Math.max(most, widthOf(cell)), heading.length);
+    const isNumeric = rows.length > 0 && rows.every((row) => typeof row[i] === 'number');
+    return { heading, cells, isNumeric, width };
+  });
+  const { shown, below } = layoutOf(all, optional, columns() ?? Number.POSITIVE_INFINITY);
+  const moved = all.filter((column) => below.includes(column));
+  const lines = rows.map((_, at) => {
+    const more = moved.map(({ heading, cells: { [at]: cell = '' } }) => {
+      const label = `${gap}${heading.toLowerCase()}: `;
+      return cell === '' || cell === '-' ? '' : labelled(label, label.length, cell);
+    });
+    return rowText(shown, ({ cells }) => cells[at] ?? '') + more.join('');
+  });
+  return rowText(shown, ({ heading }) => heading) + lines.join('');
 }
 
 export function ageOf(ms: number | null | undefined): string {

@@ -8,9 +8,11 @@ import type { AddedContent, Client, FreshPin, InputOf, Pin } from '../client/ind
 import { carType } from '../http/media-type.ts';
 import { asMissing, type Missing } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
+import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
 import { bytesOf, counted, type Tree, tarOf } from './local-tree.ts';
 import { clean } from './table.ts';
+import { wrapped } from './terminal.ts';
 
 export interface UploadOptions {
   readonly name?: string | undefined;
@@ -54,7 +56,8 @@ export function uploadStream(
   options: UploadOptions,
 ) {
   const { name = 'stdin', min, max, profile, onBytes = () => undefined } = options;
-  const [index, contentType] = [indexOf(options), fileType(options)];
+  const index = indexOf(options);
+  const contentType = fileType(options);
   const body = counted(source, onBytes);
   return client.addContent({ name, min, max, profile, index, contentType, body });
 }
@@ -107,6 +110,20 @@ export async function waitForCopies(
     `${cid} has ${pin?.verified ?? 'no known'} verified copies after ${deadlineMs / 1000} s, ` +
       `${min} wanted; it goes on${why}`,
   );
+}
+
+/** Says at once that a minimum cannot be reached. A wait goes on, because nodes may yet join. */
+export async function warnOfTooFewNodes({ client, io }: Context, min: number): Promise<void> {
+  const answer = await client.listMembers().catch(() => null);
+  if (answer === null) return;
+  const { length } = answer.members.filter(
+    ({ role, draining }) => (role === 'master' || role === 'worker') && !draining,
+  );
+  if (length >= min) return;
+  const text =
+    `bellwether: ${min} copies need ${min} masters or workers, and the cluster has ${length} in ` +
+    'service; add a machine, or lower --min\n';
+  io.err(wrapped(text));
 }
 
 /** For `--wait` without a value. */

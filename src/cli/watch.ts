@@ -8,13 +8,27 @@ import type { Io } from './io.ts';
 export const watchMsDefault: Ms = 2000;
 const watchMsMin: Ms = 200;
 
-/** Cuts the text to the terminal, so that drawing it never scrolls. */
+/** Cuts the text to the terminal. Wrapping is off meanwhile, so that drawing never scrolls. */
 function frameOf(text: string): string {
-  const { rows, columns } = process.stdout;
+  const { rows } = process.stdout;
   const lines = text.trimEnd().split('\n');
-  const shown = lines.slice(0, rows > 1 ? rows - 1 : undefined);
-  const cut = shown.map((line) => line.slice(0, columns > 0 ? columns - 1 : undefined));
-  return `\x1b[H${cut.join('\x1b[K\n')}\x1b[K\n\x1b[J`;
+  const shown = lines.slice(0, rows > 1 ? rows - 1 : undefined).map((line) => `\x1b[2K${line}\n`);
+  return `\x1b[?7l\x1b[H${shown.join('')}\x1b[J\x1b[?7h`;
+}
+
+/** Exits on `q`. Reading single keys turns Ctrl-C into a key too. Returns what ends the reading. */
+function readKeys(): () => void {
+  const { stdin } = process;
+  if (!stdin.isTTY) return () => undefined;
+  const stop = (): void => void stdin.setRawMode(false).pause();
+  stdin.setRawMode(true).on('data', (keys) => {
+    const isInterrupt = keys.includes('\x03');
+    if (!isInterrupt && !keys.includes('q')) return;
+    stop();
+    if (isInterrupt) process.kill(process.pid, 'SIGINT');
+    else process.exit(exitCodes.ok);
+  });
+  return stop;
 }
 
 /** A terminal is redrawn. A pipe gets the output again whenever it has changed. */
@@ -24,6 +38,7 @@ export async function watch(
   round: (io: Io) => Promise<void>,
 ): Promise<number> {
   const redraws = !json && process.stdout.isTTY === true;
+  const stopReading = redraws ? readKeys() : null;
   for (let last: string | null = null; ; await wait(Math.max(watchMsMin, everyMs))) {
     let text = '';
     const keep = (more: string): void => {
@@ -37,9 +52,12 @@ export async function watch(
     // Waiting cures neither of these.
     const isFinal = exit === exitCodes.usage || exit === exitCodes.refused;
     if (redraws && !isFinal)
-      io.out(frameOf(`${new Date().toLocaleTimeString()}  Ctrl-C ends\n\n${text}`));
+      io.out(frameOf(`${new Date().toTimeString().slice(0, 8)}  q ends\n\n${text}`));
     else if (text !== last) io.out(last === null || json ? text : `\n${text}`);
-    if (isFinal) return exit;
+    if (isFinal) {
+      stopReading?.();
+      return exit;
+    }
     last = text;
   }
 }

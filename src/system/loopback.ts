@@ -16,3 +16,8 @@ export function isLoopback(host: string): boolean {
 
 /** A URL's host name, without the brackets of an IPv6 address. */
 export const bareHostOf = (url: URL): string => url.hostname.replace(/^\[(.*)\]$/, '$1');
+
+export function isLoopbackUrl(text: string | null): boolean {
+  const url = URL.parse(text ?? '');
+  return url !== null && isLoopback(bareHostOf(url));
+}

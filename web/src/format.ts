@@ -1,5 +1,5 @@
 /** Formats numbers, sizes and times. An unknown value is a dash, never a zero. */
-import { sizeOf } from '../../src/cli/table.ts';
+import { sizeOf } from '../../src/base/words.ts';
 
 export { plural, shortCid } from '../../src/base/words.ts';
 

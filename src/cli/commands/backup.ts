@@ -2,10 +2,12 @@
  * The `backup` and `restore` commands. A backup gets its name only after it has been read back from
  * the disk. Verifying and restoring need no agent, and their code is loaded on demand.
  */
+
 import { lstatSync, statSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
+import { plural } from '../../base/words.ts';
 import type { BackupInfo, ReadBackup, Restored } from '../../operations/recovery/restore.ts';
 import { syncPath } from '../../system/durable-file.ts';
 import { intoFile, writeAtomically } from '../atomic-output.ts';
@@ -21,7 +23,7 @@ function missingText({ pinsMissing }: BackupInfo): string {
   if (pinsMissing === null || pinsMissing.count === 0) return '';
   const { count, first } = pinsMissing;
   const more = count > first.length ? ', ...' : '';
-  return `NOT in it: the blocks of ${count} pins: ${first.join(', ')}${more}\n`;
+  return `NOT in it: the blocks of ${plural(count, 'pin')}: ${first.join(', ')}${more}\n`;
 }
 
 function backupText(facts: BackupInfo): string {
@@ -35,7 +37,8 @@ function backupText(facts: BackupInfo): string {
       : `${facts.blocks} blocks of ${facts.blockBytes} bytes, of ${facts.pinsWithBlocks} pins`;
   return (
     `cluster ${clusterId}, epoch ${epochNumber} (${epoch}), made ${createdAt} by ${facts.node}\n` +
-    `log entry ${index}, ${members} members, ${pins} pins, catalog digest ${facts.digest}\n` +
+    `log entry ${index}, ${plural(members, 'member')}, ${plural(pins, 'pin')}, ` +
+    `catalog digest ${facts.digest}\n` +
     `${blocks}\n${missingText(facts)}${whole}`
   );
 }
@@ -62,7 +65,7 @@ function targetOf(file: string): string {
 /** What the backup lacks that an earlier one may have, or null. */
 function lackOf({ pinsMissing, linearizable }: BackupInfo): string | null {
   const { count } = pinsMissing ?? { count: 0 };
-  if (count > 0) return `no member had all blocks of ${count} pins; the rest is in it`;
+  if (count > 0) return `no member had all blocks of ${plural(count, 'pin')}; the rest is in it`;
   return linearizable ? null : 'no leader could be asked: it may lack what was written last';
 }
 

@@ -98,7 +98,12 @@ export function addConfigCommands(program: Command, io: Io, exit: Run, act: Act)
     .option('--role <role>', 'role to check the settings for (default: the certified one)')
     .option('--node-id <name>', 'name of this node (default: the one in its certificate)')
     .option('--json', 'print the result as JSON');
-  withAgentOptions(check).action((file: string | undefined, options: Options) => {
+  withAgentOptions(check);
+  // They are accepted, so that an agent's whole command line can be checked, and do nothing.
+  for (const option of check.options)
+    if (['--service', '--user', '--parent-pipe'].includes(option.long ?? ''))
+      option.description = 'ignored';
+  check.action((file: string | undefined, options: Options) => {
     const { config: named = null, json = false, parentPipe: _, ...flags } = options;
     return runAndReport(io, exit, json, async () => {
       const checked = checkConfig({ file: file ?? named, env: io.env, flags });

@@ -5,8 +5,10 @@ import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
-import type { Client, Download } from '../../client/index.ts';
+import { plural } from '../../base/words.ts';
+import type { AddedContent, Client, Download } from '../../client/index.ts';
 import { cidReferenceOf } from '../../http/cid-reference.ts';
+import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import {
@@ -16,12 +18,24 @@ import {
   writeFileWhole,
   writeFolderWhole,
 } from '../local-tree.ts';
-import { repeated, waitMs, wholeNumber } from '../option-values.ts';
+import { keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
 import { createProgress } from '../progress.ts';
 import { clean, sizeOf } from '../table.ts';
-import { type UploadOptions, upload, uploadStream, waitForCopies, waitLimitMs } from '../upload.ts';
+import { columns, widthOf, wrapped } from '../terminal.ts';
+import {
+  pinSince,
+  type UploadOptions,
+  upload,
+  uploadStream,
+  waitForCopies,
+  waitLimitMs,
+  warnOfTooFewNodes,
+} from '../upload.ts';
+import { wantedText } from './pin.ts';
 
 const hiddenShownMax = 20;
+/** How long the answering node may take to apply the pin of an add. */
+const appliedMsMax = 10_000;
 
 /** Whether the profile is one that is to give the CID that kubo gives. */
 const isLikeKubo = ({ profile }: UploadOptions): boolean =>
@@ -41,6 +55,20 @@ function tellOf({ io, options }: Context, path: string, { skipped, hidden }: Tre
   io.err(`bellwether: ${clean(`${path} includes hidden ${names}`)}; --no-hidden leaves them out\n`);
 }
 
+type Labels = Readonly<Record<string, string>>;
+
+/** The labels of an existing pin stay, as its other fields do. */
+async function addLabels(client: Client, added: AddedContent, labels: Labels): Promise<void> {
+  for (const cid of added.roots) {
+    const ask = () => pinSince(client, { cid, index: added.index });
+    const pin = await askUntil(await ask(), { ask, done: Boolean, limitMs: appliedMsMax });
+    if (pin === null || 'detail' in pin)
+      throw new ExitError('not now', `${cid} was added without its labels; pin add sets them`);
+    const body = { labels: { ...pin.labels, ...labels } };
+    await client.putPin({ cid, expectedVersion: pin.version, body });
+  }
+}
+
 /** A null tree stands for standard input. */
 async function addOne(context: Context, path: string, tree: Tree | null): Promise<void> {
   const { client, io, options, print } = context;
@@ -57,17 +85,24 @@ async function addOne(context: Context, path: string, tree: Tree | null): Promis
   });
   // Agents of release 0.1.0 send neither `given` nor `roots`.
   const { cid, given = cid, roots = [cid] } = added;
+  if (options.label !== undefined)
+    await addLabels(client, { ...added, roots }, options.label as Labels);
+  if (min !== undefined || limitMs > 0) await warnOfTooFewNodes(context, added.min);
   const waiting = limitMs > 0 ? roots : [];
   const [pin] = await Promise.all(
     waiting.map((root) => waitForCopies(client, { ...added, cid: root }, limitMs)),
   );
   print({ ...added, verified: pin?.verified ?? null, hidden: tree?.hidden ?? [] }, () => {
-    const wanted = `${added.min} to ${added.max} copies`;
-    const copies = pin ? `${pin.verified} copies verified` : `pinned for ${wanted}`;
-    const count = car ? `${added.blocks} blocks` : `${added.files} files`;
+    if (options.quiet === true) return [given, ...roots.slice(1), ''].join('\n');
+    const copies = pin
+      ? `${plural(pin.verified ?? 0, 'copy', 'copies')} verified`
+      : `pinned for ${wantedText(added)} ${added.max === 1 ? 'copy' : 'copies'}`;
+    const count = car ? plural(added.blocks, 'block') : plural(added.files, 'file');
     const others = roots.slice(1).map((root) => `${root}  ${clean(added.name)}  another root\n`);
     const what = `${count}, ${sizeOf(added.bytes)}, ${copies}`;
-    return `${given}  ${clean(added.name)}  ${what}\n${others.join('')}`;
+    const line = `${given}  ${clean(added.name)}  ${what}`;
+    const fits = widthOf(line) <= (columns() ?? Number.POSITIVE_INFINITY);
+    return `${fits ? line : wrapped(line.replace('  ', '\n  '))}\n${others.join('')}`;
   });
 }
 
@@ -100,11 +135,28 @@ function download(client: Client, what: string, isCar: boolean): Promise<Downloa
   return path === '' ? client.getGatewayContent(car) : client.getGatewayPath({ ...car, path });
 }
 
-async function get({ client, io, args: [what = ''], options, print }: Context): Promise<void> {
+/** The pin's name as the name of a new file here, or null. Whoever pinned it chose that name. */
+async function fileNameOf(client: Client, cid: string): Promise<string | null> {
+  const pin = await client.getPin({ cid }).catch(() => null);
+  const name = basename(pin?.name ?? '');
+  const isPlain = /^[^.-]/.test(name) && clean(name) === name && Buffer.byteLength(name) <= 200;
+  return isPlain ? name : null;
+}
+
+async function get({
+  client,
+  io,
+  args: [what = ''],
+  options,
+  json,
+  print,
+}: Context): Promise<void> {
   const { cid, spelling, names } = cidReferenceOf(what);
   const isCar = options.car === true;
-  const name =
-    basename(names.at(-1) ?? (spelling.includes('/') ? cid : spelling)) + (isCar ? '.car' : '');
+  // A script expects the file under the CID that it gave.
+  const isPerson = io.screen !== undefined && !json && options.output === undefined;
+  const own = names.at(-1) ?? (isPerson ? await fileNameOf(client, cid) : null);
+  const name = basename(own ?? (spelling.includes('/') ? cid : spelling)) + (isCar ? '.car' : '');
   // A stored file named `-` is not standard output.
   const target = (options.output as string | undefined) ?? (name === '-' ? './-' : name);
   if (target !== '-' && existsSync(target))
@@ -163,6 +215,8 @@ export function addContentCommands(program: Command, act: Act): void {
       'unixfs-v1-2025 (default), unixfs-v0-2015 (the CID of ipfs add) ' +
         'or kubo-cidv1 (that of ipfs add --cid-version=1)',
     )
+    .option('--label <key=value>', 'label the pin; repeat for each label', keyValue)
+    .option('-Q, --quiet', 'print only the CID')
     .option('--no-index', 'do not extract, embed or search its text')
     .option('--hidden', 'include names that start with a dot (default, except with a kubo profile)')
     .option('--no-hidden', 'leave out files and folders whose name starts with a dot')
@@ -176,7 +230,11 @@ export function addContentCommands(program: Command, act: Act): void {
     .command('get')
     .description('download a file or folder')
     .argument('<cid>', 'CID, /ipfs/CID, ipfs://CID or gateway URL, optionally with a path')
-    .option('-o, --output <path>', 'output path; - writes to standard output (a folder as tar)')
+    .option(
+      '-o, --output <path>',
+      "output path; - writes to standard output, a folder as tar (default: the file's name, " +
+        "else on a terminal the pin's name, else the CID)",
+    )
     .option('--car', 'download the whole DAG of pinned content as a CAR file')
     .action(act(get));
 }

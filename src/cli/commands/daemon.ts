@@ -6,17 +6,21 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { Daemon, DaemonLogs } from '../../client/index.ts';
-import { waitingOf } from '../../daemons/api.ts';
+import { daemonTypes, waitingOf } from '../../daemons/api.ts';
+import { daemonTitle } from '../../wire/daemon-text.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { waitMs, wholeNumber } from '../option-values.ts';
 import { tableOf } from '../table.ts';
+import { fieldsText } from '../terminal.ts';
 
 const followEveryMs = 500;
-const typeHelp = 'ipfs, ipfs_cluster_service, ipfs_cluster_follow or lotus';
+const typeHelp = 'ipfs (or kubo), ipfs_cluster_service, ipfs_cluster_follow or lotus';
 
-/** The agent checks the name. */
-const typeOf = ([type]: Context['args']) => type as Daemon['type'];
+/** Takes a daemon's type or its title, such as kubo. The agent refuses any other name. */
+const typeOf = ([name = '']: Context['args']) =>
+  (daemonTypes.find((type) => daemonTitle(type).toLowerCase() === name.toLowerCase()) ??
+    name) as Daemon['type'];
 
 const portsOf = ({ ports }: Daemon): string =>
   Object.entries(ports)
@@ -68,10 +72,10 @@ function daemonText(view: Daemon): string {
     ...view.unenforced.map((text): [string, string] => ['limit', text]),
     ...(finding?.problems ?? []).map(({ text }): [string, string] => ['problem', text]),
   ];
-  return lines
-    .filter(([, text]) => text !== null)
-    .map(([name, text]) => `${name.padEnd(8)} ${text}\n`)
-    .join('');
+  return fieldsText(
+    lines.filter((line): line is [string, string] => line[1] !== null),
+    8,
+  );
 }
 
 async function followOutput({ client, io, args, json }: Context, from: DaemonLogs): Promise<void> {

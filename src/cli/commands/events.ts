@@ -10,13 +10,22 @@ import { passes } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { wholeNumber } from '../option-values.ts';
 import { clean } from '../table.ts';
+import { columns, labelled } from '../terminal.ts';
 
 const pageLimit = 1000;
 const pollMs = 500;
 
+function localTime(date: Date): string {
+  const day = date.toDateString();
+  const time = date.toTimeString().slice(0, 8);
+  return day === new Date().toDateString() ? time : `${day.slice(4, 10)} ${time}`;
+}
+
 export function eventLine(event: AgentEvent, names: EventNames): string {
   const { title, cause } = eventText(event, names);
-  return `${event.at}  ${clean(cause === '' ? title : `${title} (${cause})`)}\n`;
+  // On a terminal, the local time to the second leaves more room for the text.
+  const at = columns() === null ? event.at : localTime(new Date(event.at));
+  return labelled(`${at}  `, at.length + 2, clean(cause === '' ? title : `${title} (${cause})`));
 }
 
 async function events({ client, io, options, print }: Context): Promise<void> {

@@ -5,6 +5,7 @@ import type { Member, MemberDetail, Resources } from '../../client/index.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 import { healthCells } from './status.ts';
 
 type Row = Pick<Member, 'name' | 'role' | 'state' | 'health' | 'score' | 'lastSeenMs'>;
@@ -92,7 +93,7 @@ export function addHealthCommand(program: Command, act: Act): void {
         }
         const member = await client.getMember({ name: node });
         if (member.name !== node) throw new ExitError('failure', 'another member answered');
-        print(member, () => oneText(member));
+        print(member, () => wrapped(oneText(member)));
       }),
     );
 }

@@ -22,6 +22,7 @@ import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
 import { programText } from '../program-name.ts';
 import { tableOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 
 const drainMsDefault = 600_000;
 
@@ -45,7 +46,7 @@ const candidatesText = (candidates: readonly Candidate[]): string =>
       name,
       role,
       electable ? 'yes' : 'no',
-      reason === null ? '' : `${reason} (${detail})`,
+      reason === null ? '' : `${detail} (${reason})`,
     ]),
   );
 
@@ -77,7 +78,9 @@ function drainText(state: Drain): string {
   }
   const lead = leads ? 'still leads, ' : '';
   const relying =
-    pinsAtRisk === null ? 'how many pins rely on it is not known' : `${pinsAtRisk} pins rely on it`;
+    pinsAtRisk === null
+      ? 'how many pins rely on it is not known'
+      : `${plural(pinsAtRisk, 'pin relies', 'pins rely')} on it`;
   const placed = allocated === null ? '' : `, ${allocated} are allocated`;
   return `${name} is draining: ${lead}${relying}${placed}\n`;
 }
@@ -120,7 +123,7 @@ async function drain({ client, args: [given], options, print }: Context): Promis
   const body = { owner: ownerOf(), reason };
   const begun = await client.drainMember({ name, body });
   const state = waits === undefined ? begun : await untilDrained(client, begun, limitMs);
-  print(state, () => drainText(state));
+  print(state, () => wrapped(drainText(state)));
 }
 
 /** Marks a drain that `leave` started, as opposed to one that an operator requested. */
@@ -243,8 +246,8 @@ function addMemberCommands(program: Command, act: Act): void {
         const done = await client.forgetMember({ name, owner: ownerOf(), force });
         const more =
           'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +
-          `also, on a master: ${programText()} revoke ${done.peerId}`;
-        print(done, () => `${name} is forgotten\n${more}\n`);
+          `also, on a master: \`${programText()} revoke ${done.peerId}\``;
+        print(done, () => wrapped(`${name} is forgotten\n${more}\n`));
       }),
     );
 }

@@ -1,13 +1,16 @@
 /** The `pin` commands: set each CID's replication policy and show where its copies are. */
 
 import type { Command } from 'commander';
+import { plural } from '../../base/words.ts';
 import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
 import { cidOf, cidReferenceOf } from '../../http/cid-reference.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
+import { progressColumns } from '../progress.ts';
 import { ageOf, asOf, clean, sizeOf, tableOf } from '../table.ts';
-import { obstacleOf, pinSince, waitForCopies, waitLimitMs } from '../upload.ts';
+import { shortened, wrapped } from '../terminal.ts';
+import { obstacleOf, pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../upload.ts';
 
 const pageSize = 500;
 /** A replica older than this causes a warning; the node may have been cut off for days. */
@@ -35,10 +38,12 @@ const endIn = (ms: number) => (Number.isFinite(ms) ? { expiresInMs: ms } : { exp
 /** A flag that is not set is left out, since agents of release 0.1.0 refuse some. */
 type Flags = { readonly confirmMany?: true; readonly index?: true };
 
-/** `3 of 2-3`: verified copies, and how many are wanted; `?` while no leader knows. */
-export const copiesText = ({ verified, checking, min, max }: Pin): string =>
-  `${verified ?? '?'} of ${min === max ? min : `${min}-${max}`}` +
-  (verified === null && checking ? ', checking' : '');
+export const wantedText = ({ min, max }: Pick<Pin, 'min' | 'max'>): string =>
+  min === max ? `${min}` : `${min} to ${max}`;
+
+/** `3 (2 to 3 wanted)`: the verified copies, or `?` while no leader knows. */
+export const copiesText = (pin: Pin): string =>
+  `${pin.verified ?? (pin.checking ? 'checking' : '?')} (${wantedText(pin)} wanted)`;
 
 /** Who has a verified copy. */
 export function holdersText({ verified, copies }: Pin): string {
@@ -52,13 +57,20 @@ const labelsText = ({ labels }: Pin): string =>
     .map(([key, value]) => `${key}=${value}`)
     .join(', ');
 
+/** A plain `add` of the same bytes gives another CID, and so never supplies such a pin. */
+const profileHint = ({ given = '' }: Pin): string =>
+  given.startsWith('Qm')
+    ? 'if you have the files, `bellwether add --profile unixfs-v0-2015 PATH` gives the CID that ' +
+      'ipfs add gave them\n'
+    : '';
+
 /** One pin with its copies; labels and expiry only if it has them. */
 export function pinText(pin: Pin): string {
   const labels = labelsText(pin);
   const head =
     `${pin.cid}  ${clean(pin.name)}\n` +
     (spellingOf(pin) === null ? '' : `given as ${clean(pin.given ?? '')}\n`) +
-    `size ${sizeOf(pin.bytes)}, copies verified ${copiesText(pin)}, version ${pin.version}\n` +
+    `size ${sizeOf(pin.bytes)}, verified copies: ${copiesText(pin)}, version ${pin.version}\n` +
     (labels === '' ? '' : `labels ${clean(labels)}\n`) +
     (pin.expiresAt === null ? '\n' : `ends ${pin.expiresAt}\n\n`);
   const rows = pin.copies.map(({ node, status, verified, ageMs, cause }) => [
@@ -71,7 +83,11 @@ export function pinText(pin: Pin): string {
   ]);
   for (const { node, state, bytes } of pin.followerCopies ?? [])
     rows.push([`${node} (follower)`, state, 'not counted', sizeOf(bytes), null, '']);
-  return head + tableOf(['NODE', 'STATE', 'VERIFIED', 'DONE', 'REPORTED', 'LAST ERROR'], rows);
+  const hint = pin.verified === 0 ? profileHint(pin) : '';
+  return (
+    wrapped(head + hint) +
+    tableOf(['NODE', 'STATE', 'VERIFIED', 'DONE', 'REPORTED', 'LAST ERROR'], rows)
+  );
 }
 
 /** One row per pin; the label and expiry columns appear only when needed. */
@@ -110,7 +126,7 @@ function surprisesText(pin: Pin): string {
   const { expiresAt, verified } = pin;
   const end = `the pin expires at ${expiresAt}; use --expire-in never to keep it\n`;
   const origin = 'the nodes ask members, their kubos and content.gateways; --wait shows progress';
-  const none = `${copiesText(pin)} copies yet: ${origin}\n`;
+  const none = `no copy yet (${wantedText(pin)} wanted): ${origin}\n${profileHint(pin)}`;
   return (expiresAt === null ? '' : end) + (verified === 0 ? none : '');
 }
 
@@ -160,7 +176,7 @@ function progressText(pin: Pin): string {
     const total = status.bytesTotal === null ? '' : ` of ${sizeOf(status.bytesTotal)}`;
     return `${node} ${sizeOf(status.bytesDone)}${total}`;
   });
-  return clean([`${copiesText(pin)} copies verified`, ...copies].join(', '));
+  return clean([`verified copies: ${copiesText(pin)}`, ...copies].join(', '));
 }
 
 /** Waits for the pin's copies. Progress is one line on a terminal, else a line for each change. */
@@ -175,8 +191,9 @@ async function watchCopies(
     const obstacle = obstacleOf(pin) ?? told.obstacle;
     if (obstacle !== told.obstacle) io.err(`${erase}bellwether: ${clean(obstacle)}\n`);
     told.obstacle = obstacle;
-    const [text, atMs] = [progressText(pin), performance.now()];
-    if (io.watched) io.err(`${erase}${text.slice(0, (process.stderr.columns || 80) - 1)}`);
+    const text = progressText(pin);
+    const atMs = performance.now();
+    if (io.watched) io.err(`${erase}${shortened(text, progressColumns())}`);
     else if (text !== told.text && atMs - told.atMs >= tellEveryMs) {
       io.err(`${text}\n`);
       Object.assign(told, { text, atMs });
@@ -231,26 +248,31 @@ export function addPinCommands(program: Command, act: Act): void {
         const body = { name, min, max, labels, ...end } as InputOf<'putPin'>['body'];
         const done = await client.putPin({ cid: asGiven(cid), confirmMany, index, body });
         const limitMs = waitLimitMs(options);
+        if (typeof min === 'number') await warnOfTooFewNodes(context, min);
         const now = await (limitMs > 0
           ? watchCopies(context, done, limitMs)
           : pinAsWritten(client, done));
         print({ ...done, expiresAt: now?.expiresAt, verified: now?.verified }, () => {
-          const copies = limitMs > 0 ? `, ${now?.verified} copies verified` : '';
+          const copies =
+            limitMs > 0 ? `, ${plural(now?.verified ?? 0, 'copy', 'copies')} verified` : '';
           const text = `pinned ${done.cid}, version ${done.version}${copies}\n`;
-          return now === null ? text : text + surprisesText(now);
+          return wrapped(now === null ? text : text + surprisesText(now));
         });
       }),
     );
   pin
     .command('rm')
-    .description('unpin a CID; the nodes then delete its blocks')
-    .argument('<cid>', cidHelp)
+    .description('unpin CIDs; the nodes then delete their blocks')
+    .argument('<cid...>', cidHelp)
     .option('--confirm-many', 'confirm, although many pins were removed within the last hour')
     .action(
-      act(async ({ client, args: [cid = ''], options, print }) => {
+      act(async ({ client, args, options, print }) => {
         const { confirmMany } = options as Flags;
-        const done = await client.deletePin({ cid: cidOf(cid), confirmMany });
-        print(done, () => `unpinned ${done.cid}\n`);
+        // A word that is no CID stops the command before anything is removed.
+        for (const cid of new Set(args.map((text) => cidOf(text ?? '')))) {
+          const done = await client.deletePin({ cid, confirmMany });
+          print(done, () => `unpinned ${done.cid}\n`);
+        }
       }),
     );
   withFilters(pin.command('ls').description('list pins and their copies')).action(act(list));

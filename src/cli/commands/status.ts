@@ -1,13 +1,16 @@
 /** The `status`, `members` and `leader` commands. */
 
 import type { Command } from 'commander';
+import { plural } from '../../base/words.ts';
 import type { Client, DepartedMember, Leadership, Member, Status } from '../../client/index.ts';
+import { isLoopbackUrl } from '../../system/loopback.ts';
 import { shortId } from '../../system/release.ts';
 import { whyNotText } from '../../wire/election-text.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { incidentsText } from '../incident-text.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
+import { fieldsText, wrapped } from '../terminal.ts';
 
 /** A member or a former one, of which less is known. */
 type MemberRow = (Member | DepartedMember) &
@@ -61,6 +64,7 @@ const membersTable = (members: readonly MemberRow[], leader: string | null): str
       ageOf(each.lastSeenMs ?? null),
       each.statusUrl,
     ]),
+    ['STATUS URL', 'LAST SEEN', 'HEALTH', 'VERSION'],
   );
 
 export function quorumText({ election, degradedReason }: Status): string {
@@ -110,19 +114,23 @@ function statusText(page: Status): string {
   for (const { node, pins, bytes } of page.federation?.followers ?? [])
     lines.push([
       'follower',
-      `${node} holds ${pins} pins of ipfs-cluster, ${sizeOf(bytes)} in kubo`,
+      `${node} holds ${plural(pins, 'pin')} of ipfs-cluster, ${sizeOf(bytes)} in kubo`,
     ]);
   const stored = engine === 'embedded' ? 'mirrored pins reach' : 'copies are stored in';
   if (page.publishesContent)
     lines.push(['public', `${stored} this node's kubo, which serves them to anybody`]);
-  const told = lines.map(([name, text]) => `${name.padEnd(9)} ${text}\n`).join('');
+  const told = fieldsText(lines, 9);
   const members = membersTable(page.members, election.leader?.name ?? null);
   return `${incidentsText(page.incidents)}${told}\n${members}`;
 }
 
+/** A loopback address means the leader's own machine, which need not be this one. */
+const whereText = ({ name, statusUrl }: NonNullable<Leadership['leader']>, acting: boolean) =>
+  !acting && isLoopbackUrl(statusUrl) ? ` on ${name} itself` : '';
+
 const leaderText = ({ leader, term, acting }: Leadership): string =>
   `${leader?.name} (${leader?.role}) leads in term ${term}${acting ? ', and is this node' : ''}` +
-  `${leader?.statusUrl ? `; its API is at ${leader.statusUrl}` : ''}\n`;
+  `${leader?.statusUrl ? `; its API is at ${leader.statusUrl}${whereText(leader, acting)}` : ''}\n`;
 
 async function leaderlessText(client: Client, { reason }: Leadership): Promise<string> {
   const page = await client.getStatus().catch(() => null);
@@ -144,6 +152,7 @@ export function addStatusCommands(program: Command, act: Act): void {
     );
   program
     .command('members')
+    .alias('nodes')
     .description('list members with role, state and API URL')
     .action(
       act(async ({ client, print }) => {
@@ -163,7 +172,7 @@ export function addStatusCommands(program: Command, act: Act): void {
         const answer = await client.getLeader();
         if (answer.leader === null)
           throw new ExitError('no leader', await leaderlessText(client, answer));
-        print(answer, () => leaderText(answer));
+        print(answer, () => wrapped(leaderText(answer)));
       }),
     );
 }

@@ -8,6 +8,7 @@ import { alertText, notableEvents } from '../../wire/event-text.ts';
 import type { Act, Context } from '../command.ts';
 import { incidentsText } from '../incident-text.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 import { eventLine } from './events.ts';
 import { healthCells, quorumText, stateText } from './status.ts';
 
@@ -70,9 +71,9 @@ async function top({ client, print }: Context): Promise<void> {
     );
     const events = notableEvents(history.events, history, eventsShown);
     return [
-      `${incidentsText(status.incidents)}${summaryOf(status).map(clean).join('\n')}\n`,
+      `${incidentsText(status.incidents)}${wrapped(summaryOf(status).map(clean).join('\n'))}\n`,
       tableOf(['NAME', 'ROLE', 'STATE', 'SCORE', 'CPU', 'MEMORY', 'DISK', 'DAEMONS'], rows),
-      `${alarms.map(clean).join('\n') || 'no alert is firing'}\n`,
+      `${wrapped(alarms.map(clean).join('\n')) || 'no alert is firing'}\n`,
       events
         .toReversed()
         .map((event) => eventLine(event, history))

@@ -6,6 +6,7 @@ import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { repeated } from '../option-values.ts';
 import { clean, sizeOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 
 function outcomeText(outcome: LossOutcome): string {
   const { lose, alreadyDown, quorum, leader, failureTolerance, pins, pinsBelowMin } = outcome;
@@ -32,7 +33,7 @@ async function whatIf({ client, args, options, print }: Context): Promise<void> 
       "name what is lost: 'what-if lose NAME...' or 'what-if --zone ZONE'",
     );
   const outcome = await client.whatIf({ lose, zone });
-  print(outcome, () => outcomeText(outcome));
+  print(outcome, () => wrapped(outcomeText(outcome)));
 }
 
 export function addWhatIfCommand(program: Command, act: Act): void {

@@ -5,6 +5,7 @@ import type { Client, ElectionReport, TermReport } from '../../client/index.ts';
 import { refusalText, whyNotSentence, whyNotText } from '../../wire/election-text.ts';
 import type { Act, Context } from '../command.ts';
 import { tableOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 
 type NameOf = (peer: string) => string;
 
@@ -30,7 +31,7 @@ function electionText(account: ElectionReport, nameOf: NameOf): string {
     agrees ? 'A recount of the stored votes agrees.' : `A RECOUNT DISAGREES: it says ${recount}.`,
   ];
   const rows = others.map(({ peer, code }) => [nameOf(peer), whyNotText(code)]);
-  return `${lines.join('\n')}\n\n${tableOf(['OTHER VOTER', 'WHY NOT'], rows)}`;
+  return `${wrapped(lines.join('\n'))}\n\n${tableOf(['OTHER VOTER', 'WHY NOT'], rows)}`;
 }
 
 function attemptText({ ballot, recount, agrees, refused }: ElectionReport, nameOf: NameOf): string {
@@ -59,7 +60,7 @@ async function whyNot({ client, args: [name = ''], print }: Context): Promise<vo
   const { members } = await client.getStatus();
   const member = members.find((one) => one.name === name) ?? { name, state: 'alive' };
   const leader = members.find(({ peerId }) => peerId === answer.winner)?.name ?? answer.winner;
-  print(answer, () => `${whyNotSentence(member, { ...answer, leader })}\n`);
+  print(answer, () => wrapped(`${whyNotSentence(member, { ...answer, leader })}\n`));
 }
 
 export function addWhyCommands(program: Command, act: Act): void {
@@ -88,9 +89,14 @@ export function addWhyCommands(program: Command, act: Act): void {
         // The agent names the mistake in a term that is no number.
         const account = await client.explainElection({ term: term as unknown as number });
         const nameOf = await namesOf(client);
-        print(account, () => termText(account, nameOf));
+        print(account, () => wrapped(termText(account, nameOf)));
       }),
     );
+  why
+    .command('node', { isDefault: true })
+    .description('show why a member leads or does not; `why NAME` is short for this')
+    .argument('<name>')
+    .action(act(whyNot));
   program
     .command('why-not')
     .description('show why a member is not the leader')

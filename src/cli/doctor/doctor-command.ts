@@ -12,6 +12,7 @@ import type { Act } from '../command.ts';
 import { exitCodes } from '../exit-code.ts';
 import { incidentsText } from '../incident-text.ts';
 import { clean, tableOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
 import { findInstalls, type Install, proposalOf } from './adopt.ts';
 import { checkCluster, isToldBy } from './cluster.ts';
 import { engineFinding, engineFor } from './engine-advice.ts';
@@ -31,7 +32,7 @@ function findingsText(findings: readonly Finding[]): string {
   const advice = others
     .filter(({ remedy }) => remedy !== null)
     .map(({ what, remedy }) => `${what}: ${remedy}\n`);
-  return [problems.join(''), table, advice.join('')].filter(Boolean).join('\n');
+  return [wrapped(problems.join('')), table, wrapped(advice.join(''))].filter(Boolean).join('\n');
 }
 
 function installsText(

@@ -1,11 +1,14 @@
 /**
- * The agent's log: events and failures as JSON lines. Writes are asynchronous and never awaited, so
- * a stalled reader or a full disk costs log lines, not heartbeats.
+ * The agent's log: events and failures as JSON lines, or as sentences on a terminal. Writes are
+ * asynchronous and never awaited, so a stalled reader or a full disk costs lines, not heartbeats.
  */
 import { write, writeSync } from 'node:fs';
+import { isatty } from 'node:tty';
 import pino, { type Logger } from 'pino';
+import { eventText } from '../../wire/event-text.ts';
 import type { Config } from '../config/config.ts';
 import type { EventLog } from './event-log.ts';
+import { readableLine } from './readable-log.ts';
 
 const bytesWaitingMax = 1024 * 1024;
 const stderr = 2;
@@ -92,12 +95,20 @@ function createOutput(fd: number): { write(line: string): void } {
 }
 
 export function createAgentLog(config: Config, events: EventLog): Logger {
+  const output = createOutput(stderr);
+  const isReadable = isatty(stderr);
+  const hasColour = !process.env.NO_COLOR && process.env.TERM !== 'dumb';
   const logger = pino(
     { level: config.logLevel, base: { node: config.nodeId } },
-    createOutput(stderr),
+    isReadable ? { write: (line) => output.write(readableLine(line, hasColour)) } : output,
   );
-  events.onEvent(({ type, data }) => {
-    logger[levels[type] ?? 'debug'](data, type);
+  events.onEvent((event) => {
+    const level = levels[event.type] ?? 'debug';
+    if (!isReadable) logger[level](event.data, event.type);
+    else if (logger.isLevelEnabled(level)) {
+      const { title, cause } = eventText(event, { node: config.nodeId });
+      logger[level](cause === '' ? title : `${title} (${cause})`);
+    }
   });
   return logger;
 }

@@ -376,7 +376,7 @@ describe('content', () => {
     expect((await run(['pin', 'add', cid, '--name', 'a'])).code).toBe(0);
     const { pin } = agent;
     agent.pin = async (asked) => ({ ...(await pin(asked)), verified: null });
-    expect((await run(['pin', 'status', cid])).out).toContain('copies verified ? of 2-3');
+    expect((await run(['pin', 'status', cid])).out).toContain('verified copies: ? (2 to 3 wanted)');
   });
 
   test('a folder goes in and comes back, links are left out', async () => {
@@ -415,10 +415,10 @@ test('pins: add, ls, status, rm', async () => {
   const added = await run(['pin', 'add', cid, '--name', 'doc', '--min', '1', '--max', '2']);
   expect(added.out).toBe(
     `pinned ${cid}, version 1\n` +
-      '0 of 1-2 copies yet: the nodes ask members, their kubos and content.gateways; ' +
+      'no copy yet (1 to 2 wanted): the nodes ask members, their kubos and content.gateways; ' +
       '--wait shows progress\n',
   );
-  expect((await run(['pin', 'ls'])).out).toContain('0 of 1-2');
+  expect((await run(['pin', 'ls'])).out).toContain('0 (1 to 2 wanted)');
   expect((await run(['pin', 'status', cid])).out).toContain('doc');
   expect(JSON.parse((await run(['pin', 'ls', '--json'])).out)).toHaveLength(1);
   expect((await run(['pin', 'rm', cid])).code).toBe(0);
@@ -615,8 +615,8 @@ test('a backup without the blocks of some pins is kept, and ends as one to be re
   agent.recovery.backup = async () => bytes;
   const file = join(folder, 'cluster.backup');
   const { code, out, err } = await run(['backup', file, '--with-blocks']);
-  expect([code, err]).toEqual([9, expect.stringContaining('all blocks of 1 pins')]);
-  expect(out).toContain(`NOT in it: the blocks of 1 pins: ${missingCid}`);
+  expect([code, err]).toEqual([9, expect.stringContaining('all blocks of 1 pin')]);
+  expect(out).toContain(`NOT in it: the blocks of 1 pin: ${missingCid}`);
   const verified = await run(['backup', 'verify', file, '--json']);
   expect(verified.code).toBe(0);
   expect(JSON.parse(verified.out)).toMatchObject({

@@ -40,8 +40,8 @@ test('labels and ends are shown where there are any', () => {
 test('copies that a new leader has still to check are neither counted nor missing', () => {
   const copy = { peerId: 'p', node: 'worker-1', status: null, verified: null, ageMs: null };
   const checking = { ...plain, verified: null, checking: 1, copies: [copy] };
-  expect(pinsText([checking])).toContain(' ? of 2-3, checking ');
-  expect(pinText(checking)).toContain('copies verified ? of 2-3, checking, version 7');
+  expect(pinsText([checking])).toContain(' checking (2 to 3 wanted) ');
+  expect(pinText(checking)).toContain('verified copies: checking (2 to 3 wanted), version 7');
   expect(pinText(checking)).toMatch(/not reported +checking /);
   const leaderless = { ...checking, checking: null };
   expect(pinsText([leaderless]) + pinText(leaderless)).not.toContain('checking');

@@ -1,0 +1,95 @@
+/**
+ * Fits text to the terminal, and colours it. In a pipe there is no width unless COLUMNS gives one,
+ * and no colour, so scripts see whole lines.
+ */
+import { styleText } from 'node:util';
+import type { Io } from './io.ts';
+
+const columnsMin = 20;
+/** A longer first column is not a label, so the following lines do not hang below the second. */
+const labelColumnsMax = 26;
+
+/** A process runs one command, so its output has one terminal. */
+let current: Pick<Io, 'env' | 'screen'> = { env: {} };
+
+export function useTerminalOf(io: Pick<Io, 'env' | 'screen'>): void {
+  current = io;
+}
+
+/** The width that output must fit, or null. It follows a terminal that is resized. */
+export function columns(): number | null {
+  const width = Number(current.env.COLUMNS) || current.screen?.columns;
+  return width ? Math.max(columnsMin, Math.floor(width)) : null;
+}
+
+export function paint(colour: 'red' | 'yellow' | 'green' | 'dim', text: string): string {
+  const { env, screen } = current;
+  if (screen === undefined || env.NO_COLOR || env.TERM === 'dumb') return text;
+  return styleText(colour, text, { validateStream: false });
+}
+
+const wide =
+  /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\uff01-\uff60]/u;
+
+/** The columns that the text takes: two for a wide character, none for a combining one. */
+export function widthOf(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length;
+  let width = 0;
+  for (const character of text.replace(/\p{M}/gu, '')) width += wide.test(character) ? 2 : 1;
+  return width;
+}
+
+/** Shortens the text in its middle, which keeps the end of a file's name. */
+export function shortened(text: string, width: number): string {
+  if (widthOf(text) <= width) return text;
+  const characters = [...text];
+  const head = characters.slice(0, Math.floor(width / 2));
+  const tail = characters.slice(head.length).slice(-width);
+  while (head.length + tail.length > 0 && widthOf(`${head.join('')}…${tail.join('')}`) > width)
+    if (tail.length > head.length) tail.shift();
+    else head.pop();
+  return `${head.join('')}…${tail.join('')}`;
+}
+
+/**
+ * Breaks text at spaces. A word is never broken, so a CID can be copied, and neither is a command
+ * in backquotes that fits a line.
+ */
+export function linesWithin(text: string, width: number): string[] {
+  const words = (text.match(/ *(?:`[^`]*`|[^ ])+/g) ?? []).flatMap((word) =>
+    widthOf(word.trim()) > width ? (word.match(/ *[^ ]+/g) ?? []) : word,
+  );
+  const lines: string[] = [];
+  for (const word of words) {
+    const last = lines.at(-1);
+    if (last !== undefined && widthOf(last + word) <= width) lines[lines.length - 1] = last + word;
+    else lines.push(word.trimStart());
+  }
+  return lines.length === 0 ? [''] : lines;
+}
+
+/** A label and its text, whose further lines hang below the first. The label may be coloured. */
+export function labelled(label: string, labelWidth: number, text: string): string {
+  const width = columns();
+  const lines = width === null ? [text] : linesWithin(text, width - labelWidth);
+  return `${label}${lines.join(`\n${' '.repeat(labelWidth)}`)}\n`;
+}
+
+/** Breaks the lines that are too long. They hang below their indent, or beside a short label. */
+export function wrapped(text: string): string {
+  const width = columns();
+  if (width === null) return text;
+  const fit = (line: string): string => {
+    if (widthOf(line) <= width) return line;
+    const [label = ''] = /^ *\S.*? {2,}/.exec(line) ?? [];
+    const [indent = ''] = /^ */.exec(line) ?? [];
+    const head = label !== '' && widthOf(label) <= labelColumnsMax ? label : indent;
+    return labelled(head, widthOf(head), line.slice(head.length)).trimEnd();
+  };
+  return text.split('\n').map(fit).join('\n');
+}
+
+/** Names and values, one pair a line. */
+export function fieldsText(fields: readonly (readonly [string, string])[], width: number): string {
+  return fields.map(([name, text]) => labelled(`${name.padEnd(width)} `, width + 1, text)).join('');
+}
