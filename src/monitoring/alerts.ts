@@ -59,6 +59,8 @@ export interface Alerting {
   /** Evaluates the rules, and starts what is due. It never waits. */
   round(facts: Facts): void;
   report(): Omit<AlertReport, 'silences'>;
+  /** As of the last round. A pending alert stays listed while its condition is unknown. */
+  known(): readonly Alert[];
   stop(): void;
 }
 
@@ -80,6 +82,7 @@ export function createAlerting(deps: AlertingDeps): Alerting {
   let acting = { term: -1, index: 0 };
   let isCommitting = false;
   let hasOutcome = false;
+  let lastKnown: readonly Alert[] = [];
   let announced = new Map<string, Alert>();
 
   const silenced = (alert: StoredAlert): boolean =>
@@ -137,7 +140,12 @@ export function createAlerting(deps: AlertingDeps): Alerting {
   }
 
   function announce(): void {
-    const firing = listed().filter(({ state }) => state === 'firing');
+    const all = listed();
+    const unknown = lastKnown.filter(
+      (alert) => alert.state === 'pending' && conditions.get(keyOf(alert))?.detail === null,
+    );
+    lastKnown = [...all, ...unknown];
+    const firing = all.filter(({ state }) => state === 'firing');
     const before = announced;
     announced = new Map(firing.map((alert) => [keyOf(alert), alert]));
     for (const [key, { rule, node, severity, detail }] of announced)
@@ -197,6 +205,7 @@ export function createAlerting(deps: AlertingDeps): Alerting {
       );
       return { alerts: listed(), deliveries, receivers: notifier.receivers };
     },
+    known: () => lastKnown,
     stop: notifier.stop,
   };
 }

@@ -194,7 +194,7 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
   });
 
   return {
-    knownAlerts: () => alerting.report().alerts,
+    knownAlerts: alerting.known,
     settings: createSettings(config, rows, wallMs),
     alerts: {
       report: async () => {

@@ -153,7 +153,7 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
   const [spanMs, setSpan] = useState(hourMs);
   if (member === undefined) return <Empty>No member is called “{name}”.</Empty>;
   const own = dashboardOf(member, 'overview');
-  const chart = { node: name, spanMs, max: 100, format: percent };
+  const chart = { node: name, spanMs, max: 100, format: percent, isPast: member.state !== 'alive' };
   const spanButtons = Object.entries(spans).map(([label, ms]) => (
     <button key={label} type="button" aria-pressed={ms === spanMs} onClick={() => setSpan(ms)}>
       {label}

@@ -2,6 +2,7 @@
 import type { VNode } from 'preact';
 import type { StatusPage } from '../../../src/agent/status-document.ts';
 import { alertText, notableEvents } from '../../../src/wire/event-text.ts';
+import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import { count, plural, size, unknown } from '../format.ts';
 import { Chart } from '../parts/chart.tsx';
 import { ClusterMap } from '../parts/cluster-map.tsx';
@@ -82,6 +83,11 @@ function Figures({ status }: { status: StatusPage }): VNode {
 
 export function Overview({ status, alerts }: PageProps): VNode {
   const events = useEvents(200);
+  // The other alerts of a member that is down rest on its last report.
+  const down = status.members.filter(isDown).map(({ name }) => name);
+  const current = firing(alerts.data).filter(
+    ({ rule, node }) => rule === 'member-failed' || !down.includes(node ?? ''),
+  );
   return (
     <>
       <Figures status={status} />
@@ -92,8 +98,8 @@ export function Overview({ status, alerts }: PageProps): VNode {
         <div class="stack">
           <Card title="Needs attention" aside={<a href={linkTo('alerts')}>All alerts</a>}>
             <Loaded live={alerts}>
-              {(all) =>
-                firing(all).length + status.warnings.length === 0 && (
+              {() =>
+                current.length + status.warnings.length === 0 && (
                   <Empty>
                     {status.incidents.length > 0 ? 'Nothing but the above.' : 'Nothing.'}
                   </Empty>
@@ -101,7 +107,7 @@ export function Overview({ status, alerts }: PageProps): VNode {
               }
             </Loaded>
             <ul class="plain-list">
-              {firing(alerts.data).map((alert) => (
+              {current.map((alert) => (
                 <li key={`${alert.rule} ${alert.node}`}>
                   <Badge tone={severityTone(alert.severity)}>{alert.rule}</Badge> {alertText(alert)}
                 </li>

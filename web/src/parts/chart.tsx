@@ -17,6 +17,8 @@ export interface ChartProps {
   readonly format: (value: number) => string;
   /** The top of the scale, if it has one. */
   readonly max?: number;
+  /** Its node is down, so the last point is not the present value. */
+  readonly isPast?: boolean;
 }
 
 const height = 130;
@@ -127,7 +129,7 @@ async function loadPoints({ metric, node, spanMs }: ChartProps): Promise<{ point
 export function Chart(props: ChartProps): VNode {
   const { title, metric, node, spanMs, format } = props;
   const live = usePolled(`${metric} ${node} ${spanMs}`, 10_000, () => loadPoints(props));
-  const last = live.data?.points.at(-1)?.[1];
+  const last = props.isPast ? undefined : live.data?.points.at(-1)?.[1];
   return (
     <figure class="chart">
       <figcaption>
