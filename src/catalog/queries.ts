@@ -2,11 +2,12 @@
  * The named queries of the catalog, which run on any connection and validate their arguments. Lists
  * are paged: `after` is the last key of the previous page, and `next` is the value for the
  * following request, or null at the end. Every list has an index, so the cost of a page does not
- * depend on the table's size.
+ * depend on the table's size. The exception is `pins.sorted`.
  */
 
 import type { Query } from './query.ts';
 import { federationGet } from './query-federation.ts';
+import { pinsSorted } from './query-files.ts';
 import {
   certificatesList,
   networkKeysList,
@@ -51,6 +52,7 @@ const table = {
   'members.list': membersList,
   'pins.list': pinsList,
   'pins.packs': pinsPacks,
+  'pins.sorted': pinsSorted,
   'pins.grouped': pinsGrouped,
   'pins.get': pinsGet,
   'pins.getMany': pinsGetMany,

@@ -5,7 +5,7 @@ import type { Command, HelpConfiguration } from 'commander';
 const groups: Readonly<Record<string, string>> = {
   'Get started:': 'demo init token join agent doctor completion',
   'Watch the cluster:': 'status top members leader health alerts events why why-not what-if',
-  'Store and find content:': 'add get pin search graph index mcp',
+  'Store and find content:': 'add get ls cat du pin search graph index mcp',
   'Operate:':
     'daemon config switchover drain undrain pause resume safe-to-stop update leave forget',
   'Control access:': 'api-token audit role revoke authority network-key',
@@ -21,6 +21,8 @@ const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   add: ['add report.pdf photos/ --min 3 --wait', 'add --car site.car --name site'],
   get: ['get CID/notes/todo.txt -o -'],
+  ls: ['ls --sort size', 'ls photos/2019'],
+  cat: ['cat notes/todo.txt'],
   search: ['search how to restore a backup', 'search invoice --media-type application/pdf'],
   pin: ['pin add CID --name site --wait', 'pin ls --state under-replicated --watch'],
   index: ['index status', 'index import embeddings vectors.jsonl'],

@@ -14,6 +14,7 @@ import { addConfigCommands } from './commands/config.ts';
 import { addContentCommands } from './commands/content.ts';
 import { addDaemonCommands } from './commands/daemon.ts';
 import { addEventsCommand } from './commands/events.ts';
+import { addFileCommands } from './commands/files.ts';
 import { addGraphCommands } from './commands/graph.ts';
 import { addHealthCommand } from './commands/health.ts';
 import { addIdentityCommands } from './commands/identity.ts';
@@ -115,6 +116,7 @@ export function createProgram(io: Io, exit: Run): Command {
   addWhatIfCommand(program, act);
   addDoctorCommand(program, act);
   addContentCommands(program, act);
+  addFileCommands(program, act);
   addPinCommands(program, act);
   addSearchCommand(program, act);
   addGraphCommands(program, act);

@@ -31,6 +31,7 @@ import { createDaemonRoutes } from './routes/daemon.ts';
 import { createDashboardRoutes } from './routes/dashboard.ts';
 import { createEventRoutes } from './routes/event.ts';
 import { createFederationRoutes } from './routes/federation.ts';
+import { createFileRoutes } from './routes/file.ts';
 import { createHistoryRoutes } from './routes/history.ts';
 import { createIdentityRoutes } from './routes/identity.ts';
 import { createIndexingRoutes } from './routes/indexing.ts';
@@ -113,6 +114,7 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createProbeRoutes(agent),
     ...createStatusRoutes(agent, metrics),
     ...createContentRoutes(agent),
+    ...createFileRoutes(agent),
     ...createPinRoutes(agent),
     ...createPinBatchRoutes(agent),
     ...createGatewayRoutes(agent),

@@ -9,6 +9,7 @@ import { AlertsPage } from './pages/alerts.tsx';
 import { Content } from './pages/content.tsx';
 import { Daemons } from './pages/daemons.tsx';
 import { Events } from './pages/events.tsx';
+import { Files } from './pages/files.tsx';
 import { Nodes } from './pages/nodes.tsx';
 import { Overview } from './pages/overview.tsx';
 import { type Alerts, firing, type PageProps } from './pages/page.ts';
@@ -22,6 +23,7 @@ const pages: ReadonlyMap<string, FunctionComponent<PageProps>> = new Map(
   Object.entries({
     Overview,
     Nodes,
+    Files,
     Content,
     Search,
     Daemons,
@@ -109,7 +111,7 @@ function App(): VNode {
   const Page = pages.get(title) ?? Overview;
   const alarms = firing(alerts.data).length;
   const heading = useRef<HTMLHeadingElement>(null);
-  const place = `${page} ${page === 'nodes' ? params.name : params.cid}`;
+  const place = `${page} ${page === 'nodes' ? params.name : params.cid} ${params.path}`;
   useEffect(() => {
     document.title = [alarms > 0 ? `(${alarms}) ${title}` : title, status?.node.name, 'Bellwether']
       .filter(Boolean)

@@ -1302,6 +1302,37 @@ export interface Operations {
     };
     download: ContentListing;
   };
+  /** Pins in the order of their names, sizes or dates */
+  listFiles: {
+    input: {
+      sort?: 'name' | 'size' | 'date';
+      descending?: boolean;
+      contains?: string;
+      name?: string;
+      offset?: number;
+      limit?: number;
+    };
+    answer: FilePage;
+  };
+  /** Describes a pinned file, or lists one level of a pinned folder */
+  getFile: {
+    input: {
+      cid: string;
+      offset?: number;
+      limit?: number;
+    };
+    answer: FileEntry;
+  };
+  /** Describes a file, or lists one level of a folder, inside a pin */
+  getFilePath: {
+    input: {
+      cid: string;
+      path: string;
+      offset?: number;
+      limit?: number;
+    };
+    answer: FileEntry;
+  };
   /** The recursive pins of this machine's kubo, one `{Cid, Name}` per line */
   listKuboPins: {
     input: Record<string, never>;
@@ -2830,6 +2861,44 @@ export interface ContentListing {
     bytes: number;
     cid?: string;
   }[];
+}
+export interface FilePage {
+  pins: {
+    cid: string;
+    given: string;
+    name: string;
+    bytes: number | null;
+    createdAt: string;
+  }[];
+  /** The pins that match, on all pages */
+  total: number;
+  /** The size of one copy of them, as far as it is known */
+  bytes: number;
+  /** The last log entry that this node has applied */
+  appliedIndex: number;
+  /** Time since this node was known to have every entry */
+  staleMs: number | null;
+}
+export interface FileEntry {
+  name: string;
+  cid: string;
+  type: 'file' | 'directory' | 'symlink' | 'object';
+  /** In a listing, a folder has the size of all its blocks */
+  bytes: number | null;
+  path: string;
+  pinName: string | null;
+  mediaType: string | null;
+  /** A page of a folder's entries, in their stored order */
+  entries: FolderEntry[];
+  /** The `offset` of the next page */
+  next: number | null;
+}
+export interface FolderEntry {
+  name: string;
+  cid: string;
+  type: 'file' | 'directory' | 'symlink' | 'object';
+  /** In a listing, a folder has the size of all its blocks */
+  bytes: number | null;
 }
 export interface PinPage {
   pins: Pin[];

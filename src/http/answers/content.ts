@@ -27,6 +27,30 @@ export const ContentListing = z.object({
   ),
 });
 
+export const FilePage = z.object({
+  pins: z.array(
+    z.object({ cid: text, given: text, name: text, bytes: int.nullable(), createdAt: time }),
+  ),
+  total: int.describe('The pins that match, on all pages'),
+  bytes: z.number().describe('The size of one copy of them, as far as it is known'),
+  ...freshness,
+});
+
+export const FolderEntry = z.object({
+  name: text,
+  cid: text,
+  type: z.enum(['file', 'directory', 'symlink', 'object']),
+  bytes: z.number().nullable().describe('In a listing, a folder has the size of all its blocks'),
+});
+
+export const FileEntry = FolderEntry.extend({
+  path: text,
+  pinName: text.nullable(),
+  mediaType: text.nullable(),
+  entries: z.array(FolderEntry).describe("A page of a folder's entries, in their stored order"),
+  next: int.nullable().describe('The `offset` of the next page'),
+});
+
 export const Copy = z.object({
   peerId: text,
   node: text,

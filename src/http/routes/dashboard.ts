@@ -18,7 +18,11 @@ type FileName = keyof typeof types;
 /** Nothing inline and nothing from elsewhere runs, and no text can become markup. */
 const policy = [
   "default-src 'none'",
-  ...['script', 'style', 'img', 'connect'].map((kind) => `${kind}-src 'self'`),
+  ...['script', 'style', 'connect'].map((kind) => `${kind}-src 'self'`),
+  // For previews; web/src/parts/preview.tsx says why these are safe.
+  "img-src 'self' data:",
+  "media-src 'self' blob:",
+  'frame-src data: blob:',
   ...['base-uri', 'form-action', 'frame-ancestors'].map((name) => `${name} 'none'`),
   "require-trusted-types-for 'script'",
 ].join('; ');

@@ -206,6 +206,8 @@ test('no page reads a whole table', () => {
     'allocations.count': [{ peer: 'p' }],
     'allocations.pick': [{ peer: 'p', after: '', skip: 1 }],
     'pins.changedCount': [{ above: 1 }],
+    // It scans by design, as query-files.ts explains.
+    'pins.sorted': [],
     'placements.survey': [{ holders: [] }],
     'placements.outlook': [{ down: [], running: [], holders: [], takers: [] }],
     'placements.unsettled': [{ holders: [] }],

@@ -7,7 +7,7 @@ import { usePolled } from '../live.ts';
 import { Card, Loaded, Table } from '../parts/layout.tsx';
 import { Upload } from '../parts/upload.tsx';
 import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
-import type { PageProps } from './page.ts';
+import { type PageProps, whyNoChanges } from './page.ts';
 import { Copies, Labels, PinDetail } from './pin-detail.tsx';
 
 const pageSize = 50;
@@ -119,7 +119,7 @@ export function Content(props: PageProps): VNode {
   if (props.params.cid !== undefined) return <PinDetail cid={props.params.cid} />;
   return (
     <>
-      <Upload />
+      <Upload blocked={whyNoChanges(props.status)} />
       <Pins {...props} />
     </>
   );

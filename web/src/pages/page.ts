@@ -40,3 +40,9 @@ export interface PageProps {
 /** The alerts that fire and are not silenced. */
 export const firing = (alerts: Alerts | null): readonly Alert[] =>
   alerts?.alerts.filter(({ state, silenced }) => state === 'firing' && !silenced) ?? [];
+
+/** Why this node takes no changes now, or null. An election ends too soon to count. */
+export function whyNoChanges({ degradedReason: reason, node }: StatusPage): string | null {
+  if (reason === null || reason === 'no-leader') return null;
+  return reason === 'no-quorum' ? 'there is no quorum' : `${node.name} takes no changes`;
+}

@@ -26,7 +26,7 @@ export function Copies({ pin }: { pin: ShownPin }): VNode {
   return (
     <span class="badges">
       <Badge tone={tone}>
-        {verified ?? '?'} of {min === max ? min : `${min}–${max}`}
+        {verified ?? '?'} ({min === max ? min : `${min} to ${max}`} wanted)
       </Badge>
       {fetching && <Progress copy={fetching} bytes={bytes} />}
     </span>
@@ -110,6 +110,7 @@ export function PinDetail({ cid }: { cid: string }): VNode {
   };
   const buttons = (pin: ShownPin): VNode => (
     <>
+      <a href={linkTo('files', { cid: pin.cid })}>Open</a>
       <Download cid={pin.cid} name={pin.name} />
       <button type="button" onClick={() => changePolicy(pin)}>
         Change policy

@@ -1,5 +1,7 @@
-/** Search, with the graph around the chosen hit. */
+/** Search, with the preview of the chosen hit and the graph around it. */
 import type { ComponentChildren, VNode } from 'preact';
+import { useRef } from 'preact/hooks';
+import type { FileEntry } from '../../../src/client/generated/types.ts';
 import { type FileHits, type Hit, searchModes } from '../../../src/search/api.ts';
 import { urlOf } from '../api.ts';
 import { plural, shortCid } from '../format.ts';
@@ -7,6 +9,7 @@ import { useLive } from '../live.ts';
 import { Download } from '../parts/download.tsx';
 import { Graph } from '../parts/graph.tsx';
 import { Badge, Card, Empty, Loaded } from '../parts/layout.tsx';
+import { Preview, urlBelow } from '../parts/preview.tsx';
 import { goTo, linkTo, onSubmit } from '../route.ts';
 import { Choice } from './content.tsx';
 import type { PageProps } from './page.ts';
@@ -30,12 +33,25 @@ function marked({ snippet, marks }: Hit): ComponentChildren {
   return [...pieces, snippet.slice(marks.at(-1)?.end ?? 0)];
 }
 
+/** A node of the graph is a stored file if it is a CID, optionally with a path. */
+function HitPreview({ node }: { node: string }): VNode | null {
+  const [, cid, path = ''] = /^(ba[a-z2-7]{50,})(?:\/(.*))?$/s.exec(node) ?? [];
+  const live = useLive<FileEntry>(cid ? urlBelow('files', cid, path, { limit: 1 }) : null, 30_000);
+  if (cid === undefined || live.data?.type === 'directory') return null;
+  return (
+    <Card title="Preview" aside={<a href={linkTo('files', { cid, path })}>Open in Files</a>}>
+      <Loaded live={live}>{(file) => <Preview cid={cid} file={file} />}</Loaded>
+    </Card>
+  );
+}
+
 export function Search({ status, params }: PageProps): VNode {
   const { q = '', mode, mediaType } = params;
   const query = { q, mode, mediaType };
   const url =
     q.trim() === '' ? null : urlOf(['v1', 'search'], { ...query, limit: 20, operators: 'true' });
   const live = useLive<FileHits & { notice: string | null }>(url, 10_000);
+  const side = useRef<HTMLDivElement>(null);
   const [best] = live.data?.hits ?? [];
   const around = params.around ?? (best && nodeOf(best));
   const linkOf = (node: string): string => linkTo('search', { ...query, around: node });
@@ -74,7 +90,10 @@ export function Search({ status, params }: PageProps): VNode {
                     {hits.map((hit) => (
                       <li key={nodeOf(hit)} aria-current={nodeOf(hit) === around}>
                         <h3>
-                          <a href={linkOf(nodeOf(hit))}>
+                          <a
+                            href={linkOf(nodeOf(hit))}
+                            onClick={() => side.current?.scrollIntoView({ block: 'nearest' })}
+                          >
                             {hit.path || hit.name || shortCid(hit.cid)}
                           </a>
                           {hit.mediaType && <Badge>{hit.mediaType}</Badge>}
@@ -94,7 +113,8 @@ export function Search({ status, params }: PageProps): VNode {
             </Loaded>
           </Card>
           {around !== undefined && (
-            <div class="sticky">
+            <div class="stack beside" ref={side}>
+              <HitPreview node={around} />
               <Card title={`Graph around ${shortCid(around.split('/').at(-1) ?? '')}`}>
                 <Graph node={around} linkOf={linkOf} />
               </Card>

@@ -22,7 +22,8 @@ function post(name: string, body: Blob, onPercent: (percent: number) => void): P
   });
 }
 
-export function Upload(): VNode {
+/** `blocked` says why nothing can be added now. */
+export function Upload({ blocked }: { blocked: string | null }): VNode {
   const input = useRef<HTMLInputElement>(null);
   const [isOver, setOver] = useState(false);
   const [progress, setProgress] = useState<{ name: string; percent: number } | null>(null);
@@ -49,7 +50,7 @@ export function Upload(): VNode {
     const items = [...(event.dataTransfer?.items ?? [])].flatMap(
       (item) => item.webkitGetAsEntry() ?? item.getAsFile() ?? [],
     );
-    if (items.length > 0) void add(items);
+    if (items.length > 0 && blocked === null) void add(items);
   }
 
   function onChosen(): void {
@@ -70,13 +71,22 @@ export function Upload(): VNode {
       }}
     >
       {progress === null ? (
-        <span>Drop files or folders here to store and index them.</span>
+        <span>
+          {blocked === null
+            ? 'Drop files or folders here to store and index them.'
+            : `Nothing can be added: ${blocked}.`}
+        </span>
       ) : (
         <span>
           {progress.name} <Meter percent={progress.percent} />
         </span>
       )}
-      <button type="button" class="primary" onClick={() => input.current?.click()}>
+      <button
+        type="button"
+        class="primary"
+        disabled={blocked !== null}
+        onClick={() => input.current?.click()}
+      >
         Choose files
       </button>
       <input ref={input} type="file" multiple hidden onChange={onChosen} />

@@ -1,0 +1,196 @@
+/** The `ls`, `cat` and `du` commands. Each takes a CID or a pin's name, optionally with a path. */
+import { json } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { type Command, Option } from 'commander';
+import { AgentError } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
+import type { Client, ContentListing, FileEntry, FilePage, InputOf } from '../../client/index.ts';
+import { cidReferenceOf } from '../../http/cid-reference.ts';
+import type { Act, Context } from '../command.ts';
+import { ExitError } from '../exit-code.ts';
+import { wholeNumber } from '../option-values.ts';
+import { clean, sizeOf, tableOf } from '../table.ts';
+
+const pageSize = 1000;
+const largestShown = 20;
+const targetHelp = "a CID or a pin's name, optionally with a path: photos/2019";
+
+interface Place {
+  readonly cid: string;
+  readonly path: string;
+}
+
+type Order = Pick<InputOf<'listFiles'>, 'sort' | 'descending'>;
+
+function cidPlaceOf(text: string): Place | null {
+  try {
+    const { cid, names } = cidReferenceOf(text);
+    return { cid, path: names.join('/') };
+  } catch {
+    return null; // it is a name
+  }
+}
+
+/** A pin's name may hold slashes, so the shortest start of the text that names a pin counts. */
+async function placeOf(client: Client, text: string): Promise<Place> {
+  const place = cidPlaceOf(text);
+  if (place !== null) return place;
+  const parts = text.split('/');
+  for (let count = 1; count <= parts.length; count++) {
+    const name = parts.slice(0, count).join('/');
+    const { pins, total } = await client.listFiles({ name, limit: 5 });
+    const [only] = pins;
+    if (only === undefined) continue;
+    if (total === 1) return { cid: only.cid, path: parts.slice(count).filter(Boolean).join('/') };
+    const rows = pins.map(({ given, createdAt }) => `\n  ${given}  ${createdAt.slice(0, 10)}`);
+    throw new ExitError('conflict', `${total} pins are named ${name}; give a CID:${rows.join('')}`);
+  }
+  throw new AgentError('not-found', `${parts[0]} is no CID, and no pin has that name`);
+}
+
+const entryAt = (client: Client, { cid, path }: Place, offset: number, limit: number) =>
+  path === ''
+    ? client.getFile({ cid, offset, limit })
+    : client.getFilePath({ cid, path, offset, limit });
+
+async function pinsIn(client: Client, order: Order, limit: number): Promise<FilePage> {
+  const page = (offset: number): Promise<FilePage> =>
+    client.listFiles({ ...order, offset, limit: Math.min(pageSize, limit - offset) });
+  const all = await page(0);
+  while (all.pins.length < Math.min(limit, all.total)) {
+    const { pins } = await page(all.pins.length);
+    if (pins.length === 0) break;
+    all.pins.push(...pins);
+  }
+  return all;
+}
+
+async function listPins({ client, io, options, print }: Context): Promise<void> {
+  const { sort = 'name', limit = pageSize } = options as Order & { limit?: number };
+  const page = await pinsIn(client, { sort, descending: sort !== 'name' }, limit);
+  const rows = page.pins.map(({ name, bytes, createdAt, given }) => {
+    return [name || '(no name)', sizeOf(bytes), createdAt.slice(0, 10), given];
+  });
+  print(page, () => tableOf(['NAME', 'SIZE', 'ADDED', 'CID'], rows));
+  if (rows.length < page.total)
+    io.err(`bellwether: ${rows.length} of ${plural(page.total, 'pin')}; --limit shows more\n`);
+}
+
+const marks = { directory: '/', symlink: '@', file: '', object: '' } as const;
+
+async function ls(context: Context): Promise<void> {
+  const { client, io, args, options, print } = context;
+  if (args[0] === undefined) return listPins(context);
+  if (options.sort === 'date')
+    throw new ExitError('usage', '--sort date is for pins; the entries of a folder have no date');
+  const place = await placeOf(client, args[0]);
+  const limit = (options.limit as number | undefined) ?? Number.POSITIVE_INFINITY;
+  const found: FileEntry = await entryAt(client, place, 0, Math.min(pageSize, limit));
+  while (found.next !== null && found.next < limit) {
+    const more = await entryAt(client, place, found.next, Math.min(pageSize, limit - found.next));
+    found.entries.push(...more.entries);
+    found.next = more.next;
+  }
+  found.entries.sort((a, b) =>
+    options.sort === 'size' ? (b.bytes ?? 0) - (a.bytes ?? 0) : a.name.localeCompare(b.name),
+  );
+  const rows = (found.type === 'directory' ? found.entries : [found]).map(
+    ({ name, type, bytes, cid }) => [`${name}${marks[type]}`, sizeOf(bytes), cid],
+  );
+  print(found, () => tableOf(['NAME', 'SIZE', 'CID'], rows, ['CID']));
+  if (found.next !== null) io.err('bellwether: the folder has more; --limit shows them\n');
+}
+
+async function cat({ client, args }: Context): Promise<void> {
+  for (const text of args.map(String)) {
+    const { cid, path } = await placeOf(client, text);
+    const { type } = await entryAt(client, { cid, path }, 0, 1);
+    if (type !== 'file') throw new ExitError('usage', `${text} is a ${type}, not a file`);
+    const { body } = await (path === ''
+      ? client.getContent({ cid })
+      : client.getContentPath({ cid, path }));
+    await pipeline(body, process.stdout, { end: false });
+  }
+}
+
+interface Usage {
+  readonly bytes: number;
+  readonly count: number;
+  /** The largest first. */
+  readonly entries: readonly { readonly name: string; readonly bytes: number | null }[];
+}
+
+/** The bytes of the files below each entry of a folder. */
+async function folderUsage(client: Client, text: string): Promise<Usage> {
+  const { cid, path } = await placeOf(client, text);
+  const list = true;
+  const { body } = await (path === ''
+    ? client.getContent({ cid, list })
+    : client.getContentPath({ cid, path, list }));
+  const { items } = (await json(body)) as ContentListing;
+  const sizes = new Map<string, number>();
+  for (const item of items) {
+    const [first = ''] = item.path.split('/');
+    const isFolder = item.type === 'directory' || first !== item.path;
+    if (first === '' && isFolder) continue;
+    const name = first === '' ? text : `${first}${isFolder ? '/' : ''}`;
+    sizes.set(name, (sizes.get(name) ?? 0) + (item.type === 'file' ? item.bytes : 0));
+  }
+  const entries = [...sizes].map(([name, bytes]) => ({ name, bytes }));
+  const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
+  return { bytes, count: entries.length, entries: entries.sort((a, b) => b.bytes - a.bytes) };
+}
+
+async function pinUsage(client: Client, limit: number): Promise<Usage> {
+  const { pins, total, bytes } = await pinsIn(client, { sort: 'size', descending: true }, limit);
+  const entries = pins.map((pin) => ({ name: pin.name || pin.given, bytes: pin.bytes }));
+  return { bytes, count: total, entries };
+}
+
+async function du({ client, args: [text], options, print }: Context): Promise<void> {
+  const limit = options.limit as number;
+  const usage = await (text === undefined ? pinUsage(client, limit) : folderUsage(client, text));
+  const entries = usage.entries.slice(0, limit);
+  const counted =
+    text === undefined ? plural(usage.count, 'pin') : plural(usage.count, 'entry', 'entries');
+  const lines = [...entries, { name: `in ${counted}`, bytes: usage.bytes }].map(
+    ({ name, bytes }) => `${sizeOf(bytes).padStart(8)}  ${clean(name)}\n`,
+  );
+  print({ ...usage, entries }, () => lines.join(''));
+}
+
+export function addFileCommands(program: Command, act: Act): void {
+  program
+    .command('ls')
+    .description('list the pins by name, or the entries of a folder')
+    .argument('[target]', targetHelp)
+    .addOption(
+      new Option('--sort <order>', 'size and date begin with the largest and newest').choices([
+        'name',
+        'size',
+        'date',
+      ]),
+    )
+    .option(
+      '--limit <count>',
+      'at most this many (default: 1000 pins, or all entries)',
+      wholeNumber,
+    )
+    .action(act(ls));
+  program
+    .command('cat')
+    .description('write files to standard output')
+    .argument('<target...>', targetHelp)
+    .action(act(cat));
+  program
+    .command('du')
+    .description("show the largest pins, or a folder's largest entries; sizes are of one copy")
+    .argument('[target]', targetHelp)
+    .option(
+      '--limit <count>',
+      'at most this many lines before the total',
+      wholeNumber,
+      largestShown,
+    )
+    .action(act(du));
+}

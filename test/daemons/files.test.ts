@@ -1,0 +1,126 @@
+/**
+ * Browsing stored files on a real agent, by commands and in Chromium. A previewed file can neither
+ * run a script nor make a request.
+ */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Cluster, createCluster } from '../e2e/cluster.ts';
+import { runCommand } from '../e2e/command.ts';
+import { checkLooks, openBrowser } from './browser.ts';
+
+let cluster: Cluster;
+let browser: Awaited<ReturnType<typeof openBrowser>>;
+let url = '';
+
+const cli = (...words: string[]) =>
+  runCommand(cluster.program, [...words, '--data', cluster.node('master-1').data]);
+const follow = (name: string) =>
+  browser.page.getByRole('main').getByRole('link', { name, exact: true }).first().click();
+
+/** A second of silence. */
+function wave(): Buffer {
+  const head = '52494646641f000057415645666d74201000000001000100401f0000401f000001000800';
+  return Buffer.concat([Buffer.from(`${head}64617461401f0000`, 'hex'), Buffer.alloc(8000, 128)]);
+}
+
+beforeAll(async () => {
+  cluster = await createCluster({ names: ['master-1'] });
+  cluster.startAll();
+  url = cluster.node('master-1').url;
+  browser = await openBrowser();
+  const probe = `${url}/status?probe`;
+  const script = `<script>console.log('ran');fetch('${probe}')</script>`;
+  const files: Record<string, string | Buffer> = {
+    'page.html': `<h1>A page</h1>${script}<img src="${probe}"><meta http-equiv="refresh" content="0;${probe}">`,
+    'picture.svg': `<svg xmlns="http://www.w3.org/2000/svg" width="90" height="90">${script}<image href="${probe}"/><circle cx="45" cy="45" r="40"/></svg>`,
+    'notes/read me.md': `# Tides\n\n- the **moon** pulls\n\n${script}\n\n![x](${probe}) [link](javascript:alert(1))`,
+    'notes/long.txt': 'a line\n'.repeat(300_000),
+    'sound.wav': wave(),
+    'paper.pdf': await browser.page.setContent('<h1>A paper</h1>').then(() => browser.page.pdf()),
+    ...Object.fromEntries(Array.from({ length: 501 }, (_, i) => [`many/${i}.bin`, ''])),
+  };
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(cluster.dir, 'stuff', path)), { recursive: true });
+    writeFileSync(join(cluster.dir, 'stuff', path), content);
+  }
+  await cluster.leader();
+  await cli('add', join(cluster.dir, 'stuff'), join(cluster.dir, 'stuff/sound.wav'), '--no-index');
+});
+
+afterAll(async () => {
+  await browser.close();
+  await cluster.stop();
+});
+
+test('ls, cat and du take names and paths', async () => {
+  const [pins, folder, text, usage, wrong, missing] = await Promise.all([
+    cli('ls', '--sort', 'size'),
+    cli('ls', 'stuff/notes'),
+    cli('cat', 'stuff/notes/read me.md'),
+    cli('du', 'stuff', '--limit', '1'),
+    cli('cat', 'stuff/notes'),
+    cli('ls', 'nothing'),
+  ]);
+  expect(pins.out).toMatch(/\nstuff +2\.1\d MB .*\nsound\.wav +8\.04 kB /);
+  expect(folder.out).toMatch(/\nlong\.txt +2\.10 MB +bafy.*\nread me\.md /);
+  expect(text.out).toMatch(/^# Tides/);
+  expect(usage.out).toMatch(/^ 2\.10 MB {2}notes\/\n 2\.1\d MB {2}in 6 entries\n$/);
+  expect([wrong.exit, missing.exit]).toEqual([2, 3]);
+});
+
+test('previews show hostile files, which run nothing and request nothing', async () => {
+  const { page } = browser;
+  const escapes: string[] = [];
+  page.on('response', (answer) => answer.url().includes('probe') && escapes.push(answer.url()));
+  page.on('console', (message) => message.text() === 'ran' && escapes.push('a script'));
+  await page.goto(`${url}/#/files`);
+  await follow('size');
+  await expect
+    .poll(() => page.locator('tbody a').allTextContents())
+    .toEqual(['stuff', 'sound.wav']);
+  await checkLooks(page, 'files');
+  await follow('stuff');
+  await follow('notes/');
+  await follow('read me.md');
+  await page.getByRole('heading', { name: 'Tides' }).waitFor();
+  expect(await page.locator('.preview :is(a, img, script)').count()).toBe(0);
+  await checkLooks(page, 'markdown');
+  await follow('notes');
+  await follow('long.txt');
+  await page.getByText('Only the first 200.0 kB').waitFor();
+  await follow('stuff');
+  await follow('picture.svg');
+  await page.waitForFunction('document.querySelector(".preview img")?.naturalWidth === 90');
+  await follow('stuff');
+  await follow('page.html');
+  await page.frameLocator('iframe').getByRole('heading', { name: 'A page' }).waitFor();
+  await follow('stuff');
+  await follow('sound.wav');
+  await page.waitForFunction('document.querySelector("video")?.duration === 1');
+  await follow('stuff');
+  await follow('paper.pdf');
+  await page.locator('iframe[src^="blob:"]').waitFor();
+  await expect
+    .poll(() => page.frames().some((frame) => frame.url().startsWith('chrome-extension:')), {
+      timeout: 20_000,
+    })
+    .toBe(true);
+  expect(escapes).toEqual([]);
+});
+
+test('a large folder comes in pages, and selected pins are removed', async () => {
+  const { page } = browser;
+  await page.goto(`${url}/#/files`);
+  await follow('stuff');
+  await follow('many/');
+  await follow('Next page');
+  await expect.poll(() => page.locator('tbody tr').count()).toBe(1);
+  await follow('Files');
+  await page.getByLabel('Select sound.wav').check();
+  await page.getByRole('button', { name: 'Remove 1' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click();
+  await page.getByLabel('Token', { exact: true }).fill(cluster.token('master-1'));
+  await page.keyboard.press('Enter');
+  await page.getByRole('heading', { name: /^1 pin,/ }).waitFor();
+});

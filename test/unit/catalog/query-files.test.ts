@@ -1,0 +1,22 @@
+/** Pins in the orders of the Files page. */
+import { expect, test } from 'vitest';
+import type { QueryResult } from '../../../src/catalog/queries.ts';
+import { ask } from './ask.ts';
+import { cidOf, createBench, pin } from './log-writer.ts';
+
+test('pins are sorted, filtered and paged, and the totals cover all pages', () => {
+  const { db, run } = createBench();
+  for (const [i, name] of ['beta', 'Gamma 100%', 'alpha'].entries())
+    run({ ...pin(cidOf(i), 1, 1), name, bytes: [30, 10, 20][i] ?? 0 });
+  const names = (args: object) =>
+    (ask(db, 'pins.sorted', args) as QueryResult<'pins.sorted'>).pins.map(({ name }) => name);
+  expect(names({})).toEqual(['alpha', 'beta', 'Gamma 100%']);
+  expect(names({ sort: 'size', descending: true })).toEqual(['beta', 'alpha', 'Gamma 100%']);
+  expect(names({ sort: 'date', offset: 1, limit: 1 })).toEqual(['Gamma 100%']);
+  expect(names({ contains: '%' })).toEqual(['Gamma 100%']);
+  expect(names({ name: 'alph' })).toEqual([]);
+  expect(ask(db, 'pins.sorted', { contains: 'A', limit: 1 })).toMatchObject({
+    total: 3,
+    bytes: 60,
+  });
+});
