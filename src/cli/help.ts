@@ -3,7 +3,7 @@ import type { Command, HelpConfiguration } from 'commander';
 
 /** In the order shown. A command that is not named here comes last. */
 const groups: Readonly<Record<string, string>> = {
-  'Get started:': 'demo init token join agent doctor completion',
+  'Get started:': 'demo init token join agent ui doctor completion',
   'Watch the cluster:': 'status top members leader health alerts events why why-not what-if',
   'Store and find content:': 'add get ls cat du pin search graph index mcp',
   'Operate:':

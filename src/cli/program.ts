@@ -30,6 +30,7 @@ import { addSimCommand } from './commands/sim.ts';
 import { addStatusCommands } from './commands/status.ts';
 import { addSupportBundleCommand } from './commands/support-bundle.ts';
 import { addTopCommand } from './commands/top.ts';
+import { addUiCommand } from './commands/ui.ts';
 import { addUpdateCommand } from './commands/update.ts';
 import { addWhatIfCommand } from './commands/what-if.ts';
 import { addWhyCommands } from './commands/why.ts';
@@ -109,6 +110,7 @@ export function createProgram(io: Io, exit: Run): Command {
   const act = actFor(io, exit);
   addStatusCommands(program, act);
   addTopCommand(program, act);
+  addUiCommand(program, act);
   addEventsCommand(program, act);
   addSupportBundleCommand(program, act);
   addHealthCommand(program, act);

@@ -44,6 +44,7 @@ import { createRecoveryRoutes } from './routes/recovery.ts';
 import { createSearchRoutes } from './routes/search.ts';
 import { createSettingRoutes } from './routes/setting.ts';
 import { createIndexRoutes } from './routes/shared-index.ts';
+import { createSignInRoutes } from './routes/sign-in.ts';
 import { createStatusRoutes } from './routes/status.ts';
 import { createUpdateRoutes } from './routes/update.ts';
 import { createWhatIfRoutes } from './routes/what-if.ts';
@@ -111,6 +112,7 @@ function refuseByType(request: FastifyRequest, { streams, body }: Route, all: Se
 function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, version: string) {
   const routes: Route[] = [
     ...createDashboardRoutes(),
+    ...createSignInRoutes(),
     ...createProbeRoutes(agent),
     ...createStatusRoutes(agent, metrics),
     ...createContentRoutes(agent),

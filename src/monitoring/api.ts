@@ -60,7 +60,16 @@ export interface SilenceRequest {
   readonly reason: string;
 }
 
+export const trialsSchema = z.object({
+  trials: z.array(
+    z.object({ receiver: z.string(), type: z.string(), ok: z.boolean(), detail: z.string() }),
+  ),
+});
+export type Trials = z.infer<typeof trialsSchema>;
+
 export interface Alerts {
+  /** Sends a test notification to this node's receivers, or to the one with this name. */
+  test(receiver: string | null): Promise<Trials>;
   report(): Promise<AlertReport>;
   /** Replaces the silence for the same rule and node, if there is one. */
   silence(request: SilenceRequest, timeoutMs: Ms): Promise<Silence>;

@@ -141,10 +141,11 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
     onChange,
   });
   const silences = createSilences(rows, wallMs, isMember);
+  const cluster = `bellwether-${node.member.clusterId.slice(0, 8)}`;
   const alerting = createAlerting({
     config: config.alerts,
     self: config.nodeId,
-    cluster: `bellwether-${node.member.clusterId.slice(0, 8)}`,
+    cluster,
     clock,
     rows,
     appliedIndex,
@@ -200,6 +201,11 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
       report: async () => {
         await rows.refresh();
         return { ...alerting.report(), silences: silences.list() };
+      },
+      test: async (receiver) => {
+        const { tryReceivers } = await import('./notify/trial.ts');
+        const from = { cluster, sender: config.nodeId, wallMs: wallMs() };
+        return tryReceivers(config.alerts.receivers, receiver, from);
       },
       silence: silences.silence,
       unsilence: silences.unsilence,

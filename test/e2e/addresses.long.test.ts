@@ -133,7 +133,7 @@ test('a node that nobody can dial gets no vote and is named; a leecher may only 
   const ask = () => runCommand(made.program, ['doctor', '--url', url, '--data', data]);
   await until(
     'doctor on the leecher names worker-2',
-    async () => (/address of worker-2 .*can't dial it/.test((await ask()).out) ? true : null),
+    async () => (/address of worker-2: .*can't dial it/.test((await ask()).out) ? true : null),
     { deadlineMs: 60_000, everyMs: 500, seen: ask },
   );
   expect(await row('leecher-1', 'leecher-1')).toMatchObject({ addresses: [], state: 'alive' });

@@ -36,8 +36,9 @@ export const tell = (text: string, failed = false): void => show?.toast({ text, 
 export const tokenFields = (
   <>
     <p>
-      Use one from <code>bellwether api-token create</code>, or the file <code>http.token</code> in
-      this agent's data folder. This tab keeps it until you close it.
+      <code>bellwether ui</code> prints a link that signs you in. Or paste an API token, or the file
+      <code> http.token</code> of this agent's data folder, by default <code>~/.bellwether</code>.
+      This tab keeps it until you close it.
     </p>
     <label>
       Token

@@ -2,10 +2,11 @@
 import { type FunctionComponent, render, type VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { StatusPage } from '../../src/agent/status-document.ts';
-import { keepToken, Overlays, tokenFields } from './actions.tsx';
-import { storedToken, storeToken } from './api.ts';
+import { keepToken, Overlays, tell, tokenFields } from './actions.tsx';
+import { send, storedToken, storeToken } from './api.ts';
 import { type Live, refresh, useLive, useNow } from './live.ts';
 import { AlertsPage } from './pages/alerts.tsx';
+import { Cluster } from './pages/cluster.tsx';
 import { Content } from './pages/content.tsx';
 import { Daemons } from './pages/daemons.tsx';
 import { Events } from './pages/events.tsx';
@@ -29,6 +30,7 @@ const pages: ReadonlyMap<string, FunctionComponent<PageProps>> = new Map(
     Daemons,
     Alerts: AlertsPage,
     Events,
+    Cluster,
     Settings,
   }),
 );
@@ -176,4 +178,16 @@ function App(): VNode {
   );
 }
 
+/** Takes the code of a link from `bellwether ui`, and removes it from the address and history. */
+async function signInByLink(): Promise<void> {
+  const [, code] = /^#\/sign-in\?code=(\w+)$/.exec(location.hash) ?? [];
+  if (code === undefined) return;
+  location.replace(linkTo('overview'));
+  await send<{ token: string }>('POST', 'ui/sign-in', { code }).then(keepToken, (error: Error) =>
+    tell(`Not signed in: ${error.message}`, true),
+  );
+}
+
 render(<App />, document.getElementById('app') as HTMLElement);
+addEventListener('hashchange', signInByLink);
+void signInByLink();

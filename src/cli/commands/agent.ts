@@ -11,6 +11,7 @@ import { filecoinStopMs } from '../../daemons/timeouts.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberEngine } from '../../node/config/engine.ts';
+import { rememberPorts } from '../../node/config/remembered-ports.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { trialVariable } from '../../operations/update/state.ts';
@@ -196,6 +197,11 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
     },
   });
   const { port: number } = await port.listen();
+  try {
+    rememberPorts(config.data, options);
+  } catch (thrown) {
+    io.err(`bellwether: the ports are not remembered: ${asAgentError(thrown).message}\n`);
+  }
   const url = statusUrlOf(config.httpHost, number, networkInterfaces(), tls ? 'https' : 'http');
   const named = tls ? certifiedUrlOf(url, tls.leaf, config.httpHosts) : url;
   agent.setStatusUrl(url, named);
@@ -245,11 +251,11 @@ export function withAgentOptions(command: Command): Command {
     .option('--config <file>', 'YAML configuration file')
     .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
     .option('--http-host <address>', 'listen address of the HTTP API (default: 127.0.0.1)')
-    .option('--http-port <port>', 'port of the HTTP API (default: 9099)')
+    .option('--http-port <port>', 'port of the HTTP API (default: the last one given, or 9099)')
     .option('--mcp-port <port>', 'port of the MCP server (default: 9998, or the next free one)')
     .option('--open-probes', 'serve /livez, /readyz, /leader and /metrics without a token')
     .option('--mesh-host <address>', 'listen address of the mesh (default: 0.0.0.0)')
-    .option('--mesh-port <port>', 'port of the mesh (default: 4101)')
+    .option('--mesh-port <port>', 'port of the mesh (default: the last one given, or 4101)')
     .option(
       '--peers <addresses>',
       'addresses of other members: multiaddrs or host:port, comma-separated',

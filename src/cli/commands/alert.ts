@@ -4,6 +4,7 @@ import { Argument, type Command } from 'commander';
 import type { AlertReport, InputOf } from '../../client/index.ts';
 import { ruleNames } from '../../wire/alert-rules.ts';
 import type { Act, Context } from '../command.ts';
+import { exitCodes } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
 import { ageOf, tableOf } from '../table.ts';
 
@@ -53,6 +54,13 @@ async function unsilence({ client, args: [id = ''], print }: Context): Promise<v
   print(ended, () => `the silence of ${ended.rule} for ${ended.node ?? 'all nodes'} has ended\n`);
 }
 
+async function test({ client, args: [receiver], print, exit }: Context): Promise<void> {
+  const answer = await client.testReceivers({ body: { receiver } });
+  const rows = answer.trials.map((one) => [one.receiver, one.type, one.detail]);
+  print(answer, () => tableOf(['RECEIVER', 'TYPE', 'OUTCOME'], rows));
+  if (answer.trials.some(({ ok }) => !ok)) exit(exitCodes.failure);
+}
+
 export function addAlertCommands(program: Command, act: Act): void {
   const alerts = program.command('alerts').description('show and silence alerts');
   alerts
@@ -72,5 +80,10 @@ export function addAlertCommands(program: Command, act: Act): void {
     )
     .option('--reason <text>', 'shown with the silence')
     .action(act(silence));
+  alerts
+    .command('test')
+    .description("send a test notification to this node's receivers; exits with 1 if one fails")
+    .argument('[receiver]', 'its name, or else the host of its URL (default: all)')
+    .action(act(test));
   alerts.command('unsilence').description('end a silence').argument('<id>').action(act(unsilence));
 }

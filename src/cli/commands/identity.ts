@@ -31,10 +31,11 @@ export function addIdentityCommands(program: Command, act: Act): void {
         const made = await client.createJoinToken({ body } as InputOf<'createJoinToken'>);
         // Only the token goes to standard output, so that a script can capture it.
         io.err(`for one ${made.role}, once, until ${made.expiresAt}; on that machine:\n`);
-        io.err('  bellwether join TOKEN\n');
+        // A terminal shows the whole line. Anywhere else, standard error may be a log.
+        io.err(`  bellwether join ${io.watched && io.screen ? made.token : 'TOKEN'}\n`);
         if (programText() !== 'bellwether')
           io.err('or, in a checkout there:\n  node dist/bellwether.mjs join TOKEN\n');
-        print(made, () => `${made.token}\n`);
+        print(made, () => (io.watched && io.screen ? '' : `${made.token}\n`));
       }),
     );
   token

@@ -91,7 +91,10 @@ function statusText(page: Status): string {
       `${name} is in epoch ${epoch} (${epochId}), and neither side hears the other: see rejoin`,
     ]),
     ['leader', `${leads}, term ${election.term}`],
-    ['changes', page.mode === 'normal' ? 'accepted' : `not accepted (${page.degradedReason})`],
+    [
+      'changes',
+      page.mode === 'normal' ? 'accepted' : `not accepted (degraded: ${page.degradedReason})`,
+    ],
     ['voters', `${voters}; ${quorumText(page)}`],
     ['log', `committed ${log.commitIndex}, applied here ${log.appliedIndex}`],
   ];
@@ -132,8 +135,9 @@ const leaderText = ({ leader, term, acting }: Leadership): string =>
   `${leader?.name} (${leader?.role}) leads in term ${term}${acting ? ', and is this node' : ''}` +
   `${leader?.statusUrl ? `; its API is at ${leader.statusUrl}${whereText(leader, acting)}` : ''}\n`;
 
-async function leaderlessText(client: Client, { reason }: Leadership): Promise<string> {
-  const page = await client.getStatus().catch(() => null);
+/** With a client, the incident takes the place of the reason's code. */
+async function leaderlessText(client: Client | null, { reason }: Leadership): Promise<string> {
+  const page = await client?.getStatus().catch(() => null);
   const incident = page?.incidents?.find(({ code }) => code === page.degradedReason);
   return incident
     ? `nobody leads. ${incident.text}`
@@ -168,10 +172,10 @@ export function addStatusCommands(program: Command, act: Act): void {
     .command('leader')
     .description('show the leader; exits with 5 if there is none')
     .action(
-      act(async ({ client, print }) => {
+      act(async ({ client, json, print }) => {
         const answer = await client.getLeader();
         if (answer.leader === null)
-          throw new ExitError('no leader', await leaderlessText(client, answer));
+          throw new ExitError('no leader', await leaderlessText(json ? null : client, answer));
         print(answer, () => wrapped(leaderText(answer)));
       }),
     );

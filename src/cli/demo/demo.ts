@@ -8,6 +8,7 @@ import { errorText } from '../../base/error.ts';
 import type { Daemon, Pin } from '../../client/index.ts';
 import { findBinary, shippedFile } from '../../daemons/binaries.ts';
 import { copiesText, holdersText } from '../commands/pin.ts';
+import { signInLink } from '../commands/ui.ts';
 import { exitCodes } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
@@ -109,6 +110,9 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
     await onStage({ ...options, bytes, usualPorts: true, say }, io, async (stage) => {
       const { cluster } = stage;
       const leading = cluster.node(stage.leader.name);
+      // The walk-through kills the leader, so the dashboard is that of a worker.
+      const viewer = cluster.node('worker-1');
+      if (!options.json) io.out(`Dashboard: ${await signInLink(viewer.client())}\n\n`);
       const inKubo = options.engine !== 'embedded';
       if (options.daemons || inKubo) {
         say('waiting for the daemons of every node ...');

@@ -4,6 +4,8 @@ import type { Operation } from '../request.ts';
 export const operations = {
   getDashboard: { method: 'GET', path: '/', effect: 'none', answer: 'text' },
   getDashboardFile: { method: 'GET', path: '/ui/{file}', effect: 'none', answer: 'download' },
+  createSignInCode: { method: 'POST', path: '/v1/sign-in-codes', effect: 'node' },
+  signIn: { method: 'POST', path: '/ui/sign-in', effect: 'none' },
   getLiveness: { method: 'GET', path: '/livez', effect: 'none' },
   getReadiness: { method: 'GET', path: '/readyz', effect: 'none', alsoStatus: 503 },
   getLeader: { method: 'GET', path: '/leader', effect: 'none', alsoStatus: 503 },
@@ -91,6 +93,7 @@ export const operations = {
   getHistory: { method: 'GET', path: '/v1/history', effect: 'none' },
   listHistoryMetrics: { method: 'GET', path: '/v1/history/metrics', effect: 'none' },
   listAlerts: { method: 'GET', path: '/v1/alerts', effect: 'none' },
+  testReceivers: { method: 'POST', path: '/v1/alerts/test', effect: 'node' },
   createSilence: { method: 'POST', path: '/v1/alerts/silences', effect: 'cluster' },
   deleteSilence: { method: 'DELETE', path: '/v1/alerts/silences/{id}', effect: 'cluster' },
   listSettings: { method: 'GET', path: '/v1/settings', effect: 'none' },

@@ -1211,6 +1211,24 @@ export interface Operations {
     };
     download: unknown;
   };
+  /** Makes a code that gives one browser the caller's token, within 10 minutes */
+  createSignInCode: {
+    input: Record<string, never>;
+    answer: {
+      code: string;
+    };
+  };
+  /** Exchanges a sign-in code for its token, once */
+  signIn: {
+    input: {
+      body: {
+        code: string;
+      };
+    };
+    answer: {
+      token: string;
+    };
+  };
   /** The process is responsive */
   getLiveness: {
     input: Record<string, never>;
@@ -1931,6 +1949,22 @@ export interface Operations {
   listAlerts: {
     input: Record<string, never>;
     answer: AlertReport;
+  };
+  /** Sends a test notification to this node's receivers, or to one of them */
+  testReceivers: {
+    input: {
+      body?: {
+        receiver?: string;
+      } | null;
+    };
+    answer: {
+      trials: {
+        receiver: string;
+        type: string;
+        ok: boolean;
+        detail: string;
+      }[];
+    };
   };
   /** Stops a rule's notifications for a while, for one node or for all */
   createSilence: {

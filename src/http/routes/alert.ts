@@ -1,6 +1,7 @@
 /** Routes that list alerts and silence them. */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
+import { trialsSchema } from '../../monitoring/api.ts';
 import { ruleNames } from '../../wire/alert-rules.ts';
 import { orDuration, timeoutMs } from '../fields.ts';
 import { type Route, route } from '../route.ts';
@@ -24,6 +25,19 @@ export function createAlertRoutes(agent: Agent): Route[] {
       access: 'read',
       answers: { 200: { description: 'As this node sees them', schema: 'AlertReport' } },
       handle: () => agent.monitoring().alerts.report(),
+    }),
+    route({
+      operationId: 'testReceivers',
+      method: 'POST',
+      url: '/v1/alerts/test',
+      summary: "Sends a test notification to this node's receivers, or to one of them",
+      access: 'local-write',
+      body: z.strictObject({ receiver: z.string().min(1).max(255).optional() }).nullish(),
+      answers: {
+        200: { description: 'The outcome for each', schema: trialsSchema },
+        404: { description: 'This node has no such receiver' },
+      },
+      handle: ({ body }) => agent.monitoring().alerts.test(body?.receiver ?? null),
     }),
     route({
       operationId: 'createSilence',

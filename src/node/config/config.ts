@@ -27,6 +27,7 @@ import {
 import { withEngine } from './engine.ts';
 import { masked } from './masked.ts';
 import { collectorIn } from './otel-variables.ts';
+import { rememberedPorts } from './remembered-ports.ts';
 import {
   type Config,
   completeConfig,
@@ -274,6 +275,10 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   // Any other value is reported with the remaining validation issues.
   if (typeof values.data !== 'string') return { values, origin, origins, issues };
   Object.assign(values, withEngine(values, values.data, engine));
+  const { mcpPort: lastMcpPort, ...lastPorts } = rememberedPorts(values.data);
+  const unset = Object.entries(lastPorts).filter(([field]) => !origin.has(field));
+  take({ value: Object.fromEntries(unset), source: {} }, fromFlags);
+  if (origins['mcp.port'] === undefined) takeIn('mcp', 'port', lastMcpPort, fromFlags);
   const granted = certified?.(values.data) ?? null;
   for (const [field, value] of Object.entries(granted ?? certifiedDefaults(values.data)))
     if (!origin.has(field)) values[field] = value;

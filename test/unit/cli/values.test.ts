@@ -100,8 +100,8 @@ test('a wrong address is named with its source, and https with the remedy', asyn
   const { run, url } = await commandLine();
   const https = await run(['leader', '--url', url.replace('http', 'https')]);
   expect(https).toMatchObject(failed(2, `does not speak TLS: use ${url}`));
-  const bare = await run(['leader'], { BELLWETHER_URL: 'm1:9099' });
-  expect(bare).toMatchObject(failed(2, "BELLWETHER_URL: got 'm1:9099'"));
+  const bare = await run(['leader'], { BELLWETHER_URL: 'm1' });
+  expect(bare).toMatchObject(failed(2, "BELLWETHER_URL: got 'm1'"));
   const port = await run(['leader'], { BELLWETHER_URL: '', BELLWETHER_HTTP_PORT: '99999' });
   expect(port).toMatchObject(failed(2, "BELLWETHER_HTTP_PORT: got '99999'"));
 });

@@ -18,6 +18,8 @@ const queries = [
   'POST /api/v0/ipfs/daemon/status',
   'POST /v1/search/vector',
 ];
+/** It takes a one-time code in place of a token. */
+const signIn = 'POST /ui/sign-in';
 const contentChanges = [
   'DELETE /pinning/pins/{requestid}',
   'DELETE /v1/index/{type}/{key}',
@@ -77,7 +79,8 @@ describe.each(['127.0.0.1', '0.0.0.0'])('listening on %s', (host) => {
     return found;
   }
 
-  const changes = () => operations.filter((one) => !/^GET /.test(one) && !queries.includes(one));
+  const changes = () =>
+    operations.filter((one) => !/^GET /.test(one) && ![...queries, signIn].includes(one));
   const sorted = (...lists: string[][]) => [...new Set(lists.flat())].sort();
 
   beforeAll(async () => {
@@ -124,13 +127,21 @@ describe.each(['127.0.0.1', '0.0.0.0'])('listening on %s', (host) => {
       expect(await refused(token, 0, /./)).toEqual([]);
   });
 
-  test("a revoked token reaches only the dashboard's files", async () => {
+  test("a revoked token reaches only the dashboard's files and its sign-in", async () => {
     const { token, id } = await create('admin');
     await tokens.revoke(id, owner, 1000);
-    const open = ['GET /', 'GET /ui/{file}'];
+    const open = ['GET /', 'GET /ui/{file}', signIn];
     expect(await refused(token, 401, /was revoked at/)).toEqual(
       operations.filter((one) => !open.includes(one)),
     );
+  });
+
+  test('a sign-in code gives back the token that made it, once', async () => {
+    const { token } = await create('admin');
+    const { code } = (await call(token, 'POST /v1/sign-in-codes')).json();
+    expect((await call('', signIn, { code: 'wrong' })).statusCode).toBe(401);
+    expect((await call('', signIn, { code })).json()).toEqual({ token });
+    expect((await call('', signIn, { code })).statusCode).toBe(401);
   });
 
   test('each change is recorded with its token and what it names, and no secret', async () => {

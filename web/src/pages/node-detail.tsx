@@ -2,6 +2,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { MemberDetail, MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
+import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { DrainState } from '../../../src/operations/api.ts';
 import { daemonTitle } from '../../../src/wire/daemon-text.ts';
 import { act } from '../actions.tsx';
@@ -11,7 +12,8 @@ import { useLive } from '../live.ts';
 import { Chart } from '../parts/chart.tsx';
 import { Badge, Card, Empty, Facts, Loaded, Meter } from '../parts/layout.tsx';
 import { MemberState } from '../parts/member-state.tsx';
-import { linkTo } from '../route.ts';
+import { goTo, linkTo } from '../route.ts';
+import { whyNoChanges } from './page.ts';
 import { WhyNot } from './why-not.tsx';
 
 const hourMs = 3_600_000;
@@ -146,12 +148,33 @@ function Health({ detail }: { detail: MemberDetail }): VNode {
   );
 }
 
+const forget = (name: string): Promise<void> =>
+  act(
+    {
+      title: `Forget ${name}?`,
+      body: (
+        <p>
+          It stops being a member, and its copies are made again on other nodes. Content that only
+          it holds is lost. To come back, it needs a new join token.
+        </p>
+      ),
+      confirm: 'Forget',
+      harmful: true,
+    },
+    async () => {
+      await send('DELETE', urlOf(['v1', 'members', name], { owner: 'dashboard' }));
+      goTo('nodes');
+      return `${name} is forgotten.`;
+    },
+  );
+
 export function NodeDetail({ status, name }: { status: StatusPage; name: string }): VNode {
   const member = status.members.find((each) => each.name === name);
   const detail = useLive<MemberDetail>(member ? urlOf(['v1', 'members', name]) : null);
   const drain = useLive<DrainState>(member?.draining ? urlOf(['v1', 'drains', name]) : null).data;
   const [spanMs, setSpan] = useState(hourMs);
   if (member === undefined) return <Empty>No member is called “{name}”.</Empty>;
+  const blocked = whyNoChanges(status);
   const own = dashboardOf(member, 'overview');
   const chart = { node: name, spanMs, max: 100, format: percent, isPast: member.state !== 'alive' };
   const spanButtons = Object.entries(spans).map(([label, ms]) => (
@@ -163,7 +186,20 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
     <>
       <Card
         title={name}
-        aside={<Actions member={member} leads={status.election.leader?.name === name} />}
+        aside={
+          blocked !== null ? (
+            <span class="muted">No actions: {blocked}.</span>
+          ) : (
+            <>
+              <Actions member={member} leads={status.election.leader?.name === name} />
+              {isDown(member) && (
+                <button type="button" onClick={() => forget(name)}>
+                  Forget
+                </button>
+              )}
+            </>
+          )
+        }
       >
         <WhyNot status={status} member={member} />
         {drain && (

@@ -19,7 +19,7 @@ export function Nodes({ status, params }: PageProps): VNode {
   };
   return (
     <>
-      <Card title="Members">
+      <Card title="Members" aside={<a href={linkTo('cluster')}>Add a machine</a>}>
         <Table
           rows={status.members}
           keyOf={({ peerId }) => peerId}

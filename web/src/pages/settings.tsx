@@ -14,6 +14,7 @@ interface Setting {
   readonly unit: string | null;
   readonly source: string;
   readonly clusterWide: boolean;
+  readonly clusterValue: unknown;
   readonly description: string | null;
 }
 
@@ -45,7 +46,11 @@ const change = (setting: Setting): Promise<void> =>
       ),
       confirm: 'Save',
     },
-    ({ value }) => send('PUT', urlFor(setting), { value }).then(() => `${setting.key} is changed.`),
+    async ({ value }) => {
+      const { key, source } = await send<Setting>('PUT', urlFor(setting), { value });
+      if (source === 'cluster') return `${key} is changed.`;
+      return `${key} is set for the cluster, but this node keeps the value from its ${source}.`;
+    },
   );
 
 const reset = (setting: Setting): Promise<void> =>
@@ -67,8 +72,13 @@ const columns = {
   ),
   Value: ({ value }: Setting) => <code>{textOf(value)}</code>,
   Unit: unitOf,
-  Source: ({ source }: Setting) => (
-    <Badge tone={source === 'default' ? 'plain' : 'accent'}>{source}</Badge>
+  Source: ({ source, clusterValue }: Setting) => (
+    <>
+      <Badge tone={source === 'default' ? 'plain' : 'accent'}>{source}</Badge>
+      {source !== 'cluster' && clusterValue !== null && (
+        <div class="muted">overrides the cluster's {textOf(clusterValue)}</div>
+      )}
+    </>
   ),
 };
 
@@ -77,7 +87,7 @@ const Buttons = (setting: Setting): VNode => (
     <button type="button" aria-label={`Change ${setting.key}`} onClick={() => change(setting)}>
       Change
     </button>
-    {setting.source === 'cluster' && (
+    {setting.clusterValue !== null && (
       <button type="button" aria-label={`Reset ${setting.key}`} onClick={() => reset(setting)}>
         Reset
       </button>

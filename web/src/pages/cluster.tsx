@@ -1,0 +1,238 @@
+/** What an operator does to the cluster as a whole: add a machine, pause, tokens, the audit log. */
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { ApiToken, AuditEntry } from '../../../src/node/access/api.ts';
+import { act, keepToken, tokenFields } from '../actions.tsx';
+import { get, send, storedToken, urlOf } from '../api.ts';
+import { moment, unknown } from '../format.ts';
+import { useLive, usePolled } from '../live.ts';
+import { Badge, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
+import { linkTo, onSubmit } from '../route.ts';
+import { type PageProps, whyNoChanges } from './page.ts';
+
+const auditShown = 50;
+const auditPage = 1000;
+
+type Props = Pick<PageProps, 'status'>;
+
+const Select = (props: { label: string; name: string; of: readonly string[] }): VNode => (
+  <label>
+    {props.label}
+    <select name={props.name}>
+      {props.of.map((value) => (
+        <option key={value}>{value}</option>
+      ))}
+    </select>
+  </label>
+);
+
+/** One click selects all of it. */
+const Secret = ({ text }: { text: string }): VNode => <pre class="secret">{text}</pre>;
+
+interface Invitation {
+  readonly id: string;
+  readonly token: string;
+  readonly expiresAt: string;
+}
+
+function Arrival({ status, made }: Props & { made: Invitation }): VNode {
+  type Tokens = { tokens: readonly { id: string; usedBy: string | null }[] };
+  const usedBy = useLive<Tokens>('v1/tokens', 1000).data?.tokens.find(
+    ({ id }) => id === made.id,
+  )?.usedBy;
+  const member = status.members.find(({ name, peerId }) => name === usedBy || peerId === usedBy);
+  if (member?.state === 'alive')
+    return (
+      <p class="notice good" role="status">
+        <span>{member.name} has joined.</span>
+        <a href={linkTo('nodes', { name: member.name })}>Show it</a>
+      </p>
+    );
+  return (
+    <>
+      <p>On the new machine, run this. It works once, until {moment(made.expiresAt)}.</p>
+      <Secret text={`bellwether join ${made.token}`} />
+      <p class="notice plain" role="status">
+        {usedBy ? 'The token was used. Waiting for its agent…' : 'Waiting for the machine…'}
+      </p>
+    </>
+  );
+}
+
+function AddMachine({ status }: Props): VNode {
+  const [made, setMade] = useState<Invitation | null>(null);
+  const master = status.members.find(({ role, state }) => role === 'master' && state === 'alive');
+  const elsewhere = `only a master admits machines; run bellwether ui on ${master?.name ?? 'one'}`;
+  const blocked = status.node.role === 'master' ? whyNoChanges(status) : elsewhere;
+  const invite = ({ role, name }: Record<string, string>): Promise<void> =>
+    act(null, async () => {
+      setMade(await send<Invitation>('POST', 'v1/tokens', { role, name: name || undefined }));
+      return 'The join token is made.';
+    });
+  return (
+    <Card title="Add a machine">
+      <form class="filters" onSubmit={onSubmit(invite)}>
+        <Select label="Role" name="role" of={['worker', 'master', 'leecher', 'witness']} />
+        <label>
+          Name (optional) <input name="name" maxLength={63} />
+        </label>
+        <button type="submit" class="primary" disabled={blocked !== null}>
+          Make the command
+        </button>
+      </form>
+      {blocked !== null && <Empty>Not possible here: {blocked}.</Empty>}
+      {made && <Arrival status={status} made={made} />}
+    </Card>
+  );
+}
+
+const pause = (): Promise<void> =>
+  act(
+    {
+      title: 'Pause the cluster?',
+      body: (
+        <label>
+          Reason <input name="reason" maxLength={200} />
+        </label>
+      ),
+      confirm: 'Pause',
+      harmful: true,
+    },
+    ({ reason }) =>
+      send('PUT', 'v1/pause', { owner: 'dashboard', reason }).then(() => 'The cluster is paused.'),
+  );
+
+const resume = (): Promise<void> =>
+  act(null, () => send('DELETE', 'v1/pause').then(() => 'The cluster is resumed.'));
+
+const Pause = ({ status }: Props): VNode => (
+  <Card
+    title="Automatic actions"
+    aside={
+      <button
+        type="button"
+        disabled={whyNoChanges(status) !== null}
+        onClick={status.paused ? resume : pause}
+      >
+        {status.paused ? 'Resume' : 'Pause'}
+      </button>
+    }
+  >
+    <p>A pause stops repairs, indexing and daemon restarts. Elections and reads go on.</p>
+  </Card>
+);
+
+const revoke = ({ id, name }: ApiToken): Promise<void> =>
+  act(
+    {
+      title: `Revoke ${name ?? id}?`,
+      body: <p>Every node refuses it from now on.</p>,
+      confirm: 'Revoke',
+      harmful: true,
+    },
+    () => send('DELETE', urlOf(['v1', 'api-tokens', id])).then(() => 'The token is revoked.'),
+  );
+
+function Tokens({ status }: Props): VNode {
+  const live = useLive<{ tokens: readonly ApiToken[] }>('v1/api-tokens', 5000);
+  const [made, setMade] = useState<string | null>(null);
+  const isBlocked = whyNoChanges(status) !== null;
+  const create = ({ scope, name }: Record<string, string>): Promise<void> =>
+    act(null, async () => {
+      const body = { scope, name: name || undefined };
+      setMade((await send<{ token: string }>('POST', 'v1/api-tokens', body)).token);
+      return 'The token is made. It is shown only now.';
+    });
+  const actionOf = (token: ApiToken): VNode =>
+    token.state === 'active' ? (
+      <button type="button" disabled={isBlocked} onClick={() => revoke(token)}>
+        Revoke
+      </button>
+    ) : (
+      <Badge>{token.state}</Badge>
+    );
+  return (
+    <Card title="API tokens">
+      <form class="filters" onSubmit={onSubmit(create)}>
+        <Select label="Scope" name="scope" of={['read', 'write', 'admin']} />
+        <label>
+          Used by <input name="name" maxLength={64} />
+        </label>
+        <button type="submit" disabled={isBlocked}>
+          Create token
+        </button>
+      </form>
+      {made && <Secret text={made} />}
+      <Loaded live={live}>
+        {({ tokens }) => (
+          <Table
+            rows={tokens}
+            keyOf={({ id }) => id}
+            empty="There are no API tokens."
+            columns={{
+              Name: ({ name, id }) => name ?? id,
+              Scope: ({ scope }) => scope,
+              Created: ({ createdAt, createdBy }) => `${moment(createdAt)} by ${createdBy}`,
+              Expires: ({ expiresAt }) => (expiresAt === null ? 'never' : moment(expiresAt)),
+              Action: actionOf,
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+interface Audit {
+  readonly entries: readonly AuditEntry[];
+  readonly next: number;
+}
+
+/** The log is read from its oldest entry, and afterwards only what is new. */
+async function loadAudit(known: Audit | null): Promise<Audit> {
+  let all = known ?? { entries: [], next: 0 };
+  for (;;) {
+    const page = await get<Audit>(urlOf(['v1', 'audit'], { after: all.next, limit: auditPage }));
+    all = { entries: [...all.entries, ...page.entries].slice(-auditShown), next: page.next };
+    if (page.entries.length < auditPage) return all;
+  }
+}
+
+const AuditLog = ({ status }: Props): VNode => (
+  <Card title={`The last changes through ${status.node.name}`}>
+    <Loaded live={usePolled('audit', 3000, loadAudit)}>
+      {({ entries }) => (
+        <Table
+          rows={entries.toReversed()}
+          keyOf={({ seq }) => String(seq)}
+          empty="Nothing has been changed through this node."
+          columns={{
+            Time: ({ at }) => moment(at),
+            By: ({ token }) => token.name ?? token.id,
+            Request: ({ method, path }) => <code>{`${method} ${path}`}</code>,
+            Status: (entry) => entry.status ?? unknown,
+          }}
+        />
+      )}
+    </Loaded>
+  </Card>
+);
+
+export const Cluster = ({ status }: PageProps): VNode => (
+  <>
+    <AddMachine status={status} />
+    <Pause status={status} />
+    {storedToken() === null ? (
+      <form class="card sign-in" onSubmit={onSubmit(keepToken)}>
+        <h2>API tokens and the audit log need an admin token</h2>
+        {tokenFields}
+        <button type="submit">Continue</button>
+      </form>
+    ) : (
+      <>
+        <Tokens status={status} />
+        <AuditLog status={status} />
+      </>
+    )}
+  </>
+);
