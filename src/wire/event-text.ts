@@ -74,7 +74,7 @@ const titles: Readonly<Record<string, (subject: Subject) => string>> = {
   'api-token-revoked': ({ id, scope, by }) => `API token ${id} (${scope}) was revoked by ${by}`,
   'token-created': ({ self, role }) => `${self} made a join token for a ${role}`,
   'tls-certificate-reloaded': ({ self, expiresAt }) =>
-    `${self} has a new TLS certificate, valid until ${expiresAt}`,
+    `New TLS certificate on ${self}, valid until ${expiresAt}`,
   'tls-certificate-refused': ({ self }) => `${self} refused its new TLS certificate`,
   'drain.set': ({ member }) => `${member} is draining`,
   'drain.clear': ({ member }) => `${member} is back in service`,

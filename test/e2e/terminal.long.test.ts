@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { until } from './ask.ts';
 import { freePorts } from './ports.ts';
 import { nodeBinary, programIn } from './program.ts';
 
@@ -16,11 +17,17 @@ const tmux = (...words: string[]): string =>
     encoding: 'utf8',
   });
 /** `-J` joins the lines that the terminal wrapped, so they show as too long. */
-const screen = (window: string, ...flags: string[]): string =>
-  tmux('capture-pane', '-p', '-J', '-t', window, ...flags)
-    .replace(/ +$/gm, '')
-    .trimEnd();
-const shows = (window: string) => expect.poll(() => screen(window), { timeout: 60_000 });
+const screen = (window: string): string =>
+  tmux('capture-pane', '-p', '-J', '-t', window).replace(/ +$/gm, '').trimEnd();
+const shows = (window: string, pattern: RegExp | string) =>
+  until(
+    `the screen shows ${pattern}`,
+    async () => {
+      const now = screen(window);
+      return (typeof pattern === 'string' ? now === pattern : pattern.test(now)) || null;
+    },
+    { deadlineMs: 30_000, seen: async () => screen(window) },
+  );
 const type = (window: string, ...keys: string[]) => tmux('send-keys', '-t', window, ...keys);
 
 function open(window: string): void {
@@ -32,10 +39,10 @@ function open(window: string): void {
 /** Runs a command line, and returns what it has left on the screen. */
 async function run(line: string): Promise<string> {
   type('user', 'C-u', `clear; ${line}; echo "exit $?"`, 'Enter');
-  await shows('user').toMatch(/^exit \d+\nready>$/m);
+  await shows('user', /^exit \d+\nready>$/m);
   const shown = screen('user');
   type('user', 'clear', 'Enter');
-  await shows('user').toBe(prompt);
+  await shows('user', prompt);
   return shown;
 }
 
@@ -50,13 +57,12 @@ beforeAll(async () => {
   open('user');
   const ports = `--http-port ${http} --mesh-host 127.0.0.1 --mesh-port ${mesh} --mcp-port 0`;
   type('agent', `bellwether init --name ${name} && bellwether agent ${ports}`, 'Enter');
-  await shows('agent').toContain('leads in term');
+  await shows('agent', /leads in term/);
 });
 
 afterAll(async () => {
   type('agent', 'C-c');
-  await shows('agent').toMatch(/ready>$/);
-  tmux('kill-server');
+  await shows('agent', /ready>$/).finally(() => tmux('kill-server'));
   rmSync(dir, { recursive: true, force: true, maxRetries: 10 });
 });
 
@@ -89,11 +95,11 @@ test.each([
   ['C-c', 130],
 ])('%s ends top', async (key, exit) => {
   type('user', 'clear; bellwether top', 'Enter');
-  await shows('user').toContain('LEADER');
+  await shows('user', /LEADER/);
   type('user', key);
-  await shows('user').toMatch(/ready>$/);
+  await shows('user', /ready>$/);
   type('user', 'echo "was $?"', 'Enter');
-  await shows('user').toContain(`was ${exit}`);
+  await shows('user', new RegExp(`was ${exit}`));
 });
 
 test.each([
@@ -105,5 +111,5 @@ test.each([
 ])('Tab completes %s', async (typed, whole) => {
   await run('declare -F __bellwether_complete || source <(bellwether completion bash)');
   type('user', `bellwether ${typed}`, 'Tab');
-  await shows('user').toBe(`${prompt} bellwether ${whole}`);
+  await shows('user', `${prompt} bellwether ${whole}`);
 });

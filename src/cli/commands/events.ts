@@ -41,7 +41,8 @@ async function events({ client, io, options, print }: Context): Promise<void> {
     .forEach(show);
   for (let isLost = false; follow === true; await wait(page.events.length < pageLimit ? pollMs : 0))
     try {
-      page = await ask({ after: page.next });
+      // An agent that is stopping or joining gives no name.
+      page = { ...page, ...(await ask({ after: page.next })) };
       wanted(page).forEach(show);
       isLost = false;
     } catch (thrown) {

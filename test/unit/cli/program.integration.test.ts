@@ -361,7 +361,8 @@ describe('content', () => {
     agent.freshness = () => ({ ...freshness(), ...(asked < 3 ? { appliedIndex: 0 } : {}) });
     agent.pin = (cid) => steps[asked++]?.(cid) ?? pin(cid);
     const added = await run(['add', file, '--wait', '20', '--json']);
-    expect([added.code, added.err, asked]).toEqual([0, '', 5]);
+    const tooFew = expect.stringMatching(/^bellwether: 2 copies need 2 masters or workers.*\n$/);
+    expect([added.code, added.err, asked]).toEqual([0, tooFew, 5]);
     expect(JSON.parse(added.out)).toMatchObject({ min: 2, verified: 2 });
     agent.pin = () => Promise.reject(new AgentError('not-found', 'no pin'));
     const removed = await run(['add', file, '--wait', '20']);

@@ -100,13 +100,14 @@ function Breadcrumbs({ cid, path, root }: { cid: string; path: string; root: str
     <nav class="breadcrumbs" aria-label="Breadcrumbs">
       <a href={linkTo('files')}>Files</a>
       {[root, ...names].map((name, at) => (
-        <a
-          key={names.slice(0, at).join('/')}
-          href={linkTo('files', { cid, path: names.slice(0, at).join('/') })}
-          aria-current={at === names.length ? 'page' : undefined}
-        >
-          {name}
-        </a>
+        <span key={names.slice(0, at).join('/')}>
+          <a
+            href={linkTo('files', { cid, path: names.slice(0, at).join('/') })}
+            aria-current={at === names.length ? 'page' : undefined}
+          >
+            {name}
+          </a>
+        </span>
       ))}
     </nav>
   );

@@ -21,7 +21,7 @@ export const useEvents = (limit: number): Live<EventPage> =>
     const earlier = known === null || page.restarted ? [] : known.events;
     const names = Object.entries({ ...known?.names, ...page.names }).slice(-2 * limit);
     const events = [...earlier, ...page.events].slice(-limit);
-    return { ...page, events, names: Object.fromEntries(names) };
+    return { node: known?.node, ...page, events, names: Object.fromEntries(names) };
   });
 
 export function Timeline({
