@@ -76,6 +76,7 @@ const own: Readonly<Record<string, string>> = {
   'catalog/member-roles.ts': 'rows of this catalog',
   'catalog/apply-pins.ts': 'rows of this catalog',
   'catalog/query-federation.ts': 'rows of this catalog',
+  'catalog/query-files.ts': 'rows of this catalog',
   'catalog/query-index.ts': 'rows of this catalog',
   'catalog/query-monitoring.ts': 'rows of this catalog',
   'monitoring/history/journal.ts': 'lines that this node wrote; a damaged one is skipped',
@@ -122,6 +123,7 @@ const own: Readonly<Record<string, string>> = {
   'replication/plan/placement.ts': 'a hash that was computed here',
   'store/catalog-protocol.ts': 'results of a thread of this process',
   'store/hard-state.ts': 'a mark with a sum over it, of fixed length',
+  'node/telemetry/readable-log.ts': 'a line that its own logger has just made',
 };
 
 test('files that read foreign bytes are fuzzed, or say whose bytes they are', () => {
