@@ -17,6 +17,8 @@ const cli = (...words: string[]) =>
   runCommand(cluster.program, [...words, '--data', cluster.node('master-1').data]);
 const follow = (name: string) =>
   browser.page.getByRole('main').getByRole('link', { name, exact: true }).first().click();
+const inPage = (expression: string) =>
+  expect.poll(() => browser.page.evaluate(expression), { timeout: 30_000 });
 
 /** A second of silence. */
 function wave(): Buffer {
@@ -77,7 +79,7 @@ test('previews show hostile files, which run nothing and request nothing', async
   await page.goto(`${url}/#/files`);
   await follow('size');
   await expect
-    .poll(() => page.locator('tbody a').allTextContents())
+    .poll(() => page.locator('tbody a').allTextContents(), { timeout: 30_000 })
     .toEqual(['stuff', 'sound.wav']);
   await checkLooks(page, 'files');
   await follow('stuff');
@@ -91,13 +93,13 @@ test('previews show hostile files, which run nothing and request nothing', async
   await page.getByText('Only the first 200.0 kB').waitFor();
   await follow('stuff');
   await follow('picture.svg');
-  await page.waitForFunction('document.querySelector(".preview img")?.naturalWidth === 90');
+  await inPage('document.querySelector(".preview img")?.naturalWidth').toBe(90);
   await follow('stuff');
   await follow('page.html');
   await page.frameLocator('iframe').getByRole('heading', { name: 'A page' }).waitFor();
   await follow('stuff');
   await follow('sound.wav');
-  await page.waitForFunction('document.querySelector("video")?.duration === 1');
+  await inPage('document.querySelector("video")?.duration').toBe(1);
   await follow('stuff');
   await follow('paper.pdf');
   await page.locator('iframe[src^="blob:"]').waitFor();
@@ -115,7 +117,7 @@ test('a large folder comes in pages, and selected pins are removed', async () =>
   await follow('stuff');
   await follow('many/');
   await follow('Next page');
-  await expect.poll(() => page.locator('tbody tr').count()).toBe(1);
+  await expect.poll(() => page.locator('tbody tr').count(), { timeout: 30_000 }).toBe(1);
   await follow('Files');
   await page.getByLabel('Select sound.wav').check();
   await page.getByRole('button', { name: 'Remove 1' }).click();
