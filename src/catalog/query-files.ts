@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { givenLabel } from './given-cid.ts';
+import { isPackPinSql } from './packs.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 
 export const fileOrders = ['name', 'size', 'date'] as const;
@@ -25,7 +26,7 @@ export const pinsSorted = defineQuery(
   }),
   (db, { sort, descending, contains, name, offset, limit }) => {
     const matching = `FROM pins WHERE (:contains = '' OR instr(lower(name), lower(:contains)) > 0)
-      AND (:name IS NULL OR name = :name)`;
+      AND (:name IS NULL OR name = :name) AND NOT (${isPackPinSql})`;
     const filter = { contains, name };
     const totals = statement(db, `SELECT count(*) AS pins, total(bytes) AS bytes ${matching}`);
     const rows = statement(

@@ -8,6 +8,8 @@ test('pins are sorted, filtered and paged, and the totals cover all pages', () =
   const { db, run } = createBench();
   for (const [i, name] of ['beta', 'Gamma 100%', 'alpha'].entries())
     run({ ...pin(cidOf(i), 1, 1), name, bytes: [30, 10, 20][i] ?? 0 });
+  // The pins that hold the search index are not a user's files.
+  run({ ...pin(cidOf(9), 1, 1), name: `$bw/pack/${cidOf(0)}`, bytes: 5 });
   const names = (args: object) =>
     (ask(db, 'pins.sorted', args) as QueryResult<'pins.sorted'>).pins.map(({ name }) => name);
   expect(names({})).toEqual(['alpha', 'beta', 'Gamma 100%']);
