@@ -155,7 +155,10 @@ export const placementsOutlook = defineQuery(
     const takers = new Set(args.takers);
     const counts = { affected: 0, unreadable: 0, repairable: 0, stuck: 0, tooFewNodes: 0 };
     const shapes = new Map<string, { left: number; min: number }>();
-    for (const { peers, min, pins } of placementsOf(db)) {
+    for (const { peers, min, pins: all, packs } of placementsOf(db)) {
+      // As in the survey, whose counts these are compared with.
+      const pins = all - packs;
+      if (pins === 0) continue;
       const among = (set: ReadonlySet<PeerId>): number =>
         peers.filter((peer) => set.has(peer)).length;
       const left = among(holders);
