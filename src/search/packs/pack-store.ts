@@ -1,4 +1,5 @@
 /** Stores packs as pinned content, and reads them from any node that has them. */
+import { ReadableStream } from 'node:stream/web';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
