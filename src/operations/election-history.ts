@@ -4,6 +4,7 @@
  * and are requested from it.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import type { Ballot } from '../consensus/api.ts';
@@ -21,6 +22,8 @@ import {
 import type { Operations } from './api.ts';
 
 const askTimeoutMs: Ms = 2000;
+const ballotWaitMs: Ms = 3000;
+const ballotPollMs: Ms = 50;
 
 export interface ElectionAccountsDeps {
   readonly node: Pick<Node, 'directory' | 'replica' | 'stores' | 'peers' | 'mesh' | 'self'>;
@@ -51,6 +54,16 @@ export function createElectionAccounts(
     if (!parsed.success)
       throw new AgentError('damaged', `the stored ballot of term ${term} can't be read`);
     return parsed.data;
+  }
+
+  /** A new leader is known before it has committed its ballot. */
+  async function awaitedWinnerOf(term: number): Promise<Ballot | null> {
+    const endMs = performance.now() + ballotWaitMs;
+    for (;;) {
+      const ballot = await winnerOf(term);
+      if (ballot !== null || performance.now() >= endMs) return ballot;
+      await sleep(ballotPollMs);
+    }
   }
 
   function leaderNow() {
@@ -89,7 +102,7 @@ export function createElectionAccounts(
       const member = directory.byName(name);
       if (member === null) throw new AgentError('not-found', `no member is called ${name}`);
       const { leader, term } = leaderNow();
-      const ballot = await winnerOf(term);
+      const ballot = await awaitedWinnerOf(term);
       if (ballot === null)
         throw new AgentError('not-found', `the ballot of term ${term} is not here yet`);
       const code = whyNotIn(ballot, member.peerId, member.leads);
