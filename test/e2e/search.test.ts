@@ -175,10 +175,11 @@ test.each([
     text: `é ${transport[0]}`,
     nextOffset: 4,
   });
-  await use('pin', { cid: added.cid, name: 'renamed' });
-  expect((await use('list_pins')).pins).toContainEqual(
-    expect.objectContaining({ name: 'renamed' }),
-  );
+  expect(await use('pin', { cid: added.cid, name: 'renamed' })).toMatchObject({ cid: added.cid });
+  // A listing comes from the node's own catalog, and master-1 may be a follower.
+  await expect
+    .poll(async () => (await use('list_pins')).pins, { timeout: 10_000 })
+    .toContainEqual(expect.objectContaining({ name: 'renamed' }));
   expect(await use('unpin', { cid: added.cid })).toMatchObject({ cid: added.cid });
   expect(await use('daemon_status', { daemon: 'ipfs' })).toMatchObject({ mode: 'off' });
   expect(await use('daemon_action', { daemon: 'ipfs', action: 'start' })).toMatchObject([

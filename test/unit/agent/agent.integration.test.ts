@@ -100,6 +100,7 @@ test('writes, reads, status and events of one node; all of it survives a restart
       'indexing',
       'daemons',
       'health',
+      'incidents',
       'mcp',
       'paused',
       'publishesContent',
