@@ -52,6 +52,9 @@ const isLost = ({ verified, copies }: KnownCopies): boolean =>
   copies.some(({ status }) => status?.state === 'unavailable' || status?.state === 'failed') &&
   copies.every(({ state }) => state !== 'unknown');
 
+/** Earlier releases let users choose names with the prefix of packs. Ours end with a CID. */
+const namesSource = ({ name }: PinRecord): boolean => /^\$bw\/pack\/ba[a-z0-9]{16,}$/.test(name);
+
 /** Returns the round. It resolves with true if another one should follow soon. */
 export function createPackUpkeep(deps: PackUpkeepDeps): () => Promise<boolean> {
   const { reader, copies } = deps;
@@ -102,7 +105,7 @@ export function createPackUpkeep(deps: PackUpkeepDeps): () => Promise<boolean> {
     const rows = await rowsOf(pins);
     const sources = await reader.pins(cids.map((cid) => cid.slice(0, 128)));
     const commands = pins.flatMap((pack, at) => {
-      if (!rows[at]) return jobs[at] ? [] : [unpin(pack)];
+      if (!rows[at]) return jobs[at] || !namesSource(pack) ? [] : [unpin(pack)];
       const { min, max } = sources[at] ?? pack;
       if (min === pack.min && max === pack.max) return [];
       return [pinPut(pack.cid, { min, max }, { expectedVersion: pack.version })];

@@ -254,6 +254,13 @@ test("the leader removes a pack without a row, and passes on the source's number
   expect(await packPins()).toMatchObject(before.map(({ cid }) => ({ cid, min: 4, max: 5 })));
 });
 
+test("a user's pin that only begins like a pack's name is never removed", async () => {
+  const { apply, keepUp, packPins } = open(20);
+  apply([named(cidOf(2), '$bw/pack/holiday photos')]);
+  await keepUp();
+  expect(await packPins()).toMatchObject([{ cid: cidOf(2) }]);
+});
+
 test('a pin is indexed again if a pack is lost or unpinned, once its own content is there', async () => {
   const { state, apply, reader, settle, keepUp, packPins, expectWhole } = open(20);
   await settle();
