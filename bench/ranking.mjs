@@ -11,18 +11,21 @@ import { indexSchema } from '../src/node/config/search-schema.ts';
 import { createEmbedder } from '../src/search/embed/embedder.ts';
 import { extract } from '../src/search/extract/extract-text.ts';
 import { findFiles } from '../src/search/find-files.ts';
-import { catchUp } from '../src/search/local/catch-up.ts';
+import { catchUp, readPack, unreadPacks } from '../src/search/local/catch-up.ts';
 import { openIndexDatabase } from '../src/search/local/database.ts';
 import { createDerive } from '../src/search/local/derive.ts';
 import { createFileLists } from '../src/search/local/file-lists.ts';
+import { createPackFeed } from '../src/search/local/pack-feed.ts';
 import { createVectorSpaces } from '../src/search/local/vector-spaces.ts';
 import { loadUsearch } from '../src/search/native/load.ts';
 import { createClient } from '../src/search/opensearch/client.ts';
 import { createEngine } from '../src/search/opensearch/engine.ts';
+import { decodePack } from '../src/search/packs/format.ts';
 import { collectionOf, idOf, putRow } from '../src/search/plan/rows.ts';
 import { bytesOf, floatsOf } from '../src/search/plan/vectors.ts';
 import { cacheFolder } from '../src/system/home.ts';
 import { createOpenSearch } from '../test/opensearch/server.ts';
+import { createMemoryPacks } from '../test/search-conformance/fixture.ts';
 import { cidOf, createLogWriter, pin, sessionA } from '../test/unit/catalog/log-writer.ts';
 import { measure, readCollection } from './collection.mjs';
 import { row } from './figures.mjs';
@@ -71,19 +74,44 @@ async function commandsOf(embedder, documents) {
   return groups;
 }
 
-/** Each builds its index of the catalog, and passes its search to `use`. */
+/** Writes a catalog with one log entry for each group of commands. */
+function catalogOf(dir, name, groups) {
+  const catalogPath = join(dir, `${name}.sqlite`);
+  using db = new DatabaseSync(catalogPath);
+  db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF');
+  const catalog = openCatalog(db);
+  const log = createLogWriter();
+  catalog.apply([log.open(sessionA)]);
+  for (const commands of groups) catalog.apply([log.command({ type: 'batch', commands })]);
+  return { catalogPath, toIndex: catalog.appliedIndex() };
+}
+
+/** Each builds its index of the documents, and passes its search to `use`. */
 const engines = {
-  embedded: async ({ dir, catalogPath, toIndex }, use) => {
+  embedded: async ({ dir, groups }, use) => {
+    const packs = createMemoryPacks();
+    const { catalogPath, toIndex } = catalogOf(
+      dir,
+      'packs',
+      await Promise.all(groups.map(packs.packed)),
+    );
     const location = { dir: join(dir, 'search'), epoch: 'bench', hasFiles: true };
     using db = openIndexDatabase(location, catalogPath);
     const spaces = createVectorSpaces(db, await loadUsearch(), location.dir);
     const changes = { catalogPath, fromIndex: 0, toIndex, rows: null };
-    await catchUp(db, createDerive(db, spaces), changes, true);
+    const derive = createDerive(db, spaces, true);
+    await catchUp(db, derive, changes, true);
+    await createPackFeed({
+      read: packs.read,
+      unread: async (after) => unreadPacks(db, after),
+      unpack: async (key, bytes) => readPack(db, derive, key, await decodePack(bytes)),
+    }).feed();
     await use((...query) =>
       findFiles((...asked) => createFileLists(db, spaces, ...asked), ...query),
     );
   },
-  opensearch: async ({ catalogPath, toIndex }, use) => {
+  opensearch: async ({ dir, groups }, use) => {
+    const { catalogPath, toIndex } = catalogOf(dir, 'rows', groups);
     const server = await createOpenSearch();
     const { opensearch } = indexSchema.parse({ opensearch: { url: server.url, shards: 2 } });
     const client = createClient(opensearch);
@@ -106,15 +134,8 @@ export async function run({ corpus, only }) {
   const embedder = createEmbedder(indexSchema.parse({}), tmpdir());
   const { model, similarityMin } = embedder;
   const dir = mkdtempSync(join(tmpdir(), 'bellwether-ranking-'));
-  const catalogPath = join(dir, 'catalog.sqlite');
   try {
-    using db = new DatabaseSync(catalogPath);
-    db.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF');
-    const catalog = openCatalog(db);
-    const log = createLogWriter();
-    catalog.apply([log.open(sessionA)]);
-    for (const commands of await commandsOf(embedder, documents))
-      catalog.apply([log.command({ type: 'batch', commands })]);
+    const groups = await commandsOf(embedder, documents);
     const texts = queries.map(({ text }) => text);
     const vectors = await embedAll(embedder, texts);
     const meaningOf = (text) => {
@@ -124,7 +145,7 @@ export async function run({ corpus, only }) {
     const rows = [];
     let ok = true;
     for (const name of only === undefined ? Object.keys(engines) : [only])
-      await engines[name]({ dir, catalogPath, toIndex: catalog.appliedIndex() }, async (search) => {
+      await engines[name]({ dir, groups }, async (search) => {
         for (const mode of ['text', 'semantic', 'hybrid']) {
           const { ndcg, ms } = await measure(queries, mode, (words) =>
             search(

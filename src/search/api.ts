@@ -8,11 +8,20 @@ export type SearchMode = (typeof searchModes)[number];
 export const directions = ['out', 'in', 'both'] as const;
 export type Direction = (typeof directions)[number];
 
+/** A pin, or a file or folder in it. */
+export interface Place {
+  readonly cid: CidText;
+  readonly path: string;
+}
+
 export interface FileFilter {
   /** `text/html`, or `text/*`. */
   readonly mediaType?: string | undefined;
   /** Each is `KEY=VALUE` or `KEY`. */
   readonly labels: readonly string[];
+  readonly within?: Place | undefined;
+  /** Pins whose files are left out. */
+  readonly without?: readonly CidText[];
 }
 
 export interface FileQuery extends FileFilter {
@@ -21,6 +30,8 @@ export interface FileQuery extends FileFilter {
   readonly limit: number;
   /** `"a phrase"`, `-word` and `prefix*` filter. @default false */
   readonly operators?: boolean;
+  /** Also finds the earlier versions of names, as `within` does. @default false */
+  readonly allVersions?: boolean;
 }
 
 export interface Hit {

@@ -14,7 +14,7 @@ export interface EngineAnswer<T> {
   readonly appliedIndex: LogIndex;
   /** How long ago the index was as new as the catalog: 0 if it is now, and null if it never was. */
   readonly behindMs: Ms | null;
-  /** Says which stored results the index lacks because they cannot be read, or is null. */
+  /** Says why the index lacks stored results that waiting will not bring, or is null. */
   readonly missing: string | null;
 }
 

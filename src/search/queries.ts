@@ -51,10 +51,11 @@ export function createQueries(deps: QueriesDeps): Queries {
     );
     const lag = `${engine.name} is still catching up`;
     if (behindMs !== 0 && !isLocal) throw new AgentError('timeout', lag);
+    const notices = [behindMs !== 0 && `${lag}, so results may be missing`, missing];
     return {
       ...answer,
       staleMs: staleMs === null || behindMs === null ? null : staleMs + behindMs,
-      notice: behindMs === 0 ? missing : `${lag}, so results may be missing`,
+      notice: notices.filter(Boolean).join('. ') || null,
     };
   }
 
@@ -101,7 +102,10 @@ export function createQueries(deps: QueriesDeps): Queries {
         : query.words;
       const meaning = query.mode === 'text' ? null : await meaningOf(prose, options.timeoutMs);
       const usable = typeof meaning === 'string' ? null : meaning;
-      const answer = await ask(files, options, (index) => index.files(query, usable));
+      const hidesOld = !query.allVersions && query.within === undefined;
+      const without = hidesOld ? await reader.query('names.superseded', {}) : [];
+      const filtered = { ...query, without };
+      const answer = await ask(files, options, (index) => index.files(filtered, usable));
       if (answer.value.mode === query.mode) return answer;
       const why =
         usable === null

@@ -28,6 +28,8 @@ export const searchQuestionSchema = z.discriminatedUnion('name', [
     operators: z.boolean().default(false),
     mediaType: z.string().optional(),
     labels: z.array(text).max(64),
+    within: z.object({ cid, path: text }).optional(),
+    allVersions: z.boolean().default(false),
   }),
   asking('text', { cid, path: text, offset: z.int().min(0), length: count }),
   asking('vectors', {

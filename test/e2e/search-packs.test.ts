@@ -63,6 +63,10 @@ test('results stay out of the log and the listings, and come back with a backup'
     { key: cid },
   ]);
   expect((await call('master-1', '/status')).replication).toMatchObject({ pins: 1 });
+  for (const name of names) {
+    const shown = [await call(name, '/v1/tasks'), await call(name, '/v1/events?last=100')];
+    for (const pack of packs) expect(JSON.stringify(shown)).not.toContain(pack);
+  }
   expect(await call('master-1', '/v1/pins', { cid, name: `$bw/pack/${cid}` })).toMatchObject({
     status: 400,
   });

@@ -86,8 +86,10 @@ test('what is added is found from a leecher, by text and by meaning; bad files f
     ],
     staleMs: 0,
   });
-  const semantic = await search('feline pets&mode=semantic&limit=1');
-  expect(semantic).toMatchObject({ mode: 'semantic', hits: [{ name: 'cats.md' }], notice: null });
+  // The first query loads the leecher's model, and falls back to text if that takes too long.
+  await expect
+    .poll(() => search('feline pets&mode=semantic&limit=1'), { timeout: 60_000 })
+    .toMatchObject({ mode: 'semantic', hits: [{ name: 'cats.md' }], notice: null });
   expect((await search('zebras&mode=text')).hits).toEqual([]);
   expect((await cli('leecher-1', 'search', 'making', 'a', 'loaf')).out).toMatch(/^1\. food\.html/);
   const { out } = await cli('leecher-1', 'index', 'status');
@@ -180,6 +182,11 @@ test.each([
   await expect
     .poll(async () => (await use('list_pins')).pins, { timeout: 10_000 })
     .toContainEqual(expect.objectContaining({ name: 'renamed' }));
+  const { version } = await use('set_name', { name: 'note', cid: added.cid, expectedVersion: 0 });
+  expect((await use('list_names')).names).toMatchObject([{ name: 'note', cid: added.cid }]);
+  expect((await use('name_history', { name: 'note' })).versions).toMatchObject([{ version }]);
+  expect((await use('name_diff', { name: 'note', from: version })).changes).toEqual([]);
+  expect((await use('remove_name', { name: 'note' })).unpinned).toEqual([]);
   expect(await use('unpin', { cid: added.cid })).toMatchObject({ cid: added.cid });
   expect(await use('daemon_status', { daemon: 'ipfs' })).toMatchObject({ mode: 'off' });
   expect(await use('daemon_action', { daemon: 'ipfs', action: 'start' })).toMatchObject([

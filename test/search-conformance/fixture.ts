@@ -32,7 +32,7 @@ import {
 import { createLogWriter, pin, sessionA } from '../unit/catalog/log-writer.ts';
 
 /** Stands in for the content engine. */
-function createMemoryPacks() {
+export function createMemoryPacks() {
   const stored = new Map<string, Uint8Array>();
   /** Packs that cannot be read for now. */
   const away = new Set<string>();

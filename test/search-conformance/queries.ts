@@ -52,6 +52,15 @@ export function testQueries(setUp: SetUp): void {
     expect(await found('walrus', { labels: ['team=bio'] })).toEqual([]);
   });
 
+  test('filters by place, and leaves out pins', async () => {
+    const { found } = await withFiles();
+    const at = (cid: string, path: string) => found('walrus', { within: { cid, path } });
+    for (const path of ['', 'sea', 'sea/walrus.md'])
+      expect(await at(c1, path)).toEqual(['walrus.md']);
+    expect([await at(c1, 'se'), await at(c2, '')]).toEqual([[], ['report.pdf']]);
+    expect(await found('walrus', { without: [c1] })).toEqual(['report.pdf']);
+  });
+
   test('query text is never syntax', async () => {
     const { found } = await withFiles();
     for (const text of ['"', 'AND', 'words:', '*', '^', 'NEAR(x y)', "'; --", '\0', '-'])

@@ -25,10 +25,12 @@ test('every node answers searches throughout, and old results gain formats and l
   await cluster.leader();
   const get = async (name: string, path: string) =>
     (await (await fetch(`${cluster.node(name).url}${path}`)).json()) as Record<string, unknown>;
-  const found = async (name: string, word: string) =>
-    ((await get(name, `/v1/search?q=${word}&mode=text`)).hits as { name: string }[]).map(
-      (hit) => hit.name,
-    );
+  // An upgraded node builds its index anew, and a query waits for that for half of its timeout.
+  const search = async (name: string, word: string) => {
+    const { hits, notice } = await get(name, `/v1/search?q=${word}&mode=text&timeoutMs=60000`);
+    return { name, files: (hits as { name: string }[]).map((hit) => hit.name), notice };
+  };
+  const found = async (name: string, word: string) => (await search(name, word)).files;
   const folder = join(cluster.dir, 'files');
   for (const name of ['office-files-unsearched', 'pdf-cjk-no-text', 'mcp-hit-unreadable'])
     cpSync(join(import.meta.dirname, '../fixtures/search', name), folder, { recursive: true });
@@ -54,7 +56,10 @@ test('every node answers searches throughout, and old results gain formats and l
   const timesEmbedded = () => embedder.texts.filter((text) => /walrus|narwhal/i.test(text)).length;
   const embedded = timesEmbedded();
   async function expectAnswers(): Promise<void> {
-    for (const each of names) expect(await found(each, 'walrus')).toEqual(['a.pdf']);
+    for (const each of names) {
+      const answer = await search(each, 'walrus');
+      expect(answer.files, JSON.stringify(answer)).toEqual(['a.pdf']);
+    }
   }
 
   for (const name of names) {

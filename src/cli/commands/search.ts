@@ -15,13 +15,16 @@ export function hitsText(hits: readonly FileHit[]): string {
     const type = hit.mediaType === null ? '' : `  (${hit.mediaType})`;
     const pin = hit.path !== '' && hit.pinName ? `  in ${hit.pinName}` : '';
     const title = `${at + 1}. ${hit.name || '(no name)'}${type}${pin}`;
-    return [title, placeOf(hit), hit.snippet].filter(Boolean).map(clean).join('\n   ');
+    // Joiners are ordinary in Persian, Hindi and emoji, and would be printed as question marks.
+    const snippet = hit.snippet.replace(/\p{Join_Control}/gu, '');
+    return [title, placeOf(hit), snippet].filter(Boolean).map(clean).join('\n   ');
   });
   return `${lines.join('\n\n') || 'no hits'}\n`;
 }
 
 async function search({ client, io, args, options, print }: Context): Promise<void> {
-  const { mode, limit, mediaType, label } = options as Partial<InputOf<'searchFiles'>>;
+  const filters = options as Partial<InputOf<'searchFiles'>>;
+  const { mode, limit, mediaType, label, allVersions } = filters;
   const consistency = options.linearizable === true ? 'linearizable' : undefined;
   const q = args.join(' ');
   const operators = options.operators === true || undefined;
@@ -32,6 +35,8 @@ async function search({ client, io, args, options, print }: Context): Promise<vo
     limit,
     mediaType,
     label,
+    in: filters.in,
+    allVersions,
     consistency,
   });
   if (answer.notice !== null) io.err(`bellwether: ${clean(answer.notice)}\n`);
@@ -93,6 +98,8 @@ export function addSearchCommand(program: Command, act: Act): void {
     .option('--limit <count>', 'maximum number of hits, up to 200 (default: 10)', wholeNumber)
     .option('--media-type <type>', "only this type, such as application/pdf or 'text/*'")
     .option('--label <key=value>', 'only pins with this label; repeat for each', repeated)
+    .option('--in <cid>', 'only files in CID[/path] or @NAME[/path]')
+    .option('--all-versions', 'also search the earlier versions of names')
     .option('--operators', 'filter by "a phrase", -word and prefix*; quote the whole query')
     .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')
     .action(act(search));
@@ -112,6 +119,6 @@ export function addIndexingCommands(index: Command, act: Act): void {
   index
     .command('rebuild')
     .description('index one pin anew, or all pins, including those that were never indexed')
-    .argument('[cid]')
+    .argument('[cid]', 'CID or @NAME')
     .action(act(rebuild));
 }

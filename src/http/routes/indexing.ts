@@ -6,6 +6,7 @@ import { requestIndexing } from '../../search/plan/rows.ts';
 import { isPackPin } from '../../wire/reserved-keys.ts';
 import { cidOf } from '../cid-reference.ts';
 import { after, appliedOf, cidField, limit, timeoutMs, withFreshness } from '../fields.ts';
+import { resolveToCid } from '../names/resolve.ts';
 import { type Route, route } from '../route.ts';
 
 const pinsPerRequest = 1000;
@@ -17,15 +18,15 @@ export function checkIndexing(agent: Agent): void {
 }
 
 export function createIndexingRoutes(agent: Agent): Route[] {
-  async function pinsOf(cid: string | undefined, from: string | null, timeout: number) {
+  async function pinsOf(given: string | undefined, from: string | null, timeout: number) {
     const how = { consistency: 'linearizable', timeoutMs: timeout } as const;
-    if (cid === undefined) {
+    if (given === undefined) {
       const { value } = await agent.query('pins.list', { after: from, limit: pinsPerRequest }, how);
       return { pins: value.pins.filter((pin) => !isPackPin(pin)), next: value.next };
     }
-    const { value } = await agent.query('pins.get', { cid: cidOf(cid) }, how);
-    if (value === null || isPackPin(value))
-      throw new AgentError('not-found', `no pin ${cidOf(cid)}`);
+    const cid = cidOf(await resolveToCid(agent, given, how));
+    const { value } = await agent.query('pins.get', { cid }, how);
+    if (value === null || isPackPin(value)) throw new AgentError('not-found', `no pin ${cid}`);
     return { pins: [value], next: null };
   }
 

@@ -2,10 +2,11 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
-import { type Answer, directions, searchModes } from '../../search/api.ts';
+import { type Answer, directions, type Place, searchModes } from '../../search/api.ts';
 import { dimensionsMax } from '../../search/plan/vectors.ts';
-import { cidOf } from '../cid-reference.ts';
+import { cidReferenceOf } from '../cid-reference.ts';
 import { cidField, consistency, timeoutMs, wholeNumber, withFreshness } from '../fields.ts';
+import { type Reading, resolveGraphNode, resolveName } from '../names/resolve.ts';
 import { type Route, route } from '../route.ts';
 
 const hitsMax = 200;
@@ -30,6 +31,10 @@ const filesQuery = z.strictObject({
   label: z
     .preprocess((given) => [given].flat(), z.array(z.string().min(1).max(320)).max(conditionsMax))
     .optional(),
+  /** `CID[/path]` or `@NAME[/path]`: only the files there. */
+  in: cidField.optional(),
+  /** Also finds the earlier versions of names. */
+  allVersions: z.stringbool().default(false),
   ...reading,
 });
 
@@ -57,6 +62,11 @@ const notHere = { 403: { description: 'This node is a witness, or has `index.ena
 const replyWith = <T extends object>(reply: FastifyReply, answer: Answer<unknown>, body: T) =>
   withFreshness(reply, answer, { ...body, notice: answer.notice });
 
+async function placeOf(agent: Agent, text: string, how: Reading): Promise<Place> {
+  const { cid, names } = cidReferenceOf(await resolveName(agent, text, how));
+  return { cid, path: names.join('/') };
+}
+
 export function createSearchRoutes(agent: Agent): Route[] {
   return [
     route({
@@ -75,9 +85,11 @@ export function createSearchRoutes(agent: Agent): Route[] {
       },
       handle: async ({ query }, { reply }) => {
         const { q: words, mode, limit, mediaType, operators, label: labels = [] } = query;
+        const { allVersions } = query;
+        const within = query.in === undefined ? undefined : await placeOf(agent, query.in, query);
         const answer = await agent
           .search()
-          .files({ words, mode, limit, mediaType, labels, operators }, query);
+          .files({ words, mode, limit, mediaType, labels, operators, within, allVersions }, query);
         return replyWith(reply, answer, answer.value);
       },
     }),
@@ -103,10 +115,10 @@ export function createSearchRoutes(agent: Agent): Route[] {
         ...notHere,
       },
       handle: async ({ query }, { reply }) => {
-        const { path, offset, length } = query;
-        const answer = await agent
-          .search()
-          .text({ cid: cidOf(query.cid), path, offset, length }, query);
+        const { offset, length } = query;
+        const place = await placeOf(agent, query.cid, query);
+        const path = [place.path, query.path].filter(Boolean).join('/');
+        const answer = await agent.search().text({ cid: place.cid, path, offset, length }, query);
         return replyWith(reply, answer, answer.value);
       },
     }),
@@ -151,7 +163,8 @@ export function createSearchRoutes(agent: Agent): Route[] {
         ...notHere,
       },
       handle: async ({ query }, { reply }) => {
-        const answer = await agent.search().neighbors(query, query);
+        const node = await resolveGraphNode(agent, query.node, query);
+        const answer = await agent.search().neighbors({ ...query, node }, query);
         return replyWith(reply, answer, answer.value);
       },
     }),
@@ -176,7 +189,9 @@ export function createSearchRoutes(agent: Agent): Route[] {
         ...notHere,
       },
       handle: async ({ query }, { reply }) => {
-        const answer = await agent.search().path(query, query);
+        const from = await resolveGraphNode(agent, query.from, query);
+        const to = await resolveGraphNode(agent, query.to, query);
+        const answer = await agent.search().path({ ...query, from, to }, query);
         return replyWith(reply, answer, answer.value);
       },
     }),

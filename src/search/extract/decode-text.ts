@@ -95,6 +95,14 @@ const looksWestern = (text: string): boolean =>
     text,
   ) && countOf(text, /[À-ÿ]/g) <= countOf(text, /[a-z]/gi);
 
+const otherAlphabets = '[\\p{sc=Cyrl}\\p{sc=Grek}\\p{sc=Hebr}\\p{sc=Arab}\\p{sc=Thai}]';
+const otherLetter = new RegExp(otherAlphabets, 'gu');
+const besideLatin = new RegExp(`(?<=[a-zA-Z])${otherAlphabets}|${otherAlphabets}[a-zA-Z]`, 'gu');
+
+/** Accented Latin letters that are read in another alphabet stand inside Latin words. */
+const mixesAlphabets = (text: string): boolean =>
+  2 * countOf(text, besideLatin) > countOf(text, otherLetter);
+
 function detectedCharset(bytes: Uint8Array): string {
   // Lines in ASCII say nothing, and may fill the start of a file.
   const first = bytes.findIndex((byte) => byte > 0x7f);
@@ -106,7 +114,8 @@ function detectedCharset(bytes: Uint8Array): string {
     return charset === undefined ? [] : [{ charset, confidence }];
   });
   const western = 'windows-1252';
-  const [best = { charset: western, confidence: 0 }] = guesses;
+  const plausible = guesses.find(({ charset }) => !mixesAlphabets(decodeAs(sample, charset)));
+  const best = plausible ?? { charset: western, confidence: 0 };
   // A few accents give the detector little to go on, and most such files are Western.
   const isDoubtful = best.confidence < 0.15 && countOf(latin1Of(sample), /[\x80-\xff]/g) < 8;
   return isDoubtful && looksWestern(decodeAs(sample, western)) ? western : best.charset;

@@ -1,7 +1,7 @@
 /**
- * Decides whether indexing may write. Its results go through the log to every member, so the member
- * with the least free space decides. Members gossip their free space every few seconds, and derive
- * their search index later still. Recent writes are therefore subtracted from what they report.
+ * Decides whether indexing may write. Its results may reach every member, so the member with the
+ * least free space decides. Members gossip their free space every few seconds, and derive their
+ * search index later still. Recent writes are therefore subtracted from what they report.
  */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,8 +11,14 @@ import { databaseRoom } from '../../node/replica/snapshot-transfer.ts';
 const mebibyte = 1024 * 1024;
 /** A member with less than this above its reserve is near it. */
 const marginBytes = 32 * mebibyte;
-/** Disk space for each character of results: log, catalog, search index and room for a snapshot. */
-const diskBytesPerCharacter = 10;
+/** Recent writes may reach this far into the margin, or indexing would crawl towards it forever. */
+const overdraftBytes = marginBytes / 2;
+/**
+ * Disk space for each character of results. Both kinds reach the search index. Those in the log
+ * also fill the catalog, and need room for its snapshot.
+ */
+const diskBytesPerCharacter = { log: 10, pack: 5 } as const;
+export type ResultStore = keyof typeof diskBytesPerCharacter;
 /** A write shows in a member's free space within this time. */
 const landsMs: Ms = 20_000;
 const catalogLastsMs: Ms = 2000;
@@ -40,7 +46,7 @@ export interface DiskRoom {
   /** Names the member that is near its reserve, or is null if there is none. */
   whyWaiting(): Promise<string | null>;
   /** `granted` counts the write. `later`: there may be room once recent writes are measured. */
-  take(characters: number): Promise<'granted' | 'later' | 'refused'>;
+  take(characters: number, store: ResultStore): Promise<'granted' | 'later' | 'refused'>;
 }
 
 export async function largestDatabaseIn(dir: string): Promise<number> {
@@ -53,7 +59,7 @@ export async function largestDatabaseIn(dir: string): Promise<number> {
 export function createDiskRoom(deps: DiskRoomDeps): DiskRoom {
   const { nowMs } = deps;
   let catalog: { atMs: Ms; bytes: Promise<number> } | null = null;
-  /** Characters that this node has written, by the second. */
+  /** The disk space that this node's writes will take, by the second. */
   const written = new Map<number, number>();
 
   async function rooms() {
@@ -67,9 +73,9 @@ export function createDiskRoom(deps: DiskRoomDeps): DiskRoom {
   }
 
   function writtenSince(sinceMs: Ms): number {
-    let characters = 0;
-    for (const [second, some] of written) if ((second + 1) * 1000 > sinceMs) characters += some;
-    return characters;
+    let bytes = 0;
+    for (const [second, some] of written) if ((second + 1) * 1000 > sinceMs) bytes += some;
+    return bytes;
   }
 
   return {
@@ -81,20 +87,21 @@ export function createDiskRoom(deps: DiskRoomDeps): DiskRoom {
       const free = shown(near.freeBytes);
       return `${near.name} is near its disk reserve: ${free} free, ${needed} needed`;
     },
-    take: async (characters) => {
+    take: async (characters, store) => {
       const all = await rooms();
       if (all.some(({ roomBytes }) => roomBytes <= 0)) return 'refused';
       const oldestMs = nowMs() - landsMs - Math.max(0, ...all.map(({ ageMs }) => ageMs));
       for (const second of written.keys())
         if ((second + 1) * 1000 <= oldestMs) written.delete(second);
       // The margin takes the write itself, so a batch of any size can go when nothing is recent.
-      const weight = diskBytesPerCharacter * deps.writers();
+      const writers = deps.writers();
       const isTight = all.some(
-        ({ roomBytes, ageMs }) => weight * writtenSince(nowMs() - ageMs - landsMs) > roomBytes,
+        ({ roomBytes, ageMs }) =>
+          writers * writtenSince(nowMs() - ageMs - landsMs) > roomBytes + overdraftBytes,
       );
       if (isTight) return 'later';
       const second = Math.floor(nowMs() / 1000);
-      written.set(second, (written.get(second) ?? 0) + characters);
+      written.set(second, (written.get(second) ?? 0) + characters * diskBytesPerCharacter[store]);
       return 'granted';
     },
   };

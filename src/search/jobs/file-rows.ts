@@ -77,6 +77,7 @@ export async function writeEntry(
   if (error !== null && stored.length > 0) return;
   await replace('edge', entry.edges);
   const isSame =
+    stored.length > 0 &&
     stored.every((value) => value.path === path && value.mediaType === mediaType) &&
     spaced(stored.map(({ body }) => body)) === spaced(sections);
   if (!isSame) {

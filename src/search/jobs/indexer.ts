@@ -14,7 +14,7 @@ import type { Extractor } from '../extract/extractor.ts';
 import type { PackReader } from '../packs/pack-reader.ts';
 import type { PackStore } from '../packs/pack-store.ts';
 import { cidIn, idOf, putRow, type Row, removeRow, type Stage } from '../plan/rows.ts';
-import type { DiskRoom } from './disk-room.ts';
+import type { DiskRoom, ResultStore } from './disk-room.ts';
 import { createJobLog } from './job-log.ts';
 import { runPackJob } from './pack-job.ts';
 import { packWriterOf } from './pin-packs.ts';
@@ -89,9 +89,13 @@ export function createIndexer(deps: IndexerDeps): Indexer {
     return result;
   }
 
-  async function withRoom<T>(characters: number, write: () => Promise<T>): Promise<T> {
+  async function withRoom<T>(
+    characters: number,
+    store: ResultStore,
+    write: () => Promise<T>,
+  ): Promise<T> {
     for (; !isStopped && !deps.isPaused(); await wait(roomCheckMs)) {
-      const answer = await deps.room.take(characters);
+      const answer = await deps.room.take(characters, store);
       if (answer === 'granted') return write();
       if (answer === 'refused') break;
     }
@@ -101,11 +105,11 @@ export function createIndexer(deps: IndexerDeps): Indexer {
   }
 
   const proposeWithRoom = (command: Command, characters: number): Promise<CommandResult> =>
-    withRoom(characters, () => propose(command));
+    withRoom(characters, 'log', () => propose(command));
 
   /** A pack that cannot be stored is not the fault of its source, so the job never gives up. */
   const storeWithRoom = <T>(characters: number, store: () => Promise<T>): Promise<T> =>
-    withRoom(characters, () =>
+    withRoom(characters, 'pack', () =>
       store().catch((thrown: unknown) => {
         const { code, message } = asAgentError(thrown);
         if (isStopped || passingCodes.has(code)) throw new Interrupted();

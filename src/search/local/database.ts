@@ -66,6 +66,10 @@ export const discard = ({ dir }: IndexLocation): void =>
 export const isCorruption = (thrown: unknown): boolean =>
   [11, 26].includes(((thrown as { errcode?: number }).errcode ?? 0) & 0xff);
 
+/** SQLITE_IOERR or SQLITE_FULL. What was committed before can still be read. */
+export const isWriteFailure = (thrown: unknown): boolean =>
+  [10, 13].includes(((thrown as { errcode?: number }).errcode ?? 0) & 0xff);
+
 export const progressOf = (db: DatabaseSync, name: string): unknown =>
   statement(db, 'SELECT value FROM progress WHERE name = ?').get(name)?.value;
 

@@ -118,12 +118,23 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces, hasFiles: b
     return get(sql, indexingKinds.pack, prefix, above(prefix)) !== undefined;
   }
 
+  function followNewPacks(cid: string): void {
+    const prefix = keyOf('pack', `${cid}/`);
+    const sql = `SELECT key FROM index_rows AS pack WHERE type = ?1 AND key > ?2 AND key < ?3
+      AND NOT EXISTS (SELECT 1 FROM sources WHERE type = ?1 AND key = pack.key)`;
+    for (const { key } of statement(db, sql).all(indexingKinds.pack, prefix, above(prefix)))
+      follow(indexingKinds.pack, String(key));
+  }
+
   function follow(type: string, key: string): void {
     const now =
       type === pinType
         ? get('SELECT version, name, labels FROM pins WHERE cid = ?', key)
         : get('SELECT version, value FROM index_rows WHERE type = ? AND key = ?', type, key);
     const known = sourceOf(type, key);
+    // The catalog may be ahead of the list of changes, and have moved the row into a pack.
+    if (now === undefined && known === undefined && packedKindOf(key) !== null)
+      followNewPacks(cidIn(key));
     const isFromPack = typeof known?.pack === 'string';
     if (isFromPack ? now === undefined : now?.version === known?.version) return;
     if (now === undefined && packedKindOf(key) !== null && awaitsPack(cidIn(key))) {

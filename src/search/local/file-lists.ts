@@ -16,6 +16,7 @@ import {
   sectionsMax,
 } from '../find-files.ts';
 import { chunkCharactersMax } from '../plan/chunks.ts';
+import { essentialOf, firstPassOf } from '../plan/max-score.ts';
 import type { Clause, ParsedQuery, Phrase } from '../plan/query.ts';
 import { onePerFile, sumScores } from '../plan/ranking.ts';
 import { cidIn, idOf, keyOf, numbersIn } from '../plan/rows.ts';
@@ -51,7 +52,8 @@ const meets = (name: string): string =>
     )
     .join(' UNION ALL ')})`;
 
-function conditionOf({ mediaType: type, labels }: FileQuery, parsed: ParsedQuery): Condition {
+function conditionOf(query: FileQuery, parsed: ParsedQuery): Condition {
+  const { mediaType: type, labels, within, without = [] } = query;
   const pairs = labels.map(labelIn);
   const filters = [...parsed.required, ...parsed.excluded];
   const tests = filters.map(
@@ -64,11 +66,17 @@ function conditionOf({ mediaType: type, labels }: FileQuery, parsed: ParsedQuery
   return {
     sql: `($type IS NULL
         OR $type IN (${mediaType}, substr(${mediaType}, 1, length($type) - 1) || '*'))
+      AND ($cid IS NULL OR parts.cid = $cid
+        AND ($path = '' OR instr(parts.path || '/', $path || '/') = 1))
+      AND ($without = '[]' OR parts.cid NOT IN (SELECT value FROM json_each($without)))
       AND NOT EXISTS (SELECT 1 FROM json_each($labels) AS wanted WHERE NOT EXISTS (
         SELECT 1 FROM json_each(pins.labels) AS label WHERE label.key = wanted.value ->> 0
           AND label.value = coalesce(wanted.value ->> 1, label.value))) ${tests.join(' ')}`,
     args: {
       type: type?.toLowerCase() ?? null,
+      cid: within?.cid ?? null,
+      path: within?.path ?? '',
+      without: JSON.stringify(without),
       labels: JSON.stringify(pairs),
       ...Object.fromEntries(args),
     },
@@ -117,18 +125,24 @@ export function createFileLists(
   const { sql, args } = conditionOf(query, parsed);
   const filesMax = Math.max(rankedMin, query.limit);
 
+  /** With `among`, only the sections that match it too are scored. */
   function ranked(
     table: (typeof tables)[number],
     match: string,
     pattern: string | null,
+    among: string | null = null,
   ): Found<number>[] {
+    // The limit keeps the subquery apart, so that only its best rows are joined and filtered.
     const rows = statement(
       db,
-      `SELECT ${columns}, -rank AS score FROM ${table} CROSS JOIN ${withPin}
-       WHERE ${table} MATCH $match AND parts.id = ${table}.rowid AND ${sql}
+      `SELECT ${columns}, score FROM (
+         SELECT rowid AS id, -bm25(${table}) AS score FROM ${table} WHERE ${table} MATCH $match
+           AND ($among IS NULL OR +rowid IN (SELECT rowid FROM ${table}($among)))
+         ORDER BY score DESC LIMIT -1) AS scored CROSS JOIN ${withPin}
+       WHERE parts.id = scored.id AND ${sql}
          AND ($pattern IS NULL OR holds((SELECT body FROM bodies WHERE id = parts.id), $pattern))
-       ORDER BY rank LIMIT ${sectionsMax}`,
-    ).iterate({ ...args, match, pattern });
+       ORDER BY score DESC LIMIT ${sectionsMax}`,
+    ).iterate({ ...args, match, pattern, among });
     const files = new Map<string, Found<number>>();
     for (const row of rows) {
       const file = `${row.cid}/${row.path}`;
@@ -138,15 +152,46 @@ export function createFileLists(
     return [...files.values()];
   }
 
-  const inBoth = (match: string, pattern: string | null): Found<number>[] =>
-    sumScores(tables.map((table) => ranked(table, match, pattern))).slice(0, filesMax);
+  const sectionCount = (): number =>
+    Number(statement(db, 'SELECT count(*) AS n FROM texts_docsize').get()?.n);
+
+  /** Ranks the texts without scoring the sections that cannot be among the hits. */
+  function rankedTexts(clauses: readonly Clause[]): Found<number>[] {
+    const match = matchOf(clauses);
+    const alternatives = clauses.flat();
+    if (alternatives.length < 2 || alternatives.some((all) => all.length > 1))
+      return ranked('texts', match, null);
+    const count = statement(db, 'SELECT count(*) AS n FROM texts(?)');
+    const phrases = alternatives
+      .map((one) => matchOf([[one]]))
+      .map((phrase) => ({ phrase, sections: Number(count.get(phrase)?.n) }))
+      .sort((a, b) => a.sections - b.sections);
+    const withFirst = (taken: number): Found<number>[] => {
+      const among = phrases.slice(0, taken).map(({ phrase }) => phrase);
+      return ranked('texts', match, null, taken < phrases.length ? among.join(' OR ') : null);
+    };
+    const taken = firstPassOf(phrases) || phrases.length;
+    const found = withFirst(taken);
+    if (taken === phrases.length) return found;
+    // Fusion uses the whole list, and a search by text only its start.
+    const least = found[(query.mode === 'text' ? query.limit : filesMax) - 1]?.score ?? 0;
+    const essential = essentialOf(phrases, sectionCount(), least);
+    return essential <= taken ? found : withFirst(essential);
+  }
+
+  const summed = (...lists: Found<number>[][]): Found<number>[] =>
+    sumScores(lists).slice(0, filesMax);
 
   const spaceOf = (collection: string, dimensions: number): Space | undefined =>
     spaces.list().find((each) => each.collection === collection && each.dimensions === dimensions);
 
   return {
-    byTerms: (clauses) => (clauses.length === 0 ? [] : inBoth(matchOf(clauses), null)),
-    holding: ({ clause, pattern }) => inBoth(matchOf([clause]), pattern),
+    byTerms: (clauses) =>
+      clauses.length === 0
+        ? []
+        : summed(rankedTexts(clauses), ranked('names', matchOf(clauses), null)),
+    holding: ({ clause, pattern }) =>
+      summed(...tables.map((table) => ranked(table, matchOf([clause]), pattern))),
     hasVectors: (collection, dimensions) => spaceOf(collection, dimensions) !== undefined,
     byVector: (collection, vector) => {
       const space = spaceOf(collection, vector.length);
@@ -170,7 +215,7 @@ export function createFileLists(
         return row === undefined ? [] : [floatsOf(row.vector as Uint8Array)];
       }),
     idfs: (terms) => {
-      const sections = Number(statement(db, 'SELECT count(*) AS n FROM texts_docsize').get()?.n);
+      const sections = sectionCount();
       const holding = statement(db, 'SELECT doc FROM vocabulary WHERE term = ?');
       return terms.map((term) => Math.log(sections / Number(holding.get(term)?.doc ?? sections)));
     },

@@ -11,6 +11,7 @@ import {
   type IndexLocation,
   isCorruption,
   isDeleted,
+  isWriteFailure,
   openIndexDatabase,
 } from './database.ts';
 import { createDerive } from './derive.ts';
@@ -45,7 +46,10 @@ function close(): void {
   index = null;
 }
 
-/** After an unexpected failure, memory may not match the file. The next catch-up opens it anew. */
+/**
+ * After an unexpected failure, memory may not match the file. The next catch-up opens it anew. On a
+ * full disk no catch-up succeeds, so it is opened at once and queries go on.
+ */
 async function using<T>(work: (open: Index) => T | Promise<T>): Promise<T> {
   const open = index;
   if (open === null) throw new AgentError('unavailable', 'the search index is being opened');
@@ -55,7 +59,11 @@ async function using<T>(work: (open: Index) => T | Promise<T>): Promise<T> {
     if (thrown instanceof AgentError) throw thrown;
     if (index === open) close();
     if (isCorruption(thrown)) discard(location);
-    throw new AgentError('unavailable', `the search index failed: ${(thrown as Error).message}`);
+    const { message } = thrown as Error;
+    if (!isWriteFailure(thrown))
+      throw new AgentError('unavailable', `the search index failed: ${message}`);
+    index ??= openIndex(open.catalogPath);
+    throw new AgentError('disk-full', `the search index cannot be written: ${message}`);
   }
 }
 
@@ -77,6 +85,7 @@ function buildGraphsSoon(changedRows: number): void {
 }
 
 const functions = {
+  started: () => true,
   catchUp: async (changes: Changes) => {
     if (index?.catalogPath !== changes.catalogPath || isDeleted(location)) close();
     index ??= openIndex(changes.catalogPath);

@@ -152,18 +152,30 @@ export function createLocalIndex({ catalog, ...deps }: LocalIndexDeps): LocalInd
     following.trigger();
   }
 
+  /** A query must wait for the start of the process anyway, so that time counts only by half. */
+  async function reachWithin(waitMs: Ms, index: LogIndex): Promise<void> {
+    const startMs = performance.now();
+    const reaching = reach(index);
+    await Promise.race([reaching, child.call('started')]);
+    const leftMs = Math.max(0, waitMs - (performance.now() - startMs) / 2);
+    await within(leftMs, 'the search index', reaching);
+  }
+
   async function ask<T>(
     waitMs: Ms,
     query: (queries: LocalQueries) => Promise<T>,
   ): Promise<EngineAnswer<T>> {
     const wanted = catalog.appliedIndex();
+    let whyBehind: string | null = null;
     if (!hasReached(wanted))
-      await within(waitMs, 'the search index', reach(wanted)).catch((thrown: unknown) => {
-        if (asAgentError(thrown).code !== 'timeout') throw thrown;
+      await reachWithin(waitMs, wanted).catch((thrown: unknown) => {
+        const { code, message } = asAgentError(thrown);
+        if (code === 'disk-full') whyBehind = message;
+        else if (code !== 'timeout') throw thrown;
       });
     const ageMs = reached === null ? null : performance.now() - reached.atMs;
     const state = { appliedIndex: reached?.index ?? 0, behindMs: hasReached(wanted) ? 0 : ageMs };
-    return { ...state, missing: packs.missing(), value: await query(queries) };
+    return { ...state, missing: whyBehind ?? packs.missing(), value: await query(queries) };
   }
 
   return {

@@ -42,10 +42,17 @@ export function clausesIn(field: TermField, clauses: readonly Clause[]): Dsl {
   return { bool: { should, minimum_should_match: 1 } };
 }
 
-export function filtersOf({ mediaType, labels }: FileFilter): Dsl[] {
+/** OpenSearch takes 65,536 values in one `terms` query. */
+const termsMax = 50_000;
+
+/** Paths are not indexed, so the caller checks that of `within`. */
+export function filtersOf({ mediaType, labels, within, without = [] }: FileFilter): Dsl[] {
   const filters: Dsl[] = labels.map((label) => ({ term: { labels: labelTermOf(labelIn(label)) } }));
   const type = mediaType?.toLowerCase();
   if (type?.endsWith('*')) filters.push({ prefix: { mediaType: type.slice(0, -1) } });
   else if (type !== undefined) filters.push({ term: { mediaType: type } });
+  if (within !== undefined) filters.push({ term: { cid: within.cid } });
+  for (let at = 0; at < without.length; at += termsMax)
+    filters.push({ bool: { must_not: { terms: { cid: without.slice(at, at + termsMax) } } } });
   return filters;
 }

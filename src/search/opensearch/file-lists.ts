@@ -43,7 +43,11 @@ export function createFileLists(
   async function foundIn(
     hits: readonly SearchHit<(typeof fields)[number]>[],
   ): Promise<Found<string>[]> {
-    const files = Map.groupBy(hits, ({ _source }) => _source.file);
+    const folder = query.within?.path ?? '';
+    const inside = hits.filter(
+      ({ _source }) => !folder || `${_source.path}/`.startsWith(`${folder}/`),
+    );
+    const files = Map.groupBy(inside, ({ _source }) => _source.file);
     const passing = await (await condition()).passing([...files.keys()]);
     return [...files].flatMap(([file, [best]]) => {
       const pin = best && passing.has(file) ? results.pin(best._source.cid) : null;

@@ -106,9 +106,15 @@ const otherRanges: readonly KeyRange[] = [
   ['embeddings', above(prefixOf('vector')), above('')],
 ];
 
-/** The rows from which a node derives its own search index. */
-export const searchedRanges = (hasFiles: boolean): readonly KeyRange[] =>
-  hasFiles ? [...resultRanges, ...otherRanges] : [rangeOf('pack'), ...otherRanges];
+/**
+ * The rows from which a node derives its own search index. Packs come again at the end, since rows
+ * may move into one while the ranges are read.
+ */
+export const searchedRanges = (hasFiles: boolean): readonly KeyRange[] => [
+  ...(hasFiles ? resultRanges : [rangeOf('pack')]),
+  ...otherRanges,
+  rangeOf('pack'),
+];
 
 /** The key in a row's name, `TYPE KEY`, if it is a result or a pack; else null. */
 export function resultKeyIn(name: string): string | null {

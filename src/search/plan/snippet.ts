@@ -21,7 +21,10 @@ function matchesOf(words: readonly Word[], phrase: Phrase, weight: number): Matc
   const fits = (term: string, word: Word | undefined, isLast: boolean): boolean =>
     isPrefix && isLast ? word?.folded.startsWith(term) === true : word?.term === term;
   const matches: Match[] = [];
-  for (const [at, { start, end, parts }] of words.entries()) {
+  const [first = ''] = terms;
+  for (const [at, word] of words.entries()) {
+    const { start, end, parts } = word;
+    if (parts.length === 0 && !fits(first, word, terms.length === 1)) continue;
     if (terms.every((term, i) => fits(term, words[at + i], i === terms.length - 1)))
       matches.push({ start, end: words[at + terms.length - 1]?.end ?? end, phrase, weight });
     else if (parts.length > 0 && terms.every((term) => parts.includes(term)))
@@ -43,7 +46,9 @@ function bestOf(matches: readonly Match[]): Match | undefined {
 }
 
 export function snippetOf(body: string, query: ParsedQuery): Pick<Hit, 'snippet' | 'marks'> {
-  const text = searchable(body).replace(/\s+/g, ' ').trim();
+  const text = searchable(body)
+    .replace(/\s{2,}|[^\S ]/g, ' ')
+    .trim();
   const words = wordsOf(text);
   const exact = [...query.literals, ...query.required].flatMap(({ clause, pattern }) =>
     clause

@@ -53,18 +53,8 @@ export function fold(text: string): string {
     .replace(/[٠-٩۰-۹]/g, (digit) => String(digit.charCodeAt(0) % 16));
 }
 
-const stemsMax = 50_000;
-const stems = new Map<string, string>();
-
-function termOf(folded: string): string {
-  let stem = stems.get(folded);
-  if (stem === undefined) {
-    stem = /^[a-z]{3,40}$/.test(folded) ? stemmer(folded) : folded;
-    if (stems.size >= stemsMax) stems.clear();
-    stems.set(folded, stem);
-  }
-  return stem;
-}
+const termOf = (folded: string): string =>
+  /^[a-z]{3,40}$/.test(folded) ? stemmer(folded) : folded;
 
 const endingCharactersMax = 12;
 
@@ -88,20 +78,51 @@ const piecesMax = 4;
 /** The form in which text is split, and to which the positions of its words refer. */
 export const searchable = (text: string): string => joinBrokenWords(normalizeText(text));
 
-/** The words of searchable text. Digits are apart from letters, so `v1.2` holds `1.2`. */
+/** The words of a match of `wordPattern`. Digits are apart from letters: `v1.2` holds `1.2`. */
+function wordsOfRun(run: string, index: number): Word[] {
+  const words: Word[] = [];
+  const split = /\d/.test(run) ? (run.match(/\d+|\D+/g) ?? []) : [run];
+  let start = index;
+  for (const piece of split.length > piecesMax ? [run] : split) {
+    const folded = fold(piece);
+    const hasParts = piece !== folded && split.length <= piecesMax && partBreak.test(piece);
+    const parts = hasParts ? piece.split(partBreak).map((part) => termOf(fold(part))) : [];
+    const end = start + piece.length;
+    if (folded !== '') words.push({ term: termOf(folded), folded, start, end, parts });
+    start = end;
+  }
+  return words;
+}
+
+const knownTermsMax = 250_000;
+/** V8 makes a longer substring a view of its text, which the cache would keep alive. */
+const knownCharactersMax = 12;
+const knownTerms = new Map<string, string | null>();
+
+/** The term of a run that is one word without parts, as most are; null for any other. */
+function soleTermOf(run: string): string | null {
+  if (run.length > knownCharactersMax) return null;
+  let term = knownTerms.get(run);
+  if (term === undefined) {
+    const [word] = wordsOfRun(run, 0);
+    const isSole = word?.start === 0 && word.end === run.length && word.parts.length === 0;
+    term = isSole ? word.term : null;
+    if (knownTerms.size >= knownTermsMax) knownTerms.clear();
+    knownTerms.set(run, term);
+  }
+  return term;
+}
+
+/** In ASCII both match the same, and the short one is faster. */
+const patternFor = (text: string): RegExp => (isAscii(text) ? /[a-zA-Z\d]{1,256}/g : wordPattern);
+
+/** The words of searchable text. */
 export function wordsOf(text: string): Word[] {
   const words: Word[] = [];
-  for (const { 0: run, index } of text.matchAll(wordPattern)) {
-    const split = /\d/.test(run) ? (run.match(/\d+|\D+/g) ?? []) : [run];
-    let start = index;
-    for (const piece of split.length > piecesMax ? [run] : split) {
-      const folded = fold(piece);
-      const hasParts = piece !== folded && split.length <= piecesMax && partBreak.test(piece);
-      const parts = hasParts ? piece.split(partBreak).map((part) => termOf(fold(part))) : [];
-      const end = start + piece.length;
-      if (folded !== '') words.push({ term: termOf(folded), folded, start, end, parts });
-      start = end;
-    }
+  for (const { 0: run, index: start } of text.matchAll(patternFor(text))) {
+    const term = soleTermOf(run);
+    if (term === null) words.push(...wordsOfRun(run, start));
+    else words.push({ term, folded: fold(run), start, end: start + run.length, parts: [] });
   }
   return words;
 }
@@ -113,10 +134,19 @@ export interface IndexedTerms {
   readonly parts: string;
 }
 
-export function indexedTermsOf(text: string): IndexedTerms {
-  const words = wordsOf(searchable(text));
-  return {
-    words: words.map(({ term }) => term).join(' '),
-    parts: words.flatMap(({ parts }) => parts).join(' '),
-  };
+/** The terms of `wordsOf`, without the cost of an object for each word. */
+export function indexedTermsOf(original: string): IndexedTerms {
+  const text = searchable(original);
+  const words: string[] = [];
+  const parts: string[] = [];
+  for (const run of text.match(patternFor(text)) ?? []) {
+    const term = soleTermOf(run);
+    if (term !== null) words.push(term);
+    else
+      for (const word of wordsOfRun(run, 0)) {
+        words.push(word.term);
+        parts.push(...word.parts);
+      }
+  }
+  return { words: words.join(' '), parts: parts.join(' ') };
 }

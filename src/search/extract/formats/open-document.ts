@@ -1,5 +1,5 @@
 /** Reads OpenDocument texts, spreadsheets and presentations (odt, ods, odp). */
-import { addCollapsed, addLine, type TextSink, unreadable } from '../text-sink.ts';
+import { addCollapsed, addLine, createTextSink, type TextSink, unreadable } from '../text-sink.ts';
 import { type MarkupHandler, namesOf } from './markup.ts';
 import type { ZipParts } from './zip-parts.ts';
 
@@ -8,6 +8,7 @@ const paragraphs = namesOf('p h title desc');
 const skipped = namesOf(
   'tracked-changes note-citation ruby-text binary-data page-number page-count',
 );
+const asides = namesOf('note annotation');
 const spaces = namesOf('s tab line-break');
 
 function textHandler(sink: TextSink): MarkupHandler {
@@ -54,6 +55,28 @@ function textHandler(sink: TextSink): MarkupHandler {
   };
 }
 
+/** Notes and comments stand in the middle of a sentence, or even of a word, so they go apart. */
+function partHandler(sink: TextSink, notes: TextSink): MarkupHandler {
+  const ofBody = textHandler(sink);
+  const ofNotes = textHandler({ ...notes, link: sink.link });
+  let noteDepth = 0;
+  let isDeleted = false;
+  const current = (): MarkupHandler => (noteDepth > 0 && !isDeleted ? ofNotes : ofBody);
+  return {
+    open: (name, attributes) => {
+      if (asides.has(name)) noteDepth += 1;
+      if (name === 'tracked-changes') isDeleted = true;
+      current().open?.(name, attributes);
+    },
+    close: (name) => {
+      current().close?.(name);
+      if (asides.has(name)) noteDepth = Math.max(0, noteDepth - 1);
+      if (name === 'tracked-changes') isDeleted = false;
+    },
+    text: (text) => current().text?.(text),
+  };
+}
+
 export async function readOpenDocument(
   parts: ZipParts,
   hasPages: boolean,
@@ -65,6 +88,9 @@ export async function readOpenDocument(
   // Embedded objects, such as charts, have content of their own. The styles of a text hold its
   // headers and footers, and those of other documents only placeholders.
   const embedded = parts.names.filter((name) => name.endsWith('/content.xml'));
+  const notes = createTextSink();
   for (const name of ['content.xml', ...embedded, ...(hasPages ? ['styles.xml'] : [])])
-    await parts.read(name, textHandler(sink));
+    await parts.read(name, partHandler(sink, notes));
+  sink.separate('\n\n');
+  sink.add(notes.text());
 }

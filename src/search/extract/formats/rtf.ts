@@ -1,13 +1,13 @@
 /** Reads the text of RTF, in the code page of each font, with its notes, headers and links. */
 import { isUtf8 } from 'node:buffer';
 import { charsetOf, decodeAs } from '../decode-text.ts';
-import { type Separator, type TextSink, unreadable } from '../text-sink.ts';
+import { createTextSink, type Separator, type TextSink, unreadable } from '../text-sink.ts';
 import { namesOf } from './markup.ts';
 
 interface Group {
   isHidden: boolean;
   isFieldCode: boolean;
-  /** A note or a text box, which stands in the middle of other text. */
+  /** A note or a text box, which stands in the middle of other text and so goes after it. */
   isAside: boolean;
   font: number | null;
   /** Each Unicode escape is followed by this many characters for older readers. */
@@ -93,9 +93,12 @@ export function readRtf(bytes: Uint8Array, sink: TextSink): void {
   let undecoded = '';
   let fieldCode = '';
 
+  const notes = createTextSink();
+  const current = (): TextSink => (group.isAside ? notes : sink);
+
   function add(text: string): void {
     if (group.isFieldCode) fieldCode += text;
-    else if (!group.isHidden) sink.add(text);
+    else if (!group.isHidden) current().add(text);
   }
 
   function flush(): void {
@@ -114,7 +117,6 @@ export function readRtf(bytes: Uint8Array, sink: TextSink): void {
   function endGroup(): void {
     const ended = group;
     group = outer.pop() ?? group;
-    if (ended.isAside) sink.separate(' ');
     if (!ended.isFieldCode || group.isFieldCode) return;
     const target = /HYPERLINK\s+"([^"]+)"/.exec(fieldCode)?.[1];
     if (target !== undefined) sink.link(target);
@@ -124,7 +126,7 @@ export function readRtf(bytes: Uint8Array, sink: TextSink): void {
   function obey(word: string, number: number): void {
     if (asides.has(word)) {
       group.isAside = true;
-      sink.separate(' ');
+      notes.separate('\n');
     } else if (isOptional || (hiddenGroups.has(word) && number !== 0)) group.isHidden = true;
     isOptional = word === '*';
     if (word === 'fldinst') group.isFieldCode = true;
@@ -140,7 +142,7 @@ export function readRtf(bytes: Uint8Array, sink: TextSink): void {
       add(String.fromCharCode(number));
       toSkip = group.fallbacks;
     } else if (!group.isHidden) {
-      sink.separate(separators.get(word) ?? '');
+      current().separate(separators.get(word) ?? '');
       add(characters.get(word) ?? '');
     }
   }
@@ -157,8 +159,10 @@ export function readRtf(bytes: Uint8Array, sink: TextSink): void {
       else if (all !== '{') obey(word ?? symbol ?? '', Number(number));
       else if (outer.push(group) > groupsMax)
         throw unreadable(`it has over ${groupsMax} open groups`);
-      else group = { ...group, isAside: false };
+      else group = { ...group };
     }
   }
   flush();
+  sink.separate('\n\n');
+  sink.add(notes.text());
 }

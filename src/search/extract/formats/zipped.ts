@@ -17,7 +17,9 @@ const officeReaders = {
 function checkIsZip(bytes: Uint8Array): void {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   if (buffer.toString('hex', 0, 4) !== 'd0cf11e0') return;
-  if (buffer.includes('EncryptedPackage', 0, 'utf16le')) throw unreadable('it is encrypted');
+  // Node's search for a UTF-16 string never returns if the buffer begins at an odd address.
+  if (buffer.includes(Buffer.from('EncryptedPackage', 'utf16le')))
+    throw unreadable('it is encrypted');
   throw unreadable('it is in the format of Office 97 to 2003');
 }
 

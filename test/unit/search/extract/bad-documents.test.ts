@@ -68,6 +68,14 @@ test.each([
   expect(await read('', docx('fine'))).toMatchObject({ error: null, sections: ['fine'] });
 });
 
+test('an encrypted document is recognized wherever its bytes lie in a message', async () => {
+  // The extraction process gets them at an offset that depends on their length.
+  for (const bytes of [0, 1000, 20_000]) {
+    const { error } = await read('locked.docx', Buffer.concat([compound, Buffer.alloc(bytes)]));
+    expect(error).toMatch(/it is encrypted/);
+  }
+});
+
 test.each([
   ['empty.docx', Buffer.alloc(0), 'the file is empty'],
   ['blank.docx', docx(' '), 'the file holds no text'],

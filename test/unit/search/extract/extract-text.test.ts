@@ -86,6 +86,7 @@ test.each([
     'Subject: Hi From: a@example.org The body',
   ],
   ['a.rtf', '{\\rtf1\\ansi Köln 東京}', 'Köln 東京'],
+  ['a.rtf', '{\\rtf1 the grey{\\footnote {\\i a} note} heron}', 'the grey heron a note'],
   [
     'a.rtf',
     "{\\rtf1{\\fonttbl{\\f1\\fcharset204 Arial;}}\\f1 \\'ec\\'e8\\'f0 \\u26481?}",
@@ -100,6 +101,8 @@ test.each([
   expect((await read(name, content)).text).toBe(text);
 });
 
+const italian = 'Perché la città è così bella? Più caffè, però già lunedì.';
+
 test.each([
   [
     'windows-1250',
@@ -107,6 +110,7 @@ test.each([
     'Zażółć gęślą jaźń',
   ],
   ['koi8-r', 'f0d2c9d7c5d42c20cbc1cb20c4c5ccc13f', 'Привет, как дела'],
+  ['windows-1252', Buffer.from(italian, 'latin1').toString('hex'), italian],
   ['windows-1252', '50726569733a203520a3', 'Preis: 5 £'],
 ])('%s is detected', async (_, hex, text) => {
   expect((await read('a.txt', Buffer.from(hex, 'hex'))).text).toContain(text);

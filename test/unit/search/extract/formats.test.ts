@@ -19,6 +19,7 @@ test.each([
   ...['docx', 'odt', 'odp', 'rtf'].map((type) => [`libreoffice.${type}`, report] as const),
   ...['xlsx', 'ods'].map((type) => [`libreoffice.${type}`, table] as const),
   ...['pptx', 'epub'].map((type) => [`pandoc.${type}`, report] as const),
+  ['libreoffice-comment.odt', ['splitrun tabbed', 'commentword']] as const,
   ['py.mbox', ['Prüfbericht', 'Grüße vom albatross', ...report]] as const,
 ])('%s gives its text, with and without its name', async (file, passages) => {
   const bytes = readFileSync(join(folder, file));

@@ -166,7 +166,8 @@ test('results go into packs, which no count of pins includes, and go with their 
   await expectWhole();
   expect(await inLog()).toBe(0);
   const holders = ['a', 'b'].map(
-    (peer) => ({ peer, zone: '', copies: 'verified', keepsSlot: true, takesCopies: true }) as const,
+    (peer) =>
+      ({ peer, name: peer, tags: {}, zone: '', copies: 'verified', takesCopies: true }) as const,
   );
   const { pack } = await reader.counts();
   expect(pack).toBeGreaterThan(4);

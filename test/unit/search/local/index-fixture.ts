@@ -51,6 +51,13 @@ export function setUp(native: typeof usearch | null = usearch, hasFiles = true) 
       apply(commands);
       await sync(catalog.changedRows());
     },
+    /** Applies `later` after the index was told of `commands`, and before it reads them. */
+    writeAhead: async (commands: SimpleCommand[], later: SimpleCommand[]) => {
+      apply(commands);
+      const changed = catalog.changedRows();
+      apply(later);
+      await sync(changed);
+    },
     restart: async (meanwhile = () => {}) => {
       index.db.close();
       meanwhile();

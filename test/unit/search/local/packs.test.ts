@@ -65,6 +65,24 @@ test.each(['running', 'stopped'])(
   },
 );
 
+test('rows that move into a pack before the index has read them are found at once', async () => {
+  const { writeAhead, packs, contents } = open();
+  const move = [...(await packs.packed(rows)), ...removalsOf(rows)];
+  await writeAhead([named(cid, 'arctic'), ...rows], move);
+  expect(await contents()).toEqual(all);
+});
+
+test('rows that move into a pack while the index is rebuilt are found at once', async () => {
+  const { apply, restart, packs, contents } = open();
+  const move = [...(await packs.packed(rows)), ...removalsOf(rows)];
+  apply([named(cid, 'arctic'), ...rows]);
+  // It reads the first range, that of the packs, before it yields.
+  const rebuilding = restart();
+  apply(move);
+  await rebuilding;
+  expect(await contents()).toEqual(all);
+});
+
 test('rows in the log replace a pack that was removed while the index was stopped', async () => {
   const { write, apply, restart, packs, contents } = open();
   const packed = await packs.packed(rows);

@@ -147,3 +147,26 @@ test('the graph: directions, types, cycles, limits and shortest paths', async ()
   await write(put('a b x', { no: 'edge' }));
   expect([ids('a'), totals().graph]).toEqual([['a0', 'e1'], { nodes: 9, edges: 7 }]);
 });
+
+test('a frequent word of a query finds its files whenever they belong among the hits', async () => {
+  const { write, files } = setUp();
+  const bodies = {
+    seals: Array(2001).fill('seal x'),
+    otters: Array(1800).fill('otter x'),
+    others: Array(1500).fill('x x'),
+    dense: ['seal seal seal seal seal'],
+    rare: ['walrus seal'],
+  };
+  await write(
+    named(cid, 'arctic'),
+    ...Object.values(bodies).flatMap((texts, at) => file(cid, at, `${at}`, 'text/plain', ...texts)),
+  );
+  const found = async (words: string, limit: number) =>
+    (await files(words, { mode: 'text', limit })).hits.map(
+      ({ path }) => Object.keys(bodies)[Number(path)],
+    );
+  expect(await found('walrus seal', 1)).toEqual(['rare']);
+  expect(await found('walrus seal', 3)).toEqual(['rare', 'dense', 'seals']);
+  expect(await found('otter seal', 1)).toEqual(['dense']);
+  expect(await found('narwhal seal', 1)).toEqual(['dense']);
+});

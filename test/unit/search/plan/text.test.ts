@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { chunksOf, cut, estimateTokens } from '../../../../src/search/plan/chunks.ts';
 import { linkTarget } from '../../../../src/search/plan/links.ts';
+import { indexedTermsOf, searchable, wordsOf } from '../../../../src/search/plan/words.ts';
 
 test('pieces keep every word, fit the limit and never split a character', () => {
   fc.assert(
@@ -28,6 +29,22 @@ test('chunks of dense text keep all of it, within the limit of tokens', () => {
     expect(estimateTokens(chunk.text)).toBeLessThanOrEqual(256);
     expect(text.startsWith(chunk.text, chunk.start)).toBe(true);
   }
+});
+
+test('a text is indexed with the terms that a query finds in it', () => {
+  const ascii = ['a', 'B', 'Cats', 'running', '7', '_', ' ', '-\n', 'x'.repeat(200)];
+  const others = ['é', '東', 'ก็', '½', '\u00ad', '\u0640', '\u0301', '٣'];
+  const textOf = (units: string[]) => fc.string({ unit: fc.constantFrom(...units), maxLength: 30 });
+  fc.assert(
+    fc.property(fc.oneof(textOf(ascii), textOf([...ascii, ...others])), (text) => {
+      const words = wordsOf(searchable(text));
+      expect(indexedTermsOf(text)).toEqual({
+        words: words.map(({ term }) => term).join(' '),
+        parts: words.flatMap(({ parts }) => parts).join(' '),
+      });
+    }),
+    { numRuns: 500 },
+  );
 });
 
 const v0 = 'QmbWqxBEKC3P8tqsKc98xmWNzrzDtRLMiMPL8wBuTGsMnR';
