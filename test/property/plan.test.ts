@@ -123,11 +123,7 @@ test('a node that returns within the grace moves nothing, one gone for good move
     expect(world.plan().actions.filter(isChange)).toEqual([]);
     node.up = false;
     for (let round = 0; round < graceRounds; round++) world.tick();
-    const short = world
-      .pins()
-      .filter(
-        ({ allocation: { peers }, min }) => peers.includes(node.peer) && peers.length === min,
-      );
+    const short = world.pins().filter(({ allocation }) => allocation.peers.includes(node.peer));
     const planned = world.plan();
     const moves = planned.actions.filter(isChange);
     expect(moves.length + planned.repairsDeferred, `seed ${seed}`).toBe(short.length);
@@ -242,7 +238,6 @@ describe('one pin against a dumb second opinion', () => {
     );
     return {
       standing: peers.filter((peer) => !lost(peer)).length,
-      places: peers.filter((peer) => stores(peer) && !node.get(peer)?.draining).length,
       proved: peers.filter(proved),
       eligible: eligible.map(({ peer }) => peer),
       steady: eligible.filter(({ flapping }) => !flapping).length,
@@ -276,7 +271,7 @@ describe('one pin against a dumb second opinion', () => {
           ? pin.max
           : said.standing < pin.min
             ? pin.min - said.standing
-            : Math.max(0, pin.max - said.places);
+            : Math.max(0, pin.max - said.standing);
       // Those that come and go are taken as far as the minimum needs them.
       const steady = Math.min(short, said.steady);
       const needed = Math.max(0, pin.min - said.standing - steady);

@@ -5,13 +5,16 @@
  */
 import type { CidText, LogIndex, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
+import { type Move, moveReason } from './moves.ts';
 
 export type ExclusionCode =
   | 'role' // leechers and witnesses hold no copies
+  | 'rule' // it does not match the pin's rule
   | 'suspect'
   | 'failed'
   | 'draining'
   | 'flapping' // chosen only if the minimum cannot be reached otherwise
+  | 'nearly-full' // likewise
   | 'not-vouching' // a copy there would not count; chosen only for a new pin's minimum
   | 'no-room'
   | 'holds-already'
@@ -56,9 +59,11 @@ export type Action =
       readonly peers: readonly PeerId[];
       readonly added: readonly PeerId[];
       readonly bytes: number;
+      /** The added copy takes the place of another. */
+      readonly move?: Move;
       readonly expectedVersion: LogIndex;
       readonly reason: {
-        readonly code: 'below-min' | 'below-max' | 'zone';
+        readonly code: 'below-min' | 'below-max' | 'rule' | 'zone' | 'rebalance';
         readonly standing: number;
         readonly wanted: number;
         readonly lost: readonly LostCopy[];
@@ -73,8 +78,8 @@ export type Action =
       readonly reliesOn: readonly PeerId[];
       readonly expectedVersion: LogIndex;
       readonly reason: {
-        /** `zone-failed`: a copy that was added for its zone is removed because it cannot fetch. */
-        readonly code: 'above-max' | 'zone-failed';
+        /** `-failed`: a copy that was added for that reason is removed, as it cannot be fetched. */
+        readonly code: 'above-max' | 'rule' | 'moved' | 'move-failed' | 'zone-failed';
         readonly max: number;
       };
     }
@@ -124,7 +129,7 @@ export function commandOf(action: Action, term: Term): SimpleCommand | null {
         expectedVersion: action.expectedVersion,
         reliesOn: 'reliesOn' in action ? [...action.reliesOn] : [],
         term,
-        reason: action.reason.code,
+        reason: 'move' in action && action.move ? moveReason(action.move) : action.reason.code,
       };
     case 'expire':
       return {

@@ -8,23 +8,29 @@ import type { CidText, PeerId, Term } from '../../base/brand.ts';
 import type { Copies } from '../../catalog/pin-request.ts';
 import type { CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { Taker } from '../../wire/node-message.ts';
-import { chooseByScore } from './placement.ts';
+import { matches, type Tagged } from '../../wire/pin-rule.ts';
+import { bytesOn, chooseByScore, type PlacementRequest } from './placement.ts';
 
-export interface FirstCopies extends Copies {
+export interface FirstCopies extends Copies, Pick<PlacementRequest, 'on' | 'predecessor'> {
   /** Stands in for the CID, which is unknown while a stream is being copied. */
   readonly seed: string;
   readonly bytes: number;
-  /** Nodes that have the content or have made room for it. They are taken first. */
+  /** Nodes that have the content or have made room for it. */
   readonly holders: readonly PeerId[];
 }
 
 /** Up to `max` nodes, or none if fewer than `min` have room. The leader then finds out why. */
-export function firstPeersOf(takers: readonly Taker[], wanted: FirstCopies): PeerId[] {
-  const strays = new Set(wanted.holders);
+export function firstPeersOf(takers: readonly (Taker & Tagged)[], wanted: FirstCopies): PeerId[] {
+  const request = { ...wanted, strays: new Set(wanted.holders) };
   const fitting = takers.filter(
-    ({ peer, bytesFree }) => strays.has(peer) || bytesFree >= wanted.bytes,
+    (taker) => matches(wanted.on, taker) && taker.bytesFree >= bytesOn(taker.peer, request),
   );
-  const peers = chooseByScore(fitting, { cid: wanted.seed, count: wanted.max, strays, zones: [] });
+  const peers = chooseByScore(fitting, {
+    ...request,
+    cid: wanted.seed,
+    count: wanted.max,
+    zones: [],
+  });
   return peers.length >= wanted.min ? peers : [];
 }
 

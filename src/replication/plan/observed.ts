@@ -5,6 +5,7 @@
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { Role } from '../../wire/member.ts';
 import type { CopyStatus } from '../../wire/node-message.ts';
+import type { Tagged } from '../../wire/pin-rule.ts';
 
 /** Why nothing is known about a node's unlisted copies. */
 export type NodeCause =
@@ -59,7 +60,7 @@ export interface NodeEvidence {
   readonly checks: ReadonlyMap<CidText, Check>;
 }
 
-export interface NodeView extends NodeEvidence {
+export interface NodeView extends NodeEvidence, Tagged {
   readonly role: Role;
   readonly zone: string;
   readonly state: 'alive' | 'suspect' | 'failed';
@@ -72,6 +73,7 @@ export interface NodeView extends NodeEvidence {
   readonly flapping: boolean;
   /** As the node reports it; `unknown` before its first report. */
   readonly health: 'healthy' | 'degraded' | 'unhealthy' | 'unknown';
+  readonly bytesStored: number;
   /** Bytes that it may still store, after its reserve; null if not reported. */
   readonly bytesFree: number | null;
   /** Bytes of copies promised to it that it doesn't hold yet. */
@@ -84,6 +86,12 @@ export interface Moment {
   /** A copy that has been unknown or failing for this long is replaced. */
   readonly graceMs: Ms;
 }
+
+const nearlyFullShare = 0.95;
+
+/** Whether its blocks take nearly all the room that it has for them. */
+export const isNearlyFull = (node: Pick<NodeView, 'bytesStored' | 'bytesFree'>): boolean =>
+  node.bytesStored > nearlyFullShare * (node.bytesStored + (node.bytesFree ?? Infinity));
 
 /** Whether nodes of this role hold copies. */
 export const isStoring = (role: Role): boolean => role === 'master' || role === 'worker';

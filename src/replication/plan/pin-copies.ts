@@ -9,6 +9,7 @@
 import type { PeerId } from '../../base/brand.ts';
 import type { Holder, ReplicationState } from '../../catalog/placements.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
+import { type Fit, fitOf, fits } from '../../wire/pin-rule.ts';
 import type { LostCode, LostCopy } from './action.ts';
 import {
   type CopyState,
@@ -26,6 +27,8 @@ export interface Copy {
   readonly node: NodeView | null;
   readonly state: CopyState;
   readonly worth: 'verified' | 'promised' | 'lost';
+  /** How its node suits the pin's rule. */
+  readonly fit: Fit;
 }
 
 export interface PinCopies {
@@ -62,10 +65,6 @@ export function replicationStateOf({ pin, verified, checking }: PinCopies): Repl
 
 export const isFailing = (state: CopyState): boolean =>
   state.type === 'incomplete' && ['failed', 'unavailable'].includes(state.status.state);
-
-/** Whether the slot of such a copy is refilled immediately. */
-export const freesSlot = (code: LostCode): boolean =>
-  code === 'not-a-member' || code === 'role' || code === 'draining';
 
 function lostCodeOf(cause: UnknownCause): LostCode {
   if (cause === 'silent' || cause === 'not-reported') return 'gone';
@@ -115,10 +114,11 @@ export function pinCopiesOf(pin: PinRecord, cluster: Cluster): PinCopies {
       node === null ? { type: 'absent', cause: null } : copyStateOf(pin, node, cluster);
     const failed = hasFailedForGood(state, pin, cluster) ? 'copy-failed' : null;
     const code = nodeLostCode(node, state) ?? failed;
+    const fit = node === null ? fits.matching : fitOf(pin.on, node);
     if (code === null)
-      return { peer, node, state, worth: isVerified(state) ? 'verified' : 'promised' };
+      return { peer, node, state, fit, worth: isVerified(state) ? 'verified' : 'promised' };
     lost.push({ peer, code, goneForMs: node?.goneForMs ?? null });
-    return { peer, node, state, worth: 'lost' };
+    return { peer, node, state, fit, worth: 'lost' };
   });
   const surplus: NodeView[] = [];
   for (const node of cluster.nodes.values())
@@ -148,9 +148,10 @@ export function holderOf(node: NodeView, moment: Moment): Holder {
   const copies = isVerified(state) ? 'verified' : unverified;
   return {
     peer: node.peer,
+    name: node.name,
+    tags: node.tags,
     zone: node.zone,
     copies: lost === null ? copies : 'lost',
-    keepsSlot: lost === null || !freesSlot(lost),
     takesCopies: lost === null && node.state === 'alive' && node.bytesFree !== 0,
   };
 }

@@ -1,15 +1,17 @@
 /**
  * Chooses the nodes for new copies by weighted rendezvous hashing (Thaler and Ravishankar 1998;
- * weights as in Schindelhauer and Schomaker 2005). Each node's score for a CID is independent of
- * other nodes, so a node that joins or leaves moves only the copies that it wins or held. Copies
- * are spread over zones first, and scores decide within a zone. Every excluded node gets a reason
- * code.
+ * weights as in Schindelhauer and Schomaker 2005). Nodes that a rule names come first, then those
+ * that have some or all of the blocks. The others are spread over zones, and scores decide within a
+ * zone. Every excluded node gets a reason code.
  */
 import { hash } from 'node:crypto';
 import type { CidText, PeerId } from '../../base/brand.ts';
+import type { Predecessor } from '../../catalog/query-fleet.ts';
+import { fitOf, fits, matches, type Rule, type Tagged } from '../../wire/pin-rule.ts';
 import type { Exclusion } from './action.ts';
-import { restingStateOf } from './copy-state.ts';
-import { isStoring, type Moment, type NodeView } from './observed.ts';
+import { causeOf, restingStateOf } from './copy-state.ts';
+import { isNearlyFull, isStoring, type Moment, type NodeView } from './observed.ts';
+import { type Cluster, isFailing, type PinCopies } from './pin-copies.ts';
 
 /** What the choice among eligible nodes depends on. */
 type Weighted = Pick<NodeView, 'peer' | 'zone' | 'health' | 'bytesFree'>;
@@ -20,24 +22,12 @@ function draw(cid: CidText, peer: PeerId): number {
   return (bytes.readUIntBE(0, 6) + 0.5) / 2 ** 48;
 }
 
-const gibibyte = 2 ** 30;
-const classMax = 5;
-
 /** A node's share of new copies by health; a node without a report counts as healthy. */
 const healthShare = { healthy: 1, unknown: 1, degraded: 1 / 2, unhealthy: 1 / 16 } as const;
 
-/**
- * A weight of 1, 2, 4 .. 32 that doubles with every fourfold free space from 4 GiB on, and is
- * reduced for poor health. The coarse steps keep it stable.
- */
+/** The free space, so that disks of all sizes fill at the same pace; less for poor health. */
 export function weightOf(node: Weighted): number {
-  return freeSpaceOf(node) * healthShare[node.health];
-}
-
-function freeSpaceOf(node: Weighted): number {
-  if (node.bytesFree === null) return 1;
-  const fourfolds = Math.floor(Math.log2(Math.max(1, node.bytesFree / gibibyte)) / 2);
-  return 2 ** Math.min(classMax, fourfolds);
+  return Math.max(1, node.bytesFree ?? 1) * healthShare[node.health];
 }
 
 /** A higher score wins the CID. Over many CIDs, wins are proportional to the weight. */
@@ -47,9 +37,12 @@ export function scoreOf(cid: CidText, node: Weighted): number {
 
 export interface PlacementRequest {
   readonly cid: CidText;
+  readonly on?: Rule | undefined;
   readonly bytes: number;
+  /** The holders of the pin that this one replaces, which probably have most of its blocks. */
+  readonly predecessor?: Pick<Predecessor, 'peers' | 'bytes'> | null | undefined;
   readonly count: number;
-  /** How many of them the minimum requires; flapping nodes are acceptable for these. */
+  /** How many of them the minimum requires; flapping and nearly full nodes will do for these. */
   readonly needed: number;
   readonly nodes: readonly NodeView[];
   readonly moment: Moment;
@@ -57,12 +50,37 @@ export interface PlacementRequest {
   readonly holders: ReadonlySet<PeerId>;
   /** Holders whose copy is failing; they get their own exclusion code. */
   readonly failing: ReadonlySet<PeerId>;
-  /** Hold the blocks without being allocated: taken first, nothing has to be copied. */
+  /** Hold the blocks without being allocated, so nothing has to be copied. */
   readonly strays: ReadonlySet<PeerId>;
   /** The zones of the counted copies. */
   readonly zones: readonly string[];
   /** Bytes given to a peer earlier in this round. */
   readonly bytesPlanned: ReadonlyMap<PeerId, number>;
+}
+
+/** The part of a request that follows from the pin's copies. */
+export function requestOf({ pin, copies, counted, strays }: PinCopies, cluster: Cluster) {
+  const failing = copies.filter(({ state }) => isFailing(state) || causeOf(state) === 'doubted');
+  const within = copies.filter(({ worth, fit }) => worth !== 'lost' && fit !== fits.outside);
+  return {
+    cid: pin.cid,
+    on: pin.on,
+    needed: pin.min - counted.length,
+    moment: cluster,
+    holders: new Set(pin.allocation.peers),
+    failing: new Set(failing.map(({ peer }) => peer)),
+    strays: new Set(strays),
+    zones: within.map(({ node }) => node?.zone ?? ''),
+  } satisfies Partial<PlacementRequest>;
+}
+
+/** The room that a copy needs on this peer. Blocks that it has already count once. */
+export function bytesOn(
+  peer: PeerId,
+  { bytes, strays, predecessor }: Pick<PlacementRequest, 'bytes' | 'strays' | 'predecessor'>,
+): number {
+  if (strays.has(peer)) return 0;
+  return predecessor?.peers.includes(peer) ? Math.max(0, bytes - (predecessor.bytes ?? 0)) : bytes;
 }
 
 export interface Placement {
@@ -77,19 +95,22 @@ function exclusionOf(request: Eligibility, node: NodeView): Exclusion | null {
   if (!isStoring(node.role)) return { peer, code: 'role' };
   if (request.failing.has(peer)) return { peer, code: 'copy-failed' };
   if (request.holders.has(peer)) return { peer, code: 'holds-already' };
+  if (!matches(request.on, node)) return { peer, code: 'rule' };
   if (node.state !== 'alive') return { peer, code: node.state };
   if (node.draining) return { peer, code: 'draining' };
   if (node.bytesFree !== null && !request.strays.has(peer)) {
-    const bytesNeeded = request.bytes;
+    const bytesNeeded = bytesOn(peer, request);
     const bytesFree = node.bytesFree - node.bytesQueued - (request.bytesPlanned.get(peer) ?? 0);
-    if (bytesFree < bytesNeeded) return { peer, code: 'no-room', bytesFree, bytesNeeded };
+    if (bytesFree < bytesNeeded || node.bytesFree === 0)
+      return { peer, code: 'no-room', bytesFree, bytesNeeded };
   }
   // Checked last: a node that is excluded only for one of these may be the last resort.
   const isOverdue = restingStateOf(node.claim, request.moment).type === 'absent';
   // Allocating a stray copy ends an exception, which may be what keeps its node from vouching.
   if ((isOverdue && !request.strays.has(peer)) || isStoreDown(node))
     return { peer, code: 'not-vouching' };
-  return node.flapping ? { peer, code: 'flapping' } : null;
+  if (node.flapping) return { peer, code: 'flapping' };
+  return isNearlyFull(node) ? { peer, code: 'nearly-full' } : null;
 }
 
 const isStoreDown = ({ claim }: NodeView): boolean =>
@@ -101,7 +122,7 @@ const isStoreDown = ({ claim }: NodeView): boolean =>
  */
 function isLastResort(request: PlacementRequest, node: NodeView, { code }: Exclusion): boolean {
   if (code === 'not-vouching') return request.holders.size === 0 && !isStoreDown(node);
-  return code === 'flapping';
+  return code === 'flapping' || code === 'nearly-full';
 }
 
 /** Whether any node could take a copy; cheaper than placing one. */
@@ -119,10 +140,19 @@ export function takesCopies(node: NodeView, moment: Moment): boolean {
   return exclusionOf({ ...request, bytesPlanned: new Map() }, node) === null;
 }
 
-/** Up to `count` of these nodes: strays first, then by the emptiest zone, then by score. */
+/** Why each node that would not get the pin's next copy is left out. */
+export function exclusionsOf(states: PinCopies, cluster: Cluster, bytes: number): Exclusion[] {
+  const nodes = [...cluster.nodes.values()];
+  const request = { ...requestOf(states, cluster), bytes, nodes, bytesPlanned: new Map() };
+  return [...placeCopies({ ...request, count: 1 }).excluded];
+}
+
+type Choice = Pick<PlacementRequest, 'cid' | 'count' | 'strays' | 'zones' | 'on' | 'predecessor'>;
+
+/** Up to `count` of these nodes: the preferred ones, then by the emptiest zone, then by score. */
 export function chooseByScore(
-  nodes: readonly Weighted[],
-  { cid, count, strays, zones }: Pick<PlacementRequest, 'cid' | 'count' | 'strays' | 'zones'>,
+  nodes: readonly (Weighted & Tagged)[],
+  { cid, count, strays, zones, on, predecessor }: Choice,
 ): PeerId[] {
   const left = nodes
     .map((node) => ({ node, score: scoreOf(cid, node) }))
@@ -131,10 +161,12 @@ export function chooseByScore(
   const inZone = new Map<string, number>();
   const copiesIn = (zone: string): number => inZone.get(zone) ?? 0;
   for (const zone of zones) inZone.set(zone, copiesIn(zone) + 1);
-  const isBetter = (node: Weighted, best: Weighted): boolean =>
-    strays.has(node.peer) === strays.has(best.peer)
-      ? copiesIn(node.zone) < copiesIn(best.zone)
-      : strays.has(node.peer);
+  const rankOf = (node: Weighted & Tagged): number => {
+    if (fitOf(on, node) === fits.named) return 3;
+    return predecessor?.peers.includes(node.peer) ? 2 : Number(strays.has(node.peer));
+  };
+  const isBetter = (node: Weighted & Tagged, best: Weighted & Tagged): boolean =>
+    (rankOf(node) - rankOf(best) || copiesIn(best.zone) - copiesIn(node.zone)) > 0;
   const chosen: PeerId[] = [];
   while (chosen.length < count && left.length > 0) {
     const winner = left.reduce((best, node) => (isBetter(node, best) ? node : best));

@@ -9,24 +9,23 @@
  */
 import type { CidText, Ms, PeerId, Term } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { Predecessor } from '../../catalog/query-fleet.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Action, Shortfall } from './action.ts';
-import { causeOf } from './copy-state.ts';
+import { byUrgency, desiredCopiesOf, type Repair, wantedOf } from './desired-copies.ts';
 import { type Hint, hintsOf } from './hints.ts';
 import type { Moment, NodeView } from './observed.ts';
+import { clusterOf, type PinCopies, pinCopiesOf, replicationStateOf } from './pin-copies.ts';
 import {
-  clusterOf,
-  freesSlot,
-  isFailing,
-  type PinCopies,
-  pinCopiesOf,
-  replicationStateOf,
-} from './pin-copies.ts';
-import { hasCandidate, type PlacementRequest, placeCopies } from './placement.ts';
+  bytesOn,
+  hasCandidate,
+  type PlacementRequest,
+  placeCopies,
+  requestOf,
+} from './placement.ts';
 import { createSample } from './sample.ts';
 import { storedBytesOf } from './stored-size.ts';
 import { planRelease, planTrim } from './trim.ts';
-import { outside, wantsZone } from './zones.ts';
 
 export interface PlanInput extends Moment {
   readonly nodes: readonly NodeView[];
@@ -34,6 +33,8 @@ export interface PlanInput extends Moment {
   readonly term: Term;
   /** The stored bytes of some pins, as their holders have measured them. */
   readonly sizes?: ReadonlyMap<CidText, number>;
+  /** For some new pins, the pin that each replaces. */
+  readonly predecessors?: ReadonlyMap<CidText, Predecessor>;
   /** Pins that a client waits for, and their shorter grace time while they lack copies. */
   readonly awaited?: { readonly cids: ReadonlySet<CidText>; readonly graceMs: Ms };
   /** Wall time, ms, for expiry only. */
@@ -86,22 +87,16 @@ export const planReplication = (
   return round.finish();
 };
 
-interface DesiredCopies {
-  readonly states: PinCopies;
-  readonly code: 'below-min' | 'below-max' | 'zone';
-  readonly count: number;
-  readonly bytes: number;
-}
-
 export function createPlanRound(input: PlanInput): PlanRound {
   const { actionsMax } = input;
   const cluster = clusterOf(input.nodes, input);
   const zoneCount = new Set(input.nodes.map(({ zone }) => zone)).size;
+  const fleet = { nodes: input.nodes, zoneCount, term: input.term };
   const bytesPlanned = new Map<PeerId, number>();
   const actions: Action[] = [];
   const shortfalls: Shortfall[] = [];
   const made = new Map<Action['type'], number>();
-  const repairs: DesiredCopies[] = [];
+  const repairs: Repair[] = [];
   const hints = createSample<Hint>(actionsMax, input.prng);
   const totals: PlanTotals = {
     pins: 0,
@@ -124,34 +119,23 @@ export function createPlanRound(input: PlanInput): PlanRound {
     actions.push(action);
   };
 
-  const request = ({ states, count, bytes, code }: DesiredCopies): PlacementRequest => ({
-    cid: states.pin.cid,
+  const request = ({ states, count, bytes, nodes }: Repair): PlacementRequest => ({
+    ...requestOf(states, cluster),
+    predecessor: input.predecessors?.get(states.pin.cid),
     bytes,
     count,
-    needed: states.pin.min - states.counted.length,
-    nodes: code === 'zone' ? outside(states, input.nodes) : input.nodes,
-    holders: new Set(states.pin.allocation.peers),
-    moment: cluster,
-    failing: new Set(
-      states.copies
-        .filter(({ state }) => isFailing(state) || causeOf(state) === 'doubted')
-        .map(({ peer }) => peer),
-    ),
-    strays: new Set(states.strays),
-    zones: states.counted.map((peer) => cluster.nodes.get(peer)?.zone ?? ''),
+    nodes,
     bytesPlanned,
   });
 
-  const place = (repair: DesiredCopies): readonly PeerId[] => {
-    const { states, count, bytes } = repair;
-    const { chosen, excluded } = placeCopies(request(repair));
-    const isShort = chosen.length < count && repair.code !== 'zone';
-    if (isShort && shortfalls.length < actionsMax)
+  const place = (repair: Repair): readonly PeerId[] => {
+    const { states, count } = repair;
+    const asked = request(repair);
+    const { chosen, excluded } = placeCopies(asked);
+    if (chosen.length < count && isRequired(repair) && shortfalls.length < actionsMax)
       shortfalls.push({ cid: states.pin.cid, wanted: count, found: chosen.length, excluded });
-    for (const peer of chosen) {
-      if (states.strays.includes(peer)) continue;
-      bytesPlanned.set(peer, (bytesPlanned.get(peer) ?? 0) + bytes);
-    }
+    for (const peer of chosen)
+      bytesPlanned.set(peer, (bytesPlanned.get(peer) ?? 0) + bytesOn(peer, asked));
     return chosen;
   };
 
@@ -176,18 +160,21 @@ export function createPlanRound(input: PlanInput): PlanRound {
     const bytes = storedBytesOf(states, input.sizes?.get(pin.cid));
     for (const hint of hintsOf(states)) hints.offer(hint);
     if (pin.allocation.peers.length === 0) {
-      const peers = place({ states, code: 'below-min', count: pin.max, bytes });
+      const count = wantedOf(states, input.nodes);
+      const peers = place({ states, code: 'below-min', count, nodes: input.nodes, bytes });
       if (peers.length > 0) act(allocation(pin, peers));
       return;
     }
-    const repair =
-      desiredCopiesOf(states, bytes) ?? desiredZonesOf(states, bytes, input.term, zoneCount);
-    if (repair !== null && hasCandidate(request(repair))) {
-      repairs.push(repair);
-      if (repairs.length > actionsMax * 4) repairsDeferred += dropLeastUrgent(repairs, actionsMax);
-      return;
+    for (const desired of desiredCopiesOf(states, fleet)) {
+      const repair = { ...desired, bytes };
+      if (hasCandidate(request(repair))) {
+        repairs.push(repair);
+        if (repairs.length > actionsMax * 4)
+          repairsDeferred += dropLeastUrgent(repairs, actionsMax);
+        return;
+      }
+      if (isRequired(repair)) place(repair); // records the shortfall
     }
-    if (repair !== null && repair.code !== 'zone') place(repair); // records the shortfall
     const drop = planTrim(states) ?? planRelease(states);
     if (drop !== null) act(drop);
   };
@@ -224,43 +211,11 @@ export function createPlanRound(input: PlanInput): PlanRound {
   };
 }
 
-/** Copies to add: up to `min` if fewer are counted on; up to `max` if fewer were ever allocated. */
-function desiredCopiesOf(states: PinCopies, bytes: number): DesiredCopies | null {
-  const { pin, counted, lost } = states;
-  if (counted.length < pin.min)
-    return { states, code: 'below-min', count: pin.min - counted.length, bytes };
-  // A member that is only down keeps its slot, so that an outage alone causes no top-up.
-  const freed = lost.filter(({ code }) => freesSlot(code)).length;
-  const slots = pin.allocation.peers.length - freed;
-  if (slots >= pin.max) return null;
-  return { states, code: 'below-max', count: pin.max - slots, bytes };
-}
-
-/** Adds one copy in a zone that has none; a trim then removes one from a shared zone. */
-function desiredZonesOf(
-  states: PinCopies,
-  bytes: number,
-  term: Term,
-  zones: number,
-): DesiredCopies | null {
-  return wantsZone(states, term, zones) ? { states, code: 'zone', count: 1, bytes } : null;
-}
-
-const urgency = { 'below-min': 0, 'below-max': 1, zone: 2 };
-
-/** Repairs before top-ups, fewest copies first, then the small before the large. */
-function byUrgency(a: DesiredCopies, b: DesiredCopies): number {
-  return (
-    urgency[a.code] - urgency[b.code] ||
-    a.states.verified.length - b.states.verified.length ||
-    a.states.counted.length - b.states.counted.length ||
-    a.bytes - b.bytes ||
-    (a.states.pin.cid < b.states.pin.cid ? -1 : 1)
-  );
-}
+/** Whether the pin is short without these copies. Otherwise they only take another's place. */
+const isRequired = ({ code, from }: Repair): boolean => code !== 'zone' && from === undefined;
 
 /** Bounds memory with a million pins: the least urgent repairs wait for another round. */
-function dropLeastUrgent(repairs: DesiredCopies[], actionsMax: number): number {
+function dropLeastUrgent(repairs: Repair[], actionsMax: number): number {
   repairs.sort(byUrgency);
   return repairs.splice(actionsMax).length;
 }
@@ -276,16 +231,19 @@ function allocation(pin: PinRecord, peers: readonly PeerId[]): Action {
 }
 
 function reallocation(
-  repair: DesiredCopies,
+  repair: Repair,
   added: readonly PeerId[],
 ): Extract<Action, { type: 'reallocate' }> {
   const { pin, counted, lost, strays } = repair.states;
+  const { from } = repair;
+  const [to] = added;
   return {
     type: 'reallocate',
     cid: pin.cid,
     peers: [...pin.allocation.peers, ...added],
     added,
     bytes: added.filter((peer) => !strays.includes(peer)).length * repair.bytes,
+    ...(from !== undefined && to !== undefined && { move: { from, to } }),
     expectedVersion: pin.allocation.version,
     reason: { code: repair.code, standing: counted.length, wanted: repair.count, lost },
   };

@@ -4,6 +4,7 @@
  * reason code.
  */
 import type { CidText, PeerId } from '../../base/brand.ts';
+import { plural } from '../../base/words.ts';
 
 export interface SafetyReason {
   readonly code:
@@ -39,6 +40,8 @@ export interface SafetyInput {
   readonly held: readonly HeldPin[] | null;
   /** Further pins that would fall below their minimum. */
   readonly moreAtRisk?: number | undefined;
+  /** Pins whose rules match too few other nodes, so that they can't leave this one. */
+  readonly bound?: number | undefined;
   /** Pins whose other copies are still being re-hashed. */
   readonly unproved?: number | undefined;
   /** Why `held` is null, if the member has said so. */
@@ -80,9 +83,12 @@ export function whyUnsafe(input: SafetyInput): SafetyReason[] {
     const named = risky.slice(0, namedMax).map(({ cid }) => cid);
     if (count > named.length) named.push('...');
     const pins = count === 1 ? '1 pin' : `${count} pins`;
+    const rules = input.bound
+      ? `; the rules of ${plural(input.bound, 'pin')} match too few other nodes`
+      : '';
     reasons.push({
       code: 'pins',
-      detail: `${pins} would fall below the minimum: ${named.join(', ')}`,
+      detail: `${pins} would fall below the minimum: ${named.join(', ')}${rules}`,
     });
   }
   if (count === 0 && input.unproved) {

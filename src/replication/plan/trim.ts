@@ -1,13 +1,16 @@
 /**
- * Chooses the copies to remove when a pin has more than `max`, least valuable first. At least `min`
- * verified copies must remain, and always at least one. The catalog checks this again when it
- * applies the entry.
+ * Chooses the copies to remove: those beyond `max`, least valuable first, and those outside the
+ * pin's rule. At least `min` verified copies must remain, and always at least one. The catalog
+ * checks this again when it applies the entry.
  */
-import type { PeerId } from '../../base/brand.ts';
+import { fits } from '../../wire/pin-rule.ts';
 import type { Action } from './action.ts';
-import type { Copy, PinCopies } from './pin-copies.ts';
+import { type Move, moveOf } from './moves.ts';
+import { type Copy, isFailing, type PinCopies } from './pin-copies.ts';
 import { scoreOf } from './placement.ts';
 import { hasFailedZone, isAwaited, zoneSize } from './zones.ts';
+
+type Trim = Extract<Action, { type: 'trim' }>;
 
 /**
  * Copies outside the allocation (the node that added the content, or one that was trimmed while it
@@ -29,50 +32,81 @@ export function planRelease(states: PinCopies): Extract<Action, { type: 'release
   };
 }
 
-/** Removal order: non-members, failed nodes, other lost copies, promised, verified. */
-function keepRank(copy: Copy): number {
+const isVerified = ({ worth }: Copy): boolean => worth === 'verified';
+
+const isFailedTarget = ({ peer, node, state, worth }: Copy, move: Move | null): boolean =>
+  peer === move?.to && (worth === 'lost' || isFailing(state) || node?.state === 'failed');
+
+/** Removal order: non-members, failed nodes, other lost copies, a move's, promised, verified. */
+function keepRank(copy: Copy, move: Move | null): number {
   if (copy.node === null) return 0;
   if (copy.worth === 'lost') return copy.node.state === 'failed' ? 1 : 2;
-  return copy.worth === 'promised' ? 3 : 4;
+  if (isFailedTarget(copy, move)) return 3;
+  if (copy.peer === move?.from) return 4;
+  return copy.worth === 'promised' ? 5 : 6;
 }
 
-export function planTrim(states: PinCopies): Extract<Action, { type: 'trim' }> | null {
-  const { pin, copies } = states;
-  const excess = copies.length - pin.max;
-  if (excess <= 0) return null;
-  const awaited = copies.filter((copy) => isAwaited(copy, copies));
-  const needed = Math.max(1, pin.min);
+/** Those of `copies` that exceed `max` and may go now. */
+function excessOf({ pin }: PinCopies, copies: readonly Copy[]): Copy[] {
+  const move = moveOf(pin);
+  const awaited = move === null ? copies.filter((copy) => isAwaited(copy, copies)) : [];
   const score = (copy: Copy): number => (copy.node === null ? 0 : scoreOf(pin.cid, copy.node));
   const kept = [...copies];
-  const remove: PeerId[] = [];
-  while (remove.length < excess) {
+  while (kept.length > pin.max) {
     const [worst] = kept
       .filter((copy) => !awaited.includes(copy))
       .sort(
         (a, b) =>
-          keepRank(a) - keepRank(b) ||
+          keepRank(a, move) - keepRank(b, move) ||
+          a.fit - b.fit ||
           // Extra copies in one zone go before a zone's only copy.
           zoneSize(b, kept) - zoneSize(a, kept) ||
           score(a) - score(b) ||
           (a.peer < b.peer ? -1 : 1),
       );
-    // Keep the existing copy until its replacement in another zone has arrived.
-    const isExchange = worst?.worth !== 'lost' && excess - remove.length <= awaited.length;
-    if (worst === undefined || isExchange) break;
-    const verifiedLeft = kept.filter((copy) => copy !== worst && copy.worth === 'verified');
-    if (verifiedLeft.length < needed) break;
-    remove.push(worst.peer);
+    if (worst === undefined) break;
+    const left = kept.filter((copy) => copy !== worst);
+    // Keep the existing copy until its replacement has arrived.
+    const isAwaitedElsewhere =
+      worst.peer === move?.from ? !left.every(isVerified) : kept.length - pin.max <= awaited.length;
+    if (worst.worth !== 'lost' && isAwaitedElsewhere) break;
+    if (left.filter(isVerified).length < Math.max(1, pin.min)) break;
     kept.splice(kept.indexOf(worst), 1);
   }
-  if (remove.length === 0) return null;
-  const isVain = copies.some((copy) => !kept.includes(copy) && hasFailedZone(copy, copies));
+  return copies.filter((copy) => !kept.includes(copy));
+}
+
+/** Copies outside the rule stay until those within it are enough, and none is on its way. */
+function isRuleMet({ pin }: PinCopies, within: readonly Copy[]): boolean {
+  const isComing = ({ worth, state }: Copy): boolean => worth === 'promised' && !isFailing(state);
+  return within.filter(isVerified).length >= Math.max(1, pin.min) && !within.some(isComing);
+}
+
+function codeOf({ pin, copies }: PinCopies, removed: readonly Copy[]): Trim['reason']['code'] {
+  const move = moveOf(pin);
+  const target = removed.find((copy) => isFailedTarget(copy, move));
+  if (target !== undefined) return isFailing(target.state) ? 'move-failed' : 'above-max';
+  if (removed.some(({ peer }) => peer === move?.from)) return 'moved';
+  if (removed.some((copy) => hasFailedZone(copy, copies))) return 'zone-failed';
+  return removed.some(({ fit }) => fit === fits.outside) ? 'rule' : 'above-max';
+}
+
+export function planTrim(states: PinCopies): Trim | null {
+  const { pin, copies } = states;
+  const within = copies.filter(({ fit }) => fit !== fits.outside);
+  const outside = copies.filter(({ fit }) => fit === fits.outside);
+  const removed = within.length > pin.max ? excessOf(states, within) : [];
+  const staying = within.filter((copy) => !removed.includes(copy));
+  if (outside.length > 0 && isRuleMet(states, staying)) removed.push(...outside);
+  if (removed.length === 0) return null;
+  const kept = copies.filter((copy) => !removed.includes(copy));
   return {
     type: 'trim',
     cid: pin.cid,
     peers: kept.map(({ peer }) => peer),
-    remove,
-    reliesOn: kept.filter(({ worth }) => worth === 'verified').map(({ peer }) => peer),
+    remove: removed.map(({ peer }) => peer),
+    reliesOn: kept.filter(isVerified).map(({ peer }) => peer),
     expectedVersion: pin.allocation.version,
-    reason: { code: isVain ? 'zone-failed' : 'above-max', max: pin.max },
+    reason: { code: codeOf(states, removed), max: pin.max },
   };
 }

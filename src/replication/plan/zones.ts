@@ -3,6 +3,7 @@
  * The planner first adds a copy in an empty zone, then trims one from a shared zone.
  */
 import type { Term } from '../../base/brand.ts';
+import { fits } from '../../wire/pin-rule.ts';
 import type { NodeView } from './observed.ts';
 import { type Copy, isFailing, type PinCopies } from './pin-copies.ts';
 
@@ -21,9 +22,10 @@ export function wantsZone(
   zones: number,
 ): boolean {
   if (verified.length !== pin.max || copies.length !== pin.max) return false;
+  if (!copies.some((copy) => copy.fit !== fits.named && zoneSize(copy, copies) > 1)) return false;
   const taken = new Set(copies.map(({ node }) => node?.zone)).size;
   const { reason, term: since } = pin.allocation;
-  return taken < Math.min(copies.length, zones) && !(reason === 'zone-failed' && since === term);
+  return taken < zones && !(reason === 'zone-failed' && since === term);
 }
 
 /** Nodes in zones that have no copy. */

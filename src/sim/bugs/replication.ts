@@ -1,5 +1,6 @@
 /** Planted bugs of replication: one for each rule on deleting copies and on vouching for them. */
 import type { PlantedBug } from './bugs.ts';
+import { moveBugs } from './moves.ts';
 
 const deletionBugs: readonly PlantedBug[] = [
   {
@@ -281,9 +282,8 @@ const vouchingBugs: readonly PlantedBug[] = [
   },
 ];
 
-export const replicationBugs: readonly PlantedBug[] = [...deletionBugs, ...vouchingBugs].map(
-  (bug) => ({
-    ...bug,
-    isReplication: true,
-  }),
-);
+export const replicationBugs: readonly PlantedBug[] = [
+  ...deletionBugs,
+  ...vouchingBugs,
+  ...moveBugs,
+].map((bug) => ({ ...bug, isReplication: true }));

@@ -1,11 +1,12 @@
 /**
  * Checks that replication has come to rest after the faults: every pin whose content still exists
- * has its minimum of whole copies as far as there are nodes for them, no needless copy is left, and
- * the leader's counts are exactly true.
+ * has its maximum of whole copies as far as its rule has nodes for them, no needless copy is left,
+ * and the leader's counts are exactly true.
  */
 import type { CidText } from '../../base/brand.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
+import { matches } from '../../wire/pin-rule.ts';
 import type { SimNode } from '../sim-node.ts';
 import type { Fleet } from './fleet.ts';
 
@@ -19,8 +20,17 @@ export function workingNodes(fleet: Fleet): SimNode[] {
   });
 }
 
-export const isRecoverable = (fleet: Fleet, cid: CidText): boolean =>
+const isRecoverable = (fleet: Fleet, cid: CidText): boolean =>
   workingNodes(fleet).some((node) => fleet.diskOf(node).isWhole(cid));
+
+const suits = (fleet: Fleet, { on }: PinRecord, { id }: SimNode): boolean =>
+  matches(on, { name: id, tags: fleet.tagsOf(id) });
+
+/** Whether the pin can never be completed: its content is lost, or its rule has too few nodes. */
+export function isStuck(fleet: Fleet, pin: PinRecord): boolean {
+  const matching = workingNodes(fleet).filter((node) => suits(fleet, pin, node));
+  return !isRecoverable(fleet, pin.cid) || (pin.on !== undefined && matching.length < pin.min);
+}
 
 /** Why replication is not at rest, or null. Copies of `unsettled` content may stay. */
 export function explainCopies(fleet: Fleet, unsettled: ReadonlySet<CidText>): string | null {
@@ -30,12 +40,16 @@ export function explainCopies(fleet: Fleet, unsettled: ReadonlySet<CidText>): st
     nodes.filter((node) => allocation.peers.includes(node.id) && fleet.diskOf(node).isWhole(cid));
   let short = 0;
   for (const pin of pins.values()) {
-    const { cid, min, max, allocation } = pin;
-    const copies = holdersOf(pin).length;
-    if (copies < min) short += 1;
-    if (copies < Math.min(min, nodes.length) && isRecoverable(fleet, cid))
-      return `${cid} has ${copies} of ${min} copies: ${JSON.stringify(allocation)}`;
-    if (copies >= min && allocation.peers.length > max) return `${cid} is not trimmed`;
+    const { cid, min, max, on, allocation } = pin;
+    const isWithin = (node: SimNode): boolean => suits(fleet, pin, node);
+    const holders = holdersOf(pin);
+    const within = holders.filter(isWithin).length;
+    const where = JSON.stringify({ on, allocation });
+    if (holders.length < min) short += 1;
+    if (within < Math.min(max, nodes.filter(isWithin).length) && isRecoverable(fleet, cid))
+      return `${cid} has ${within} of ${max} copies: ${where}`;
+    if (within >= min && (allocation.peers.length > max || within < holders.length))
+      return `${cid} is not trimmed: ${where}`;
   }
   for (const node of nodes) {
     const disk = fleet.diskOf(node);

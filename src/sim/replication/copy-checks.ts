@@ -47,6 +47,8 @@ export interface CopyChecks {
   onAcknowledged(node: SimNode, cid: CidText, add: { index: LogIndex; begunMs: Ms }): void;
   /** Returns the function that marks the end of the re-hash. */
   onRehash(cid: CidText): () => void;
+  /** A shortfall may end here, and another begin before the next check of the counts. */
+  onCopied(cid: CidText): void;
   onDrop(node: SimNode, cid: CidText): void;
   onCollect(node: SimNode, blocks: readonly CidText[]): void;
   onVouch(node: SimNode, known: { damageMs: Ms; isLinked: boolean }): void;
@@ -89,6 +91,14 @@ export function createCopyChecks(deps: CopyChecksDeps): CopyChecks {
     if (pins.ageOf(pin.version) >= settledMs) return pin.min;
     const isAddedHere = (added.get(`${node.id} ${pin.cid}`) ?? 0) >= pin.createdIndex;
     return isAddedHere || pins.ageOf(pin.createdIndex) >= settledMs ? 1 : 0;
+  }
+
+  function usableCopiesOf(cid: CidText): number {
+    const holds = (node: SimNode): boolean => {
+      const disk = disks.get(node.id);
+      return node.state() !== 'absent' && disk?.rows.get(cid)?.state === 'pinned' && !disk.isDown;
+    };
+    return world.nodes.filter(holds).length;
   }
 
   function checkOverdue(leader: Leading): void {
@@ -196,16 +206,14 @@ export function createCopyChecks(deps: CopyChecksDeps): CopyChecks {
         }
       };
     },
+    onCopied: (cid) => {
+      if (usableCopiesOf(cid) >= (pins.all().get(cid)?.min ?? 0)) shortSinceMs.delete(cid);
+    },
     checkCounts: (leader) => {
       const nowMs = queue.nowMs();
-      const up = world.nodes.flatMap((node) => (node.state() === 'absent' ? [] : node.id));
       let short = 0;
       for (const { cid, min, version } of pins.all().values()) {
-        const copies = up.filter((peer) => {
-          const disk = disks.get(peer);
-          return disk?.rows.get(cid)?.state === 'pinned' && !disk.isDown;
-        });
-        if (copies.length >= min) shortSinceMs.delete(cid);
+        if (usableCopiesOf(cid) >= min) shortSinceMs.delete(cid);
         else if (!shortSinceMs.has(cid)) shortSinceMs.set(cid, nowMs);
         const forMs = Math.min(nowMs - (shortSinceMs.get(cid) ?? nowMs), pins.ageOf(version));
         if (forMs >= newsMs + countedMs) short += 1;

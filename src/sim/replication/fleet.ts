@@ -4,6 +4,7 @@ import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { HolderCalls } from '../../replication/holder/api.ts';
 import type { Limits } from '../../replication/machine/limits.ts';
+import type { Tags } from '../../wire/pin-rule.ts';
 import type { SimNode } from '../sim-node.ts';
 import type { World } from '../world.ts';
 import { openCatalogView } from './catalog-view.ts';
@@ -27,6 +28,8 @@ export interface Fleet {
   readonly contents: Map<CidText, readonly CidText[]>;
   /** The nodes that run an older release, from their next start on. */
   readonly releases: Map<PeerId, ReplicaProcessDeps['release']>;
+  /** As of the newest committed entry. */
+  tagsOf(peer: PeerId): Tags;
   diskOf(node: SimNode): ModelDisk;
   processOf(peer: PeerId): ReplicaProcess | null;
   /** Holds back the node's calls of this name, until `resume`. */
@@ -97,6 +100,7 @@ export function startFleet(world: World, prng: Prng, limits: Limits): Fleet {
     checks,
     contents,
     releases,
+    tagsOf: (peer) => catalog.query(world.log.history().length, 'nodes.tags', {})[peer] ?? {},
     diskOf,
     processOf,
     delay: ({ id }, name) => {

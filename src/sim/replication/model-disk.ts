@@ -24,6 +24,8 @@ export interface ModelDisk {
   /** When a fault last spoilt each whole copy. */
   readonly spoiltMs: Map<CidText, Ms>;
   scrub: ScrubState | null;
+  /** Only reported. Writes fail while `isFull` is set. */
+  capacity: number;
   isFull: boolean;
   /** The daemon that keeps the blocks is gone. */
   isDown: boolean;
@@ -48,6 +50,7 @@ export function createModelDisk(blocksOf: BlocksOf): ModelDisk {
     heldMs: new Map(),
     spoiltMs: new Map(),
     scrub: null,
+    capacity: 1e9,
     isFull: false,
     isDown: false,
     isKnownDown: false,

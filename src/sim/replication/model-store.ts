@@ -28,6 +28,7 @@ export interface ModelStoreDeps {
   readonly sources: () => readonly ModelStore[];
   /** `atMs`: when it happened in the store. */
   readonly onEvent: (event: HolderEvent, atMs: Ms) => void;
+  readonly onCopied: (cid: CidText) => void;
   /** A collection is about to delete these blocks. */
   readonly onCollect: (blocks: readonly CidText[]) => void;
 }
@@ -89,7 +90,10 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
   function setState(cid: CidText, row: Row, state: Row['state']): void {
     if (row.state === 'pinned') disk.heldMs.set(cid, queue.nowMs());
     row.state = state;
-    if (state === 'pinned') row.hashedMs = queue.nowMs();
+    if (state === 'pinned') {
+      row.hashedMs = queue.nowMs();
+      deps.onCopied(cid);
+    }
     emit({ type: 'copy-changed', status: statusOf(cid, row) });
     if (state !== 'pinned') fetchLater(cid, row);
   }
@@ -208,9 +212,18 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       return `${nonce} ${block}`;
     }),
     'store.usage': call(() => {
-      const bytesFree = disk.isFull ? 0 : 1e9;
-      return { bytesStored: blocks.size * blockBytes, bytesFree, blocks: blocks.size };
+      const bytesStored = blocks.size * blockBytes;
+      const bytesFree = disk.isFull ? 0 : Math.max(0, disk.capacity - bytesStored);
+      return { bytesStored, bytesFree, blocks: blocks.size };
     }),
+    'store.sizes': call(({ cids }) =>
+      cids.map((cid) => {
+        if (rows.get(cid)?.state !== 'pinned') return null;
+        const shared = new Set([...rows.keys()].filter((other) => other !== cid).flatMap(blocksOf));
+        const own = blocksOf(cid).filter((block) => !shared.has(block));
+        return { bytes: blocksOf(cid).length * blockBytes, ownBytes: own.length * blockBytes };
+      }),
+    ),
     'store.looseRoots': call(() => ({ cids: loose(), next: null })),
     'store.abandoned': call(({ cids }) => loose().filter((block) => cids.includes(block))),
     'store.collect': call(({ spared }) => {
@@ -218,6 +231,7 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
       const garbage = disk.isDown ? [] : loose().filter((block) => !kept.has(block));
       deps.onCollect(garbage);
       for (const block of garbage) blocks.delete(block);
+      return { blocks: garbage.length, bytes: garbage.length * blockBytes };
     }),
     'scrub.save': call((state) => {
       disk.scrub = state;

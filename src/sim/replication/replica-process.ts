@@ -141,6 +141,7 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
       if (event.type === 'damage') damageMs = atMs;
       holder.post(event);
     },
+    onCopied: checks.onCopied,
     onCollect: (blocks) => checks.onCollect(node, blocks),
   });
 
@@ -229,6 +230,8 @@ export function startReplicaProcess(deps: ReplicaProcessDeps): ReplicaProcess {
           world.nodes.filter((other) => other !== node && !isLinkedTo(other)).map(({ id }) => id),
         graceMs: () => graceMs,
         repairBytesPerSecond: () => 200_000,
+        rebalances: () => true,
+        isUpdating: () => false,
       },
       { limits, prng: prng.fork(), nonce: () => prng.hex(16) },
     );

@@ -22,7 +22,7 @@ import {
 } from '../run-seed.ts';
 import { createSeedPlan, type SeedPlan } from '../seed-plan.ts';
 import { createWorld } from '../world.ts';
-import { explainCopies, isRecoverable, workingNodes } from './convergence.ts';
+import { explainCopies, isStuck, workingNodes } from './convergence.ts';
 import { type Fleet, startFleet } from './fleet.ts';
 import { lowLimits } from './settings.ts';
 import { createStoreFaults } from './store-faults.ts';
@@ -31,6 +31,8 @@ import { askAboutStop, watchLeaders } from './watch-leaders.ts';
 
 const votingCounts = [2, 3, 3, 3, 4, 4, 5];
 const chaosMs: readonly Ms[] = [10_000, 15_000, 15_000, 30_000];
+/** Unequal disks make copies move all the time. All content fits on each. */
+const capacities = [1e6, 3e6, 2e7];
 const consensusRestMsMax: Ms = 700_000;
 const copiesRestMsMax: Ms = 90_000;
 
@@ -92,16 +94,16 @@ function rest({ fleet, users, prng }: Run): void {
     world.trace.line(world.queue.nowMs(), () => `--- the store of ${node.id} stays down`);
     fleet.diskOf(node).isDown = true;
   }
-  // Every pin without content is an exception for good, and the lists have room for three.
-  const removeLost = (): void => {
-    const lost = [...fleet.pins.all().keys()].filter((cid) => !isRecoverable(fleet, cid));
-    for (const cid of lost.slice(1)) users.remove(cid);
+  // Every pin that is stuck may be an exception for good, and the lists have room for three.
+  const removeStuck = (): void => {
+    const stuck = [...fleet.pins.all().values()].filter((pin) => isStuck(fleet, pin));
+    for (const { cid } of stuck.slice(1)) users.remove(cid);
   };
   repeat(
     world,
     () => 3000,
     () => false,
-    removeLost,
+    removeStuck,
   );
   const why = (): string | null => explainCopies(fleet, users.unsettled);
   // A cluster that the faults have left without a possible leader repairs nothing.
@@ -117,6 +119,8 @@ export function runReplicationSeed(seed: number, options: SeedOptions = {}): See
   const roster = createRoster({ world, operator, prng: prng.fork(), spare: plan.spare });
   const limits = lowLimits(() => 3 + prng.int(5));
   const fleet = startFleet(world, prng.fork(), limits);
+  if (prng.chance(0.6))
+    for (const node of world.nodes) fleet.diskOf(node).capacity = prng.pick(capacities);
   const users = createUsers(fleet, prng.fork());
   const run = { fleet, plan, roster, users, prng };
   if (prng.chance(0.2))

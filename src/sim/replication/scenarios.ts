@@ -5,6 +5,7 @@ import type { Scenario } from '../scenarios/scenarios.ts';
 import { broken, cutBothWays } from '../scenarios/setup.ts';
 import type { SimNode } from '../sim-node.ts';
 import { settledMs } from './copy-checks.ts';
+import { moveStories } from './move-scenarios.ts';
 import { type Stage, staged, stageLimits } from './stage.ts';
 import { askAboutStop } from './watch-leaders.ts';
 
@@ -223,4 +224,5 @@ export const replicationScenarios: readonly Scenario[] = Object.entries<(stage: 
   'a node vouches with the last of its exceptions': exceptionsInParts,
   'too many exceptions end the vouching': tooManyExceptions,
   'content that nobody has is counted and never shown': contentNobodyHas,
+  ...moveStories,
 }).map(([name, play]) => ({ name, play: staged(play) }));

@@ -8,7 +8,7 @@ import { createPrng } from '../../base/prng.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Timing } from '../../consensus/api.ts';
 import type { Limits } from '../../replication/machine/limits.ts';
-import type { SimpleCommand } from '../../wire/command.ts';
+import type { Command } from '../../wire/command.ts';
 import { SimFailure } from '../failure.ts';
 import { contentPrefix } from '../oracle.ts';
 import { masters, run, until, withLeader } from '../scenarios/setup.ts';
@@ -38,14 +38,14 @@ export interface Stage {
   content(name: string, blocks?: number): CidText;
   /** Puts a complete copy on the node's disk, behind its holder's back. */
   place(node: SimNode, cid: CidText): void;
-  commit(command: SimpleCommand): void;
-  pin(cid: CidText, copies: { min: number; max: number }): void;
+  commit(command: Command): void;
+  pin(cid: CidText, copies: { min: number; max: number; on?: string[] }): void;
   /** Pins new content, and waits until exactly these nodes hold it. */
   hold(name: string, nodes: readonly SimNode[], blocks?: number): CidText;
   allocation(cid: CidText): PinRecord['allocation'] | undefined;
   run(ms: Ms): void;
   /** Fails if it does not happen. */
-  waitFor(what: string, ready: () => boolean): void;
+  waitFor(what: string, ready: () => boolean, msMax?: Ms): void;
 }
 
 function stageOf(world: World, fleet: Fleet, leader: SimNode): Stage {
@@ -91,8 +91,8 @@ function stageOf(world: World, fleet: Fleet, leader: SimNode): Stage {
     },
     allocation: (cid) => fleet.pins.all().get(cid)?.allocation,
     run: (ms) => run(world, ms),
-    waitFor: (what, ready) => {
-      if (!until(world, waitMsMax, ready))
+    waitFor: (what, ready, msMax = waitMsMax) => {
+      if (!until(world, msMax, ready))
         throw new SimFailure(
           'liveness',
           'story',

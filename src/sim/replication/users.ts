@@ -1,7 +1,7 @@
 /**
  * Simulated users. They add files and folders that share blocks, add removed content again, pin the
  * parts of a folder before they remove it, pin content that nobody has, and change the numbers of
- * copies.
+ * copies, the pins' rules and the nodes' tags.
  */
 import type { CidText } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -12,11 +12,12 @@ import {
   isAllocationRefused,
 } from '../../replication/plan/first-allocation.ts';
 import { isStoring } from '../../replication/plan/observed.ts';
-import type { CommandResult, SimpleCommand } from '../../wire/command.ts';
+import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
 import type { TakersAnswer } from '../../wire/node-message.ts';
 import { contentPrefix } from '../oracle.ts';
 import type { Fleet } from './fleet.ts';
 import type { ReplicaProcess } from './replica-process.ts';
+import { randomRule, randomTagging } from './rule-changes.ts';
 
 const pinsMax = 14;
 const noTakers: TakersAnswer = { term: 0, takers: [] };
@@ -38,6 +39,7 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
   const removed: CidText[] = [];
   let made = 0;
   let adds = 0;
+  const hasRules = prng.chance(0.4);
 
   const pinned = (): CidText[] => [...fleet.pins.all().keys()];
   const newCid = (): CidText => `${contentPrefix}${prng.hex(1)}n${made++}`;
@@ -61,10 +63,11 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
     const blocks = isAdd ? (contents.get(cid)?.length ?? 1) : null;
     const policy = { name: '', min, max: min + prng.int(2), labels: {}, expiresAtMs: null };
     const bytes = blocks === null ? null : blocks * 1000;
-    return { type: 'pin.put', cid, bytes, blocks, ...policy, expectedVersion: null };
+    const rule = hasRules && prng.chance(0.4) && { on: [...randomRule(world, prng)] };
+    return { type: 'pin.put', cid, bytes, blocks, ...policy, ...rule, expectedVersion: null };
   }
 
-  function propose(command: SimpleCommand): void {
+  function propose(command: Command): void {
     anyProcess()?.propose(command, () => undefined);
   }
 
@@ -88,7 +91,8 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
     // An old version makes the catalog refuse the pin.
     const pin = { ...pinPut(cid, true), ...(prng.chance(0.05) && { expectedVersion: 1 }) };
     const wanted = { ...pin, seed: prng.hex(4), bytes: pin.bytes ?? 0, holders: [at.node.id] };
-    const peers = firstPeersOf(takers, wanted);
+    const tagged = takers.map((one) => ({ ...one, name: one.peer, tags: fleet.tagsOf(one.peer) }));
+    const peers = firstPeersOf(tagged, wanted);
     for (const peer of peers) if (peer !== at.node.id) fleet.processOf(peer)?.store.takePushed(cid);
 
     function onResult(result: CommandResult | null): void {
@@ -138,6 +142,7 @@ export function createUsers(fleet: Fleet, prng: Prng): Users {
     const present = pinned();
     const known = present.filter((cid) => contents.has(cid));
     const kind = prng.int(20);
+    if (hasRules && prng.chance(0.2)) propose(randomTagging(world, prng));
     if (present.length >= pinsMax || (kind < 3 && present.length > 0)) {
       const cid = prng.pick(present);
       remove(cid);

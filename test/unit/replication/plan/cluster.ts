@@ -19,6 +19,8 @@ export const gigabyte = 2 ** 30;
 export function node(peer: string, extra: Partial<NodeView> = {}): NodeView {
   return {
     peer,
+    name: peer,
+    tags: {},
     role: 'worker',
     zone: '',
     state: 'alive',
@@ -30,6 +32,7 @@ export function node(peer: string, extra: Partial<NodeView> = {}): NodeView {
     draining: false,
     flapping: false,
     health: 'healthy',
+    bytesStored: 0,
     bytesFree: 10 * gigabyte,
     bytesQueued: 0,
     ...extra,

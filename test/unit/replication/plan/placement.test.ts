@@ -32,11 +32,10 @@ describe('rendezvous placement', () => {
     for (const share of shares.values()) expect(Math.abs(share - 3000)).toBeLessThan(200);
   });
 
-  test('weights follow free space in coarse classes', () => {
+  test('weights follow free space and health', () => {
     const weight = (gigabytes: number) => weightOf(node('n', { bytesFree: gigabytes * gigabyte }));
-    expect([0, 1, 3, 4, 16, 64, 100, 256, 1024, 1e6].map(weight)).toEqual([
-      1, 1, 1, 2, 4, 8, 8, 16, 32, 32,
-    ]);
+    expect([3, 1024, 1e6].map((size) => weight(size) / weight(1))).toEqual([3, 1024, 1e6]);
+    expect(weight(0)).toBe(1);
     expect(weightOf(node('n', { bytesFree: null }))).toBe(1);
     const share = (health: NodeView['health']) => weightOf(node('n', { bytesFree: null, health }));
     expect([share('healthy'), share('degraded'), share('unhealthy')]).toEqual([1, 1 / 2, 1 / 16]);
@@ -46,7 +45,7 @@ describe('rendezvous placement', () => {
   test('a node of twice the weight gets about twice the first copies', () => {
     const all = [
       node('small', { bytesFree: gigabyte }),
-      node('large', { bytesFree: 4 * gigabyte }),
+      node('large', { bytesFree: 2 * gigabyte }),
     ];
     let large = 0;
     for (let i = 0; i < 9000; i++) if (place(`c${i}`, all, 1)[0] === 'large') large++;

@@ -200,12 +200,12 @@ describe('repair', () => {
     ]);
   });
 
-  test('one lost copy of three moves nothing while two are counted on', () => {
+  test('one lost copy of three is replaced although two are counted on', () => {
     const plan = planOf({
       pins: [placed],
       nodes: [gone('node-0', grace * 9), ...nodes(5).slice(1)],
     });
-    expect(changes(plan)).toEqual([]);
+    expect(changes(plan)).toMatchObject([{ reason: { code: 'below-max', wanted: 1 } }]);
   });
 
   test('ten thousand pins: a short outage moves nothing, a long one moves the deficit', () => {

@@ -1,0 +1,24 @@
+/**
+ * A move adds a copy on one node and, once that is verified, trims the copy on another. The
+ * allocation's reason names both nodes, so any later leader finishes or undoes it.
+ */
+import type { PeerId, Term } from '../../base/brand.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+
+export interface Move {
+  readonly from: PeerId;
+  readonly to: PeerId;
+}
+
+export const moveReason = ({ from, to }: Move): string => `move ${from} ${to}`;
+
+/** The move that the pin's allocation is in the middle of, or null. */
+export function moveOf({ allocation, max }: PinRecord): Move | null {
+  const [word, from, to] = allocation.reason.split(' ');
+  if (word !== 'move' || from === undefined || to === undefined) return null;
+  return allocation.peers.length > max ? { from, to } : null;
+}
+
+/** After a failed move the pin is left alone for the rest of the term. */
+export const hasFailedMove = ({ allocation }: PinRecord, term: Term): boolean =>
+  allocation.reason === 'move-failed' && allocation.term === term;

@@ -1,0 +1,23 @@
+/** Simulated operators who tag nodes and give pins rules. */
+import type { PeerId } from '../../base/brand.ts';
+import type { Prng } from '../../base/prng.ts';
+import type { Command } from '../../wire/command.ts';
+import { type Rule, type Tags, tagRows } from '../../wire/pin-rule.ts';
+import type { World } from '../world.ts';
+
+const disks = ['ssd', 'hdd'];
+
+/** It is a batch, which the oracle of the index leaves to the checks of replication. */
+export function tagCommand(peer: PeerId, tags: Tags): Command {
+  const row = { index: tagRows.index, key: `${tagRows.prefix}${peer}`, value: tags };
+  return { type: 'batch', commands: [{ type: 'index.put', ...row, expectedVersion: null }] };
+}
+
+export const randomTagging = ({ nodes }: World, prng: Prng): Command =>
+  tagCommand(prng.pick(nodes).id, prng.chance(0.1) ? {} : { disk: prng.pick(disks) });
+
+/** No terms, names, a tag, or both. Many of these rules can't be met. */
+export function randomRule({ nodes }: World, prng: Prng): Rule {
+  const names = Array.from({ length: prng.pick([0, 0, 1, 2, 3]) }, () => prng.pick(nodes).id);
+  return prng.chance(0.5) ? [...names, `disk=${prng.pick(disks)}`] : names;
+}
