@@ -1,36 +1,31 @@
 /**
- * The derived table `placements`, which counts the pins of each placement (placements.ts). A
- * transaction sums its changes in memory and writes them before it commits.
+ * The derived table `placement_counts`, which counts the pins of each placement (placements.ts),
+ * and how many of them belong to packs. A transaction sums its changes in memory and writes them
+ * before it commits.
  *
- * `pack_placements` counts those of them that belong to packs.
- *
- * The table is outside the schema version, so that release 0.1.0 can still open the catalog. That
- * release does not update it, so `meta` notes the digest of the state that was counted.
+ * The table is outside the schema version, so that earlier releases can still open the catalog.
+ * They do not update it, so `meta` notes the digest of the state that was counted.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { isPackPin } from '../wire/reserved-keys.ts';
 import { isPackPinSql } from './packs.ts';
+import { ruleSql, ruleTextOf } from './pin-labels.ts';
 import type { PinRow } from './schema.ts';
 
-type Key = Pick<PinRow, 'name' | 'peers' | 'copies_min' | 'copies_max'>;
+type Key = Pick<PinRow, 'name' | 'peers' | 'copies_min' | 'copies_max' | 'labels'>;
 
-/** Each table with the pins that it counts. */
-const tables = Object.entries({ placements: 'TRUE', pack_placements: isPackPinSql });
-
-const definitions = tables.map(
-  ([table]) => `CREATE TABLE IF NOT EXISTS ${table} (peers TEXT NOT NULL,
-    copies_min INTEGER NOT NULL, copies_max INTEGER NOT NULL, pins INTEGER NOT NULL,
-    PRIMARY KEY (peers, copies_min, copies_max)) WITHOUT ROWID, STRICT`,
-);
-const countAll = tables
-  .map(
-    ([table, condition]) => `DELETE FROM ${table}; INSERT INTO ${table}
-      SELECT peers, copies_min, copies_max, count(*) FROM pins WHERE ${condition} GROUP BY 1, 2, 3`,
-  )
-  .join(';');
-const noteCounted = "REPLACE INTO meta SELECT 'placements', value FROM meta WHERE key = 'digest'";
+/** Release 0.2.0 has a table `placements`, and makes it anew if it is missing. */
+const definition = `DROP TABLE IF EXISTS placements; DELETE FROM meta WHERE key = 'placements';
+  CREATE TABLE IF NOT EXISTS placement_counts (peers TEXT NOT NULL, copies_min INTEGER NOT NULL,
+    copies_max INTEGER NOT NULL, rule TEXT NOT NULL, pins INTEGER NOT NULL, packs INTEGER NOT NULL,
+    PRIMARY KEY (peers, copies_min, copies_max, rule)) WITHOUT ROWID, STRICT`;
+const countAll = `DELETE FROM placement_counts; INSERT INTO placement_counts
+  SELECT peers, copies_min, copies_max, ${ruleSql}, count(*), sum(${isPackPinSql})
+  FROM pins GROUP BY 1, 2, 3, 4`;
+const noteCounted = `REPLACE INTO meta
+  SELECT 'placement_counts', value FROM meta WHERE key = 'digest'`;
 const isCounted = `SELECT (SELECT value FROM meta WHERE key = 'digest')
-  IS (SELECT value FROM meta WHERE key = 'placements') AS yes`;
+  IS (SELECT value FROM meta WHERE key = 'placement_counts') AS yes`;
 
 export interface PlacementCounts {
   add(pin: Key, delta: 1 | -1): void;
@@ -44,10 +39,9 @@ export interface PlacementCounts {
 
 /** Creates or recounts the table if another release has used the database. */
 function ensureCounted(db: DatabaseSync): void {
-  const exists = db.prepare('SELECT 1 FROM sqlite_schema WHERE name = ?');
-  if (tables.every(([table]) => exists.get(table)) && db.prepare(isCounted).get()?.yes === 1)
-    return;
-  db.exec(`BEGIN IMMEDIATE; ${definitions.join(';')}; ${countAll}; ${noteCounted}; COMMIT`);
+  const exists = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'placement_counts'").get();
+  if (exists && db.prepare(isCounted).get()?.yes === 1) return;
+  db.exec(`BEGIN IMMEDIATE; ${definition}; ${countAll}; ${noteCounted}; COMMIT`);
 }
 
 interface Change {
@@ -55,32 +49,34 @@ interface Change {
   readonly delta: number;
 }
 
-function writerOf(db: DatabaseSync, table: string): (changes: readonly Change[]) => void {
-  const change = db.prepare(
-    `INSERT INTO ${table} VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET pins = pins + ?4`,
-  );
-  const removeEmpty = db.prepare(
-    `DELETE FROM ${table} WHERE (peers, copies_min, copies_max, pins) = (?, ?, ?, 0)`,
-  );
-  const nameOf = ({ pin }: Change): string => `${pin.copies_min} ${pin.copies_max} ${pin.peers}`;
-  return (changes) => {
-    for (const group of Map.groupBy(changes, nameOf).values()) {
-      const sum = group.reduce((total, { delta }) => total + delta, 0);
-      const [first] = group;
-      if (first === undefined || sum === 0) continue;
-      const { peers, copies_min: min, copies_max: max } = first.pin;
-      change.run(peers, min, max, sum);
-      if (sum < 0) removeEmpty.run(peers, min, max);
-    }
-  };
-}
+const sumOf = (changes: readonly Change[]): number =>
+  changes.reduce((total, { delta }) => total + delta, 0);
+
+const placementOf = ({ pin }: Change): string =>
+  `${pin.copies_min} ${pin.copies_max} ${pin.peers} ${ruleTextOf(pin.labels)}`;
 
 export function createPlacementCounts(db: DatabaseSync): PlacementCounts {
   ensureCounted(db);
-  const writeAll = writerOf(db, 'placements');
-  const writePacks = writerOf(db, 'pack_placements');
+  const change = db.prepare(
+    `INSERT INTO placement_counts VALUES (?, ?, ?, ?, ?, ?)
+     ON CONFLICT DO UPDATE SET pins = pins + ?5, packs = packs + ?6`,
+  );
+  const removeEmpty = db.prepare(
+    `DELETE FROM placement_counts
+     WHERE (peers, copies_min, copies_max, rule, pins) = (?, ?, ?, ?, 0)`,
+  );
   const note = db.prepare(noteCounted);
   const changes: Change[] = [];
+
+  function write(group: readonly Change[]): void {
+    const pins = sumOf(group);
+    const packs = sumOf(group.filter(({ pin }) => isPackPin(pin)));
+    const pin = group[0]?.pin;
+    if (pin === undefined || (pins === 0 && packs === 0)) return;
+    const key = [pin.peers, pin.copies_min, pin.copies_max, ruleTextOf(pin.labels)];
+    change.run(...key, pins, packs);
+    if (pins < 0) removeEmpty.run(...key);
+  }
 
   return {
     add: (pin, delta) => void changes.push({ pin, delta }),
@@ -89,9 +85,7 @@ export function createPlacementCounts(db: DatabaseSync): PlacementCounts {
       changes.length = mark;
     },
     flush: () => {
-      const unwritten = changes.splice(0);
-      writeAll(unwritten);
-      writePacks(unwritten.filter(({ pin }) => isPackPin(pin)));
+      for (const group of Map.groupBy(changes.splice(0), placementOf).values()) write(group);
       note.run();
     },
     recount: () => {

@@ -1,25 +1,30 @@
 /**
- * A placement is a set of allocated peers with a minimum and a maximum of copies. Pins with the
- * same placement fare alike when a node fails or drains, so the catalog counts them
+ * A placement is a set of allocated peers with a minimum and a maximum of copies, and a rule. Pins
+ * with the same placement fare alike when a node fails or drains, so the catalog counts them
  * (placement-counts.ts). Totals over all pins then cost one row per placement.
  */
 import { z } from 'zod';
 import type { PeerId } from '../base/brand.ts';
+import { fitOf, fits, matches, type Rule, type Tagged } from '../wire/pin-rule.ts';
 
 export interface Placement {
   readonly peers: readonly PeerId[];
   readonly min: number;
   readonly max: number;
+  readonly on?: Rule | undefined;
 }
 
-/** What a member's state means for all copies that are allocated to it. */
-export const holderSchema = z.object({
+export const taggedSchema = z.object({
   peer: z.string(),
+  name: z.string(),
+  tags: z.record(z.string(), z.string()),
+});
+
+/** What a member's state means for all copies that are allocated to it. */
+export const holderSchema = taggedSchema.extend({
   zone: z.string(),
   /** `away` copies count until the repair grace period ends, and `lost` ones no longer do. */
   copies: z.enum(['verified', 'checking', 'away', 'lost']),
-  /** False if its copies are replaced up to the maximum, not only up to the minimum. */
-  keepsSlot: z.boolean(),
   takesCopies: z.boolean(),
 });
 export type Holder = z.infer<typeof holderSchema>;
@@ -47,13 +52,37 @@ export const standingOf = (placement: Placement, holders: Holders): number =>
 
 /** Whether the planner may want to change this placement, and some node could take part. */
 export function isUnsettled(placement: Placement, holders: Holders): boolean {
-  const { peers, min, max } = placement;
-  if (peers.length > max) return true;
-  const slots = peers.filter((peer) => holders.get(peer)?.keepsSlot).length;
-  const lacksCopies = standingOf(placement, holders) < min || slots < max;
-  const zones = new Set(peers.map((peer) => holders.get(peer)?.zone));
-  if (!lacksCopies && zones.size === peers.length) return false;
-  for (const { peer, zone, takesCopies } of holders.values())
-    if (takesCopies && !peers.includes(peer) && (lacksCopies || !zones.has(zone))) return true;
+  const { peers, max, on } = placement;
+  const own = peers.flatMap((peer) => holders.get(peer) ?? []);
+  if (peers.length > max || !own.every((holder) => matches(on, holder))) return true;
+  const lacksCopies = standingOf(placement, holders) < max;
+  const zones = new Set(own.map(({ zone }) => zone));
+  if (!lacksCopies && zones.size === peers.length && !on?.length) return false;
+  const hasUnnamed = own.some((holder) => fitOf(on, holder) !== fits.named);
+  for (const holder of holders.values()) {
+    if (!holder.takesCopies || peers.includes(holder.peer)) continue;
+    const fit = fitOf(on, holder);
+    const spreads = zones.size < peers.length && !zones.has(holder.zone);
+    if (fit !== fits.outside && (lacksCopies || spreads)) return true;
+    if (fit === fits.named && hasUnnamed) return true;
+  }
   return false;
+}
+
+export interface Site extends Tagged {
+  readonly peer: PeerId;
+  readonly zone: string;
+}
+
+/** Whether a pin's copy may move between two nodes: its rule and its zones must not suffer. */
+export function mayMove(
+  on: Rule | undefined,
+  holders: readonly Site[],
+  { from, to }: { readonly from: Site; readonly to: Site },
+): boolean {
+  if (holders.some(({ peer }) => peer === to.peer)) return false;
+  const othersIn = (zone: string): number =>
+    holders.filter((one) => one.zone === zone && one.peer !== from.peer).length;
+  const fitsAsWell = fitOf(on, to) >= Math.max(fits.matching, fitOf(on, from));
+  return fitsAsWell && othersIn(to.zone) <= othersIn(from.zone);
 }

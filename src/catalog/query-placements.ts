@@ -2,6 +2,8 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, PeerId } from '../base/brand.ts';
+import { matches, type Rule, type Tagged } from '../wire/pin-rule.ts';
+import { ruleSql } from './pin-labels.ts';
 import {
   expectedStateOf,
   holderSchema,
@@ -9,24 +11,27 @@ import {
   isUnsettled,
   type Placement,
   standingOf,
+  taggedSchema,
 } from './placements.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 
-/** The most pins that one call of `placements.unsettled` reads. */
+/** The most pins that one page of `pinsWhere` reads. */
 const scannedMax = 10_000;
+const placementColumns = `peers, copies_min, copies_max, ${ruleSql} AS rule`;
 
 const placementOf = (row: Record<string, unknown>): Placement => ({
   peers: JSON.parse(String(row.peers)) as PeerId[],
   min: Number(row.copies_min),
   max: Number(row.copies_max),
+  on: row.rule === '[]' ? undefined : (JSON.parse(String(row.rule)) as Rule),
 });
 
 /** `packs` of the `pins` belong to packs. */
-function* placementsOf(db: DatabaseSync): Generator<Placement & { pins: number; packs: number }> {
-  const sql = `SELECT placements.*, packs.pins AS packs
-    FROM placements LEFT JOIN pack_placements AS packs USING (peers, copies_min, copies_max)`;
-  for (const row of statement(db, sql).iterate())
-    yield { ...placementOf(row), pins: Number(row.pins), packs: Number(row.packs ?? 0) };
+export function* placementsOf(
+  db: DatabaseSync,
+): Generator<Placement & { pins: number; packs: number }> {
+  for (const row of statement(db, 'SELECT * FROM placement_counts').iterate())
+    yield { ...placementOf(row), pins: Number(row.pins), packs: Number(row.packs) };
 }
 
 /**
@@ -71,8 +76,32 @@ export interface CidPage {
 }
 
 /**
- * Unsettled pins in CID order, or all pins without `holders`. A page may be empty before the end.
+ * The next pins in CID order whose placement is wanted, and which are not known to be smaller than
+ * `bytesMin`. A page may be empty before the end.
  */
+export function pinsWhere(
+  db: DatabaseSync,
+  { after, limit, bytesMin = 0 }: { after: CidText | null; limit: number; bytesMin?: number },
+  isWanted: (placement: Placement) => boolean,
+): CidPage {
+  const verdicts = new Map<string, boolean>();
+  const sql = `SELECT cid, bytes, ${placementColumns} FROM pins WHERE cid > ? ORDER BY cid`;
+  const cids: CidText[] = [];
+  let scanned = 0;
+  let last: CidText | null = null;
+  for (const row of statement(db, sql).iterate(after ?? '')) {
+    if (cids.length === limit || scanned === scannedMax) return { cids, next: last };
+    scanned += 1;
+    last = String(row.cid);
+    if (Number(row.bytes ?? Infinity) < bytesMin) continue;
+    const key = `${row.copies_min} ${row.copies_max} ${row.peers} ${row.rule}`;
+    if (!verdicts.has(key)) verdicts.set(key, isWanted(placementOf(row)));
+    if (verdicts.get(key)) cids.push(last);
+  }
+  return { cids, next: null };
+}
+
+/** Unsettled pins, or all pins without `holders`. */
 export const placementsUnsettled = defineQuery(
   z.object({
     ...pageArgs,
@@ -82,57 +111,60 @@ export const placementsUnsettled = defineQuery(
   }),
   (db, args): CidPage => {
     const holders = holdersOf(args.holders ?? []);
-    const verdicts = new Map<string, boolean>();
-    const isWanted = (row: Record<string, unknown>): boolean => {
-      const key = `${row.copies_min} ${row.copies_max} ${row.peers}`;
-      let verdict = verdicts.get(key);
-      if (verdict === undefined) {
-        const placement = placementOf(row);
-        const isUrgent = standingOf(placement, holders) <= (args.standingMax ?? Infinity);
-        verdict = isUrgent && isUnsettled(placement, holders);
-        verdicts.set(key, verdict);
-      }
-      return verdict;
-    };
-    const sql = 'SELECT cid, peers, copies_min, copies_max FROM pins WHERE cid > ? ORDER BY cid';
-    const cids: CidText[] = [];
-    let scanned = 0;
-    let last: CidText | null = null;
-    for (const row of statement(db, sql).iterate(args.after ?? '')) {
-      if (cids.length === args.limit || scanned === scannedMax) return { cids, next: last };
-      scanned += 1;
-      last = String(row.cid);
-      if (args.holders === null || isWanted(row)) cids.push(last);
-    }
-    return { cids, next: null };
+    return pinsWhere(db, args, (placement) => {
+      if (args.holders === null) return true;
+      const isUrgent = standingOf(placement, holders) <= (args.standingMax ?? Infinity);
+      return isUrgent && isUnsettled(placement, holders);
+    });
   },
 );
 
 /** How many pins name this peer in their allocation. */
 export const allocationsCount = defineQuery(z.object({ peer: z.string() }), (db, { peer }) => {
-  const sql = 'SELECT sum(pins) AS total FROM placements WHERE instr(peers, json_quote(?)) > 0';
+  const sql = `SELECT sum(pins) AS total FROM placement_counts
+    WHERE instr(peers, json_quote(?)) > 0`;
   return { count: Number(statement(db, sql).get(peer)?.total ?? 0) };
 });
 
-/** How many pins of `peer`, apart from `except`, have too few allocated copies on `others`. */
+/** The copies that a pin needs on other nodes: its minimum, as far as they match its rule. */
+export const neededAmong = (
+  { min, on }: Pick<Placement, 'min' | 'on'>,
+  others: readonly Tagged[],
+): number => Math.max(1, Math.min(min, others.filter((node) => matches(on, node)).length));
+
+/** How many pins of `peer`, apart from `except`, have too few allocated copies on `vouching`. */
 export const placementsAtRisk = defineQuery(
   z.object({
     peer: z.string(),
-    others: z.array(z.string()),
-    /** No pin needs more copies than this. */
-    neededMax: z.int().min(1),
+    /** The other members that can hold copies. */
+    others: z.array(taggedSchema),
+    vouching: z.array(z.string()),
     except: z.array(z.string()),
   }),
-  (db, { peer, others, neededMax, except }) => {
-    const isAtRisk = ({ peers, min }: Placement): boolean =>
-      peers.includes(peer) &&
-      peers.filter((one) => others.includes(one)).length < Math.min(min, neededMax);
+  (db, { peer, others, vouching, except }) => {
+    const isAtRisk = (placement: Placement): boolean =>
+      placement.peers.includes(peer) &&
+      placement.peers.filter((one) => vouching.includes(one)).length <
+        neededAmong(placement, others);
     let count = 0;
     for (const placement of placementsOf(db)) if (isAtRisk(placement)) count += placement.pins;
-    const one = statement(db, 'SELECT peers, copies_min, copies_max FROM pins WHERE cid = ?');
+    const one = statement(db, `SELECT ${placementColumns} FROM pins WHERE cid = ?`);
     for (const cid of count === 0 ? [] : except) {
       const row = one.get(cid);
       if (row !== undefined && isAtRisk(placementOf(row))) count -= 1;
+    }
+    return { count };
+  },
+);
+
+/** How many pins of `peer` cannot leave it, because their rules match too few of `others`. */
+export const placementsBound = defineQuery(
+  z.object({ peer: z.string(), others: z.array(taggedSchema) }),
+  (db, { peer, others }) => {
+    let count = 0;
+    for (const { peers, min, on, pins, packs } of placementsOf(db)) {
+      if (on === undefined || !peers.includes(peer)) continue;
+      if (others.filter((node) => matches(on, node)).length < min) count += pins - packs;
     }
     return { count };
   },
@@ -146,23 +178,24 @@ export const placementsOutlook = defineQuery(
     /** The running members whose copies count. */
     holders: z.array(z.string()),
     /** The holders that have room for more. */
-    takers: z.array(z.string()),
+    takers: z.array(taggedSchema),
   }),
   (db, args) => {
     const down = new Set(args.down);
     const running = new Set(args.running);
     const holders = new Set(args.holders);
-    const takers = new Set(args.takers);
-    const counts = { affected: 0, unreadable: 0, repairable: 0, stuck: 0, tooFewNodes: 0 };
+    const short = { unreadable: 0, repairable: 0, stuck: 0, tooFewNodes: 0 };
+    const counts = { affected: 0, refillable: 0, ...short };
     const shapes = new Map<string, { left: number; min: number }>();
-    for (const { peers, min, pins: all, packs } of placementsOf(db)) {
+    for (const { peers, min, max, on, pins: all, packs } of placementsOf(db)) {
       // As in the survey, whose counts these are compared with.
       const pins = all - packs;
       if (pins === 0) continue;
       const among = (set: ReadonlySet<PeerId>): number =>
         peers.filter((peer) => set.has(peer)).length;
       const left = among(holders);
-      const canReachMin = left + takers.size - among(takers) >= min;
+      const spare = args.takers.filter((one) => !peers.includes(one.peer) && matches(on, one));
+      const canReachMin = left + spare.length >= min;
       if (among(down) === 0) {
         if (!canReachMin) counts.tooFewNodes += pins;
         continue;
@@ -172,7 +205,7 @@ export const placementsOutlook = defineQuery(
       else if (left < min) {
         counts[canReachMin ? 'repairable' : 'stuck'] += pins;
         shapes.set(`${left} ${min}`, { left, min });
-      }
+      } else if (left < max && spare.length > 0) counts.refillable += pins;
     }
     const [shape = null] = shapes.values();
     return { ...counts, copies: shapes.size === 1 ? shape : null };

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import type { Ms, PeerId } from '../base/brand.ts';
 import type { Clock } from '../base/clock.ts';
 import { AgentError } from '../base/error.ts';
+import { currentRecordOf } from '../catalog/names.ts';
 import type { DaemonView } from '../daemons/api.ts';
 import type { HealthWatch } from '../health/api.ts';
 import { failureTolerance } from '../health/failure-tolerance.ts';
@@ -31,6 +32,8 @@ import { createSilences } from './silences.ts';
 
 /** The history keeps the figures of this many other members. */
 const othersMax = 100;
+
+const ipnsReadEveryMs: Ms = 30_000;
 
 export interface MonitoringDeps {
   readonly node: Pick<Node, 'self' | 'directory' | 'replica' | 'stores' | 'member'>;
@@ -118,6 +121,8 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
   const isMember = (name: string): boolean => directory.byName(name) !== null;
   let sampledSlot: number | null = null;
   let isReading = false;
+  let ipnsEnds: Facts['ipnsEnds'] = null;
+  let ipnsReadMs = -Infinity;
 
   function onChange({ settings }: MonitoringRows, before: MonitoringRows | null): void {
     loop.trigger();
@@ -163,10 +168,19 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
   });
   const firing = (): Alert[] => alerting.report().alerts.filter(({ state }) => state === 'firing');
 
+  async function readIpnsEnds(): Promise<void> {
+    if (performance.now() - ipnsReadMs < ipnsReadEveryMs) return;
+    ipnsReadMs = performance.now();
+    ipnsEnds = (await query('names.withIpns', {})).value
+      .filter(({ settings }) => settings.public)
+      .map((one) => ({ name: one.name, endMs: currentRecordOf(one, 0)?.expiresAtMs ?? null }));
+  }
+
   /** The rules must run even while the catalog hangs, so the round does not wait for this. */
   async function read(): Promise<void> {
     isReading = true;
     await rows.refresh().catch((error: unknown) => onFailure('the settings were not read', error));
+    await readIpnsEnds().catch((error: unknown) => onFailure('the names were not read', error));
     isReading = false;
   }
 
@@ -177,7 +191,7 @@ export function startMonitoring(deps: MonitoringDeps): RunningMonitoring {
     run: async () => {
       const begunMs = performance.now();
       if (!isReading) void read();
-      alerting.round(factsOf(deps));
+      alerting.round({ ...factsOf(deps), ipnsEnds });
       const slot = Math.floor(wallMs() / sampleMs);
       const own = slot === sampledSlot ? null : recordOf(deps, node.self);
       if (own !== null) {

@@ -35,6 +35,8 @@ export interface MaintenanceState {
   isDraining(peer: PeerId): boolean;
   /** The pause in force now, or null. */
   pause(): Pause | null;
+  /** Whether a member has the turn to stop. */
+  isStopReserved(): boolean;
 }
 
 const periodMs: Ms = 1000;
@@ -42,6 +44,8 @@ const periodMs: Ms = 1000;
 export function createMaintenanceState(deps: MaintenanceStateDeps): MaintenanceState {
   let records: OperationRecords = { drains: [], pause: null, stopping: null };
   let lastFlags = '';
+  /** When this node learned of the stop reservation. */
+  let reservedMs: Ms = 0;
 
   const isDraining = (peer: PeerId): boolean => records.drains.some((one) => one.peer === peer);
   const pause = (): Pause | null => {
@@ -50,7 +54,9 @@ export function createMaintenanceState(deps: MaintenanceStateDeps): MaintenanceS
   };
 
   async function read(): Promise<OperationRecords> {
+    const before = records.stopping?.version;
     records = await deps.query('operations', {});
+    if (records.stopping?.version !== before) reservedMs = performance.now();
     return records;
   }
 
@@ -83,5 +89,6 @@ export function createMaintenanceState(deps: MaintenanceStateDeps): MaintenanceS
     read,
     isDraining,
     pause,
+    isStopReserved: () => performance.now() - reservedMs < (records.stopping?.forMs ?? 0),
   };
 }

@@ -15,8 +15,10 @@ import type { Claim, NodeView } from '../replication/plan/observed.ts';
 import { clusterOf, pinCopiesOf } from '../replication/plan/pin-copies.ts';
 import { planReplication } from '../replication/plan/replication.ts';
 import type { Certificate } from '../wire/member.ts';
+import type { Tags } from '../wire/pin-rule.ts';
 
 export interface AssumedMember extends Certificate {
+  readonly tags: Tags;
   /** It is assumed lost, or it is down already. */
   readonly isGone: boolean;
   /** It takes part in decisions if it is a voter. */
@@ -26,6 +28,7 @@ export interface AssumedMember extends Certificate {
   readonly draining: boolean;
   readonly flapping: boolean;
   readonly score: number | null;
+  readonly bytesStored: number;
   /** Room for content; null if unknown. */
   readonly bytesFree: number | null;
 }
@@ -76,6 +79,8 @@ const silent: Claim = { type: 'none', cause: 'silent', sinceMs: 0 };
 
 const nodeViewOf = (member: AssumedMember): NodeView => ({
   peer: member.peerId,
+  name: member.name,
+  tags: member.tags,
   role: member.role,
   zone: member.zone,
   state: member.isGone ? 'failed' : 'alive',
@@ -87,6 +92,7 @@ const nodeViewOf = (member: AssumedMember): NodeView => ({
   draining: member.draining,
   flapping: member.flapping,
   health: 'unknown',
+  bytesStored: member.bytesStored,
   bytesFree: member.bytesFree,
   bytesQueued: 0,
 });
@@ -108,18 +114,25 @@ export function createGroupPlanner(members: readonly AssumedMember[]): GroupPlan
     });
   }
 
-  return ({ cid, peers, min, max, pins, bytes }, gaps = []) => {
+  return ({ cid, peers, min, max, on, pins, bytes }, gaps = []) => {
     const allocation = { peers, version: 0, reliesOn: [], term: 0, reason: '' };
-    const policy = { name: '', min, max, labels: {}, expiresAtMs: null };
+    const policy = { name: '', min, max, labels: {}, expiresAtMs: null, ...(on && { on }) };
     const pin = { cid, bytes: bytes / pins, blocks: null, allocation, ...policy, ...unversioned };
     const cluster = gaps.length === 0 ? resting : clusterOf(withGaps(cid, gaps), moment);
     const copies = pinCopiesOf(pin, cluster).copies.filter(({ state }) => isVerified(state)).length;
     // Nothing is lost, or there is nothing left to copy from.
     if (copies === peers.length || copies === 0) return { copies, added: 0, refetched: 0 };
     const nodes = [...cluster.nodes.values()];
-    const { actions } = planReplication({ ...round, prng, nodes, pins: [pin] });
-    const repair = actions.find((action) => action.type === 'reallocate');
+    const addedTo = (allocated: readonly PeerId[]): readonly PeerId[] => {
+      const pins = [{ ...pin, allocation: { ...allocation, peers: allocated } }];
+      const { actions } = planReplication({ ...round, prng, nodes, pins });
+      const repair = actions.find((action) => action.type === 'reallocate');
+      return repair?.reason.code.startsWith('below-') ? repair.added : [];
+    };
+    // The planner first restores the minimum, and then the maximum.
+    const first = addedTo(peers);
+    const added = first.length + (first.length > 0 ? addedTo([...peers, ...first]).length : 0);
     const refetched = gaps.filter((peer) => cluster.nodes.get(peer)?.claim === vouching).length;
-    return { copies, added: repair?.added.length ?? 0, refetched };
+    return { copies, added, refetched };
   };
 }

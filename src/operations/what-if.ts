@@ -1,22 +1,26 @@
 /**
- * Answers what would happen if some members were lost now, from this node's own view and catalog.
- * It changes nothing, and needs a leader only to learn which copies are incomplete. A reader thread
- * groups the pins page by page, so memory does not grow with their number.
+ * Answers what would happen if some members were lost now, or one were added, from this node's own
+ * view and catalog. It changes nothing, and needs a leader only to learn which copies are
+ * incomplete. A reader thread groups the pins page by page, so memory does not grow with them.
  */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { z } from 'zod';
 import type { CidText, Ms, PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
+import { listOf } from '../base/words.ts';
 import type { PinGroup } from '../catalog/query-monitoring.ts';
 import type { HealthWatch } from '../health/api.ts';
 import type { Node } from '../node/node.ts';
 import type { Replication, ReplicationSummary } from '../replication/api.ts';
+import { isStoring } from '../replication/plan/observed.ts';
 import type { IndexedResult } from '../store/api.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Certificate } from '../wire/member.ts';
 import type { GapsAnswer } from '../wire/node-message.ts';
+import type { Tagged } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
+import { type Arrival, createArrivalEstimate, type Newcomer } from './what-if-add.ts';
 import {
   type AssumedMember,
   createGroupPlanner,
@@ -59,7 +63,10 @@ export interface Loss {
   readonly zones: readonly string[];
 }
 
-export type WhatIf = (loss: Loss, signal: AbortSignal) => Promise<Outcome>;
+export interface WhatIf {
+  lose(loss: Loss, signal: AbortSignal): Promise<Outcome>;
+  add(newcomer: Newcomer, signal: AbortSignal): Promise<Arrival>;
+}
 
 export interface WhatIfDeps {
   readonly node: Pick<Node, 'directory' | 'leadership' | 'stores'>;
@@ -69,6 +76,8 @@ export interface WhatIfDeps {
   readonly isPaused: () => boolean;
   readonly replication: () => ReplicationSummary | null;
   readonly gaps: Replication['gaps'];
+  readonly members: Replication['taggedMembers'];
+  readonly rebalances: () => boolean;
 }
 
 function lostNames({ names, zones }: Loss, members: readonly Certificate[]): string[] {
@@ -113,7 +122,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
   const exclusive = createMutex();
   let waiting = 0;
 
-  function assume(member: Certificate, lose: readonly string[]): AssumedMember {
+  function assume(member: Certificate & Tagged, lose: readonly string[]): AssumedMember {
     const { state, score, flapsForMs, record } = deps.health.of(member.peerId);
     // Whether a member is silent is decided by the failure detector, which is more current.
     const unknown = deps.replication()?.unknown ?? [];
@@ -127,6 +136,7 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       draining: deps.isDraining(member.peerId),
       flapping: flapsForMs > 0,
       score,
+      bytesStored: record?.figures?.bytes_stored ?? 0,
       bytesFree: record?.figures?.bytes_free ?? null,
     };
   }
@@ -153,12 +163,8 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
     return false;
   }
 
-  async function countPins(members: AssumedMember[], repairs: boolean, signal: AbortSignal) {
-    const planner = createGroupPlanner(members);
-    const plan: GroupPlanner = (group, gaps) => {
-      return { ...planner(group, gaps), ...(!repairs && { added: 0 }) };
-    };
-    const sums = { pins: 0, pinsBelowMin: 0, pinsLost: 0, pinsStayingBelowMin: 0, bytesToCopy: 0 };
+  /** Visits all groups of pins, and yields to the event loop in between. */
+  async function eachGroup(signal: AbortSignal, visit: (group: PinGroup) => void): Promise<void> {
     let after: string | null = null;
     do {
       if (signal.aborted) throw new AgentError('unavailable', 'the request was cancelled');
@@ -168,36 +174,69 @@ export function createWhatIf(deps: WhatIfDeps): WhatIf {
       const { groups, next } = page.value;
       let yieldAtMs = performance.now() + sliceMs;
       for (const group of groups) {
-        sums.pins += group.pins;
-        tally(sums, group, plan(group), 1);
+        visit(group);
         if (performance.now() < yieldAtMs) continue;
         await nextTurn();
         yieldAtMs = performance.now() + sliceMs;
       }
       after = next;
     } while (after !== null);
+  }
+
+  async function countPins(members: AssumedMember[], repairs: boolean, signal: AbortSignal) {
+    const planner = createGroupPlanner(members);
+    const plan: GroupPlanner = (group, gaps) => {
+      return { ...planner(group, gaps), ...(!repairs && { added: 0 }) };
+    };
+    const sums = { pins: 0, pinsBelowMin: 0, pinsLost: 0, pinsStayingBelowMin: 0, bytesToCopy: 0 };
+    await eachGroup(signal, (group) => {
+      sums.pins += group.pins;
+      tally(sums, group, plan(group), 1);
+    });
     const knowsGaps = sums.pins === 0 || (await countGaps(sums, plan));
     // A pin that changed between the two passes may have been taken off without being counted.
     for (const key of Object.keys(sums) as (keyof Sums)[]) sums[key] = Math.max(0, sums[key]);
     return { sums, knowsGaps };
   }
 
-  return async (loss, signal) => {
-    const configuration = directory.configuration();
-    const lose = lostNames(loss, configuration.members);
-    const members = configuration.members.map((member) => assume(member, lose));
-    const down = members.filter(({ isGone, name }) => isGone && !lose.includes(name));
-    const { leader, ...election } = electionAfter(configuration, members, leadership.view().leader);
+  async function inTurn<T>(work: () => Promise<T>): Promise<T> {
     if (waiting >= waitingMax)
       throw new AgentError('overloaded', `${waitingMax} what-if requests are waiting`);
     waiting += 1;
-    const { sums, knowsGaps } = await exclusive(() =>
-      countPins(members, leader !== null, signal),
-    ).finally(() => {
+    return exclusive(work).finally(() => {
       waiting -= 1;
     });
-    const alreadyDown = down.map(({ name }) => name).sort();
-    const notes = sums.pins === 0 ? [] : notesOf(deps, knowsGaps);
-    return { lose, alreadyDown, ...election, leader: leader?.name ?? null, ...sums, notes };
+  }
+
+  return {
+    lose: async (loss, signal) => {
+      const known = await deps.members();
+      const lose = lostNames(loss, known);
+      const members = known.map((member) => assume(member, lose));
+      const down = members.filter(({ isGone, name }) => isGone && !lose.includes(name));
+      const halves = directory.configuration();
+      const { leader, ...election } = electionAfter(halves, members, leadership.view().leader);
+      const { sums, knowsGaps } = await inTurn(() => countPins(members, leader !== null, signal));
+      const alreadyDown = down.map(({ name }) => name).sort();
+      const notes = sums.pins === 0 ? [] : notesOf(deps, knowsGaps);
+      return { lose, alreadyDown, ...election, leader: leader?.name ?? null, ...sums, notes };
+    },
+    add: async (newcomer, signal) => {
+      const storing = (await deps.members())
+        .map((member) => assume(member, []))
+        .filter(({ role, isGone, draining }) => isStoring(role) && !isGone && !draining);
+      const nodes = storing.map((one) => ({
+        ...one,
+        peer: one.peerId,
+        bytesFree: one.bytesFree ?? 0,
+      }));
+      const estimate = createArrivalEstimate(newcomer, nodes);
+      await inTurn(() => eachGroup(signal, estimate.count));
+      const arrival = estimate.finish(deps.rebalances());
+      const unknown = storing.filter(({ bytesFree }) => bytesFree === null).map(({ name }) => name);
+      if (unknown.length > 0)
+        arrival.notes.push(`the usage of ${listOf(unknown)} is not known yet`);
+      return arrival;
+    },
   };
 }

@@ -13,13 +13,21 @@ import { present } from '../base/assert.ts';
 import type { CidText, LogIndex, PeerId } from '../base/brand.ts';
 import { AgentError, asAgentError, type ErrorCode } from '../base/error.ts';
 import { withGiven } from '../catalog/given-cid.ts';
-import { type Copies, copiesDefault, copiesOf, pinPut } from '../catalog/pin-request.ts';
-import type { AddEntry, AddedItem, ContentEngine, StoredItem } from '../content/api.ts';
+import {
+  type Copies,
+  copiesDefault,
+  copiesOf,
+  pinPut,
+  unlessPinned,
+} from '../catalog/pin-request.ts';
+import type { AddEntry, AddedItem, CarSource, ContentEngine, StoredItem } from '../content/api.ts';
 import { cidV0Text } from '../content/formats/cid-text.ts';
 import type { ImportProfile } from '../content/formats/import-profile.ts';
 import type { ProposeOptions } from '../node/replica/proposer.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import type { Command, CommandResult, SimpleCommand } from '../wire/command.ts';
+import type { Rule } from '../wire/pin-rule.ts';
+import { isPackPin } from '../wire/reserved-keys.ts';
 import type { AddPlacement, PlaceAdd } from './add-placement.ts';
 import type { AddEnd, AddEvent } from './holder/api.ts';
 import { firstAllocation, isAllocationRefused } from './plan/first-allocation.ts';
@@ -34,19 +42,35 @@ const headBytesMax = 32 * 1024;
 
 /** With these errors no leader accepted the proposal. After any other it may be committed. */
 const neverTaken = new Set<ErrorCode>(['not-leader', 'no-quorum', 'overloaded']);
+const refusalsOfCommit = new Set<ErrorCode>(['conflict', 'too-large', 'bad-request']);
 
 export interface AddOptions {
-  readonly name: string;
+  /** If omitted, an existing pin keeps its name, as it does its labels. */
+  readonly name?: string | undefined;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  readonly expiresAtMs?: number | null | undefined;
+  /** An existing pin stays as it is, whatever the other options say. */
+  readonly keepsExisting?: boolean | undefined;
   readonly bytesTotal: number | null;
   /** If omitted, the existing pin's value or the default applies. */
   readonly min?: number | undefined;
   readonly max?: number | undefined;
+  readonly on?: Rule | undefined;
   /** With a key, the pin is created once and a retry gets the first result. */
   readonly idempotencyKey: string | null;
   readonly profile?: ImportProfile | undefined;
   /** One more command to commit with each root's pin. */
   readonly alongside?: ((cid: CidText) => SimpleCommand) | undefined;
+  /** The pin that this one succeeds. A CAR may leave out its blocks. */
+  readonly replaces?: CidText | undefined;
+  /**
+   * Commits an entry of its own in place of the add's `commands`. It may call `propose` again after
+   * a refusal, and may refuse by throwing `conflict`, `too-large` or `bad-request`.
+   */
+  readonly commit?: (commands: SimpleCommand[], propose: ProposeBatch) => Promise<CommandResult>;
 }
+
+export type ProposeBatch = (commands: SimpleCommand[]) => Promise<CommandResult>;
 
 export interface AddingDeps {
   readonly engine: ContentEngine;
@@ -86,7 +110,7 @@ export interface AddResult {
 export interface Adding {
   add(entries: AsyncIterable<AddEntry>, options: AddOptions): Promise<AddResult>;
   /** Pins all roots of the CAR in one log entry. */
-  addCar(car: AsyncIterable<Uint8Array>, options: AddOptions): Promise<AddResult>;
+  addCar(car: CarSource, options: AddOptions): Promise<AddResult>;
 }
 
 type Idempotency = ProposeOptions['idempotency'];
@@ -106,15 +130,15 @@ export function createAdding(deps: AddingDeps): Adding {
     item: StoredItem,
     { options, seen, placement }: Add,
   ): Promise<SimpleCommand[]> {
-    const { name, min, max } = options;
+    const { name, min, max, on, labels, expiresAtMs = null } = options;
     const { bytes, blocks } = item;
     // Clear any expiry of an earlier pin, which must not apply to content that is added now.
-    const policy = { name, min, max, expiresAtMs: null };
+    const policy = { name, min, max, on, labels, expiresAtMs };
     const put = pinPut(item.cid, policy, { bytes, blocks }, deps.copiesDefault);
-    const pin = withGiven(put, item.given);
+    const pin = withGiven(options.keepsExisting ? unlessPinned(put) : put, item.given);
     const metadata = metadataCommand({
       cid: item.cid,
-      name,
+      name: name ?? '',
       bytes,
       blocks,
       files: item.files,
@@ -128,11 +152,12 @@ export function createAdding(deps: AddingDeps): Adding {
     const there = await deps.metadataOf(item.cid);
     // A row that a user wrote lacks this field, and is kept.
     const isTheirs = there !== null && !Object.hasOwn(there, 'addedAtMs');
-    const commands: SimpleCommand[] = isTheirs ? [pin] : [pin, metadata];
+    const keepsRow = isTheirs || (there !== null && (options.keepsExisting || name === undefined));
+    const commands: SimpleCommand[] = keepsRow ? [pin] : [pin, metadata];
     if (options.alongside !== undefined) commands.push(options.alongside(item.cid));
     // Known content probably has an allocation, or copies that the leader would rather keep.
     if (there !== null || !item.isNew) return commands;
-    const { peers, term } = await placement.settle(bytes);
+    const { peers, term } = await placement.settle(item);
     return peers.length === 0 ? commands : [...commands, firstAllocation(item.cid, peers, term)];
   }
 
@@ -144,10 +169,13 @@ export function createAdding(deps: AddingDeps): Adding {
       const how = { idempotency: key, timeoutMs: proposeTimeoutMs };
       return proposeLong(() => deps.propose({ type: 'batch', commands: batch }, how), tookMs);
     };
-    const result = await propose(commands, idempotency);
-    if (!isAllocationRefused(result)) return result;
-    const plain = commands.filter(({ type }) => type !== 'allocation.set');
-    return propose(plain, idempotency && secondOf(idempotency));
+    const proposeBatch: ProposeBatch = async (batch) => {
+      const result = await propose(batch, idempotency);
+      if (!isAllocationRefused(result)) return result;
+      const plain = batch.filter(({ type }) => type !== 'allocation.set');
+      return propose(plain, idempotency && secondOf(idempotency));
+    };
+    return add.options.commit?.(commands, proposeBatch) ?? proposeBatch(commands);
   }
 
   /** Commits the pins of roots that are stored here. `tookMs` is how long the storing took. */
@@ -160,7 +188,10 @@ export function createAdding(deps: AddingDeps): Adding {
     const result = await proposeAll(items, add, tookMs).catch((thrown: unknown) => {
       const { code } = asAgentError(thrown);
       // The caller's token is checked before the proposal is sent.
-      const isRefused = neverTaken.has(code) || code === 'unauthorized';
+      const isRefused =
+        neverTaken.has(code) ||
+        code === 'unauthorized' ||
+        (add.options.commit !== undefined && refusalsOfCommit.has(code));
       ended(isRefused ? { type: 'refused', index: 0 } : { type: 'unknown' });
       throw thrown;
     });
@@ -190,19 +221,29 @@ export function createAdding(deps: AddingDeps): Adding {
       );
     active += 1;
     try {
-      return await tasks.run({ kind: 'add', bytesTotal: options.bytesTotal }, async (task) => {
-        const seen: Seen = { directory: false, head: [], headBytes: 0, paths: [], tops: new Set() };
-        const begunMs = performance.now();
-        const copies = copiesOf(options, deps.copiesDefault ?? copiesDefault);
-        const placement = await deps.place(copies, options.bytesTotal);
-        const items = await store(seen, task.progress, deps.hostsOf(placement.others));
-        const { isNew: _, ...item } = present(items[0], 'the root of an add');
-        return {
-          task: task.id,
-          item,
-          ...(await commit(items, { options, seen, placement }, performance.now() - begunMs)),
-        };
-      });
+      const { name = '', on, bytesTotal } = options;
+      return await tasks.run(
+        { kind: 'add', bytesTotal, isHidden: isPackPin({ name }) },
+        async (task) => {
+          const seen: Seen = {
+            directory: false,
+            head: [],
+            headBytes: 0,
+            paths: [],
+            tops: new Set(),
+          };
+          const begunMs = performance.now();
+          const copies = copiesOf(options, deps.copiesDefault ?? copiesDefault);
+          const placement = await deps.place({ ...copies, on, name, bytesTotal });
+          const items = await store(seen, task.progress, deps.hostsOf(placement.others));
+          const { isNew: _, ...item } = present(items[0], 'the root of an add');
+          return {
+            task: task.id,
+            item,
+            ...(await commit(items, { options, seen, placement }, performance.now() - begunMs)),
+          };
+        },
+      );
     } finally {
       active -= 1;
     }
@@ -217,7 +258,9 @@ export function createAdding(deps: AddingDeps): Adding {
         ];
       }),
     addCar: (car, options) =>
-      run(options, (_seen, onProgress, copyTo) => engine.addCar(car, onProgress, copyTo)),
+      run(options, (_seen, onProgress, copyTo) =>
+        engine.addCar(car, onProgress, copyTo, options.replaces),
+      ),
   };
 }
 
@@ -238,9 +281,9 @@ async function proposeLong(propose: () => Promise<CommandResult>, tookMs: number
 
 /** Hashes the request and not the command, whose metadata contains the time of the add. */
 function idempotencyOf(items: readonly AddedItem[], options: AddOptions): Idempotency {
-  const { idempotencyKey: key, name, min, max } = options;
+  const { idempotencyKey: key, name, min, max, on } = options;
   if (key === null) return null;
-  const asked = JSON.stringify({ add: items.map(({ cid }) => cid).join(), name, min, max });
+  const asked = JSON.stringify({ add: items.map(({ cid }) => cid).join(), name, min, max, on });
   return { key, requestHash: hash('sha256', asked, 'hex') };
 }
 

@@ -12,12 +12,14 @@ import type { DataFolder } from '../node/datadir/data-folder.ts';
 import type { Node } from '../node/node.ts';
 import type { AgentMetrics } from '../node/telemetry/metrics.ts';
 import type { EmitEvent } from '../wire/event.ts';
-import type { GapsAnswer } from '../wire/node-message.ts';
+import type { GapsAnswer, Rebalance } from '../wire/node-message.ts';
 import type { Adding } from './add.ts';
 import type { WaitForCopies } from './copy-waits.ts';
 import type { StopImpact } from './leader/api.ts';
 import type { PinReport } from './pin-reports.ts';
+import type { Rules } from './rules.ts';
 import type { Task } from './tasks.ts';
+import type { Upkeep } from './upkeep.ts';
 
 export interface ReplicationDeps {
   readonly node: Pick<
@@ -47,6 +49,8 @@ export interface ReplicationDeps {
   /** No automatic action may be carried out now. */
   readonly paused: () => boolean;
   readonly isDraining: (peer: PeerId) => boolean;
+  /** Whether some member has the turn to stop. */
+  readonly isStopReserved: () => boolean;
   readonly event: EmitEvent;
   readonly onEngine: (event: ReportedEvent) => void;
   /** Writes a log line at `debug`. */
@@ -64,6 +68,9 @@ export interface Replication {
   readonly add: Adding['add'];
   readonly addCar: Adding['addCar'];
   readonly waitForCopies: WaitForCopies;
+  readonly placeRule: Rules['place'];
+  readonly taggedMembers: Rules['members'];
+  readonly upkeep: Upkeep['ask'];
   block(where: BlockPlace): Promise<Uint8Array>;
   cat(cid: CidText, path: string, span?: Span): AsyncIterable<Uint8Array>;
   catEach(files: readonly ListedFile[]): AsyncIterable<Uint8Array>;
@@ -126,6 +133,8 @@ export interface ReplicationSummary {
   readonly fetching: number;
   readonly failed: number;
   readonly unknown?: readonly UnknownNode[];
+  /** Absent for the first seconds of a leader, and with one of an older release. */
+  readonly rebalance?: Rebalance | undefined;
   readonly bytesStored: number;
   readonly bytesFree: number;
   /** This node's scrub. */

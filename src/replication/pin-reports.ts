@@ -11,6 +11,7 @@ import type { PinRecord } from '../catalog/query-pins.ts';
 import type { ContentEngine, PinStatus } from '../content/api.ts';
 import type { CatalogQuery } from '../store/api.ts';
 import type { CopiesAnswer } from '../wire/node-message.ts';
+import type { Rule } from '../wire/pin-rule.ts';
 import type { FollowerCopy } from './federation/follower-copies.ts';
 
 const timeText = (wallMs: Ms): string => new Date(wallMs).toISOString();
@@ -30,7 +31,7 @@ export interface PinReports {
 }
 
 type Row = PinReport['copies'][number];
-type Known = Pick<CopiesAnswer['pins'][number], 'copies' | 'states'>;
+type Known = Pick<CopiesAnswer['pins'][number], 'copies' | 'states' | 'why'>;
 type Source = Pick<CopiesAnswer, 'leads' | 'gathering'>;
 
 export function createPinReports(deps: PinReportsDeps): PinReports {
@@ -87,6 +88,7 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
       blocks,
       min,
       max,
+      ...(pin.on && { on: pin.on }),
       labels,
       expiresAt: pin.expiresAtMs === null ? null : timeText(pin.expiresAtMs),
       createdAt: timeText(pin.createdAtMs),
@@ -94,6 +96,7 @@ export function createPinReports(deps: PinReportsDeps): PinReports {
       allocations: allocation.peers,
       verified: known ? verified : null,
       checking: leads ? checking : null,
+      ...(copies.why !== undefined && { why: copies.why }),
       copies: rows,
     };
   }
@@ -119,6 +122,8 @@ export interface PinReport {
   readonly blocks: number | null;
   readonly min: number;
   readonly max: number;
+  /** Its rule; absent if it may be on any node. */
+  readonly on?: Rule;
   readonly labels: Readonly<Record<string, string>>;
   /** RFC 3339; null: it stays for good. */
   readonly expiresAt: string | null;
@@ -131,6 +136,8 @@ export interface PinReport {
   readonly verified: number | null;
   /** Copies that are neither verified nor known to be missing; null without a leader's answer. */
   readonly checking: number | null;
+  /** Why it lacks copies, in a sentence; absent if it lacks none, or no leader says. */
+  readonly why?: string;
   readonly copies: readonly {
     peerId: PeerId;
     node: string;

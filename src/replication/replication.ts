@@ -27,7 +27,9 @@ import { createOrders } from './orders.ts';
 import { updatePeerRows } from './peer-rows.ts';
 import { createPinReports } from './pin-reports.ts';
 import { isStoring } from './plan/observed.ts';
+import { createRules } from './rules.ts';
 import { createTasks } from './tasks.ts';
+import { createUpkeep } from './upkeep.ts';
 
 const readTimeoutMs: Ms = 60_000;
 const finishAddsMs: Ms = 2000;
@@ -55,7 +57,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     order: replica.order,
     mayAct: replica.mayAct,
     request: (to, body, timeoutMs) => mesh.request(to, 'order', body, { timeoutMs }),
-    execute: (order) => holder.execute(order),
+    execute: (order) => holder.request('order', order),
     onRefused: (from, order, fence) =>
       deps.event('order-refused', { from, term: order.term, epoch: order.epoch, fence }),
     onExecuted: (from, { term, epoch, order }, fence) =>
@@ -81,6 +83,8 @@ export function createReplication(deps: ReplicationDeps): Replication {
       return answer;
     },
   });
+  const rules = createRules(deps, query);
+  const upkeep = createUpkeep(node, { engine, holder });
   const adding = createAdding({
     engine,
     tasks,
@@ -88,7 +92,14 @@ export function createReplication(deps: ReplicationDeps): Replication {
     copiesDefault: config.replication,
     wallMs,
     propose,
-    place: createAddPlacer({ self, askLeader: requests.takers, isDraining: deps.isDraining }),
+    place: createAddPlacer({
+      self,
+      askLeader: requests.takers,
+      isDraining: deps.isDraining,
+      members: rules.members,
+      predecessorOf: async (name) =>
+        (await query('pins.predecessors', { pins: [{ name }] }))[0] ?? null,
+    }),
     hostsOf: (members) =>
       directory.providers((peer) => members.includes(peer)).map(({ peerId }) => peerId),
     appliedIndex: node.stores.catalog.appliedIndex,
@@ -151,6 +162,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     everRan = true;
     if (first.status === 'fulfilled') deps.onProvider(engine.provider());
     requests.serve();
+    upkeep.serve();
     directory.onChange(() => {
       updateProviders();
       peerRows.trigger();
@@ -160,6 +172,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     leader.follow();
     holder.start();
     peerRows.start();
+    rules.start();
     if (first.status === 'rejected') throw first.reason;
   }
 
@@ -215,7 +228,7 @@ export function createReplication(deps: ReplicationDeps): Replication {
     },
     stop: async () => {
       leader.stop();
-      await Promise.all([peerRows.stop(), holder.stop()]);
+      await Promise.all([peerRows.stop(), rules.stop(), holder.stop()]);
       await engine.stop();
     },
     onApplied: () => {
@@ -228,6 +241,9 @@ export function createReplication(deps: ReplicationDeps): Replication {
     },
     addCar: (car, options) => started().then(() => adding.addCar(car, options)),
     waitForCopies: createCopyWaits(requests.copies, deps.paused),
+    placeRule: rules.place,
+    taggedMembers: rules.members,
+    upkeep: upkeep.ask,
     block: (where) => started().then(() => engine.block(where, { timeoutMs: readTimeoutMs })),
     cat,
     async *catEach(files) {

@@ -11,16 +11,16 @@ export interface Tasks {
   list(): Task[];
   /** Waits up to `waitMs` for the tasks that are running now. Returns how many still run. */
   finish(kind: Task['kind'], waitMs: Ms): Promise<number>;
-  /** Runs `work` as a task; its end is the task's end. */
+  /** Runs `work` as a task; its end is the task's end. A hidden one is awaited, but not listed. */
   run<T>(
-    options: { kind: Task['kind']; bytesTotal: number | null },
+    options: { kind: Task['kind']; bytesTotal: number | null; isHidden: boolean },
     work: (task: { readonly id: string; progress(bytes: number): void }) => Promise<T>,
   ): Promise<T>;
 }
 
 export function createTasks(wallMs: () => Ms): Tasks {
   const tasks = new Map<string, Task>();
-  const ends = new Map<string, Promise<void>>();
+  const ends = new Map<string, { kind: Task['kind']; end: Promise<void> }>();
   const now = (): string => new Date(wallMs()).toISOString();
   const update = (id: string, change: Partial<Task>): void => {
     const task = tasks.get(id);
@@ -36,15 +36,14 @@ export function createTasks(wallMs: () => Ms): Tasks {
   return {
     list: () => [...tasks.values()],
     finish: async (kind, waitMs) => {
-      const running = [...ends].filter(([id]) => tasks.get(id)?.kind === kind);
-      const all = Promise.all(running.map(([, end]) => end));
+      const running = [...ends].filter(([, task]) => task.kind === kind);
+      const all = Promise.all(running.map(([, { end }]) => end));
       await Promise.allSettled([within(waitMs, 'the running tasks', all)]);
       return running.filter(([id]) => ends.has(id)).length;
     },
-    run: async ({ kind, bytesTotal }, work) => {
-      evictEnded();
+    run: async ({ kind, bytesTotal, isHidden }, work) => {
       const id = randomUUID();
-      tasks.set(id, {
+      const task: Task = {
         id,
         kind,
         state: 'running',
@@ -54,9 +53,13 @@ export function createTasks(wallMs: () => Ms): Tasks {
         endedAt: null,
         error: null,
         result: null,
-      });
+      };
+      if (!isHidden) {
+        evictEnded();
+        tasks.set(id, task);
+      }
       const end = Promise.withResolvers<void>();
-      ends.set(id, end.promise);
+      ends.set(id, { kind, end: end.promise });
       try {
         const result = await work({ id, progress: (bytesDone) => update(id, { bytesDone }) });
         update(id, { state: 'done', endedAt: now(), result });

@@ -67,6 +67,8 @@ export interface PinTable {
   endWaits(nowMs: Ms, waitMsMax: Ms): void;
   /** Every unavailable pin becomes due within `spreadMs`. */
   hurry(nowMs: Ms, spreadMs: Ms): void;
+  /** Makes this failed or unavailable pin due, or all of them. Returns how many there are. */
+  retry(cid: CidText | null): number;
   /** Pinned pins that list the block go back to queued. */
   requeueUsers(key: BlockKey, nowMs: Ms, why: string): PinRow[];
   /** The same for one pin, unless it is not pinned (any more). */
@@ -206,6 +208,10 @@ function prepareAll({ sql }: ContentDb) {
       `UPDATE pins SET next_try_ms = min(next_try_ms, ? + abs(random() % 1000) / 1000.0 * ?)
        WHERE state = 'unavailable'`,
     ),
+    retry: sql.prepare(
+      `UPDATE pins SET next_try_ms = 0
+       WHERE state IN ('failed', 'unavailable') AND (?1 IS NULL OR cid = ?1)`,
+    ),
     requeueUsers: sql.prepare(
       `${requeuePinned} AND id IN (SELECT pin FROM pin_blocks
        WHERE block = (SELECT id FROM blocks WHERE key = ?)) RETURNING ${columns}`,
@@ -326,6 +332,7 @@ export function createPinTable(db: ContentDb): PinTable {
     blockAt: (id, seq) => (q.blockAt.get(id, seq) as { key: string } | undefined)?.key ?? null,
     endWaits: (nowMs, waitMsMax) => void q.endWaits.run(nowMs, nowMs + waitMsMax),
     hurry: (nowMs, spreadMs) => void q.hurry.run(nowMs, spreadMs),
+    retry: (cid) => Number(q.retry.run(cid).changes),
     requeueUsers: (key, nowMs, why) =>
       (q.requeueUsers.all(nowMs, why, key) as unknown as Raw[]).map(rowOf),
     requeue: (id, nowMs, why) => (q.requeue.all(nowMs, why, id) as unknown as Raw[]).map(rowOf),

@@ -1,11 +1,19 @@
-/** The route that tells what the loss of some members would do. */
+/** The routes that tell what the loss of some members would do, or a new one. */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { listOf } from '../../node/config/as-typed.ts';
-import { type Route, route } from '../route.ts';
+import { tagsSchema } from '../../wire/pin-rule.ts';
+import { wholeNumber } from '../fields.ts';
+import { type Exchange, type Route, route } from '../route.ts';
 import { wrongField } from '../validation.ts';
 
 const repeatable = z.union([z.string(), z.array(z.string())]).optional();
+
+function closed(reply: Exchange['reply']): AbortSignal {
+  const gone = new AbortController();
+  reply.raw.once('close', () => gone.abort());
+  return gone.signal;
+}
 
 export function createWhatIfRoutes(agent: Agent): Route[] {
   return [
@@ -24,9 +32,28 @@ export function createWhatIfRoutes(agent: Agent): Route[] {
         const loss = { names: [lose ?? []].flat().flatMap(listOf), zones: [zone ?? []].flat() };
         if (loss.names.length + loss.zones.length === 0)
           throw wrongField('query.lose', lose, 'It takes names of members, or give query.zone');
-        const gone = new AbortController();
-        reply.raw.once('close', () => gone.abort());
-        return agent.whatIf(loss, gone.signal);
+        return agent.whatIf().lose(loss, closed(reply));
+      },
+    }),
+    route({
+      operationId: 'whatIfAdded',
+      method: 'GET',
+      url: '/v1/what-if/add',
+      summary: 'What a new machine with this many bytes of room would receive; changes nothing',
+      access: 'read',
+      query: z.strictObject({
+        bytes: wholeNumber(1),
+        zone: z.string().min(1).max(63).default('default'),
+        tag: repeatable,
+      }),
+      answers: {
+        200: { description: "An estimate from this node's view", schema: 'ArrivalOutcome' },
+      },
+      handle: ({ query: { bytes, zone, tag = [] } }, { reply }) => {
+        const terms = [tag].flat().flatMap(listOf);
+        const tags = tagsSchema.safeParse(Object.fromEntries(terms.map((term) => term.split('='))));
+        if (!tags.success) throw wrongField('query.tag', tag, 'It takes KEY=VALUE');
+        return agent.whatIf().add({ bytes, zone, tags: tags.data }, closed(reply));
       },
     }),
   ];

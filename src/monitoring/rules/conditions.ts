@@ -30,6 +30,8 @@ export interface Facts {
   /** Members whose copies have been unknown for the whole grace time, and count as lost. */
   readonly overdue?: readonly { readonly node: string; readonly cause: string }[];
   readonly members: readonly MemberFacts[];
+  /** When the record of each public name's current version ends; null if it has none. */
+  readonly ipnsEnds?: readonly { readonly name: string; readonly endMs: Ms | null }[] | null;
 }
 
 /** A description of the problem, false if there is none, or null if that is unknown. */
@@ -140,6 +142,19 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
     const causes = overdue.slice(0, namedMax).map((one) => `; ${lostText(one)}`);
     return (
       short > threshold && `${plural(short, 'pin')} below the minimum of copies${causes.join('')}`
+    );
+  });
+  const { ipnsEnds = [] } = facts;
+  check('ipns-expiring', null, (threshold) => {
+    if (ipnsEnds === null) return null;
+    const late = ipnsEnds.filter(
+      ({ endMs }) => (endMs ?? 0) < facts.wallMs + threshold * 86_400_000,
+    );
+    const names = late.slice(0, namedMax).map(({ name }) => `@${name}`);
+    return (
+      late.length > 0 &&
+      `no master has signed the IPNS record of ${plural(late.length, 'name')} anew ` +
+        `(${names.join(', ')}); start a master, or after a restore run name import`
     );
   });
   for (const member of facts.members) {

@@ -3,13 +3,13 @@
  * risk and what to do. `/status` carries them, and every command and page shows that text as it is.
  *
  * What they say about repairs follows the planner (replication/plan/replication.ts): the copies of
- * a silent node are replaced after the grace time, only for pins below their minimum, only on a
- * node that has none, and not during a pause.
+ * a silent node are replaced after the grace time, up to each pin's maximum, only on a node that
+ * has none and matches the pin's rule, and not during a pause. Pins below their minimum go first.
  */
 import type { Ms } from '../../base/brand.ts';
 import { listOf, plural, spanOf } from '../../base/words.ts';
 import { type Severity, severities } from '../../wire/alert-rules.ts';
-import { daemonStateText, daemonTitle } from '../../wire/daemon-text.ts';
+import { daemonStateText, daemonTitle, relaysDaemons } from '../../wire/daemon-text.ts';
 import { alertText } from '../../wire/event-text.ts';
 import type { HealthGossip } from '../../wire/health-record.ts';
 import type { Role } from '../../wire/member.ts';
@@ -29,6 +29,7 @@ export interface Incident {
 export interface MemberSituation {
   readonly name: string;
   readonly role: Role;
+  readonly version: string | null;
   readonly state: 'alive' | 'suspect' | 'failed' | 'left';
   readonly lastSeenMs: Ms | null;
   readonly isVoter: boolean;
@@ -42,7 +43,7 @@ export interface MemberSituation {
 
 /** Numbers of pins, by their allocations. */
 export interface CopyOutlook {
-  /** Pins with a copy on a member that is down. The next three are disjoint parts of these. */
+  /** Pins with a copy on a member that is down. The next four are disjoint parts of these. */
   readonly affected: number;
   /** No running member is allocated a copy. */
   readonly unreadable: number;
@@ -50,6 +51,8 @@ export interface CopyOutlook {
   readonly repairable: number;
   /** Below the minimum, and too few other members can take copies. */
   readonly stuck: number;
+  /** Not below the minimum, and another member can take a copy. */
+  readonly refillable: number;
   /** What is left of the repairable and stuck pins, if it is the same for all. */
   readonly copies: { readonly left: number; readonly min: number } | null;
   /** Pins that are not affected, and ask for more copies than there are members to take them. */
@@ -237,23 +240,27 @@ function repairClause(situation: Situation, names: readonly string[]): string {
 function copySentences(situation: Situation, down: Members): Sentences {
   const { outlook, replication } = situation;
   if (outlook === null || outlook.affected === 0) return [];
-  const { affected, unreadable, repairable, stuck, copies } = outlook;
+  const { affected, unreadable, repairable, stuck, refillable, copies } = outlook;
   const short = repairable + stuck;
+  const repair = repairClause(situation, namesOf(down));
   if (short + unreadable === 0) {
     // An allocated copy may be incomplete. Only the leader's count rules that out.
     const isSure = replication !== null && replication.underReplicated <= outlook.tooFewNodes;
     const rest = isSure ? ', but none is below its minimum' : '';
-    return [`${pinsHave(affected)} fewer copies${rest}.`];
+    const which = refillable < affected ? `for ${refillable} of them, ` : '';
+    const refill = refillable > 0 ? `; ${which}${repair}` : '';
+    return [`${pinsHave(affected)} fewer copies${rest}${refill}.`];
   }
-  if (short === 0) return [unreadableSentence(situation)];
   const lack = copies ? `${copies.left} of ${plural(copies.min, 'copy', 'copies')}` : null;
-  const repair = repairClause(situation, namesOf(down));
   const noNode = 'too few other nodes can take a copy';
   const mixed = `${repair}, but for ${stuck} of them ${noNode}`;
   const next = stuck === 0 ? repair : repairable === 0 ? noNode : mixed;
+  const others = `${plural(refillable, 'other pin has', 'other pins have')} fewer copies`;
+  const afterwards = `, and ${refillable === 1 ? 'is' : 'are'} refilled after those`;
   return [
     unreadableSentence(situation),
-    `${pinsHave(short)} ${lack ?? 'fewer copies than the minimum'}; ${next}.`,
+    short > 0 && `${pinsHave(short)} ${lack ?? 'fewer copies than the minimum'}; ${next}.`,
+    refillable > 0 && `${others}${repairable > 0 ? afterwards : `; ${repair}`}.`,
   ];
 }
 
@@ -304,17 +311,25 @@ function daemonsOf(situation: Situation, member: MemberSituation): HealthGossip[
   });
 }
 
+/** A command for a member's daemon. It is relayed if both nodes' roles and releases allow that. */
+function daemonCommand(situation: Situation, member: MemberSituation, command: string): string {
+  const { self, members } = situation;
+  if (member.name === self) return run(command);
+  const isLeecher = members.some(({ name, role }) => name === self && role === 'leecher');
+  if (isLeecher || !relaysDaemons(member.version)) return `${run(command)} on ${member.name}`;
+  return run(`${command} --node ${member.name}`);
+}
+
 function daemonsDown(situation: Situation): Incident[] {
   return situation.members.flatMap((member) =>
     failingDaemons(daemonsOf(situation, member)).map(({ type, state, mode }): Incident => {
       const { name } = member;
       const forMs = alertOf(situation, 'daemon-down', name)?.forMs ?? null;
       const command = `daemon ${mode === 'managed' ? 'logs' : 'status'} ${type}`;
-      const where = name === situation.self ? '' : ` on ${name}`;
       const text = textOf([
         `${daemonTitle(type)} on ${name} ${daemonStateText(state)}.`,
         forMs !== null && `It has been down for ${spanOf(forMs)}.`,
-        `Run ${run(command)}${where} to see why.`,
+        `Run ${daemonCommand(situation, member, command)} to see why.`,
       ]);
       return { code: 'daemon-down', severity: 'critical', nodes: [name], forMs, text };
     }),
@@ -335,8 +350,8 @@ function copiesUnknown(situation: Situation): Incident[] {
     .map(({ node, cause, forMs }) => {
       const why = storeTroubles.get(cause) ?? 'it does not confirm them to the leader';
       const text =
-        `The copies on ${node} have not counted for ${spanOf(forMs)}: ${why}. For pins below ` +
-        `their minimum, ${repairClause(situation, [node])}. Run ${run(`health ${node}`)}.`;
+        `The copies on ${node} have not counted for ${spanOf(forMs)}: ${why}. Where another ` +
+        `node can take them, ${repairClause(situation, [node])}. Run ${run(`health ${node}`)}.`;
       return { code: 'copies-unknown', severity: 'warning', nodes: [node], forMs, text };
     });
 }

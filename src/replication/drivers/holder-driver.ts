@@ -10,18 +10,19 @@ import type { ContentEngine } from '../../content/api.ts';
 import type { CatalogQuery } from '../../store/api.ts';
 import { writeDurably } from '../../system/durable-file.ts';
 import { readStoredJson } from '../../system/stored-file.ts';
-import type { Order, OrderResult, Report } from '../../wire/node-message.ts';
+import type { Report } from '../../wire/node-message.ts';
 import type { ReplicationDeps, ScrubProgress } from '../api.ts';
 import {
   type HolderCalls,
   type HolderEvent,
+  type HolderServices,
   type ScrubState,
   scrubStateSchema,
 } from '../holder/api.ts';
 import { createHolder } from '../holder/holder.ts';
 import { limits } from '../machine/limits.ts';
 import { isStoring } from '../plan/observed.ts';
-import { type Handlers, noticesTo, startDriver } from './driver.ts';
+import { type Driver, type Handlers, noticesTo, startDriver } from './driver.ts';
 
 const readIndexTimeoutMs: Ms = 5000;
 
@@ -36,7 +37,7 @@ export interface HolderDriver {
   stop(): Promise<void>;
   /** Events that come before the start wait for it. */
   post(event: HolderEvent): void;
-  execute(order: Order['order']): Promise<OrderResult>;
+  readonly request: Driver<HolderServices, HolderEvent>['request'];
   usage(): Report['usage'] | null;
   scrub(): ScrubProgress;
 }
@@ -103,6 +104,7 @@ export function createHolderDriver(deps: ReplicationDeps, ports: HolderPorts): H
     'store.unpin': ({ cid }) => engine.unpin(cid),
     'store.verify': ({ cid }) => engine.verify(cid),
     'store.prove': ({ cid, blockIndex, nonce }) => engine.prove(cid, blockIndex, nonce),
+    'store.sizes': ({ cids }) => engine.sizesOf(cids),
     'store.usage': () => engine.usage(),
     'store.looseRoots': ({ after }) => engine.looseRoots(after),
     'store.abandoned': ({ cids }) => engine.abandoned(cids),
@@ -133,9 +135,9 @@ export function createHolderDriver(deps: ReplicationDeps, ports: HolderPorts): H
       // The first round reads the catalog anyway.
       else if (event.type !== 'applied') early.push(event);
     },
-    execute: async (order) => {
+    request: async (name, args) => {
       if (driver === null) throw new AgentError('unavailable', 'content is starting');
-      return driver.request('order', order);
+      return driver.request(name, args);
     },
     usage: holder.usage,
     scrub: () => {

@@ -46,6 +46,14 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
   let current: ReturnType<typeof launch> | null = null;
   let isStopped = false;
 
+  function isUpdating(): boolean {
+    const versions = directory
+      .configuration()
+      .members.filter(({ peerId }) => deps.health.of(peerId).state === 'alive')
+      .flatMap(({ peerId }) => directory.infoOf(peerId).version ?? []);
+    return new Set(versions).size > 1 || deps.isStopReserved();
+  }
+
   function launch(term: Term) {
     const leader = createLeader(
       {
@@ -60,6 +68,8 @@ export function createLeaderDriver(deps: ReplicationDeps, ports: LeaderPorts): L
         disconnected: () => mesh.links().flatMap((link) => (link.connected ? [] : link.peerId)),
         graceMs: () => config.timing.repairGraceMs,
         repairBytesPerSecond: () => config.replication.repairBytesPerSecond,
+        rebalances: () => config.replication.rebalance,
+        isUpdating,
         wallMs,
       },
       {

@@ -3,12 +3,14 @@ import { z } from 'zod';
 import type { CidText, EpochId, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
 import type {
+  CopySize,
   CopyStatus,
   Order,
   OrderResult,
   Report,
   ReportAnswer,
 } from '../../wire/node-message.ts';
+import type { UpkeepAnswers } from '../../wire/upkeep-message.ts';
 import type { Machine } from '../machine/api.ts';
 import type { CatalogCalls, Query } from '../machine/catalog-calls.ts';
 import type { Limits } from '../machine/limits.ts';
@@ -30,6 +32,8 @@ export type ScrubState = z.infer<typeof scrubStateSchema>;
 
 type Cids = { readonly cids: readonly CidText[] };
 
+export type Collected = Pick<UpkeepAnswers['collect'], 'blocks' | 'bytes'>;
+
 /** The `store.` calls are those of the content engine (content/api.ts). */
 export interface HolderCalls extends CatalogCalls {
   /** Ends when the local catalog has all that was committed before. Fails without a leader. */
@@ -42,10 +46,11 @@ export interface HolderCalls extends CatalogCalls {
   'store.unpin'(args: { cid: CidText }): unknown;
   'store.verify'(args: { cid: CidText }): { blocks: number };
   'store.prove'(args: { cid: CidText; blockIndex: number; nonce: string }): string;
+  'store.sizes'(args: Cids): readonly (CopySize | null)[];
   'store.usage'(args: null): Report['usage'];
   'store.looseRoots'(args: { after: number }): Cids & { readonly next: number | null };
   'store.abandoned'(args: Cids): readonly CidText[];
-  'store.collect'(args: { spared: readonly CidText[] }): unknown;
+  'store.collect'(args: { spared: readonly CidText[] }): Collected;
   'scrub.save'(args: ScrubState): unknown;
   /** Sends to the leader, which may be this node. */
   report(args: { leader: PeerId; report: Report }): ReportAnswer;
@@ -54,6 +59,10 @@ export interface HolderCalls extends CatalogCalls {
 export interface HolderServices {
   /** Executes an order that has passed the fence. */
   order(args: Order['order']): OrderResult;
+  /** Drops the copies of removed pins, and collects all garbage now. */
+  collect(args: null): Collected;
+  /** With `begins`, the scrub first starts over and does not wait for its schedule. */
+  scrub(args: { begins: boolean }): UpkeepAnswers['scrub'];
 }
 
 /** How the proposal of an add's pins ended. A refusal without an entry has index 0. */

@@ -7,9 +7,11 @@
  * pinned first, and then held like any other copy that has not been released.
  */
 import type { CidText, Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
 import { mayDrop } from '../../catalog/query-pins.ts';
+import type { Outcome } from '../machine/api.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
-import type { HolderContext } from './api.ts';
+import type { Collected, HolderContext } from './api.ts';
 
 const collectAfterMs: Ms = 30_000;
 const collectEveryMs: Ms = 86_400_000;
@@ -19,6 +21,10 @@ export interface Garbage {
   start(): void;
   dropped(cid: CidText): void;
   collectLater(): void;
+  /** Spares no dropped copy. */
+  collectNow(): Procedure<Collected>;
+  /** The age of the oldest dropped copy whose blocks are still there, or null. */
+  forMs(): Ms | null;
 }
 
 export function createGarbage(context: HolderContext): Garbage {
@@ -26,6 +32,10 @@ export function createGarbage(context: HolderContext): Garbage {
   /** When each recently dropped copy was dropped, oldest first. Its blocks stay for a while. */
   const recent = new Map<CidText, Ms>();
   const wanted = runtime.signal();
+  const demanded = runtime.signal();
+  const waiting: ((outcome: Outcome<Collected>) => void)[] = [];
+  /** When the oldest copy was dropped whose collection has begun and not ended. */
+  let collectingMs: Ms | null = null;
 
   /** Pins the loose blocks that are the root of a pin whose other copies are not proved yet. */
   function* keepParts(): Procedure {
@@ -46,17 +56,30 @@ export function createGarbage(context: HolderContext): Garbage {
     }
   }
 
-  /** Collects garbage. Returns the delay until there is more to collect, or null. */
-  function* collect(): Procedure<Ms | null> {
-    if (context.paused()) return collectAfterMs;
-    const dueMs = runtime.nowMs() - collectAfterMs;
+  /** Collects garbage, apart from the copies that were dropped after `dueMs`. */
+  function* collect(dueMs: Ms): Procedure<Collected> {
     const due = [...recent].filter(([, atMs]) => atMs <= dueMs);
     // A part may have been pinned by an entry that this node has not applied yet.
     if (due.length > 0) yield* runtime.call('catalog.catchUp', null);
     yield* keepParts();
+    collectingMs ??= due[0]?.[1] ?? null;
     for (const [cid, atMs] of due) if (recent.get(cid) === atMs) recent.delete(cid);
     // A user may undo a removal, and all nodes collect at about the same time.
-    yield* runtime.call('store.collect', { spared: [...recent.keys()] });
+    const collected = yield* runtime.call('store.collect', { spared: [...recent.keys()] });
+    collectingMs = null;
+    return collected;
+  }
+
+  /** Returns the delay until there is more to collect, or null. */
+  function* round(): Procedure<Ms | null> {
+    const askers = waiting.splice(0);
+    if (context.paused() && askers.length === 0) return collectAfterMs;
+    const outcome = yield* attempt(collect(runtime.nowMs() - (askers.length ? 0 : collectAfterMs)));
+    for (const tell of askers) tell(outcome);
+    if (!outcome.ok) {
+      runtime.failure(failureText, outcome.error);
+      return collectAfterMs;
+    }
     const [oldestMs] = recent.values();
     return oldestMs === undefined ? null : oldestMs + collectAfterMs - runtime.nowMs();
   }
@@ -64,12 +87,26 @@ export function createGarbage(context: HolderContext): Garbage {
   function* loop(): Procedure {
     for (let delayMs: Ms | null = collectAfterMs; ; ) {
       if (delayMs === null) yield* wanted.wait(collectEveryMs);
-      yield* runtime.sleep(delayMs ?? collectAfterMs);
+      yield* demanded.wait(delayMs ?? collectAfterMs);
       wanted.clear();
-      const outcome = yield* attempt(collect());
-      if (!outcome.ok) runtime.failure(failureText, outcome.error);
-      delayMs = outcome.ok ? outcome.value : collectAfterMs;
+      demanded.clear();
+      delayMs = yield* round();
     }
+  }
+
+  function* collectNow(): Procedure<Collected> {
+    const ended = runtime.signal();
+    const outcomes: Outcome<Collected>[] = [];
+    waiting.push((outcome) => {
+      outcomes.push(outcome);
+      ended.raise();
+    });
+    wanted.raise();
+    demanded.raise();
+    yield* ended.wait(collectEveryMs);
+    const [outcome] = outcomes;
+    if (outcome?.ok) return outcome.value;
+    throw outcome?.error ?? new AgentError('timeout', 'the collection has not ended');
   }
 
   return {
@@ -80,5 +117,11 @@ export function createGarbage(context: HolderContext): Garbage {
       wanted.raise();
     },
     collectLater: wanted.raise,
+    collectNow,
+    forMs: () => {
+      const [oldestMs = null] = recent.values();
+      const sinceMs = collectingMs ?? oldestMs;
+      return sinceMs === null ? null : runtime.nowMs() - sinceMs;
+    },
   };
 }

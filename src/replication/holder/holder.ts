@@ -4,9 +4,10 @@
  */
 import { unreachable } from '../../base/assert.ts';
 import type { Ms } from '../../base/brand.ts';
+import { AgentError } from '../../base/error.ts';
 import type { HolderState } from '../../wire/node-message.ts';
 import { queryOf } from '../machine/catalog-calls.ts';
-import { createRuntime } from '../machine/runtime.ts';
+import { createRuntime, immediately } from '../machine/runtime.ts';
 import type {
   Holder,
   HolderCalls,
@@ -63,6 +64,7 @@ export function createHolder(view: HolderView, options: HolderOptions): Holder {
     exceptions,
     store,
     state,
+    garbageForMs: garbage.forMs,
     onReleased: (cids, sentMs) => {
       drops.release(cids, sentMs);
       if (!view.paused()) tracker.recheck(cids);
@@ -127,7 +129,16 @@ export function createHolder(view: HolderView, options: HolderOptions): Holder {
     },
     onEvent,
     onSuspended: drops.revokeReleases,
-    services: { order: (order) => executeOrder(order, { runtime, tracker, drops }) },
+    services: {
+      order: (order) => executeOrder(order, { runtime, tracker, drops }),
+      *collect() {
+        if (view.paused()) throw new AgentError('conflict', 'the cluster is paused');
+        yield* runtime.call('catalog.catchUp', null);
+        yield* tracker.settled();
+        return yield* garbage.collectNow();
+      },
+      scrub: ({ begins }) => immediately(scrub.demand(begins)),
+    },
   });
   return { ...machine, usage: store.usage, scrub: scrub.progress };
 }

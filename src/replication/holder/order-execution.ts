@@ -55,6 +55,10 @@ export function* executeOrder(order: Order['order'], parts: Parts): Procedure<Or
     }
     case 'challenges':
       return { proof: null, blocks: null, proofs: yield* proveAll(order, parts) };
+    case 'measure': {
+      const sizes = yield* parts.runtime.call('store.sizes', { cids: order.cids });
+      return { proof: null, blocks: null, sizes: [...sizes] };
+    }
     case 'verify':
       return { proof: null, blocks: yield* verify(order.cid, parts) };
   }

@@ -49,6 +49,8 @@ export interface PinTracker {
   noticed(status: CopyStatus): void;
   /** Checks these copies in the next round. */
   recheck(cids: readonly CidText[]): void;
+  /** Waits until the catalog's changes so far are carried out, or for a few seconds. */
+  settled(): Procedure;
   /** Vouches for nothing until all copies have been compared with the catalog again. */
   rescan(): void;
   /** Every copy allocated here up to this index is complete or an exception; null if unknown. */
@@ -98,6 +100,8 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
   /** The store has reported changes since the last round. */
   let isBusy = false;
   let slowScanAtMs: Ms = -Infinity;
+  /** `caughtUp` as of the last round that has ended. */
+  let carriedOut: LogIndex = 0;
 
   function withdraw(): void {
     if (through === null) return;
@@ -250,6 +254,7 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
       scan = newScan(true);
       postponed &&= !mayDropNow;
     }
+    carriedOut = caughtUp ?? 0;
     if (open.size > 0 || changes.more() || scan.isFast) rounds.trigger();
     // Most of a round is spent waiting for the catalog's and the store's threads.
     return Math.max((runtime.nowMs() - begunMs) / 8, isBurst ? burstWorkMs : 0);
@@ -259,6 +264,12 @@ export function createPinTracker(context: HolderContext, deps: PinTrackerDeps): 
     start: rounds.start,
     trigger: rounds.trigger,
     hurry: rounds.hurry,
+    *settled() {
+      const index = context.appliedIndex();
+      const endMs = runtime.nowMs() + periodMs;
+      rounds.hurry();
+      while (carriedOut < index && runtime.nowMs() < endMs) yield* runtime.sleep(slowScanApartMs);
+    },
     rescan,
     through: () => through,
     hasOverflowed: () => overflowed,

@@ -26,6 +26,7 @@ export interface ReporterDeps {
   readonly exceptions: Exceptions;
   readonly store: StoreWatch;
   readonly state: () => HolderState;
+  readonly garbageForMs: () => Ms | null;
   /** The leader has answered a report that was sent at `sentMs`. */
   readonly onReleased: (cids: readonly CidText[], sentMs: Ms) => void;
 }
@@ -64,6 +65,7 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
   function* deliver(leader: PeerId, part: Part): Procedure<ReportAnswer> {
     const { state } = part;
     const sentMs = runtime.nowMs();
+    const garbageForMs = deps.garbageForMs();
     seq += 1;
     const report: Report = {
       full: false,
@@ -74,6 +76,7 @@ export function createReporter(context: HolderContext, deps: ReporterDeps): Repo
       pins: [...part.pins],
       seq,
       usage: deps.store.usage() ?? noUsage,
+      ...(garbageForMs !== null && { garbageForMs }),
       epoch: context.epoch(),
       incarnation: context.incarnation,
       holdsContent: context.holdsContent(),

@@ -8,6 +8,7 @@
  */
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { ErrorCode } from '../../base/error.ts';
+import type { UpkeepAnswers } from '../../wire/upkeep-message.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import type { Holder, HolderContext, ScrubState } from './api.ts';
 import type { StoreWatch } from './store-watch.ts';
@@ -24,6 +25,8 @@ export interface Scrub {
   /** The store has found damage that it did not know of. */
   damaged(): void;
   isUrgent(): boolean;
+  /** Begins a pass that is due at once, if asked to, and tells how that is going. */
+  demand(begins: boolean): UpkeepAnswers['scrub'];
   readonly progress: Holder['scrub'];
 }
 
@@ -44,6 +47,7 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
   /** Whether this pass has begun to read copies. */
   let hasRead = pass.after !== null;
   let total = 0;
+  let lastPass = { checked: 0, damaged: 0 };
 
   function begin(next: ScrubState): void {
     const wasUrgent = pass.urgent;
@@ -109,6 +113,7 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
     const copies = behind(current);
     if (copies <= 0 || store.isDown()) return false;
     if (!(yield* read(current, Math.min(copies, limits.page)))) return copies > limits.page;
+    lastPass = { checked: current.checked, damaged: current.damaged };
     if (current.again) begin({ ...newPass(true, current.finishedAtMs), damaged: current.damaged });
     else begin(newPass(false, wallMs()));
     return false;
@@ -121,6 +126,16 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
       if (!outcome.ok) runtime.failure(failureText, outcome.error);
       if (!outcome.ok || !outcome.value) yield* due.wait(Math.min(tickMs, periodMs / 10));
     }
+  }
+
+  function demand(begins: boolean): UpkeepAnswers['scrub'] {
+    if (begins && !pass.urgent) {
+      begin({ ...newPass(false, pass.finishedAtMs), begunAtMs: wallMs() - periodMs });
+      due.raise();
+    }
+    const running = behind(pass) === Infinity;
+    const { checked, damaged } = running ? pass : lastPass;
+    return { running, checked, damaged, total: running ? Math.max(total, checked) : checked };
   }
 
   /** Saves beside the reads, because one read can take hours. */
@@ -145,6 +160,7 @@ export function createScrub(context: HolderContext, { store, onUrgency }: ScrubD
     },
     damaged,
     isUrgent: () => pass.urgent,
+    demand,
     progress: () => ({ ...pass, total: Math.max(total, pass.checked) }),
   };
 }

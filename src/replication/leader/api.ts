@@ -20,7 +20,7 @@ import type {
 import type { Machine } from '../machine/api.ts';
 import type { CatalogCalls, Query } from '../machine/catalog-calls.ts';
 import type { Limits } from '../machine/limits.ts';
-import type { Runtime } from '../machine/runtime.ts';
+import type { Procedure, Runtime } from '../machine/runtime.ts';
 import type { NodeView } from '../plan/observed.ts';
 import type { Cluster } from '../plan/pin-copies.ts';
 import type { HeldPin } from '../plan/safety.ts';
@@ -46,6 +46,8 @@ export interface StopImpact {
   readonly cause?: string;
   /** How many of its other pins would fall below their minimum. */
   readonly moreAtRisk?: number;
+  /** Pins whose rules match too few other nodes. */
+  readonly bound?: number;
   /** Pins whose other copies are still being re-hashed. */
   readonly unproved?: number;
   /** Pins whose allocation names it. */
@@ -90,6 +92,10 @@ export interface LeaderView {
   readonly disconnected: () => readonly PeerId[];
   readonly graceMs: () => Ms;
   readonly repairBytesPerSecond: () => number;
+  /** The setting `replication.rebalance`. */
+  readonly rebalances: () => boolean;
+  /** Whether members are being restarted, or run different releases. */
+  readonly isUpdating: () => boolean;
   /** The cluster's wall time, for expiry only. */
   readonly wallMs: () => Ms;
 }
@@ -108,6 +114,8 @@ export interface LeaderContext extends LeaderView, LeaderOptions {
   readonly observed: Observed;
   /** The members as of this step. */
   readonly cluster: () => Cluster;
+  /** Brings the members' tags in `cluster` up to date with the catalog. */
+  readonly readTags: () => Procedure;
 }
 
 export interface Leader extends Machine<LeaderCalls, LeaderServices, LeaderEvent> {

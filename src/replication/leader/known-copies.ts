@@ -14,8 +14,9 @@ import {
   isVerified,
   restingStateOf,
 } from '../plan/copy-state.ts';
-import type { ListedCopy, NodeEvidence, NodeView } from '../plan/observed.ts';
-import type { Cluster } from '../plan/pin-copies.ts';
+import { explainCopies } from '../plan/explain-copies.ts';
+import type { ListedCopy, NodeView } from '../plan/observed.ts';
+import { type Cluster, clusterOf, pinCopiesOf } from '../plan/pin-copies.ts';
 import type { LeaderContext } from './api.ts';
 
 const holdingsTimeoutMs: Ms = 700;
@@ -38,7 +39,7 @@ const concerns = ({ cid, allocation }: PinRecord, node: NodeView): boolean =>
   allocation.peers.includes(node.peer) || node.listed.has(cid);
 
 /** A node's own answer lists all its copies of the pins that were asked for. */
-function withAnswer(node: NodeView, answer: readonly CopyStatus[], nowMs: Ms): NodeEvidence {
+function withAnswer(node: NodeView, answer: readonly CopyStatus[], nowMs: Ms): NodeView {
   const listed = new Map<CidText, ListedCopy>();
   for (const status of answer) {
     const reported = node.listed.get(status.cid);
@@ -50,20 +51,16 @@ function withAnswer(node: NodeView, answer: readonly CopyStatus[], nowMs: Ms): N
 }
 
 /** A node whose list is newer than the pins that were read may have dropped one of them since. */
-function withoutAnswer(context: LeaderContext, node: NodeView, readIndex: LogIndex): NodeEvidence {
+function withoutAnswer(context: LeaderContext, node: NodeView, readIndex: LogIndex): NodeView {
   const isAhead = (context.observed.node(node.peer)?.listedAtIndex ?? 0) > readIndex;
   if (node.claim.type !== 'vouching' || !isAhead) return node;
   return { ...node, claim: { type: 'none', cause: 'starting', sinceMs: context.runtime.nowMs() } };
 }
 
-function describe(
-  context: LeaderContext,
-  pin: PinRecord,
-  { nodes, cluster }: { nodes: readonly NodeEvidence[]; cluster: Cluster },
-): Described {
+function describe(context: LeaderContext, pin: PinRecord, cluster: Cluster): Described {
   const copies: Described['copies'] = [];
   const states: NonNullable<Described['states']> = [];
-  for (const node of nodes) {
+  for (const node of cluster.nodes.values()) {
     const listed = node.listed.get(pin.cid);
     if (listed === undefined && !pin.allocation.peers.includes(node.peer)) continue;
     const state = copyStateOf(pin, node, cluster);
@@ -76,7 +73,8 @@ function describe(
     if (status !== null)
       copies.push({ peerId: node.peer, status, verified, unasked: checking, ageMs });
   }
-  return { cid: pin.cid, copies, states };
+  const why = explainCopies(pinCopiesOf(pin, cluster), cluster, context.paused());
+  return { cid: pin.cid, copies, states, ...(why !== null && { why }) };
 }
 
 export function* knownCopies(
@@ -101,10 +99,11 @@ export function* knownCopies(
     if (answer === undefined) return withoutAnswer(context, node, readIndex);
     return withAnswer(node, answer, cluster.nowMs);
   });
+  const answered = clusterOf(nodes, cluster);
   return {
     leads: true,
     gathering: views.some(({ state }) => state === 'suspect'),
-    pins: pins.map((pin) => describe(context, pin, { nodes, cluster })),
+    pins: pins.map((pin) => describe(context, pin, answered)),
   };
 }
 

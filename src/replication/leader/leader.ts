@@ -1,9 +1,11 @@
 /** The leader of one term, as a step machine. This file wires its parts and answers reports. */
 import type { CidText, Ms } from '../../base/brand.ts';
+import type { Summary } from '../../wire/node-message.ts';
 import { queryOf } from '../machine/catalog-calls.ts';
 import { createRounds } from '../machine/rounds.ts';
 import { createRuntime, immediately, type Procedure } from '../machine/runtime.ts';
 import { clusterOf } from '../plan/pin-copies.ts';
+import { createRepairBudget } from '../plan/repair-budget.ts';
 import type {
   Leader,
   LeaderCalls,
@@ -13,10 +15,12 @@ import type {
   LeaderServices,
   LeaderView,
 } from './api.ts';
+import { createCopiesUnderWay } from './copies-under-way.ts';
 import { knownCopies, knownGaps } from './known-copies.ts';
-import { nodeViews } from './node-views.ts';
+import { type NodeViewsInput, nodeViews } from './node-views.ts';
 import { createObserved } from './observed.ts';
 import { createProofs } from './proofs.ts';
+import { createRebalancer } from './rebalancer.ts';
 import { createReconciler } from './reconciler.ts';
 import { takeReport } from './report-intake.ts';
 import { sampleCopies } from './samples.ts';
@@ -26,11 +30,13 @@ import { listTakers } from './takers.ts';
 const periodMs: Ms = 5000;
 /** In a burst, a round rests as after this much work, so that its groups grow. */
 const burstWorkMs: Ms = 50;
+const repairBurstSeconds = 10;
 
 export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
   const { runtime, machineOf } = createRuntime<LeaderCalls>();
   const observed = createObserved();
   let leadsSinceMs: Ms = 0;
+  let tags: NodeViewsInput['tags'] = {};
   const context: LeaderContext = {
     ...view,
     ...options,
@@ -39,14 +45,30 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     query: queryOf(runtime),
     cluster: () => {
       const nowMs = runtime.nowMs();
-      const nodes = nodeViews({ ...view, observed, nowMs, leadsSinceMs });
+      const nodes = nodeViews({ ...view, observed, tags, nowMs, leadsSinceMs });
       return clusterOf(nodes, { nowMs, graceMs: view.graceMs() });
+    },
+    *readTags() {
+      tags = yield* context.query('nodes.tags', {});
     },
   };
   const proofs = createProofs(context, onCopies);
   // An answer on stopping a node must not wait behind the re-hashes of a large trim.
   const stopProofs = createProofs(context, onCopies);
-  const reconciler = createReconciler(context, proofs);
+  const underWay = createCopiesUnderWay(runtime.nowMs);
+  const budget = createRepairBudget({
+    get bytesPerSecond() {
+      return view.repairBytesPerSecond();
+    },
+    burstSeconds: repairBurstSeconds,
+  });
+  const reconciler = createReconciler(context, { proofs, budget, underWay });
+  const rebalancer = createRebalancer(context, {
+    underWay,
+    budget,
+    hasSwept: reconciler.hasSwept,
+    onMoved: onCopies,
+  });
   const rounds = createRounds(runtime, {
     periodMs,
     run: plan,
@@ -70,10 +92,17 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     rounds.trigger();
   }
 
+  function summary(): Summary | null {
+    const counts = reconciler.counts();
+    const rebalance = rebalancer.progress();
+    return counts && { ...counts.summary, ...(rebalance && { rebalance }) };
+  }
+
   const machine = machineOf<LeaderServices, LeaderEvent>({
     start: () => {
       leadsSinceMs = runtime.nowMs();
       rounds.start();
+      rebalancer.start();
       runtime.spawn('the challenges have ended', sampleCopies(context, onCopies));
     },
     onEvent: rounds.trigger,
@@ -81,13 +110,12 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
     services: {
       *report({ from, report }) {
         const resend = yield* takeReport(context, { from, report }, onCopies);
-        const counts = reconciler.counts();
         return {
           leads: true,
           resend,
           // A node whose report was not taken may have changed in ways that this leader has missed.
           released: resend ? [] : reconciler.releasable(from),
-          summary: counts?.summary ?? null,
+          summary: summary(),
           flapsForMs: view.healthOf(from).flapsForMs,
           byException: true,
         };
@@ -107,8 +135,8 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
   return {
     ...machine,
     summary: () => {
-      const counts = reconciler.counts();
-      return counts && { ...counts.summary, checking: counts.checking };
+      const all = summary();
+      return all && { ...all, checking: reconciler.counts()?.checking ?? 0 };
     },
   };
 }

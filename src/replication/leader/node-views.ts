@@ -4,7 +4,8 @@
  * this leadership, so a new leader never considers a node long gone. With frequent leader changes
  * no node ever would be, so after a minute the leader also uses the failure detector's downtime.
  */
-import type { Ms } from '../../base/brand.ts';
+import type { Ms, PeerId } from '../../base/brand.ts';
+import type { Tags } from '../../wire/pin-rule.ts';
 import { failedReports, reportPeriodMs, suspectReports } from '../machine/report-timing.ts';
 import type { Claim, NodeView } from '../plan/observed.ts';
 import type { LeaderView } from './api.ts';
@@ -16,6 +17,7 @@ const nothing = new Map<never, never>();
 
 export interface NodeViewsInput extends Pick<LeaderView, 'members' | 'healthOf' | 'isDraining'> {
   readonly observed: Observed;
+  readonly tags: Readonly<Record<PeerId, Tags>>;
   readonly nowMs: Ms;
   readonly leadsSinceMs: Ms;
 }
@@ -34,6 +36,8 @@ export function nodeViews(input: NodeViewsInput): NodeView[] {
     const goneForMs = Math.max(silentMs, isKnown ? (lastSeenMs ?? 0) : 0);
     return {
       peer: member.peerId,
+      name: member.name,
+      tags: input.tags[member.peerId] ?? {},
       role: member.role,
       zone: member.zone,
       state,
@@ -45,6 +49,7 @@ export function nodeViews(input: NodeViewsInput): NodeView[] {
       draining: input.isDraining(member.peerId),
       flapping: flapsForMs > 0,
       health,
+      bytesStored: node?.usage.bytesStored ?? 0,
       bytesFree: node === null || !node.holdsContent ? 0 : node.usage.bytesFree,
       bytesQueued: node?.totals.bytesQueued ?? 0,
     };

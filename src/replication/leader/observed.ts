@@ -42,6 +42,8 @@ interface KeptNode {
   steadySinceMs: Ms;
   holdsContent: boolean;
   usage: Report['usage'];
+  /** When it dropped the oldest copy whose blocks `usage` still counts, or null. */
+  garbageSinceMs: Ms | null;
   claim: Claim;
   /** Its list reflects no log entry above this one. */
   listedAtIndex: LogIndex;
@@ -114,6 +116,7 @@ function begin(from: PeerId, report: Report, claim: Claim): KeptNode {
     steadySinceMs: 0,
     holdsContent: report.holdsContent,
     usage: report.usage,
+    garbageSinceMs: null,
     claim,
     listedAtIndex: 0,
     muteSinceMs: null,
@@ -196,6 +199,7 @@ export function createObserved(): Observed {
       node.reportedMs = nowMs;
       node.holdsContent = report.holdsContent;
       node.usage = report.usage;
+      node.garbageSinceMs = report.garbageForMs === undefined ? null : nowMs - report.garbageForMs;
       const changed = new Set<CidText>();
       for (const status of report.pins) {
         node.unreported?.delete(status.cid);

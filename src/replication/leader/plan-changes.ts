@@ -17,6 +17,8 @@ export interface ChangeHandlers {
   readonly onCommitted: (index: LogIndex, takers: readonly PeerId[]) => void;
   /** The pin must be planned again. */
   readonly onUndone: (cid: CidText) => void;
+  /** Whether users see the pin. Changes of other pins get no event. */
+  readonly isShown: (cid: CidText) => boolean;
 }
 
 /** The peers that get a new copy. */
@@ -68,7 +70,8 @@ export function* commitChanges(
   for (const _ of outcomes) runtime.count('plan_actions');
   const kindOf = ({ change, ok }: (typeof outcomes)[number]) =>
     `${change.type} ${change.reason.code} ${ok}`;
-  for (const [{ change, ok }, count] of summarized(outcomes, kindOf)) {
+  const shown = outcomes.filter(({ change }) => handlers.isShown(change.cid));
+  for (const [{ change, ok }, count] of summarized(shown, kindOf)) {
     const { type, cid, reason } = change;
     const peers = 'peers' in change ? change.peers : undefined;
     runtime.event(`plan-${type}`, { cid, peers, reason, ok, ...count });

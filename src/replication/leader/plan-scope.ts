@@ -33,6 +33,8 @@ export interface PlanScope {
   backlog(): Procedure<number>;
   /** Whether another round has something to do. */
   isBusy(): boolean;
+  /** Whether a sweep has ended since the nodes' states last changed. */
+  hasSwept(): boolean;
 }
 
 /** `deviating`: the pins whose state differs from what their placement lets one expect. */
@@ -73,7 +75,7 @@ export function createPlanScope(
   }
 
   /** Looks for what the nodes' reports have changed, beyond single copies. */
-  function followNodes({ holders, needsAll, paused }: Situation): void {
+  function followNodes({ holders, failed, needsAll, paused }: Situation): void {
     const before = vouching;
     vouching = new Map();
     for (const { peerId, claim } of observed.nodes()) {
@@ -87,7 +89,7 @@ export function createPlanScope(
       awaited.delete(cid);
       touched.add(cid);
     }
-    const text = JSON.stringify([holders, needsAll, paused]);
+    const text = JSON.stringify([holders, failed, needsAll, paused]);
     if (text !== seenHolders) sweep.restart();
     if (text !== seenHolders) review(touched);
     else if (nowMs() >= reviewAtMs) review(reviewed);
@@ -144,6 +146,7 @@ export function createPlanScope(
       return [...cids];
     },
     changed: () => changed,
+    hasSwept: sweep.hasEnded,
     *backlog() {
       if (sweep.isOwed()) return Infinity;
       if (!changes.more() && postponed.size === 0) return touched.size;

@@ -6,11 +6,15 @@
 import { present } from '../../base/assert.ts';
 import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import { expectedStateOf, type Holders, holdersOf } from '../../catalog/placements.ts';
+import type { Predecessor } from '../../catalog/query-fleet.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
 import type { Survey } from '../../catalog/query-placements.ts';
 import { type Summary, unknownNodesMax } from '../../wire/node-message.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
 import { reportLastsMs } from '../machine/report-timing.ts';
 import { attempt, type Procedure } from '../machine/runtime.ts';
 import { causeOf, restingStateOf } from '../plan/copy-state.ts';
+import { moveOf } from '../plan/moves.ts';
 import { isStoring } from '../plan/observed.ts';
 import {
   type Cluster,
@@ -19,10 +23,11 @@ import {
   provedPeersOf,
   replicationStateOf,
 } from '../plan/pin-copies.ts';
-import { createRepairBudget } from '../plan/repair-budget.ts';
+import type { RepairBudget } from '../plan/repair-budget.ts';
 import { createPlanRound, type Plan } from '../plan/replication.ts';
 import type { LeaderContext } from './api.ts';
 import { createAwaitedPins } from './awaited-pins.ts';
+import type { CopiesUnderWay } from './copies-under-way.ts';
 import { recordFirstAllocations } from './first-allocation-events.ts';
 import { createPacing } from './pacing.ts';
 import { type Change, commitChanges, takersOf } from './plan-changes.ts';
@@ -35,7 +40,6 @@ import { createSurplus } from './surplus.ts';
 import { createDeviations } from './under-replicated.ts';
 
 const burstChanges = 5;
-const repairBurstSeconds = 10;
 const hurryTimeoutMs: Ms = 2000;
 
 export interface Counts {
@@ -49,6 +53,8 @@ export interface Reconciler {
   round(): Procedure<{ plannedMs: Ms; isBurst: boolean }>;
   /** Whether another round should follow soon. */
   isBusy(): boolean;
+  /** Whether the pins that the nodes' last change concerns have been examined. */
+  hasSwept(): boolean;
   /** Marks pins whose copies have changed. */
   touch(cids: readonly CidText[]): void;
   /** Marks pins that a client waits for. */
@@ -60,6 +66,12 @@ export interface Reconciler {
    * may not act, because another leader may have changed the allocations.
    */
   releasable(peer: PeerId): CidText[];
+}
+
+export interface ReconcilerDeps {
+  readonly proofs: Proofs;
+  readonly budget: RepairBudget;
+  readonly underWay: CopiesUnderWay;
 }
 
 interface Round {
@@ -83,7 +95,8 @@ function unknownNodesOf(cluster: Cluster): Summary['unknown'] {
     .slice(0, unknownNodesMax);
 }
 
-export function createReconciler(context: LeaderContext, proofs: Proofs): Reconciler {
+export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): Reconciler {
+  const { proofs, budget, underWay } = deps;
   const { runtime, query, observed, limits } = context;
   const deviations = createDeviations();
   const scope = createPlanScope(context, deviations.cids);
@@ -92,30 +105,40 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
   const surplus = createSurplus(limits.report);
   const sizes = createStoredSizes(context, scope.touch);
   const reportShortfalls = createShortfallEvents(runtime);
-  const budget = createRepairBudget({
-    get bytesPerSecond() {
-      return context.repairBytesPerSecond();
-    },
-    burstSeconds: repairBurstSeconds,
-  });
   let counts: Counts | null = null;
 
   function note(copies: PinCopies, round: Round): void {
     const { cid, allocation, min, max } = copies.pin;
     const expected = expectedStateOf({ peers: allocation.peers, min, max }, round.holders);
-    deviations.note(cid, { expected, found: replicationStateOf(copies) });
+    const isCounted = !isPackPin(copies.pin);
+    deviations.note(cid, { expected, found: replicationStateOf(copies), isCounted });
     const behind = copies.copies.find(({ state }) => causeOf(state) === 'behind');
     if (behind !== undefined) scope.waitFor(cid, behind.peer, allocation.version);
     if (!surplus.note(copies, round.cluster)) scope.postpone(cid);
+    underWay.note(copies);
+  }
+
+  /** Adds to `into` the pins that the unallocated ones of a page replace. */
+  function* findPredecessors(page: readonly PinRecord[], into: Map<CidText, Predecessor>) {
+    const fresh = page.filter(
+      ({ allocation, name, blocks, replaces }) =>
+        allocation.version === 0 && (replaces !== undefined || (name !== '' && blocks !== 1)),
+    );
+    if (fresh.length === 0) return;
+    const pins = fresh.map(({ name, replaces }) => ({ name, replaces }));
+    const found = yield* query('pins.predecessors', { pins });
+    for (const [i, { cid }] of fresh.entries()) if (found[i]) into.set(cid, found[i]);
   }
 
   function* plan(cids: readonly CidText[], round: Round) {
     const { cluster } = round;
+    const predecessors = new Map<CidText, Predecessor>();
     const planner = createPlanRound({
       ...cluster,
       nodes: [...cluster.nodes.values()],
       term: context.term,
       sizes: sizes.known,
+      predecessors,
       awaited: { cids: awaited.at(cluster.nowMs), graceMs: reportLastsMs(cluster.nodes.size) },
       wallMs: round.wallMs,
       repairBytes: budget.available(cluster.nowMs),
@@ -131,8 +154,11 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
         if (pins[i]) continue;
         deviations.note(cid, null);
         surplus.forget(cid);
+        underWay.forget(cid);
       }
-      for (const copies of planner.page(pins.filter((pin) => pin !== null))) {
+      const existing = pins.filter((pin) => pin !== null);
+      yield* findPredecessors(existing, predecessors);
+      for (const copies of planner.page(existing)) {
         examined.set(copies.pin.cid, copies);
         note(copies, round);
       }
@@ -164,8 +190,14 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
     };
     for (const cid of made.deferred) scope.postpone(cid);
     const changes = made.actions.filter((action) => action.type !== 'hurry').filter(isAdmitted);
-    for (const change of changes)
+    for (const change of changes) {
       if (change.type === 'reallocate') budget.spend(change.bytes, cluster.nowMs);
+      const pin = change.reason.code === 'move-failed' ? examined.get(change.cid)?.pin : undefined;
+      const move = pin && moveOf(pin);
+      if (move) underWay.noteFailedMove(move.to);
+    }
+    if (made.deferred.length > 0 || made.actions.some(({ type }) => type === 'reallocate'))
+      underWay.noteRepair();
     return changes;
   }
 
@@ -202,6 +234,7 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
 
   function* round(): ReturnType<Reconciler['round']> {
     runtime.count('plan_rounds');
+    yield* context.readTags();
     const cluster = context.cluster();
     observed.forgetProofs(cluster.nowMs);
     const nodes = [...cluster.nodes.values()];
@@ -211,19 +244,25 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
     // The survey comes first, so that every pin which it counts as placed has been examined.
     const survey = yield* query('placements.survey', { holders: list });
     const needsAll = nodes.some(({ role, claim }) => isStoring(role) && claim.type === 'listing');
-    const cids = yield* scope.next({ holders: list, survey, needsAll, paused }, current.wallMs);
+    const failed = nodes.filter(({ state }) => state === 'failed').map(({ peer }) => peer);
+    const situation = { holders: list, failed, survey, needsAll, paused };
+    const cids = yield* scope.next(situation, current.wallMs);
     pacing.begin();
+    const packs = new Set<CidText>();
+    const isShown = (cid: CidText): boolean => !packs.has(cid);
     let changes: Change[];
     try {
       const { made, examined } = yield* plan(cids, current);
+      for (const [cid, { pin }] of examined) if (isPackPin(pin)) packs.add(cid);
       const changed = scope.changed();
-      const pins = changed.cids.flatMap((cid) => examined.get(cid)?.pin ?? []);
+      const pins = changed.cids.filter(isShown).flatMap((cid) => examined.get(cid)?.pin ?? []);
       recordFirstAllocations(runtime, pins, changed.above);
       yield* count(survey, current);
       askForProofs(made, examined, current);
       // The end of a pause starts a sweep, which finds these changes again.
       changes = paused ? [] : admitted(made, examined);
-      reportShortfalls(made.shortfalls, examined.size >= survey.pins);
+      const shortfalls = made.shortfalls.filter(({ cid }) => isShown(cid));
+      reportShortfalls(shortfalls, examined.size - packs.size >= survey.pins);
       sizes.measure(made.shortfalls, examined);
       if (!paused) sendHints(made);
     } catch (thrown) {
@@ -237,6 +276,7 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
         scope.progressed();
       },
       onUndone: scope.postpone,
+      isShown,
     });
     return { plannedMs, isBurst: changes.length >= burstChanges };
   }
@@ -244,6 +284,7 @@ export function createReconciler(context: LeaderContext, proofs: Proofs): Reconc
   return {
     round,
     isBusy: scope.isBusy,
+    hasSwept: scope.hasSwept,
     touch: scope.touch,
     noteAwaited: (cids) => awaited.note(cids, runtime.nowMs()),
     counts: () => counts,

@@ -10,6 +10,7 @@
  */
 import type { CidText, LogIndex, Ms, PeerId } from '../../base/brand.ts';
 import { mayDrop, type PinRecord } from '../../catalog/query-pins.ts';
+import { neededAmong } from '../../catalog/query-placements.ts';
 import { createPinChanges } from '../machine/pin-changes.ts';
 import type { Procedure } from '../machine/runtime.ts';
 import { type CopyState, causeOf, copyStateOf, isVerified } from '../plan/copy-state.ts';
@@ -136,6 +137,7 @@ function lastKnown(context: LeaderContext, peer: PeerId): NodeView | null {
 
 function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Procedure<Assessment> {
   const { query, limits } = context;
+  yield* context.readTags();
   const { count: allocated } = yield* query('allocations.count', { peer: asked.peer });
   const settled = { allocated, isPending: false };
   const own = lastKnown(context, asked.peer);
@@ -160,9 +162,12 @@ function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Proce
     for (const pin of page.pins)
       if (pin !== null && pin.createdIndex <= asked.index) pins.push(pin);
   }
-  // Cap `min` at the number of other nodes, but always require one copy.
-  const neededMax = Math.max(1, othersOf(own, context.cluster()).length);
-  const rest = { peer: own.peer, others, neededMax, except: cids };
+  const members = othersOf(own, context.cluster()).map(({ peer, name, tags }) => {
+    return { peer, name, tags };
+  });
+  const without = { peer: own.peer, others: members };
+  const { count: bound } = yield* query('placements.bound', without);
+  const rest = { ...without, vouching: others, except: cids };
   const moreAtRisk =
     own.claim.type === 'listing' ? 0 : (yield* query('placements.atRisk', rest)).count;
   // The rest runs in one step, so a node that stopped meanwhile is not included.
@@ -173,7 +178,7 @@ function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Proce
     .filter((pin) => mayHold(pin, own, cluster))
     .map((pin) => ({
       pin,
-      min: Math.min(pin.min, neededMax),
+      min: neededAmong(pin, members),
       others: staying
         .map((node) => ({ peer: node.peer, state: copyStateOf(pin, node, cluster) }))
         .filter(({ state }) => state.type !== 'absent'),
@@ -184,6 +189,7 @@ function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Proce
   return {
     allocated,
     moreAtRisk,
+    ...(bound > 0 && { bound }),
     unproved,
     isPending: !isHopeless && short.length + unproved > 0,
     held: judged.map((one) => {

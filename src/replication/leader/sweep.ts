@@ -4,7 +4,7 @@
  * work was left undone, and periodically. It reads the pins only if the survey has found unsettled
  * ones, and it takes those with the fewest copies first.
  */
-import type { CidText, Ms } from '../../base/brand.ts';
+import type { CidText, Ms, PeerId } from '../../base/brand.ts';
 import type { Holder } from '../../catalog/placements.ts';
 import type { CidPage, Survey } from '../../catalog/query-placements.ts';
 import type { Procedure } from '../machine/runtime.ts';
@@ -16,6 +16,8 @@ const shareMax = 1 / 20;
 
 export interface Situation {
   readonly holders: readonly Holder[];
+  /** The members that are down. A move to one of them is undone. */
+  readonly failed: readonly PeerId[];
   readonly survey: Survey;
   /** Some node lists all its copies, so only a look at every pin shows which ones it lacks. */
   readonly needsAll: boolean;
@@ -28,6 +30,8 @@ export interface Sweep {
   isRunning(): boolean;
   /** Whether a sweep of every pin is needed and has not ended since the last restart. */
   isOwed(): boolean;
+  /** Whether a sweep has ended since the last restart. */
+  hasEnded(): boolean;
   /** Abandons the running sweep and begins another. */
   restart(): void;
   /** Runs another sweep after the running one. */
@@ -46,6 +50,7 @@ export function createSweep({ query, runtime, limits }: LeaderContext): Sweep {
   let dueMs: Ms = -Infinity;
   let isRepeated = false;
   let owed = true;
+  let hasEnded = false;
 
   function* read(at: Pass, { holders, survey, needsAll }: Situation): Procedure<CidPage> {
     const isFiltered = at.kind === 'urgent' || (at.kind === 'rest' && !needsAll);
@@ -82,16 +87,19 @@ export function createSweep({ query, runtime, limits }: LeaderContext): Sweep {
       pass = following(pass, next, situation);
       if (pass === null) {
         owed = false;
+        hasEnded = true;
         dueMs = runtime.nowMs() + Math.max(everyMs, (runtime.nowMs() - begunMs) / shareMax);
       }
       return cids;
     },
     isRunning: () => pass !== null,
     isOwed: () => owed,
+    hasEnded: () => hasEnded,
     restart: () => {
       pass = null;
       isRepeated = true;
       owed = true;
+      hasEnded = false;
     },
     repeat: () => {
       isRepeated = true;

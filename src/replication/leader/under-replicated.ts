@@ -10,6 +10,8 @@ import type { Survey } from '../../catalog/query-placements.ts';
 interface Deviation {
   readonly expected: ReplicationState;
   readonly found: ReplicationState;
+  /** False for a pin that the survey leaves out. */
+  readonly isCounted: boolean;
 }
 
 export interface Deviations {
@@ -24,7 +26,8 @@ export function createDeviations(): Deviations {
   const pins = new Map<CidText, Deviation>();
   const change = { placed: 0, checking: 0, short: 0 };
 
-  function count({ expected, found }: Deviation, sign: 1 | -1): void {
+  function count({ expected, found, isCounted }: Deviation, sign: 1 | -1): void {
+    if (!isCounted) return;
     change[expected] -= sign;
     change[found] += sign;
   }

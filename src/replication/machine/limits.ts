@@ -33,6 +33,8 @@ export const limits = {
   actions: 10_000,
   /** A node gets no new copies while it has this many to fetch. */
   window: 4000,
+  /** Moves of the rebalancer that are under way. */
+  moves: 500,
   /** Changes in one log entry. */
   entryChanges: 250,
   /** Pins whose copies are re-hashed at once. */

@@ -18,17 +18,27 @@ interface Setting {
 }
 
 /** m1 leads. A node's zone is its number. */
-function whatIf(lose: string, setting: Setting = {}, signal = new AbortController().signal) {
+function start(setting: Setting) {
   const { voters = ['m1', 'm2', 'w1', 'w2', 'x3'], pins = [], down, draining, full } = setting;
   const members = ['m1', 'm2', 'w1', 'w2', 'x3', 'l3'].map((name) => {
     const role = roles[name.charAt(0)] ?? 'leecher';
     const rights = rightsOf(role, true);
-    return { name, peerId: name, role, rank: rankOf(role), zone: name.charAt(1), ...rights };
+    return {
+      name,
+      peerId: name,
+      role,
+      rank: rankOf(role),
+      zone: name.charAt(1),
+      tags: {},
+      ...rights,
+    };
   });
   const catalog = createPinCatalog(pins);
   const query = async (name: QueryName, args: object) => ({
     value: await catalog.query(name, { ...args, limit: 2 } as never),
   });
+  const storedOn = (peer: string) =>
+    pins.reduce((sum, pin) => sum + Number(pin.allocation.peers.includes(peer) && pin.bytes), 0);
   const deps = {
     node: {
       directory: { configuration: () => ({ members, voters, outgoing: null }) },
@@ -40,18 +50,26 @@ function whatIf(lose: string, setting: Setting = {}, signal = new AbortControlle
         state: peer === down ? 'failed' : 'alive',
         score: 100,
         flapsForMs: 0,
-        record: { figures: { bytes_free: peer === full ? 0 : 1e9 } },
+        record: { figures: { bytes_free: peer === full ? 0 : 1e9, bytes_stored: storedOn(peer) } },
       }),
     },
     votes: (peer: string) => peer !== down,
     isDraining: (peer: string) => peer === draining,
     isPaused: () => false,
+    members: async () => members,
+    rebalances: () => true,
     replication: () => ({ unknown: setting.unknown ?? [] }),
     gaps: async () => ({ pins: setting.gaps ?? [], next: null }),
   } as unknown as WhatIfDeps;
+  return createWhatIf(deps);
+}
+
+const never = new AbortController().signal;
+
+function whatIf(lose: string, setting: Setting = {}, signal = never) {
   const isZone = /^\d$/.test(lose);
   const loss = { names: isZone ? [] : lose.split(','), zones: isZone ? [lose] : [] };
-  return createWhatIf(deps)(loss, signal);
+  return start(setting).lose(loss, signal);
 }
 
 test.each<[string, Setting, object]>([
@@ -78,8 +96,8 @@ const pins = [
 
 test.each<[string, Setting, number[]]>([
   ['l3', {}, [0, 0, 0, 0]],
-  ['w1', {}, [1, 5, 2, 100_110]],
-  ['w1', { full: 'm1' }, [1, 5, 3, 110]],
+  ['w1', {}, [1, 5, 2, 101_110]],
+  ['w1', { full: 'm1' }, [1, 5, 3, 1110]],
   ['w1,m2', {}, [1, 6, 3, 101_110]],
   ['w1,w2,x3', {}, [1, 5, 5, 0]],
 ])('pins after losing %s with %j', async (lose, setting, expected) => {
@@ -105,4 +123,24 @@ test.each<[string, Setting]>([
   const pins = [pinRecord('a', ['w1', 'w2'], { max: 2 })];
   expect(await whatIf('w1', { pins })).toMatchObject({ pinsLost: 0, pinsBelowMin: 0 });
   expect(await whatIf('w1', { pins, ...setting })).toMatchObject({ pinsLost: 1, pinsBelowMin: 1 });
+});
+
+test('a pin whose rule has no other node stays below its minimum', async () => {
+  const pins = [pinRecord('a', ['m1', 'w1'], { min: 2, max: 2, on: ['m1', 'w1'] })];
+  expect(await whatIf('w1', { pins })).toMatchObject({ pinsStayingBelowMin: 1, bytesToCopy: 0 });
+});
+
+test.each<[string, Partial<PinRecord>, string, object]>([
+  ['a fifth of the copies', {}, '3', { bytesMoved: 800, pins: 8, from: { length: 4 } }],
+  ['half of the copies of its zone', { max: 2 }, '1', { bytesMoved: 400, from: { length: 1 } }],
+  ['the copies that pins lack', { max: 5 }, '3', { bytesMissing: 1000, bytesMoved: 0 }],
+  ['nothing that a rule keeps away', { on: ['m1', 'm2', 'w1', 'w2'] }, '3', { pins: 0 }],
+])('a new machine of the same size would receive %s', async (_, policy, zone, expected) => {
+  const peers = policy.max === 2 ? ['m1', 'm2'] : ['m1', 'm2', 'w1', 'w2'];
+  const count = policy.max === 2 ? 8 : 10;
+  const pins = Array.from({ length: count }, (_, i) =>
+    pinRecord(`c${i}`, peers, { max: 4, bytes: 100, ...policy }),
+  );
+  const newcomer = { bytes: 1e9, zone, tags: {} };
+  expect(await start({ pins }).add(newcomer, never)).toMatchObject(expected);
 });

@@ -177,3 +177,18 @@ test('an add whose allocation is refused goes on without it, under the same key 
   expect(entries[1]?.key).toBe(entries[3]?.key);
   expect(entries[1]?.key).not.toBe('k');
 });
+
+test("a caller's own entry replaces the add's, and its refusal frees the blocks", async () => {
+  const sent: Command[] = [];
+  const events: AddEvent[] = [];
+  const adding = addingWith({
+    onAdd: (event) => events.push(event),
+    propose: async (command) => ({ ok: true, index: sent.push(command), version: 1, value: null }),
+  });
+  const options = { name: 'a', bytesTotal: null, idempotencyKey: null };
+  await adding.add(noEntries(), { ...options, commit: (all, propose) => propose(all.slice(0, 1)) });
+  expect(sent).toMatchObject([{ commands: [{ type: 'pin.put' }] }]);
+  const commit = () => Promise.reject(new AgentError('conflict', 'the name has moved'));
+  await expect(adding.add(noEntries(), { ...options, commit })).rejects.toThrow('has moved');
+  expect(events.at(-1)).toMatchObject({ end: { type: 'refused' } });
+});

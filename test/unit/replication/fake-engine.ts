@@ -122,7 +122,10 @@ export function createFakeEngine(secret = 'bytes'): FakeEngine {
       if (secret === 'rotten') return Promise.reject(new AgentError('damaged', `${cid} is rotten`));
       return Promise.resolve({ blocks: 3, bytes: 10 });
     },
+    sizesOf: async (cids) => cids.map(() => null),
+    retry: async () => 0,
     collectGarbage: () => Promise.resolve({ blocks: 0, bytes: 0 }),
+    reclaim: async () => true,
     usage: () => Promise.resolve({ bytesStored: 10, bytesFree: 1000, blocks: 3 }),
   };
 }

@@ -2,6 +2,7 @@
 import { DatabaseSync } from 'node:sqlite';
 import { present } from '../../../src/base/assert.ts';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
+import { labelsText } from '../../../src/catalog/pin-labels.ts';
 import { type QueryArgs, type QueryName, queries } from '../../../src/catalog/queries.ts';
 import type { PinRecord } from '../../../src/catalog/query-pins.ts';
 import { createTables, peersOf } from '../../../src/catalog/tables.ts';
@@ -41,7 +42,7 @@ export function createPinCatalog(pins: readonly PinRecord[] = []) {
       blocks: pin.blocks,
       copies_min: pin.min,
       copies_max: pin.max,
-      labels: '{}',
+      labels: labelsText(pin.labels, pin.on ?? []),
       expires_at_ms: pin.expiresAtMs,
       version: pin.version,
       created_index: pin.createdIndex,

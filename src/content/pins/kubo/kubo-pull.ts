@@ -55,11 +55,13 @@ export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: Pull
   let bytesUnderWay = 0;
   let restEndsMs = 0;
 
-  /** Null if kubo lacks the block. */
-  async function inspect(cid: CID): Promise<Hashed | null> {
-    const bytes = await kubo.block(cid);
-    if (bytes === null) return null;
+  /** Null if kubo lacks the block. Unless `isSure`, also if only its file is missing. */
+  async function inspect(cid: CID, isSure = false): Promise<Hashed | null> {
     const key = blockKey(cid);
+    const readFile = await kubo.files();
+    let bytes = (await readFile?.(key)) ?? null;
+    if (bytes === null && (isSure || readFile === null)) bytes = await kubo.block(cid);
+    if (bytes === null) return null;
     if (!(await matchesKey(key, bytes)))
       throw new AgentError('damaged', `block ${cid} is corrupt in kubo`);
     const links = linksOf(cid, bytes);
@@ -70,7 +72,7 @@ export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: Pull
   async function arrival(cid: CID, pinEnded: AbortSignal): Promise<Hashed> {
     for (;;) {
       const isLastTry = pinEnded.aborted;
-      const block = await inspect(cid);
+      const block = await inspect(cid, isLastTry);
       if (block !== null) return block;
       if (isLastTry) throw new AgentError('damaged', `block ${cid} is missing in kubo`);
       await pause(pollMs, pinEnded);
@@ -85,7 +87,7 @@ export function createKuboPull({ kubo, keeper, pinName, bytesFree, adopt }: Pull
       Array.from({ length: askedMax }).flatMap(() => walk.next()?.cid ?? []);
     for (let group = nextGroup(); group.length > 0; group = nextGroup()) {
       how.signal.throwIfAborted();
-      const found = await Promise.all(group.map(inspect));
+      const found = await Promise.all(group.map((cid) => inspect(cid)));
       for (const [i, cid] of group.entries()) {
         const { links, ...entry } = found[i] ?? (await arrival(cid, pinEnded));
         entries.push(entry);

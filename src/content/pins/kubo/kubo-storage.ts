@@ -229,5 +229,6 @@ export function openKuboStorage(
     onVanished: damage.onVanished,
     measure: space.measure,
     sweep: sweeper.sweep,
+    sweepNow: sweeper.sweepNow,
   };
 }

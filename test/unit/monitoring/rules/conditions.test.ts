@@ -51,6 +51,21 @@ test.each<[string, Facts]>([
     reporting({ figures: { certificate_expires: inDays(13) } }),
   ],
   ['certificate-expiring b: null', factsWith({ record: { ...report(), figures: undefined } })],
+  [
+    'ipns-expiring null: no master has signed the IPNS record of 2 names anew (@a, @b); start a ' +
+      'master, or after a restore run name import',
+    factsWith(
+      {},
+      {
+        ipnsEnds: [
+          { name: 'a', endMs: null },
+          { name: 'b', endMs: inDays(2) * 1000 },
+          { name: 'c', endMs: inDays(4) * 1000 },
+        ],
+      },
+    ),
+  ],
+  ['ipns-expiring null: null', factsWith({}, { ipnsEnds: null })],
   ['storage-damage b: corrupt: entry 7', reporting({ reasons: [corrupt] })],
   [
     'storage-damage b: damaged data was found 2 times within an hour',

@@ -9,7 +9,14 @@ import {
 
 const minutes = (count: number): number => count * 60_000;
 const down = { state: 'failed', lastSeenMs: minutes(4.2), canVote: false } as const;
-const noPins = { affected: 0, unreadable: 0, repairable: 0, stuck: 0, tooFewNodes: 0 };
+const noPins = {
+  affected: 0,
+  refillable: 0,
+  unreadable: 0,
+  repairable: 0,
+  stuck: 0,
+  tooFewNodes: 0,
+};
 const outlook = (counts: Partial<CopyOutlook>): CopyOutlook => ({
   ...noPins,
   copies: null,
@@ -33,7 +40,8 @@ function textsOf(
   const members = names.map((name, at): MemberSituation => {
     const role = name.slice(0, -2) as MemberSituation['role'];
     const well = { state: 'alive', lastSeenMs: 0, canVote: true, draining: false } as const;
-    return { name, role, isVoter: at < 3, alarms: [], record: null, ...well, ...changes[name] };
+    const plain = { version: '0.3.0', alarms: [], record: null };
+    return { name, role, isVoter: at < 3, ...plain, ...well, ...changes[name] };
   });
   return incidentsOf({
     self: 'master-1',
@@ -68,9 +76,29 @@ test('a dead member: since when, what is at risk, when it is repaired and what t
 
 test.each<[string, Partial<Situation>, string]>([
   [
-    'pins at their minimum are not repaired',
+    'pins at their minimum are not refilled without a free node',
     { outlook: outlook({ affected: 1 }), replication: leaderSays(0) },
     '1 pin has fewer copies, but none is below its minimum. Start',
+  ],
+  [
+    'pins at their minimum are refilled',
+    { outlook: outlook({ affected: 5, refillable: 5 }), replication: leaderSays(0) },
+    '5 pins have fewer copies, but none is below its minimum; repair starts within 6 min. Start',
+  ],
+  [
+    'only some of them are refilled',
+    { outlook: outlook({ affected: 5, refillable: 2 }), replication: leaderSays(0) },
+    'none is below its minimum; for 2 of them, repair starts within 6 min. Start',
+  ],
+  [
+    'refills follow the repairs',
+    { outlook: { ...short, refillable: 11 } },
+    'repair starts within 6 min. 11 other pins have fewer copies, and are refilled after those. Start',
+  ],
+  [
+    'refills go on beside pins that cannot be repaired',
+    { outlook: outlook({ affected: 4, unreadable: 3, refillable: 1 }) },
+    'on a running node. 1 other pin has fewer copies; repair starts within 6 min. Start',
   ],
   [
     'the leader counts more short pins than the allocations explain',
@@ -125,8 +153,14 @@ test('a daemon that should run is named with its machine, and one that was stopp
   const alerts = [alert('daemon-down', 'worker-1', minutes(3))];
   expect(textsOf({ 'worker-1': { record: { daemons } } }, { alerts })).toEqual([
     'kubo on worker-1 keeps crashing. It has been down for 3 min. ' +
-      'Run `bellwether daemon logs ipfs` on worker-1 to see why.',
+      'Run `bellwether daemon logs ipfs --node worker-1` to see why.',
   ]);
+  // An older member relays nothing, and a leecher may not ask.
+  const there = 'Run `bellwether daemon logs ipfs` on worker-1 to see why.';
+  expect(textsOf({ 'worker-1': { record: { daemons }, version: '0.1.0' } })[0]).toContain(there);
+  expect(textsOf({ 'worker-1': { record: { daemons } } }, { self: 'leecher-1' })[0]).toContain(
+    there,
+  );
 });
 
 test('pins that lack copies are told unless they are new, and at once if nodes are too few', () => {

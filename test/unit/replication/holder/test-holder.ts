@@ -56,7 +56,11 @@ export function startHolder(setting: Setting = {}) {
     'store.usage': () => ({ bytesStored: 0, bytesFree: 1000, blocks: 0 }),
     'store.looseRoots': () => ({ cids: [...loose], next: null }),
     'store.abandoned': ({ cids }) => cids.filter((cid) => loose.has(cid)),
-    'store.collect': ({ spared }) => seen.spared.push(spared),
+    'store.sizes': ({ cids }) => cids.map(() => null),
+    'store.collect': ({ spared }) => {
+      seen.spared.push(spared);
+      return { blocks: 0, bytes: 0 };
+    },
     'scrub.save': (state) => {
       seen.scrubState = state;
     },

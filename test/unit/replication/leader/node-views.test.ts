@@ -15,6 +15,7 @@ test.each([
     const [view] = nodeViews({
       members: () => [certificateOf('w1', 'worker')],
       observed: createObserved(),
+      tags: {},
       nowMs: 10 * hourMs,
       leadsSinceMs: 10 * hourMs - leadMs,
       healthOf: () => ({ health: 'unknown', flapsForMs: 0, state, lastSeenMs: hourMs }),

@@ -55,6 +55,28 @@ test.each(['stops reporting', 'has never reported', 'stops vouching', 'cannot st
   },
 );
 
+describe('packs', () => {
+  const name = '$bw/pack/source';
+
+  test('do not count as under-replicated', () => {
+    const packs = pairs(3).map((pin) => ({ ...pin, cid: `pack-${pin.cid}`, name }));
+    const { settle, node } = startLeader([...pairs(3), ...packs]);
+    node('a').listed = packs.map(({ cid }) => pinStatus(cid, 'queued'));
+    expect(settle()).toEqual({ short: 0, checking: 0 });
+  });
+
+  test('are placed without events', () => {
+    const pack = pinRecord('pack', [], { name, min: 4, max: 4 });
+    const file = pinRecord('x', [], { min: 4, max: 4 });
+    const { settle, catalog, events } = startLeader([pack, file]);
+    settle();
+    expect(catalog.get('pack').allocation.peers).toHaveLength(3);
+    const types = events.map(({ type }) => type);
+    expect(types).toEqual(expect.arrayContaining(['copies-short', 'plan-allocate']));
+    expect(JSON.stringify(events)).not.toContain('pack');
+  });
+});
+
 describe('the counts', () => {
   test('take 3,000 resting pins as verified without reading them', () => {
     const { settle, seen, machine } = startLeader(pairs(3000));

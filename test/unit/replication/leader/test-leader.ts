@@ -8,7 +8,7 @@ import { createLeader } from '../../../../src/replication/leader/leader.ts';
 import { type Limits, limits } from '../../../../src/replication/machine/limits.ts';
 import type { Command } from '../../../../src/wire/command.ts';
 import type { Role } from '../../../../src/wire/member.ts';
-import type { CopyStatus, Report } from '../../../../src/wire/node-message.ts';
+import type { CopySize, CopyStatus, Report } from '../../../../src/wire/node-message.ts';
 import { certificateOf } from '../../../scenario/cluster.ts';
 import { createPinCatalog, pinRecord } from '../pin-catalog.ts';
 import { type Handlers, runMachine } from '../test-machine.ts';
@@ -31,7 +31,11 @@ export class ScriptedNode {
   holdings: CopyStatus[] | null = null;
   isSilent = false;
   isDraining = false;
+  bytesStored = 0;
   bytesFree = 1e12;
+  garbageForMs: number | undefined;
+  /** Its answer to `measure`. */
+  sizeOf: (cid: string) => CopySize | null = () => null;
   /** How its orders fail. */
   fails: ErrorCode | null = null;
   /** Copies that a full re-hash finds damaged, although the challenged block is whole. */
@@ -44,16 +48,22 @@ export class ScriptedNode {
 
 interface Setting {
   readonly roles?: Readonly<Record<string, Role>>;
+  readonly zones?: Readonly<Record<string, string>>;
   readonly limits?: Partial<Limits>;
 }
 
 export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
   const { roles = { a: 'master', b: 'master', c: 'master' } } = setting;
   const catalog = createPinCatalog(pins);
-  const members = Object.entries(roles).map(([peer, role]) => certificateOf(peer, role));
+  const members = Object.entries(roles).map(([peer, role]) => {
+    return { ...certificateOf(peer, role), zone: setting.zones?.[peer] ?? '' };
+  });
   const nodes = new Map(members.map(({ peerId }) => [peerId, new ScriptedNode()]));
   const node = (peer: string) => present(nodes.get(peer), peer);
   const own = { mayAct: true, paused: false, disconnected: [] as string[] };
+  const settings = { rebalance: true, isUpdating: false, bytesPerSecond: 1e9 };
+  /** Rows of the shared index, by key. */
+  const rows = new Map<string, { value: object; version: number }>();
   const seen = { examined: 0, entries: [] as Command[] };
   const prng = createPrng(1);
   const clock = { monoMs: 0, skippedMs: 0 };
@@ -62,6 +72,7 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
   const handlers: Handlers<LeaderCalls> = {
     query: ({ name, args }) => {
       if (name === 'pins.getMany') seen.examined += (args as { cids: [] }).cids.length;
+      if (name === 'index.get') return rows.get((args as { key: string }).key) ?? null;
       return catalog.ask(name, args);
     },
     propose: (command) => {
@@ -78,6 +89,8 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
       if (fails !== null) throw new AgentError(fails, 'scripted');
       const proof = isRotten ? 'rotten' : 'whole';
       if (order.type === 'challenges') return { proof: null, blocks: null, proofs: [{ proof }] };
+      if (order.type === 'measure')
+        return { proof: null, blocks: null, sizes: order.cids.map(node(to).sizeOf) };
       if (order.type !== 'verify') return { proof, blocks: null };
       rehashed.push(order.cid);
       if (isRotten || damaged.has(order.cid)) throw new AgentError('damaged', 'a block is missing');
@@ -101,7 +114,9 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
       isDraining: (peer) => node(peer).isDraining,
       disconnected: () => own.disconnected,
       graceMs: () => graceMs,
-      repairBytesPerSecond: () => 1e9,
+      repairBytesPerSecond: () => settings.bytesPerSecond,
+      rebalances: () => settings.rebalance,
+      isUpdating: () => settings.isUpdating,
       wallMs: () => clock.monoMs,
     },
     { limits: { ...limits, ...setting.limits }, prng, nonce: () => prng.hex(16) },
@@ -131,7 +146,8 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
       more: false,
       pins: listed === last?.listed ? [] : listed,
       gone: last?.listed.flatMap(({ cid }) => (kept.has(cid) ? [] : cid)) ?? [],
-      usage: { bytesStored: 0, bytesFree: scripted.bytesFree, blocks: 0 },
+      usage: { bytesStored: scripted.bytesStored, bytesFree: scripted.bytesFree, blocks: 0 },
+      garbageForMs: scripted.garbageForMs,
       holdsContent: true,
       ...claimOf(scripted),
       ...change,
@@ -152,5 +168,5 @@ export function startLeader(pins: readonly PinRecord[], setting: Setting = {}) {
     return { short: underReplicated, checking };
   }
 
-  return { ...run, machine, catalog, handlers, node, own, seen, report, settle };
+  return { ...run, machine, catalog, handlers, node, own, rows, settings, seen, report, settle };
 }

@@ -1,0 +1,99 @@
+/** Queries about the nodes' tags, what each node holds, and the pins that new ones replace. */
+import { z } from 'zod';
+import type { CidText, PeerId } from '../base/brand.ts';
+import { decode as decodeCbor } from '../wire/cbor.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { type Tags, tagRows, tagsSchema } from '../wire/pin-rule.ts';
+import { reservedPrefix } from '../wire/reserved-keys.ts';
+import { givenLabel } from './given-cid.ts';
+import { isPackPinSql } from './packs.ts';
+import { defineQuery, pageLimitMax, statement } from './query.ts';
+import { placementsOf } from './query-placements.ts';
+
+export const tagsPut = (peer: PeerId, tags: Tags): SimpleCommand => ({
+  type: 'index.put',
+  index: tagRows.index,
+  key: `${tagRows.prefix}${peer}`,
+  value: tags,
+  expectedVersion: null,
+});
+
+/** The tags by peer id. A row that this release cannot read counts as no tags. */
+export const nodesTags = defineQuery(z.object({}), (db): Readonly<Record<PeerId, Tags>> => {
+  const { index, prefix } = tagRows;
+  const sql = 'SELECT key, value FROM index_rows WHERE type = ? AND key > ? AND key < ?';
+  const rows = statement(db, sql).all(index, prefix, `${prefix}\u{10ffff}`);
+  return Object.fromEntries(
+    rows.map(({ key, value }) => [
+      String(key).slice(prefix.length),
+      tagsSchema.safeParse(decodeCbor(value as Uint8Array)).data ?? {},
+    ]),
+  );
+});
+
+/** How many of the users' pins are allocated to each peer. */
+export const allocationsCounts = defineQuery(z.object({}), (db): Record<PeerId, number> => {
+  const counts = new Map<PeerId, number>();
+  for (const { peers, pins, packs } of placementsOf(db))
+    for (const peer of peers) counts.set(peer, (counts.get(peer) ?? 0) + pins - packs);
+  return Object.fromEntries(counts);
+});
+
+export interface LabelTotal {
+  readonly key: string;
+  readonly value: string;
+  readonly pins: number;
+  /** The known sizes, once and with every allocated copy. */
+  readonly bytes: number;
+  readonly bytesWithCopies: number;
+}
+
+/** The labels with the most bytes. It scans all pins. */
+export const pinsByLabel = defineQuery(
+  z.object({ limit: z.int().min(1).max(pageLimitMax) }),
+  (db, { limit }): LabelTotal[] => {
+    const sql = `SELECT label.key AS key, label.value AS value, count(*) AS pins,
+        total(bytes) AS bytes, total(bytes * copies) AS bytesWithCopies
+      FROM pins, json_each(labels) AS label
+      WHERE labels <> '{}' AND label.key <> ? AND instr(label.key, ?) <> 1
+      GROUP BY 1, 2 ORDER BY 4 DESC, 3 DESC, 1, 2 LIMIT ?`;
+    const rows = statement(db, sql).all(givenLabel, reservedPrefix, limit);
+    return rows.map((row) => ({ ...row }) as unknown as LabelTotal);
+  },
+);
+
+/** A pin of a single block shares nothing with its successor. */
+const isVersionSql = `name <> '' AND blocks IS NOT 1 AND NOT (${isPackPinSql})`;
+
+/** It is outside the schema version, so that earlier releases still open the catalog. */
+export const versionIndex = `CREATE INDEX IF NOT EXISTS pins_by_name ON pins (name, created_index)
+  WHERE ${isVersionSql}`;
+
+export interface Predecessor {
+  readonly cid: CidText;
+  readonly peers: readonly PeerId[];
+  readonly bytes: number | null;
+}
+
+const successorSchema = z.object({ name: z.string(), replaces: z.string().optional() });
+
+/** For each new pin, the one that it names as replaced, or the newest allocated one of its name. */
+export const pinsPredecessors = defineQuery(
+  z.object({ pins: z.array(successorSchema).max(pageLimitMax) }),
+  (db, args): (Predecessor | null)[] => {
+    const byCid = statement(db, 'SELECT cid, peers, bytes FROM pins WHERE cid = ?');
+    // Only the newest few are read, since thousands of one name may wait for their allocations.
+    const byName = statement(
+      db,
+      `SELECT cid, peers, bytes FROM (SELECT * FROM pins INDEXED BY pins_by_name
+         WHERE name = ? AND ${isVersionSql} ORDER BY created_index DESC LIMIT 8)
+       WHERE copies > 0 ORDER BY created_index DESC LIMIT 1`,
+    );
+    return args.pins.map(({ name, replaces }) => {
+      const row = (replaces === undefined ? undefined : byCid.get(replaces)) ?? byName.get(name);
+      if (row === undefined) return null;
+      const bytes = row.bytes === null ? null : Number(row.bytes);
+      return { cid: String(row.cid), peers: JSON.parse(String(row.peers)), bytes };
+    });
+  },
+);

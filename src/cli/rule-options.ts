@@ -1,0 +1,27 @@
+/** The options of `add` and `pin add` that choose a pin's nodes. */
+import { type Command, Option } from 'commander';
+import { listOf } from '../node/config/as-typed.ts';
+import { repeated } from './option-values.ts';
+
+export const withRuleOptions = (command: Command): Command =>
+  command
+    .option(
+      '--on <node|key=value>',
+      'only on this node, or on nodes with this tag; repeat for each',
+      repeated,
+    )
+    .addOption(new Option('--anywhere', "remove the pin's rule").conflicts('on'))
+    .addOption(
+      new Option('--everywhere', 'a copy on every node that may hold it').conflicts('max'),
+    );
+
+export interface RuleFields {
+  readonly on?: string[];
+  readonly everywhere?: true;
+}
+
+/** Options that are not given are left out, since agents of earlier releases refuse them. */
+export function ruleFieldsOf(options: Readonly<Record<string, unknown>>): RuleFields {
+  const on = options.anywhere ? [] : (options.on as string[] | undefined)?.flatMap(listOf);
+  return { ...(on && { on }), ...(options.everywhere === true && { everywhere: true }) };
+}

@@ -1,0 +1,19 @@
+/** Puts the state of rebalancing into words, for `status` and the dashboard. */
+import { sizeOf, spanOf } from '../base/words.ts';
+import type { Rebalance } from './node-message.ts';
+
+const obstacles: Readonly<Record<string, string>> = {
+  pause: 'the cluster is resumed',
+  update: 'the update has ended',
+  adoption: 'adopt ipfs-cluster --finish has ended',
+  nodes: 'every node has been up for 30 s',
+  repairs: 'the repairs are done',
+};
+
+/** null if nothing is to move. */
+export function rebalanceText({ state, waitsFor, bytesLeft, etaMs }: Rebalance): string | null {
+  const left = `about ${sizeOf(bytesLeft)} to move`;
+  if (state === 'moving') return etaMs === null ? left : `${left}, ${spanOf(etaMs)} to go`;
+  const until = obstacles[waitsFor ?? ''] ?? 'freed space is collected';
+  return state === 'waiting' ? `${left}, once ${until}` : null;
+}

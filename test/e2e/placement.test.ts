@@ -1,0 +1,107 @@
+/** Rules, refilling and the operator's commands on real agents, judged by their stores. */
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { CID } from 'multiformats/cid';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Cluster, createCluster, until } from './cluster.ts';
+import { runCommand } from './command.ts';
+import { storeOf } from './many-pins.ts';
+import { keyOf } from './stored-blocks.ts';
+
+const names = ['master-1', 'master-2', 'worker-1'];
+const disks: Record<string, string> = { 'master-1': 'hdd', 'master-2': 'ssd', 'worker-1': 'ssd' };
+const deadline = { timeout: 60_000, interval: 200 };
+let cluster: Cluster;
+
+function cli(...words: string[]) {
+  const { url, data } = cluster.node('master-1');
+  return runCommand(cluster.program, [...words, '--url', url, '--data', data]);
+}
+
+const json = async (...words: string[]) => JSON.parse((await cli(...words, '--json')).out);
+
+async function add(...flags: string[]): Promise<string> {
+  const path = join(cluster.dir, 'file');
+  writeFileSync(path, randomBytes(1000));
+  return (await json('add', path, '--wait', ...flags)).cid;
+}
+
+const holdersOf = (cid: string): string[] =>
+  names.filter((name) =>
+    storeOf(cluster, name)
+      .keys()
+      .includes(keyOf(CID.parse(cid))),
+  );
+
+/** The nodes that have the block once they have collected their garbage. */
+async function keepersOf(cid: string): Promise<string[]> {
+  await cli('gc');
+  return holdersOf(cid);
+}
+
+beforeAll(async () => {
+  cluster = await createCluster({
+    names,
+    timing: { repairGraceMs: 3000 },
+    configOf: (name) => ({ tags: { disk: disks[name] }, index: { enabled: false } }),
+  });
+  cluster.startAll();
+  await cluster.voters(3);
+  await cluster.leads('master-1');
+  const isTagged = ({ tags }: { tags: { disk?: string } }) => tags.disk !== undefined;
+  await until('the tags', async () => (await json('usage')).nodes.every(isTagged) || null, {
+    deadlineMs: deadline.timeout,
+  });
+});
+afterAll(() => cluster?.stop());
+
+test('copies follow a rule, and one that cannot be met is refused with the reason', async () => {
+  const cid = await add('--on', 'disk=ssd', '--label', 'team=a');
+  await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-2', 'worker-1']);
+  const refused = await cli('pin', 'add', cid, '--on', 'disk=hdd');
+  expect(refused).toMatchObject({ exit: 2, err: expect.stringContaining('allows only master-1') });
+  expect(await cli('pin', 'add', cid, '--on', 'master-1')).toMatchObject({ exit: 0 });
+  await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-1']);
+  expect((await json('usage')).labels).toMatchObject([{ key: 'team', pins: 1, bytes: 1000 }]);
+  await cli('pin', 'add', cid, '--anywhere', '--everywhere');
+  await expect.poll(() => holdersOf(cid), deadline).toEqual(names);
+});
+
+test('the next version of a folder goes to the holders of the last', async () => {
+  const folder = join(cluster.dir, 'site');
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'a'), randomBytes(100_000));
+  await json('add', folder, '--on', 'disk=ssd', '--wait');
+  writeFileSync(join(folder, 'b'), 'new');
+  const { cid } = await json('add', folder, '--max', '2', '--wait');
+  await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-2', 'worker-1']);
+});
+
+test('pin verify finds a corrupt block, which is then fetched again', async () => {
+  const cid = await add('--min', '3');
+  const store = storeOf(cluster, 'worker-1');
+  const key = keyOf(CID.parse(cid));
+  const sound = store.read(key);
+  store.overwrite(key, Buffer.alloc(1000));
+  const { nodes } = await json('pin', 'verify', cid);
+  // A challenge may have found and repaired it first.
+  if (nodes[2].ok) expect(store.read(key)).toEqual(sound);
+  else expect(nodes).toMatchObject([{ ok: true }, { ok: true }, { code: 'damaged' }]);
+  await expect.poll(() => store.read(key), deadline).toEqual(sound);
+  const pass = await json('pin', 'verify', '--node', 'master-2');
+  expect(pass).toMatchObject({ running: false, damaged: 0 });
+  expect(pass.checked).toBeGreaterThan(0);
+});
+
+test("a spare takes a dead node's copy although the minimum is met", async () => {
+  const cid = await add('--on', 'disk=ssd', '--min', '2', '--max', '2');
+  const bound = await add('--on', 'disk=ssd');
+  await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-2', 'worker-1']);
+  await cli('pin', 'add', cid, '--anywhere', '--min', '1');
+  await cluster.signal('worker-1', 'SIGKILL');
+  await expect.poll(() => holdersOf(cid), deadline).toContain('master-1');
+  expect((await json('pin', 'status', bound)).why).toBe(
+    'It has 1 of 2 copies: worker-1 is down; no other node matches disk=ssd.',
+  );
+});
