@@ -42,8 +42,9 @@ async function extractedOf(
 
 export async function getContent(client: Client, place: ContentPlace): Promise<object> {
   const { cid, path, offset, length } = place;
-  const at = { cid, path: path.split('/').filter(Boolean).join('/') };
-  const { items } = await (await client.getContentPath({ ...at, list: true })).json();
+  const asked = { cid, path: path.split('/').filter(Boolean).join('/') };
+  // The listing has the CID that a name stood for, so the reads below get the same version.
+  const { items, ...at } = await (await client.getContentPath({ ...asked, list: true })).json();
   const [file] = items;
   const nextAfter = (end: number, total: number): number | null => (end < total ? end : null);
   if (items.length !== 1 || file?.path !== '' || file.type !== 'file') {

@@ -23,7 +23,8 @@ const overwrites: ToolAnnotations = {
 };
 const destroys: ToolAnnotations = { readOnlyHint: false, destructiveHint: true };
 
-const cid = z.string().min(1).max(2048).describe('The CID of a pin');
+const cid = z.string().min(1).max(2048).describe('The CID of a pin, or @NAME[/path]');
+const name = z.string().min(1).max(63).describe('A name, without @');
 const copies = {
   min: z.int().min(1).max(100).optional().describe('Repair below this many copies'),
   max: z.int().min(1).max(100).optional().describe('Copies to make'),
@@ -101,6 +102,8 @@ export function createMcpServer(client: Client): McpServer {
       operators: z.boolean().optional().describe('Filter by "a phrase", -word and prefix*'),
       mediaType: z.string().max(200).optional().describe('Such as application/pdf or text/*'),
       label: z.string().max(320).optional().describe('Only pins with this KEY=VALUE'),
+      in: cid.optional().describe('Only files in CID[/path] or @NAME[/path]'),
+      allVersions: z.boolean().optional().describe('Also search the earlier versions of names'),
     },
     ({ query, label, ...rest }) =>
       client.searchFiles({ q: query, label: label === undefined ? [] : [label], ...rest }),
@@ -108,7 +111,8 @@ export function createMcpServer(client: Client): McpServer {
   tool(
     'graph_neighbors',
     reads,
-    'The nodes and edges around a node of the knowledge graph. A stored file is CID/PATH.',
+    'The nodes and edges around a node of the knowledge graph. A stored file is CID/PATH or ' +
+      '@NAME/PATH.',
     {
       node: z.string().min(1).max(4096),
       depth: z.int().min(1).max(10).optional().describe('Default: 1'),
@@ -173,9 +177,50 @@ export function createMcpServer(client: Client): McpServer {
   tool(
     'unpin',
     destroys,
-    'Removes a pin. All nodes then delete its content. Needs the token.',
+    'Removes a pin. All nodes then delete its content, unless names keep it (keptFor). Needs the ' +
+      'token.',
     { cid },
     (pin) => client.deletePin(pin),
+  );
+  tool(
+    'list_names',
+    reads,
+    'A page of names: stable handles for content that changes, each with its current CID.',
+    { after: name.optional(), limit: z.int().min(1).max(200).default(50) },
+    (query) => client.listNames(query),
+  );
+  tool('name_history', reads, 'The versions that a name keeps, newest first.', { name }, (query) =>
+    client.getNameHistory(query),
+  );
+  tool(
+    'name_diff',
+    reads,
+    'The paths that differ between two versions of a name.',
+    {
+      name,
+      from: z.int().min(1).optional().describe('A version. Default: the one before `to`'),
+      to: z.int().min(1).optional().describe('A version. Default: the current one'),
+    },
+    (query) => client.getNameDiff(query),
+  );
+  tool(
+    'set_name',
+    overwrites,
+    'Points a name to a CID and pins that. With a CID from name_history it rolls back. Visitors ' +
+      'of a public name see the change at once. Needs the token.',
+    {
+      name,
+      cid,
+      expectedVersion: z.int().min(0).optional().describe('Only at this version; 0: absent'),
+    },
+    ({ cid: target, ...query }) => client.putName({ ...query, body: { cid: target } }),
+  );
+  tool(
+    'remove_name',
+    destroys,
+    'Removes a name, and the pins of its versions that nothing else wants. Needs the token.',
+    { name },
+    (query) => client.deleteName(query),
   );
   tool(
     'daemon_status',

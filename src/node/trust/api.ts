@@ -71,6 +71,13 @@ export interface Revoked {
   readonly peerId: PeerId;
 }
 
+/** Encrypts secrets that are stored in the catalog. Both methods throw on any node but a master. */
+export interface Vault {
+  seal(secret: Uint8Array): Promise<string>;
+  /** null if another cluster sealed it, as after a restore. */
+  open(sealed: string): Promise<Uint8Array | null>;
+}
+
 /** Manages the members' identities and roles. Only masters hold the CA key that signs them. */
 export interface IdentityApi {
   createToken(asked: {
@@ -81,6 +88,7 @@ export interface IdentityApi {
   }): Promise<TokenMade>;
   tokens(): Promise<TokenReport[]>;
   signApiToken(claims: object): Promise<string>;
+  readonly vault: Vault;
   /**
    * Forgets the member and refuses its key from now on. `member` is its name or its peer id. A name
    * that several keys have had is refused with a list of those keys.

@@ -43,6 +43,7 @@ import { createRevoke } from './revocation.ts';
 import { createRoles, type IssuedCertificates } from './roles.ts';
 import { createRotation, type RotationDeps } from './rotation.ts';
 import type { TokenCheck } from './token-check.ts';
+import { createVault, type VaultDeps } from './vault.ts';
 
 const proposeTimeoutMs: Ms = 10_000;
 const addressesMax = 8;
@@ -69,6 +70,7 @@ export interface EnrolmentDeps {
   readonly issued: () => Promise<IssuedCertificates>;
   /** Resolves once the verifier reflects every write acknowledged before the call. */
   readonly catchUp: () => Promise<void>;
+  readonly readVault: VaultDeps['read'];
   readonly tokenCheck: TokenCheck;
   readonly ask: RotationDeps['ask'];
   readonly linked: () => readonly PeerId[];
@@ -298,7 +300,14 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
     event: deps.event,
     catchUp: deps.catchUp,
   });
+  const vault = createVault({
+    authority,
+    catchUp: deps.catchUp,
+    read: deps.readVault,
+    propose: (command) => deps.propose(command, proposeTimeoutMs),
+  });
   const rotation = createRotation({
+    shareVault: vault.share,
     trust,
     clock,
     applied,
@@ -314,5 +323,5 @@ export function createEnrolment(deps: EnrolmentDeps): IdentityApi {
   });
   const signApiToken = async (claims: object): Promise<string> =>
     signStatement(authority(), 'api-token', claims);
-  return { createToken, signApiToken, tokens, revoke, setRole, ...rotation };
+  return { createToken, signApiToken, vault, tokens, revoke, setRole, ...rotation };
 }

@@ -46,6 +46,8 @@ export interface RotationDeps {
     timeoutMs: Ms,
   ) => Promise<Uint8Array>;
   readonly linked: () => readonly PeerId[];
+  /** Lets the next CA key read the secrets in the catalog. */
+  readonly shareVault: (next: AuthorityPair) => Promise<void>;
   readonly openTokens: () => Promise<number>;
   readonly event: EmitEvent;
 }
@@ -135,6 +137,7 @@ export function createRotation(deps: RotationDeps): Rotation {
     const to = await generateAuthority();
     await deps.keyStore.hold(to);
     const { held: heldBy, waiting } = await giveToMasters(to);
+    await deps.shareVault(to);
     // All open tokens are signed by what now becomes a former key.
     const tokensEnded = await deps.openTokens();
     const statement = await signSuccession(trust.clusterId, { from, to }, clock.wallMs());

@@ -68,6 +68,7 @@ async function setUp(
       return new Uint8Array(0);
     },
     linked: () => others.up,
+    shareVault: async () => undefined,
     openTokens: async () => 2,
     event: () => undefined,
   });

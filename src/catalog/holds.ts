@@ -1,0 +1,133 @@
+/**
+ * Records who wants a pin besides a user. A CID that pinning requests or names hold has one
+ * reserved row. It counts the holds, and has the version of the pin that the first of them made.
+ * The last release removes the pin only at that version, so a pin that was made or changed in any
+ * other way stays. Release 0.2.0 uses the same row for its requests and drops fields that it does
+ * not know, so the names among the holders are listed in a second row.
+ *
+ * Each function returns commands for a batch. They fail if the count has changed since it was read.
+ */
+import type { DatabaseSync } from 'node:sqlite';
+import { z } from 'zod';
+import type { CidText, LogIndex } from '../base/brand.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { privatePrefixes, reservedPrefix } from '../wire/reserved-keys.ts';
+import { type PinPut, pinPut } from './pin-request.ts';
+import { defineQuery, pageLimitMax } from './query.ts';
+import { indexGet } from './query-index.ts';
+import { type PinRecord, pinsGet } from './query-pins.ts';
+
+const index = 'content_metadata';
+const keyOf = (cid: CidText): string => `${privatePrefixes.pinning}cid/${cid}`;
+const namesKeyOf = (cid: CidText): string => `${reservedPrefix}name-holds/${cid}`;
+
+interface Stored {
+  /** The number of holds, those of names included. */
+  readonly requests: number;
+  /** `same`: the pin was written with this row and has its version. 0: no holder made it. */
+  readonly pinVersion: LogIndex | 'same';
+}
+
+export interface Holds {
+  readonly cid: CidText;
+  readonly pin: PinRecord | null;
+  readonly count: number;
+  /** The names that have it among their versions. Each is one hold. */
+  readonly names: readonly string[];
+  /** While the pin has this version, it belongs to its holders. */
+  readonly pinVersion: LogIndex;
+  /** 0 if there is no row. */
+  readonly rowVersion: LogIndex;
+}
+
+export const namesHolding = (db: DatabaseSync, cid: CidText): string[] =>
+  (indexGet(db, { index, key: namesKeyOf(cid) })?.value.names ?? []) as string[];
+
+/** The pin and the holds of each CID, read at one index. */
+export const holdsGet = defineQuery(
+  z.object({ cids: z.array(z.string()).max(pageLimitMax) }),
+  (db, { cids }): Holds[] =>
+    cids.map((cid) => {
+      const row = indexGet(db, { index, key: keyOf(cid) });
+      const { requests = 0, pinVersion = 0 } = (row?.value ?? {}) as Partial<Stored>;
+      const rowVersion = row?.version ?? 0;
+      return {
+        cid,
+        pin: pinsGet(db, { cid }),
+        count: requests,
+        names: namesHolding(db, cid),
+        pinVersion: pinVersion === 'same' ? rowVersion : pinVersion,
+        rowVersion,
+      };
+    }),
+);
+
+/** Whether the pin goes with its last hold. */
+export const belongsToHolders = ({ pin, pinVersion }: Holds): boolean =>
+  pin?.version === pinVersion;
+
+function write(holds: Holds, change: Partial<Stored>): SimpleCommand {
+  const { requests = holds.count, pinVersion = holds.pinVersion } = change;
+  const place = { index, key: keyOf(holds.cid), expectedVersion: holds.rowVersion } as const;
+  if (requests === 0) return { type: 'index.rm', ...place };
+  return { type: 'index.put', ...place, value: { requests, pinVersion } };
+}
+
+function writeNames({ cid }: Holds, names: readonly string[]): SimpleCommand {
+  const place = { index, key: namesKeyOf(cid), expectedVersion: null } as const;
+  if (names.length === 0) return { type: 'index.rm', ...place };
+  return { type: 'index.put', ...place, value: { names } };
+}
+
+function hold(holds: Holds, put: PinPut, change: Partial<Stored>): SimpleCommand[] {
+  if (holds.pin !== null) return [write(holds, change)];
+  return [{ ...put, expectedVersion: 0 }, write(holds, { ...change, pinVersion: 'same' })];
+}
+
+/** `put` makes the pin if there is none. `added` is 0 if the request has a hold already. */
+export const holdForRequest = (holds: Holds, put: PinPut, added: 0 | 1): SimpleCommand[] =>
+  hold(holds, put, { requests: holds.count + added });
+
+/**
+ * `put` makes the pin if there is none. An existing pin is written again as it is, so that this
+ * batch and a concurrent removal of the pin cannot both succeed.
+ */
+export function holdForName(holds: Holds, put: PinPut, name: string): SimpleCommand[] {
+  if (holds.names.includes(name)) return hold(holds, put, {});
+  const requests = holds.count + 1;
+  const listed = writeNames(holds, [...holds.names, name].sort());
+  if (holds.pin === null) return [...hold(holds, put, { requests }), listed];
+  return [
+    pinPut(holds.cid, {}, { expectedVersion: holds.pin.version }),
+    write(holds, { requests, pinVersion: belongsToHolders(holds) ? 'same' : 0 }),
+    listed,
+  ];
+}
+
+export interface Release {
+  /** The name whose hold ends; a request's if there is none. */
+  readonly name?: string;
+  readonly keepPin?: boolean | undefined;
+  /** The number of pins, if the guard against mass removals is to count a removal. */
+  readonly ofPins?: number | undefined;
+}
+
+/** Ends one hold. With the last one, a pin that belongs to its holders goes. */
+export function release(holds: Holds, { name, keepPin, ofPins }: Release): SimpleCommand[] {
+  if (name === undefined ? holds.count === 0 : !holds.names.includes(name)) return [];
+  const others = holds.names.filter((one) => one !== name);
+  const rows = [
+    write(holds, { requests: holds.count - 1 }),
+    ...(name === undefined ? [] : [writeNames(holds, others)]),
+  ];
+  if (keepPin || holds.count > 1 || !belongsToHolders(holds)) return rows;
+  const counted = ofPins === undefined ? {} : { ofPins };
+  return [
+    { type: 'pin.rm', cid: holds.cid, expectedVersion: holds.pinVersion, ...counted },
+    ...rows,
+  ];
+}
+
+/** Ends a user's claim on a pin that is held. It then goes with its last hold. */
+export const handOver = (holds: Holds): SimpleCommand =>
+  write(holds, { pinVersion: holds.pin?.version ?? 0 });

@@ -1,0 +1,200 @@
+/**
+ * The reserved rows of names. `$bw/name/NAME` has a name's versions. `$bw/name-surplus/NAME` exists
+ * while it has more of them than it keeps, so the leader finds those names without reading all.
+ * `$bw/name-alias/ALIAS` leads from a domain or an IPNS name to its name.
+ * A version's number is the index of the entry that made it, and is never used twice.
+ */
+import type { DatabaseSync } from 'node:sqlite';
+import { z } from 'zod';
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { reservedPrefix } from '../wire/reserved-keys.ts';
+import { defineQuery, pageArgs } from './query.ts';
+import { type IndexRecord, indexGet, indexKeys, indexList } from './query-index.ts';
+
+const index = 'content_metadata';
+const namePrefix = `${reservedPrefix}name/`;
+const surplusPrefix = `${reservedPrefix}name-surplus/`;
+const aliasPrefix = `${reservedPrefix}name-alias/`;
+
+export const namesMax = 1000;
+
+export interface NameVersion {
+  readonly cid: CidText;
+  readonly version: LogIndex;
+  readonly atMs: Ms;
+  /** Identifies the request that made it, if that had an idempotency key. */
+  readonly request?: string;
+}
+
+/** A version as it is first written. It takes its number and time from the row. */
+export type NewVersion = Omit<NameVersion, 'version' | 'atMs'>;
+
+export interface Ipns {
+  /** `k51…` */
+  readonly id: string;
+  /** The secret key, encrypted so that only masters can read it. */
+  readonly sealedKey: string;
+  /** No record so far has a higher one. */
+  readonly sequence: number;
+  /** The last one signed. The name may have moved since. */
+  readonly record: {
+    readonly cid: CidText;
+    readonly expiresAtMs: Ms;
+    readonly base64: string;
+  } | null;
+}
+
+/** The newest record of someone else's key that was followed. */
+export interface SeenRecord {
+  readonly id: string;
+  /** In decimal, since it has 64 bits. */
+  readonly sequence: string;
+  readonly expiresAtMs: Ms;
+}
+
+export interface Follow {
+  /** `/ipns/KEY` or `/ipns/DOMAIN`. */
+  readonly source: string;
+  readonly seen: readonly SeenRecord[];
+  /** Why the last check failed, or null. */
+  readonly error: string | null;
+}
+
+/** Fields that a later release adds here are kept by every change. */
+export interface NameSettings {
+  /** The number of versions that stay pinned, the current one included. */
+  readonly keep: number;
+  readonly public: boolean;
+  /** A host name of its own at the public gateway. */
+  readonly domain: string | null;
+  /** null until it has a key. */
+  readonly ipns: Ipns | null;
+  readonly follow: Follow | null;
+}
+
+export const settingsDefault: NameSettings = {
+  keep: 10,
+  public: false,
+  domain: null,
+  ipns: null,
+  follow: null,
+};
+
+export interface NameRecord {
+  readonly name: string;
+  /** Newest first. */
+  readonly versions: readonly [NameVersion, ...NameVersion[]];
+  readonly settings: NameSettings;
+  readonly rowVersion: LogIndex;
+}
+
+export interface NameValue {
+  readonly versions: readonly NewVersion[];
+  readonly settings: NameSettings;
+}
+
+function nameRecord({ key, value, version, updatedAtMs }: IndexRecord): NameRecord {
+  const { versions, settings } = value as unknown as NameRecord;
+  const [newest, ...older] = versions;
+  const { version: number = version, atMs = updatedAtMs } = newest as Partial<NameVersion>;
+  return {
+    name: key.slice(namePrefix.length),
+    versions: [{ ...newest, version: number, atMs }, ...older],
+    settings: { ...settingsDefault, ...settings },
+    rowVersion: version,
+  };
+}
+
+/** The name, or null. */
+export const namesGet = defineQuery(z.object({ name: z.string() }), (db, { name }) => {
+  const row = indexGet(db, { index, key: namePrefix + name });
+  return row && nameRecord(row);
+});
+
+/** The name with this name, domain or IPNS name, or null. */
+export const namesFind = defineQuery(z.object({ id: z.string() }), (db, { id }) => {
+  const name = indexGet(db, { index, key: aliasPrefix + id })?.value.name ?? id;
+  return namesGet(db, { name: String(name) });
+});
+
+export const namesList = defineQuery(z.object(pageArgs), (db, { after, limit }) => {
+  const from = after === null ? null : namePrefix + after;
+  const { entries, next } = indexList(db, { index, prefix: namePrefix, after: from, limit });
+  return { names: entries.map(nameRecord), next: next?.slice(namePrefix.length) ?? null };
+});
+
+export function* allNames(db: DatabaseSync): Generator<NameRecord> {
+  let after: string | null = null;
+  do {
+    const page = namesList(db, { after });
+    yield* page.names;
+    after = page.next;
+  } while (after !== null);
+}
+
+/** The names that are public or follow another, each with only its current version. */
+export const namesWithIpns = defineQuery(z.object({}), (db): NameRecord[] =>
+  [...allNames(db)]
+    .filter(({ settings }) => settings.public || settings.follow !== null)
+    .map((name) => ({ ...name, versions: [name.versions[0]] })),
+);
+
+/** The record of a public name, if it is for the current version and lasts beyond `wallMs`. */
+export function currentRecordOf({ versions, settings }: NameRecord, wallMs: Ms) {
+  const { id = '', record = null } = settings.ipns ?? {};
+  const isCurrent = record?.cid === versions[0].cid && record.expiresAtMs > wallMs;
+  return settings.public && isCurrent ? { id, ...record } : null;
+}
+
+/** Counts up to `namesMax`. */
+export const namesCount = defineQuery(
+  z.object({}),
+  (db) => indexKeys(db, { index, prefix: namePrefix, limit: namesMax }).keys.length,
+);
+
+/** The names that have more versions than they keep. */
+export const namesWithSurplus = defineQuery(z.object({}), (db) =>
+  indexKeys(db, { index, prefix: surplusPrefix, limit: namesMax }).keys.map((key) =>
+    key.slice(surplusPrefix.length),
+  ),
+);
+
+/** The CIDs that are an earlier version of some name, and the current version of none. */
+export const namesSuperseded = defineQuery(z.object({}), (db): CidText[] => {
+  const current = new Set<CidText>();
+  const all = new Set<CidText>();
+  for (const { versions } of allNames(db)) {
+    current.add(versions[0].cid);
+    for (const { cid } of versions) all.add(cid);
+  }
+  return [...all].filter((cid) => !current.has(cid));
+});
+
+const hasSurplus = (value: NameValue | null): boolean =>
+  value !== null && value.versions.length > value.settings.keep;
+
+const aliasesOf = (value: NameValue | null): string[] =>
+  [value?.settings.domain, value?.settings.ipns?.id].flatMap((alias) => alias ?? []);
+
+/** The commands that replace `old` with `value`. null stands for no name. */
+export function writeName(
+  name: string,
+  old: NameRecord | null,
+  value: NameValue | null,
+): SimpleCommand[] {
+  const write = (key: string, expectedVersion: number | null, row: object | null): SimpleCommand =>
+    row === null
+      ? { type: 'index.rm', index, key, expectedVersion }
+      : { type: 'index.put', index, key, expectedVersion, value: { ...row } };
+  const commands = [write(namePrefix + name, old?.rowVersion ?? 0, value)];
+  if (hasSurplus(old) !== hasSurplus(value))
+    commands.push(write(surplusPrefix + name, null, hasSurplus(value) ? {} : null));
+  const before = aliasesOf(old);
+  const after = aliasesOf(value);
+  for (const alias of before.filter((one) => !after.includes(one)))
+    commands.push(write(aliasPrefix + alias, null, null));
+  for (const alias of after.filter((one) => !before.includes(one)))
+    commands.push(write(aliasPrefix + alias, 0, { name }));
+  return commands;
+}

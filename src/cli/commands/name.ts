@@ -1,0 +1,205 @@
+/** The `name` commands: stable names for content that changes. */
+
+import { writeFile } from 'node:fs/promises';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import type { Command } from 'commander';
+import { systemReason } from '../../base/system-reason.ts';
+import type { Name, NameHistory, NameWritten } from '../../client/index.ts';
+import type { Act, Context } from '../command.ts';
+import { ExitError } from '../exit-code.ts';
+import { bytesOf } from '../local-tree.ts';
+import { wholeNumber } from '../option-values.ts';
+import { warnIfStale } from '../staleness.ts';
+import { clean, tableOf } from '../table.ts';
+import { publicText } from './public.ts';
+
+/** No key is as long, so the agent refuses what is cut here. */
+const keyBytesMax = 8 * 1024;
+
+interface Options {
+  readonly keep?: number;
+  readonly from?: number;
+  readonly public?: boolean;
+  readonly domain?: string | false;
+  readonly to?: number;
+  readonly limit?: number;
+  readonly ifVersion?: number;
+  readonly confirmMany?: true;
+}
+
+/** Takes `@NAME` too. */
+const nameIn = ({ args: [name = ''] }: Context): string => name.replace(/^@/, '');
+
+export const movedText = ({ name, cid, version, moved, ...rest }: NameWritten): string =>
+  `@${name} is ${moved ? 'now' : 'still'} ${cid}, version ${version}\n` +
+  (rest.public ? publicText(rest.url) : '');
+
+async function set(context: Context): Promise<void> {
+  const { client, args, options, print } = context;
+  const { keep, public: isPublic, domain, ifVersion: expectedVersion } = options as Options;
+  const body = {
+    cid: args[1] ?? `@${nameIn(context)}`,
+    keep,
+    public: isPublic,
+    domain: domain === false ? null : domain,
+  };
+  const done = await client.putName({ name: nameIn(context), expectedVersion, body });
+  print(done, () => movedText(done));
+}
+
+async function rollback(context: Context): Promise<void> {
+  const { to, ifVersion: expectedVersion } = context.options as Options;
+  const name = nameIn(context);
+  const done = await context.client.rollbackName({ name, expectedVersion, body: { to } });
+  context.print(done, () => movedText(done));
+}
+
+async function list(context: Context): Promise<void> {
+  const names: Name[] = [];
+  const ages: (number | null)[] = [];
+  let after: string | undefined;
+  do {
+    const page = await context.client.listNames({ after });
+    names.push(...page.names);
+    ages.push(page.staleMs);
+    after = page.next ?? undefined;
+  } while (after !== undefined);
+  warnIfStale(context, ages);
+  const rows = names.map((one) => [
+    ...[one.name, one.cid, one.version, one.updatedAt, one.keep],
+    ...[one.public ? 'yes' : 'no', one.follows === null ? one.ipns : `follows ${one.follows}`],
+  ]);
+  const titles = ['NAME', 'CID', 'VERSION', 'UPDATED', 'KEEP', 'PUBLIC', 'IPNS'];
+  context.print(names, () => tableOf(titles, rows));
+  for (const { name, followError } of names)
+    if (followError) context.io.err(`bellwether: @${name} may be behind: ${clean(followError)}\n`);
+}
+
+const pinTexts = { name: 'goes with the name', user: 'stays until pin rm', missing: 'missing' };
+
+const historyText = ({ versions }: NameHistory): string =>
+  tableOf(
+    ['VERSION', 'CID', 'CREATED', 'PIN'],
+    versions.map(({ version, cid, createdAt, pin }) => [version, cid, createdAt, pinTexts[pin]]),
+  );
+
+async function history(context: Context): Promise<void> {
+  const answer = await context.client.getNameHistory({ name: nameIn(context) });
+  warnIfStale(context, [answer.staleMs]);
+  context.print(answer, () => historyText(answer));
+}
+
+async function diff(context: Context): Promise<void> {
+  const { from, to, limit } = context.options as Options;
+  const answer = await context.client.getNameDiff({ name: nameIn(context), from, to, limit });
+  const lines = answer.changes.map(({ change, path }) => `${change.padEnd(7)}  /${clean(path)}\n`);
+  context.print(answer, () => lines.join('') || 'no differences\n');
+  if (answer.truncated) context.io.err('bellwether: there are more differences; see --limit\n');
+}
+
+async function importKey(context: Context): Promise<void> {
+  const { client, args, options, print } = context;
+  const file = await buffer(Readable.from(bytesOf(args[1] ?? '', () => undefined, keyBytesMax)));
+  const body = { secret: file.toString('base64'), replace: options.replace === true };
+  const done = await client.importNameKey({ name: nameIn(context), body });
+  print(done, () => `@${done.name} is /ipns/${done.ipns}; publish that from nowhere else\n`);
+}
+
+async function exportKey(context: Context): Promise<void> {
+  const path = context.args[1] ?? '';
+  const { secret, ...done } = await context.client.exportNameKey({ name: nameIn(context) });
+  const how = { mode: 0o600, flag: 'wx', flush: true };
+  await writeFile(path, Buffer.from(secret, 'base64'), how).catch((cause: unknown) => {
+    throw new ExitError('failure', `${path} can't be written: ${systemReason(cause)}`, { cause });
+  });
+  context.print({ ...done, path }, () => `${path} has the secret key of /ipns/${done.ipns}\n`);
+}
+
+async function follow(context: Context): Promise<void> {
+  const body = { source: context.args[1] ?? '' };
+  const done = await context.client.followName({ name: nameIn(context), body });
+  context.print(done, () => `@${done.name} follows ${done.follows}, now ${done.cid}\n`);
+}
+
+async function unfollow(context: Context): Promise<void> {
+  const done = await context.client.unfollowName({ name: nameIn(context) });
+  context.print(done, () => `@${done.name} stays at ${done.cid}\n`);
+}
+
+async function remove(context: Context): Promise<void> {
+  const { ifVersion: expectedVersion, confirmMany } = context.options as Options;
+  const name = nameIn(context);
+  const done = await context.client.deleteName({ name, expectedVersion, confirmMany });
+  const unpinned = done.unpinned.map((cid) => `unpinned ${cid}\n`);
+  context.print(done, () => `removed @${name}\n${unpinned.join('')}`);
+}
+
+export function addNameCommands(program: Command, act: Act): void {
+  const name = program.command('name').description('manage names and their versions');
+  const change = (word: string, description: string): Command =>
+    name
+      .command(word)
+      .description(description)
+      .argument('<name>', 'lower-case letters, digits and hyphens')
+      .option('--if-version <version>', 'only if it is at this version; 0: absent', wholeNumber);
+  change('set', 'point a name to a CID, and pin that')
+    .argument(
+      '[cid]',
+      'CID, @NAME[/path], /ipfs/CID, ipfs://CID or gateway URL (default: its current one)',
+    )
+    .option(
+      '--keep <count>',
+      'versions that stay pinned, up to 50 (default for a new name: 10)',
+      wholeNumber,
+    )
+    .option('--public', 'let the public gateway serve its current version')
+    .option('--no-public', 'stop that')
+    .option('--domain <domain>', 'a host name of its own at the public gateway')
+    .option('--no-domain', 'remove that')
+    .action(act(set));
+  name.command('ls').description('list names and their current versions').action(act(list));
+  name
+    .command('history')
+    .description('list the versions that a name keeps, newest first')
+    .argument('<name>')
+    .action(act(history));
+  name
+    .command('diff')
+    .description('list the paths that differ between two versions')
+    .argument('<name>')
+    .option('--from <version>', 'the old version (default: the one before --to)', wholeNumber)
+    .option('--to <version>', 'the new version (default: the current)', wholeNumber)
+    .option('--limit <count>', 'maximum number of paths, up to 10000 (default: 1000)', wholeNumber)
+    .action(act(diff));
+  change('rollback', 'point a name to an earlier CID again, as a new version')
+    .option('--to <version>', 'a version from name history (default: the previous)', wholeNumber)
+    .action(act(rollback));
+  name
+    .command('import')
+    .description('give a name the key of an existing IPNS name; run it on a master')
+    .argument('<name>')
+    .argument('<file>', 'from ipfs key export, or from name export')
+    .option('--replace', 'confirm, although the name has another key')
+    .action(act(importKey));
+  name
+    .command('export')
+    .description("write a name's secret IPNS key to a new file; run it on a master")
+    .argument('<name>')
+    .argument('<file>')
+    .action(act(exportKey));
+  name
+    .command('follow')
+    .description("keep the target of someone else's IPNS or DNSLink name pinned")
+    .argument('<name>')
+    .argument('<source>', '/ipns/KEY or /ipns/DOMAIN')
+    .action(act(follow));
+  name
+    .command('unfollow')
+    .description('stop following; the name keeps its versions')
+    .argument('<name>')
+    .action(act(unfollow));
+  change('rm', 'remove a name, and the pins that nothing else wants')
+    .option('--confirm-many', 'confirm, although many pins were removed within the last hour')
+    .action(act(remove));
+}

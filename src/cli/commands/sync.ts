@@ -1,0 +1,92 @@
+/** The `sync` command: makes a folder the next version of a name. */
+import type { Command } from 'commander';
+import { nameReferenceOf } from '../../http/names/reference.ts';
+import type { Act, Context } from '../command.ts';
+import { reportError } from '../connection.ts';
+import { ExitError } from '../exit-code.ts';
+import { type TreeFilter, treeOf } from '../local-tree.ts';
+import { repeated, waitMs, wholeNumber } from '../option-values.ts';
+import type { Listing } from '../sync/local-dag.ts';
+import { clean } from '../table.ts';
+
+const leftOutShownMax = 20;
+
+/** Returns a function that lists the folder, and names each entry once that it leaves out. */
+function listerOf({ io, options }: Context, folder: string): () => Promise<Listing> {
+  const { hidden = false, exclude } = options as TreeFilter;
+  let told = new Set<string>();
+  function tell(paths: readonly string[], why: string): void {
+    const fresh = paths.filter((path) => !told.has(path));
+    if (fresh.length === 0) return;
+    const more = fresh.length - leftOutShownMax;
+    const names =
+      fresh.slice(0, leftOutShownMax).join(', ') + (more > 0 ? ` and ${more} more` : '');
+    io.err(`bellwether: left out ${clean(names)}: ${why}\n`);
+  }
+  return async () => {
+    const listedMs = Date.now();
+    const leftOut: string[] = [];
+    function keepsHidden(path: string): boolean {
+      if (path !== '.well-known') leftOut.push(path);
+      return path === '.well-known';
+    }
+    const tree = await treeOf(folder, { hidden, exclude, keepsHidden });
+    if (!tree.isFolder)
+      throw new ExitError('usage', `${folder} is a file; add it, then run 'bellwether name set'`);
+    tell(leftOut, 'hidden; --hidden includes such entries');
+    tell(tree.skipped, 'neither a file nor a folder');
+    told = new Set([...leftOut, ...tree.skipped]);
+    return { folder, tree, listedMs };
+  };
+}
+
+async function sync(context: Context): Promise<void> {
+  const [folder = '', given = ''] = context.args;
+  const { name = '', path } = nameReferenceOf(`@${given.replace(/^@/, '')}`) ?? {};
+  if (path !== '')
+    throw new ExitError('usage', `${given} has a path, but a sync moves a whole name`);
+  const list = listerOf(context, folder);
+  const first = await list();
+  const { syncFolder } = await import('../sync/sync-folder.ts');
+  if (context.options.watch !== true) return syncFolder(context, first, name);
+  const { watchFolder } = await import('../sync/watch-folder.ts');
+  const exit = await watchFolder({
+    list,
+    sync: (listing) => syncFolder(context, listing, name),
+    report: (thrown) => reportError(thrown, context.io, context.json),
+  });
+  context.exit(exit);
+}
+
+export function addSyncCommand(program: Command, act: Act): void {
+  program
+    .command('sync')
+    .description('make a folder the next version of a name, sending only what changed')
+    .argument('<path>', 'the folder')
+    .argument('<name>', 'lower-case letters, digits and hyphens')
+    .option('--watch', 'sync again after each change, until Ctrl-C')
+    .option(
+      '--wait [duration]',
+      'wait until the minimum of copies is verified (default: at most 1h)',
+      waitMs,
+    )
+    .option('--public', 'let the public gateway serve the name from now on')
+    .option('--domain <domain>', 'a host name of its own at the public gateway')
+    .option(
+      '--keep <count>',
+      'versions that stay pinned, up to 50 (default for a new name: 10)',
+      wholeNumber,
+    )
+    .option('--min <copies>', 'repair below this many (default: as the last version)', wholeNumber)
+    .option('--max <copies>', 'copies to make (default: as the last version)', wholeNumber)
+    .option('--hidden', 'include names that start with a dot (default: only /.well-known)')
+    .option(
+      '--exclude <glob>',
+      "leave out what matches, such as '*.map' or drafts/; repeat for each glob",
+      repeated,
+    )
+    .option('--no-index', 'do not extract, embed or search its text')
+    .option('--allow-empty', 'confirm, although the folder has no files')
+    .option('--full', 'read and send every file, whatever has changed')
+    .action(act(sync));
+}

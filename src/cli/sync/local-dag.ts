@@ -1,0 +1,98 @@
+/**
+ * Computes the DAG that `add` would make of a local folder. It keeps the blocks of the folders, and
+ * of each file only its CID.
+ */
+import { join } from 'node:path';
+import type { CID } from 'multiformats/cid';
+import { present } from '../../base/assert.ts';
+import { type WalkKey, walkKey } from '../../content/formats/dag-walk.ts';
+import {
+  importFileNode,
+  importFolderNode,
+  type PutBlock,
+  type TreeNode,
+} from '../../content/formats/unixfs-import.ts';
+import { createSemaphore } from '../../system/semaphore.ts';
+import type { Tree } from '../local-tree.ts';
+import { openStable } from '../stable-file.ts';
+import { type FileCache, isSettled, stampOf } from './file-cache.ts';
+
+export const filesAtOnce = 8;
+
+export interface Listing {
+  readonly folder: string;
+  readonly tree: Tree;
+  /** The wall time before the first entry was listed. */
+  readonly listedMs: number;
+}
+
+export interface LocalDag {
+  readonly root: CID;
+  readonly folderBlocks: ReadonlyMap<WalkKey, Uint8Array>;
+  /** A path on this machine for the CID of each file. */
+  readonly files: ReadonlyMap<WalkKey, string>;
+  readonly filesRead: number;
+  /** For the next sync. */
+  readonly cache: FileCache;
+}
+
+/** Cuts one version of a file into blocks. */
+export async function readBlocks(
+  path: string,
+  put: PutBlock,
+  onBytes: (count: number) => void = () => undefined,
+): Promise<TreeNode> {
+  const file = await openStable(path, false);
+  try {
+    const { cid, size } = await importFileNode(put, file.read(onBytes, file.bytes));
+    return { cid, size };
+  } finally {
+    await file.close();
+  }
+}
+
+export async function localDagOf(
+  { folder, tree, listedMs }: Listing,
+  known: FileCache,
+  onBytes: (count: number) => void,
+): Promise<LocalDag> {
+  const cache = new Map<string, TreeNode>();
+  const files = new Map<WalkKey, string>();
+  const folderBlocks = new Map<WalkKey, Uint8Array>();
+  const folders = new Map<string, Map<string, TreeNode>>([['', new Map()]]);
+  const readers = createSemaphore(filesAtOnce);
+  const failed = new AbortController();
+  let filesRead = 0;
+
+  function link(path: string, node: TreeNode): void {
+    const at = path.lastIndexOf('/');
+    const parent = present(folders.get(path.slice(0, Math.max(0, at))), 'a listed folder');
+    parent.set(path.slice(at + 1), node);
+  }
+
+  function read(path: string): Promise<TreeNode> {
+    filesRead += 1;
+    return readers.run(async () => {
+      failed.signal.throwIfAborted();
+      return readBlocks(path, async () => undefined, onBytes);
+    });
+  }
+
+  const hashing = tree.items.map(async (item) => {
+    if (item.type === 'directory') return void folders.set(item.path, new Map());
+    const path = join(folder, item.path);
+    const stamp = stampOf(item);
+    const node = known.get(stamp) ?? (await read(path));
+    if (isSettled(item, listedMs)) cache.set(stamp, node);
+    files.set(walkKey(node.cid), path);
+    link(item.path, node);
+  });
+  await Promise.all(hashing).finally(() => failed.abort());
+
+  const keep: PutBlock = async (cid, bytes) => void folderBlocks.set(walkKey(cid), bytes);
+  // A listing has each folder before what is in it.
+  for (const [path, children] of [...folders].slice(1).reverse())
+    link(path, await importFolderNode(keep, children));
+  const { cid: root } = await importFolderNode(keep, present(folders.get(''), 'the top folder'));
+  return { root, folderBlocks, files, filesRead, cache };
+}

@@ -1,0 +1,75 @@
+/** Compares two UnixFS trees. A folder, or a shard of one, that is the same in both is not read. */
+import type { CID } from 'multiformats/cid';
+import { AgentError } from '../../base/error.ts';
+import type { BlockLoader } from './car-file.ts';
+import { cidText, dagPbCode } from './cid-text.ts';
+import { childrenOf, type Directory, sourceOf, withoutShared } from './folder-entries.ts';
+import { loadEntry, readError } from './resolve-path.ts';
+
+/** Limits on the entries of all folders that differ, and on their depth. */
+const entriesMax = 200_000;
+const depthMax = 256;
+
+export interface Difference {
+  /** Empty for the root. An added or removed folder stands for all that is in it. */
+  readonly path: string;
+  readonly change: 'added' | 'changed' | 'removed';
+}
+
+export interface Tree {
+  readonly root: CID;
+  readonly load: BlockLoader;
+  /** Saves loading a block that is known to be a file's. */
+  readonly isFile?: (cid: CID) => boolean;
+}
+
+/** Yields the differences in the order of their names, depth first. */
+export function differences(from: Tree, to: Tree): AsyncGenerator<Difference> {
+  let entries = 0;
+  const tooLarge = (why: string): AgentError =>
+    new AgentError('too-large', `the folders that differ ${why}`);
+
+  /** null for anything but a folder. */
+  async function folderAt(cid: CID, { load, isFile }: Tree): Promise<Directory | null> {
+    if (cid.code !== dagPbCode || isFile?.(cid)) return null;
+    const entry = await loadEntry(cid, load).catch((thrown: unknown) => {
+      throw readError(thrown, `${cid}`);
+    });
+    return entry.type === 'directory' ? entry : null;
+  }
+
+  async function entriesOf(folder: Directory, { load }: Tree): Promise<Map<string, CID>> {
+    const children = new Map<string, CID>();
+    try {
+      for await (const child of childrenOf(folder, sourceOf(load))) {
+        if (++entries > entriesMax) throw tooLarge(`have more than ${entriesMax} entries`);
+        children.set(child.name, child.cid);
+      }
+    } catch (thrown) {
+      throw readError(thrown, `${folder.cid}`);
+    }
+    return children;
+  }
+
+  async function* compare(old: CID, now: CID, names: string[]): AsyncGenerator<Difference> {
+    if (cidText(old) === cidText(now)) return;
+    if (names.length > depthMax) throw tooLarge(`are more than ${depthMax} levels deep`);
+    const oldFolder = await folderAt(old, from);
+    const newFolder = oldFolder && (await folderAt(now, to));
+    if (oldFolder === null || newFolder === null) {
+      yield { path: names.join('/'), change: 'changed' };
+      return;
+    }
+    const before = await entriesOf(withoutShared(oldFolder, newFolder), from);
+    const after = await entriesOf(withoutShared(newFolder, oldFolder), to);
+    for (const name of [...new Set([...before.keys(), ...after.keys()])].sort()) {
+      const was = before.get(name);
+      const is = after.get(name);
+      if (was && is) {
+        if (!was.equals(is)) yield* compare(was, is, [...names, name]);
+      } else yield { path: [...names, name].join('/'), change: was ? 'removed' : 'added' };
+    }
+  }
+
+  return compare(from.root, to.root, []);
+}

@@ -1,0 +1,64 @@
+/** Names and their versions. */
+import { z } from 'zod';
+import { flag, freshness, int, next, text, texts, time } from './parts.ts';
+
+const url = text
+  .nullable()
+  .describe("At this node's public gateway, if it has one and this is public");
+
+const follows = text.nullable().describe('The IPNS or DNSLink name that moves it');
+
+const fields = {
+  name: text,
+  cid: text,
+  version: int.describe('The log index of the move to this CID'),
+  ipns: text.nullable().describe('Its IPNS name, once it has been public or was given a key'),
+  public: flag.describe('Whether the public gateway serves its current version'),
+  domain: text.nullable().describe('A host name of its own at the public gateway'),
+  url,
+  keep: int.describe('The number of versions that stay pinned'),
+};
+
+export const Name = z.object({
+  ...fields,
+  updatedAt: time,
+  follows,
+  followError: text.nullable().describe('Why the last check of that name failed'),
+});
+export const FreshName = Name.extend(freshness);
+export const NamePage = z.object({ names: z.array(Name), next, ...freshness });
+export const NameWritten = z.object({
+  ...fields,
+  moved: flag.describe('False if the name pointed to this CID already'),
+});
+export const NameHistory = z.object({
+  name: text,
+  keep: int,
+  versions: z.array(
+    z.object({
+      version: int,
+      cid: text,
+      createdAt: time,
+      pin: z
+        .enum(['name', 'user', 'missing'])
+        .describe('name: it goes when no name or pinning request needs it; user: it stays'),
+    }),
+  ),
+  ...freshness,
+});
+export const NameDiff = z.object({
+  name: text,
+  from: int,
+  to: int,
+  changes: z.array(z.object({ path: text, change: z.enum(['added', 'changed', 'removed']) })),
+  truncated: flag,
+});
+export const NameRemoved = z.object({ name: text, index: int, unpinned: texts });
+export const PublicWritten = z.object({ cid: text, public: flag, url });
+export const PublicList = z.object({
+  names: z.array(z.object({ name: text, cid: text, domain: text.nullable(), url })),
+  pins: z.array(z.object({ cid: text, name: text, url })),
+});
+export const NameKeyImported = z.object({ name: text, ipns: text });
+export const NameKey = NameKeyImported.extend({ secret: text.describe('In base64') });
+export const NameFollowed = z.object({ name: text, cid: text, version: int, follows });

@@ -1,0 +1,285 @@
+/** The routes of names: stable handles for content that changes, with their last versions. */
+import { hash } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { z } from 'zod';
+import type { Agent } from '../../agent/api.ts';
+import { AgentError } from '../../base/error.ts';
+import { belongsToHolders, type Holds } from '../../catalog/holds.ts';
+import type { NameRecord, NameSettings } from '../../catalog/names.ts';
+import { domainPattern } from '../../wire/domain.ts';
+import {
+  checkCopies,
+  cidField,
+  consistency,
+  expectedVersion,
+  expectedVersionOf,
+  idempotencyKeyOf,
+  limit,
+  timeoutMs,
+  wholeNumber,
+  withFreshness,
+} from '../fields.ts';
+import { carType } from '../media-type.ts';
+import { type PublicAddress, publicUrlOf } from '../public/address.ts';
+import { readersOf } from '../readers.ts';
+import { reading, whole } from '../request-body.ts';
+import { type Exchange, type Route, route, type Sent } from '../route.ts';
+import { addVersion } from './add-version.ts';
+import {
+  earlierCid,
+  keepMax,
+  type Move,
+  type Moved,
+  moveName,
+  removeName,
+  versionOf,
+} from './changes.ts';
+import { nameField } from './reference.ts';
+import { localRead, noName, type Reading } from './resolve.ts';
+
+const params = z.object({ name: nameField });
+const readQuery = z.strictObject({ consistency, timeoutMs });
+const writeQuery = z.strictObject({ timeoutMs, expectedVersion });
+const takesDomain = 'It takes a domain in lower case, such as www.example.org';
+const domain = z.string().regex(domainPattern, takesDomain).includes('.', takesDomain);
+const ifMatch = { 'If-Match': 'The version in quotes that the name must have' };
+const moveHeaders = {
+  ...ifMatch,
+  'Idempotency-Key': 'A repeat answers the version that the first made, while the name keeps it',
+};
+const moved = { description: 'Committed and applied', schema: 'NameWritten' } as const;
+const absent = { description: 'No such name' };
+
+const timeText = (wallMs: number): string => new Date(wallMs).toISOString();
+
+function pinStateOf(holds: Holds | undefined): 'name' | 'user' | 'missing' {
+  if (!holds?.pin) return 'missing';
+  return belongsToHolders(holds) ? 'name' : 'user';
+}
+
+export function createNameRoutes(agent: Agent, address: PublicAddress | null): Route[] {
+  function shownSettings(name: string, cid: string, settings: NameSettings) {
+    const { ipns, public: isPublic, domain, keep } = settings;
+    const url = isPublic ? publicUrlOf(address, { name, cid, domain }) : null;
+    return { ipns: ipns?.id ?? null, public: isPublic, domain, url, keep };
+  }
+
+  function shown({ name, versions: [current], settings }: NameRecord): Sent<'Name'> {
+    const { cid, version, atMs } = current;
+    return {
+      name,
+      cid,
+      version,
+      ...shownSettings(name, cid, settings),
+      updatedAt: timeText(atMs),
+      follows: settings.follow?.source ?? null,
+      followError: settings.follow?.error ?? null,
+    };
+  }
+
+  function written(name: string, { cid, version, settings, moved }: Moved): Sent<'NameWritten'> {
+    return { name, cid, version, ...shownSettings(name, cid, settings), moved };
+  }
+
+  async function read(name: string, how: Reading, { reply }: Exchange) {
+    const { value: record, ...fresh } = await agent.query('names.get', { name }, how);
+    if (record === null) throw noName(name, withFreshness(reply, fresh, {}));
+    return { record, fresh };
+  }
+
+  async function move(
+    { request, reply }: Exchange,
+    query: z.infer<typeof writeQuery>,
+    wanted: Pick<Move, 'name' | 'settings' | 'target'>,
+  ): Promise<Sent<'NameWritten'>> {
+    const expected = expectedVersionOf(request, query.expectedVersion);
+    const key = idempotencyKeyOf(request);
+    const identity = JSON.stringify([key, request.method, request.body ?? {}, expected]);
+    const done = await moveName(agent, {
+      ...wanted,
+      expectedVersion: expected,
+      timeoutMs: query.timeoutMs,
+      request: key === null ? null : hash('sha256', identity, 'base64url').slice(0, 22),
+    });
+    reply.header('etag', `"${done.version}"`);
+    return written(wanted.name, done);
+  }
+
+  return [
+    route({
+      operationId: 'listNames',
+      method: 'GET',
+      url: '/v1/names',
+      summary: 'Names in alphabetical order, with their current versions',
+      access: 'read',
+      query: readQuery.extend({ after: nameField.optional(), limit }),
+      answers: {
+        200: { description: '`next` goes into `after`, null at the end', schema: 'NamePage' },
+      },
+      handle: async ({ query }, { reply }) => {
+        const page = { after: query.after ?? null, limit: query.limit };
+        const { value, ...fresh } = await agent.query('names.list', page, query);
+        return withFreshness(reply, fresh, { names: value.names.map(shown), next: value.next });
+      },
+    }),
+    route({
+      operationId: 'getName',
+      method: 'GET',
+      url: '/v1/names/{name}',
+      summary: "A name's current version",
+      access: 'read',
+      params,
+      query: readQuery,
+      answers: { 200: { description: 'The name', schema: 'FreshName' }, 404: absent },
+      handle: async ({ params, query }, exchange) => {
+        const { record, fresh } = await read(params.name, query, exchange);
+        exchange.reply.header('etag', `"${record.versions[0].version}"`);
+        return withFreshness(exchange.reply, fresh, shown(record));
+      },
+    }),
+    route({
+      operationId: 'getNameHistory',
+      method: 'GET',
+      url: '/v1/names/{name}/history',
+      summary: 'The versions that a name keeps pinned',
+      access: 'read',
+      params,
+      query: readQuery,
+      answers: { 200: { description: 'Newest first', schema: 'NameHistory' }, 404: absent },
+      handle: async ({ params: { name }, query }, exchange) => {
+        const { record, fresh } = await read(name, query, exchange);
+        const cids = record.versions.map(({ cid }) => cid);
+        const { value: holds } = await agent.query('holds.get', { cids }, localRead);
+        const versions = record.versions.map(({ cid, version, atMs }, at) => ({
+          version,
+          cid,
+          createdAt: timeText(atMs),
+          pin: pinStateOf(holds[at]),
+        }));
+        return withFreshness(exchange.reply, fresh, { name, keep: record.settings.keep, versions });
+      },
+    }),
+    route({
+      operationId: 'getNameDiff',
+      method: 'GET',
+      url: '/v1/names/{name}/diff',
+      summary: 'The paths that differ between two versions, by default the last two',
+      access: 'read',
+      params,
+      query: readQuery.extend({
+        from: wholeNumber(1).optional(),
+        to: wholeNumber(1).optional(),
+        limit: wholeNumber(1, 10_000).default(1000),
+      }),
+      answers: {
+        200: { description: '`truncated` if there are more than `limit`', schema: 'NameDiff' },
+        404: { description: 'No such name or version' },
+        413: { description: 'The folders that differ are too large or too deep' },
+      },
+      handle: async ({ params: { name }, query }, exchange) => {
+        const { record } = await read(name, query, exchange);
+        const to = versionOf(record, query.to ?? record.versions[0].version);
+        const upTo = { name, versions: record.versions.slice(record.versions.indexOf(to)) };
+        const from = versionOf(query.from === undefined ? upTo : record, query.from);
+        const { signal } = readersOf(agent)(exchange);
+        const { comparePins } = await import('./diff.ts');
+        const pins = { from: from.cid, to: to.cid, limit: query.limit };
+        const compared = await comparePins(agent, pins, signal);
+        return { name, from: from.version, to: to.version, ...compared };
+      },
+    }),
+    route({
+      operationId: 'putName',
+      method: 'PUT',
+      url: '/v1/names/{name}',
+      summary: 'Points a name to a CID, and pins that',
+      access: 'write',
+      params,
+      query: writeQuery,
+      body: z.strictObject({
+        cid: cidField,
+        keep: z.int().min(1).max(keepMax).optional(),
+        public: z.boolean().optional(),
+        domain: domain.nullable().optional(),
+      }),
+      headers: { ...moveHeaders, 'If-None-Match': '* : the name must not exist yet' },
+      answers: {
+        200: moved,
+        409: { description: 'Another version, a pin that expires, or a member before release 0.3' },
+      },
+      handle: ({ params: { name }, query, body: { cid, ...settings } }, exchange) =>
+        move(exchange, query, { name, settings, target: () => cid }),
+    }),
+    route({
+      operationId: 'addNameContent',
+      method: 'POST',
+      url: '/v1/names/{name}/content',
+      summary: "Stores a CAR, which may leave out the current version's blocks, as a new version",
+      access: 'write',
+      params,
+      query: writeQuery.extend({
+        keep: wholeNumber(1, keepMax).optional(),
+        public: z.stringbool().optional(),
+        domain: domain.optional(),
+        min: wholeNumber(1, 100).optional(),
+        max: wholeNumber(1, 100).optional(),
+        index: z.stringbool().default(true),
+        bytes: wholeNumber(0).optional(),
+      }),
+      streams: [carType],
+      headers: ifMatch,
+      answers: {
+        200: moved,
+        409: { description: 'Another version, or a member before release 0.3' },
+        503: { description: 'No node has a block that the CAR leaves out' },
+      },
+      handle: async ({ params: { name }, query }, { request }) => {
+        const { min, max, index, bytes, timeoutMs, expectedVersion: given, ...settings } = query;
+        checkCopies('query', query);
+        const source = request.body;
+        if (!(source instanceof Readable))
+          throw new AgentError('bad-request', `the body is missing: send ${carType}`);
+        const change = { name, timeoutMs, expectedVersion: expectedVersionOf(request, given) };
+        const upload = { min, max, index, bytes, settings };
+        const done = await reading(source, (body) =>
+          addVersion(agent, change, upload, whole(body)),
+        );
+        return written(name, done);
+      },
+    }),
+    route({
+      operationId: 'rollbackName',
+      method: 'POST',
+      url: '/v1/names/{name}/rollback',
+      summary: 'Makes a new version with the CID of version `to`, by default of the previous one',
+      access: 'write',
+      params,
+      query: writeQuery,
+      body: z.strictObject({ to: z.int().min(1).optional() }).nullish(),
+      headers: moveHeaders,
+      answers: { 200: moved, 404: { description: 'No such name or version' } },
+      handle: ({ params: { name }, query, body }, exchange) =>
+        move(exchange, query, { name, target: (old) => earlierCid(name, old, body?.to) }),
+    }),
+    route({
+      operationId: 'deleteName',
+      method: 'DELETE',
+      url: '/v1/names/{name}',
+      summary: 'Removes a name, and the pins that nothing else wants',
+      access: 'write',
+      params,
+      query: writeQuery.extend({ confirmMany: z.stringbool().default(false) }),
+      headers: ifMatch,
+      answers: {
+        200: { description: 'Committed and applied', schema: 'NameRemoved' },
+        404: absent,
+        409: { description: 'Another version, or `needs-confirmation`: many pins are gone' },
+      },
+      handle: ({ params: { name }, query }, { request }) => {
+        const expected = expectedVersionOf(request, query.expectedVersion);
+        const change = { name, expectedVersion: expected, timeoutMs: query.timeoutMs };
+        return removeName(agent, change, query.confirmMany);
+      },
+    }),
+  ];
+}

@@ -1,0 +1,64 @@
+/**
+ * Records the catalog commands of names, their holds and keys, and a public pin, as this checkout
+ * writes them: `node test/formats/record-names.ts test/fixtures/formats/names-N`.
+ */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Agent } from '../../src/agent/api.ts';
+import { present } from '../../src/base/assert.ts';
+import { pinPut } from '../../src/catalog/pin-request.ts';
+import { markPublic } from '../../src/catalog/public.ts';
+import { queries } from '../../src/catalog/queries.ts';
+import { type Move, moveName } from '../../src/http/names/changes.ts';
+import { renewRecord } from '../../src/http/names/ipns-keys.ts';
+import { createVault, vaultRow } from '../../src/node/trust/ca/vault.ts';
+import { generateAuthority } from '../../src/node/trust/signatures.ts';
+import type { Command } from '../../src/wire/command.ts';
+import { createBench } from '../unit/catalog/log-writer.ts';
+import { recordedCids } from './recorded-names.ts';
+
+const target = present(process.argv[2], 'the folder of the recording');
+mkdirSync(target); // a recording is never replaced
+const bench = createBench();
+const commands: Command[] = [];
+const authority = await generateAuthority();
+
+async function propose(command: Command) {
+  commands.push(command);
+  return bench.run(command);
+}
+
+const vault = createVault({
+  authority: () => authority,
+  catchUp: async () => undefined,
+  read: async () => queries['index.get'](bench.db, vaultRow),
+  propose,
+});
+const query: Agent['query'] = async (name, args) => ({
+  value: queries[name](bench.db, args),
+  appliedIndex: bench.log.index(),
+  staleMs: 0,
+});
+const agent = {
+  query,
+  propose,
+  copiesDefault: { min: 2, max: 3 },
+  freshness: () => ({ appliedIndex: bench.log.index() }),
+  mayWriteNewFormats: async () => true,
+  search: () => ({ isEnabled: false }),
+  identity: () => ({ vault }),
+} as unknown as Agent;
+
+const changeOf = (name: string) => ({ name, expectedVersion: null, timeoutMs: 1000 });
+const move = (name: string, cid: string, more: Partial<Move> = {}) =>
+  moveName(agent, { ...changeOf(name), request: null, target: () => cid, ...more });
+const { first, second, own } = recordedCids;
+await propose(pinPut(own, { name: 'own' }));
+await propose(markPublic(present(queries['pins.get'](bench.db, { cid: own }), 'the pin')));
+await move('site', first);
+await move('site', second, { settings: { keep: 1, public: true, domain: 'example.org' } });
+await renewRecord(agent, changeOf('site'));
+await move('theirs', own, {
+  follow: () => ({ source: '/ipns/example.net', seen: [], error: null }),
+});
+writeFileSync(join(target, 'names.json'), `${JSON.stringify({ authority, commands }, null, 1)}\n`);

@@ -1,0 +1,74 @@
+/** Which files a sync reads, and what it does when they change meanwhile. */
+import { statSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { expect, test } from 'vitest';
+import { treeOf } from '../../../../src/cli/local-tree.ts';
+import { deltaCar } from '../../../../src/cli/sync/delta.ts';
+import { readCache, writeCache } from '../../../../src/cli/sync/file-cache.ts';
+import { localDagOf } from '../../../../src/cli/sync/local-dag.ts';
+import { watchFolder } from '../../../../src/cli/sync/watch-folder.ts';
+import { scratchHome } from '../command-line.ts';
+
+function setUp() {
+  const { home, write } = scratchHome();
+  const folder = join(home, 'site');
+  const cacheFile = join(home, 'cache.json');
+  const list = async (listedMs = Infinity) => ({ folder, tree: await treeOf(folder), listedMs });
+  async function hash(listedMs?: number) {
+    const dag = await localDagOf(await list(listedMs), await readCache(cacheFile), () => undefined);
+    await writeCache(cacheFile, dag.cache);
+    return dag;
+  }
+  write('site/b.txt');
+  return { write, list, hash, file: write('site/a.txt', 'one') };
+}
+
+test('a file is read again only if it may have changed', async () => {
+  const { write, hash, file } = setUp();
+  const first = await hash(statSync(file).ctimeMs);
+  expect([first.filesRead, (await hash()).filesRead]).toEqual([2, 2]);
+  const cached = await hash();
+  expect([cached.filesRead, `${cached.root}`]).toEqual([0, `${first.root}`]);
+  const { atime, mtime } = statSync(file);
+  utimesSync(write('site/a.txt', 'two'), atime, mtime);
+  const changed = await hash();
+  expect([changed.filesRead, changed.root.equals(first.root)]).toEqual([1, false]);
+  write('cache.json', '[["cut');
+  expect((await hash()).filesRead).toBe(2);
+});
+
+test('a file that changes between hashing and sending fails the upload', async () => {
+  const { write, hash } = setUp();
+  const dag = await hash();
+  write('site/a.txt', 'other');
+  await expect(buffer(deltaCar(dag, new Set(), () => undefined))).rejects.toThrow('a.txt changed');
+});
+
+test('a watch syncs a folder at rest, retries a failure, and ends on a refusal', async () => {
+  const { write, list } = setUp();
+  const log: string[] = [];
+  const failures = [null, 'no leader', null, 'refused'];
+  const edits = new Set([3, 4, 7]);
+  let round = 0;
+  const exit = await watchFolder({
+    list,
+    sync: async ({ tree }) => {
+      log.push(`round ${round}: ${tree.files} files`);
+      const failure = failures.shift();
+      if (failure) throw failure;
+    },
+    report: (thrown) => (thrown === 'refused' ? 6 : 5),
+    pause: async () => {
+      round += 1;
+      if (edits.has(round)) write(`site/${round}.txt`);
+    },
+  });
+  expect(exit).toBe(6);
+  expect(log).toEqual([
+    'round 1: 2 files',
+    'round 5: 4 files',
+    'round 6: 4 files',
+    'round 8: 5 files',
+  ]);
+});

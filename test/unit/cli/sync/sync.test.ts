@@ -1,0 +1,136 @@
+/** `sync` against the HTTP API on a real catalog and a real content engine. */
+import { mkdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { afterAll, expect, test } from 'vitest';
+import { AgentError } from '../../../../src/base/error.ts';
+import { createAdding } from '../../../../src/replication/add.ts';
+import { createTasks } from '../../../../src/replication/tasks.ts';
+import { bytesOf } from '../../../conformance/content.ts';
+import { createEnginePlace } from '../../content/engine-fixture.ts';
+import { token } from '../../http/fake-agent.ts';
+import { useNodes } from '../../http/names/cluster.ts';
+import { scratchHome } from '../command-line.ts';
+
+const nodeOf = useNodes();
+const place = await createEnginePlace();
+afterAll(() => place.close());
+const { engine } = await place.openHere('sync');
+const mebibyte = 1024 * 1024;
+
+async function setUp() {
+  const node = nodeOf();
+  const { agent } = node;
+  const { home, write, run } = scratchHome();
+  const adding = createAdding({
+    engine,
+    tasks: createTasks(() => 0),
+    node: 'me',
+    wallMs: () => 0,
+    appliedIndex: node.bench.log.index,
+    isPinned: async (cid) => node.pinOf(cid) !== null,
+    metadataOf: async () => null,
+    place: async () => ({ others: [], settle: async () => ({ peers: [], term: 1 }) }),
+    hostsOf: () => [],
+    onAdd: () => undefined,
+    propose: (command, how) => agent.propose(command, how),
+  });
+  Object.assign(agent, adding);
+  agent.block = (where) => engine.block(where, { timeoutMs: 1000 });
+  const url = `http://127.0.0.1:${(await node.port.listen()).port}`;
+  const folder = join(home, 'site');
+  const cli = (...words: string[]) => run(words, { BELLWETHER_URL: url, BELLWETHER_TOKEN: token });
+  async function json(...words: string[]) {
+    const { code, out, err } = await cli(...words, '--json');
+    expect(code, err).toBe(0);
+    return JSON.parse(out);
+  }
+  const sync = (...flags: string[]) => json('sync', folder, 'site', ...flags);
+  return { ...node, folder, write, cli, json, sync };
+}
+
+test('it makes the CID that add makes, and one entry pins it for the name', async () => {
+  const { folder, write, sync, history, bench, pinOf } = await setUp();
+  const files = {
+    'a/b/c.txt': bytesOf(1, 9),
+    empty: bytesOf(1, 0),
+    large: bytesOf(1, mebibyte + 1),
+  };
+  const entries = Object.entries(files).map(([path, bytes]) => {
+    write(`site/${path}`, bytes);
+    return { path, content: Readable.from([bytes]) };
+  });
+  mkdirSync(join(folder, 'nothing'));
+  const before = bench.log.index();
+  const { cid } = await sync('--min', '1', '--max', '5');
+  expect(bench.log.index()).toBe(before + 1);
+  expect(await history('site')).toMatchObject([{ cid, pin: 'name' }]);
+  expect(await sync()).toMatchObject({ cid, moved: false, bytesSent: 0 });
+  const all = Readable.from([...entries, { path: 'nothing', content: null }]);
+  expect((await engine.add(all, () => undefined)).cid).toBe(cid);
+  write('site/new.txt');
+  expect(pinOf((await sync()).cid)).toMatchObject({ name: 'site', min: 1, max: 5 });
+});
+
+test('it sends only new blocks, and lists the changes', async () => {
+  const { folder, write, cli, sync } = await setUp();
+  const large = bytesOf(2, 2 * mebibyte);
+  write('site/log.bin', large);
+  write('site/old/photo.bin', bytesOf(3, 100_000));
+  write('site/docs/same.bin', bytesOf(4, 100_000));
+  write('site/docs/page.txt', 'one');
+  const first = await sync();
+  write('site/log.bin', Buffer.concat([large, Buffer.from('more')]));
+  write('site/docs/page.txt', 'two');
+  renameSync(join(folder, 'old'), join(folder, 'new'));
+  const second = await sync();
+  expect(second.changes).toEqual([
+    { path: 'docs/page.txt', change: 'changed' },
+    { path: 'log.bin', change: 'changed' },
+    { path: 'new', change: 'added' },
+    { path: 'old', change: 'removed' },
+  ]);
+  expect(second.bytesSent).toBeLessThan(1000);
+  expect(await engine.verify(second.cid)).toMatchObject({ blocks: 10 });
+  expect((await sync('--full')).bytesSent).toBeGreaterThan(first.bytesSent);
+  await cli('name', 'rollback', 'site');
+  expect((await cli('sync', folder, '@site')).out).toContain('changed  /docs/page.txt\n');
+});
+
+test('of two syncs at once, one wins and the other is told', async () => {
+  const { folder, write, cli, json, meanwhile, history, bench } = await setUp();
+  write('site/a.txt');
+  write('other/b.txt');
+  meanwhile.push(() => json('sync', join(folder, '../other'), 'site'));
+  const { code, err } = await cli('sync', folder, 'site');
+  expect([code, err]).toEqual([4, expect.stringContaining('another change came first')]);
+  expect(await history('site')).toHaveLength(1);
+  expect(bench.db.prepare('SELECT count(*) AS n FROM pins').get()).toEqual({ n: 1 });
+});
+
+test('hidden entries stay out, and an empty folder needs a confirmation', async () => {
+  const { folder, write, cli, sync } = await setUp();
+  write('site/.env');
+  write('site/.well-known/security.txt');
+  const first = await cli('sync', folder, 'site');
+  expect([first.err, first.out]).toEqual([
+    expect.stringContaining('left out .env: hidden'),
+    expect.stringContaining('1 file,'),
+  ]);
+  rmSync(join(folder, '.well-known'), { recursive: true });
+  expect(await cli('sync', folder, 'site')).toMatchObject({ code: 4, out: '' });
+  expect(await sync('--allow-empty')).toMatchObject({ files: 0, moved: true });
+  expect(await sync('--hidden')).toMatchObject({ files: 1 });
+  expect((await cli('sync', folder, 'Site')).code).toBe(2);
+  expect((await cli('sync', join(folder, '.env'), 'site')).code).toBe(2);
+});
+
+test('it sends everything if the last version is lost', async () => {
+  const { agent, write, sync } = await setUp();
+  write('site/same.bin', bytesOf(5, 10_000));
+  await sync();
+  write('site/new.txt');
+  agent.block = () => Promise.reject(new AgentError('unavailable', 'nobody has it'));
+  const { changes, bytesSent } = await sync();
+  expect([changes, bytesSent > 10_000]).toEqual([null, true]);
+});
