@@ -1,6 +1,6 @@
 /**
- * The interactive demo. It starts five agents, replicates the given files, and prints the leader,
- * the copies, a search and commands to try. Ctrl-C stops every process that it started.
+ * The interactive demo. It starts five agents, replicates and publishes the given files, and prints
+ * the leader, the copies, a link, a search and commands to try. Ctrl-C stops all its processes.
  */
 
 import { join } from 'node:path';
@@ -19,8 +19,9 @@ import { allWork } from './daemons-script.ts';
 import { nodeRows, onStage, type Stage } from './harness.ts';
 import type { LocalNode } from './local-cluster.ts';
 import { demoWords, searchText } from './search.ts';
+import { publishFiles } from './site.ts';
 import { actingLeader, votersOf } from './wait.ts';
-import { demoTiming, lockDemo } from './workspace.ts';
+import { demoTiming, lockDemo, viewerName } from './workspace.ts';
 
 const copies = { min: 2, max: 3 };
 const replicatedMsMax = 120_000;
@@ -100,6 +101,16 @@ export function tryText(
   ].join('\n');
 }
 
+/** One line for a shell, after which commands ask the node that outlives the leader. */
+export function setUpText({ viewer, leader }: Readonly<Record<'viewer' | 'leader', Seen>>): string {
+  const data = `'${viewer.data.replaceAll("'", "'\\''")}'`;
+  return (
+    "For the README's walk-through, paste this into another terminal:\n" +
+    `  export BELLWETHER_URL=${viewer.statusUrl} BELLWETHER_DATA=${data} ` +
+    `LEADER_PID=${leader.pid()}\n`
+  );
+}
+
 export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
   const parts = await partsOf(options.files, io);
   const bytes = parts.reduce((sum, { tree }) => sum + tree.bytes, 0);
@@ -110,8 +121,7 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
     await onStage({ ...options, bytes, usualPorts: true, say }, io, async (stage) => {
       const { cluster } = stage;
       const leading = cluster.node(stage.leader.name);
-      // The walk-through kills the leader, so the dashboard is that of a worker.
-      const viewer = cluster.node('worker-1');
+      const viewer = cluster.node(viewerName);
       if (!options.json) io.out(`Dashboard: ${await signInLink(viewer.client())}\n\n`);
       const inKubo = options.engine !== 'embedded';
       if (options.daemons || inKubo) {
@@ -127,8 +137,11 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
       say(
         `${sizeOf(bytes)} in ${pins.length} pins have their verified copies after ${seconds} s\n`,
       );
+      const areOwn = options.files !== shippedFile('docs');
+      const files = { path: options.files, areOwn, cacheFolder: stage.folder };
+      const site = await publishFiles(viewer.client(), files, io);
       const leader = (await actingLeader(cluster)) ?? stage.leader;
-      const told = { ok: true, nodes: nodeRows(cluster), leader, pins: reports };
+      const told = { ok: true, nodes: nodeRows(cluster), leader, pins: reports, site };
       if (options.json) io.out(`${JSON.stringify(told)}\n`);
       else {
         const { name, role, term } = leader;
@@ -140,10 +153,13 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
         const heir = voters.findLast((voter) => voter !== name) ?? 'master-2';
         const kubo = inKubo ? kuboText(stage, reports) : '';
         io.out(`${pinsText(reports)}\n${kubo}`);
+        if (site !== null)
+          io.out(`These files are also published as @${site.name}: ${site.url}\n\n`);
         say('indexing; the first run downloads the embedding model (23 MB) ...\n');
-        const words = demoWords(parts, options.files === shippedFile('docs'));
+        const words = demoWords(parts, !areOwn);
         const found = await searchText(cluster, words).catch((thrown) => `${errorText(thrown)}\n`);
-        io.out(`${found}\n${tryText(seen, reports[0]?.cid ?? 'CID', heir, words)}`);
+        io.out(`${found}\n${setUpText({ viewer, leader: seen.leader })}\n`);
+        io.out(tryText(seen, reports[0]?.cid ?? 'CID', heir, words));
       }
       const signal = await stage.untilInterrupted();
       say(`\n${signal}: ending the five agents ...`);

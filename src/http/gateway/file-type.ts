@@ -31,5 +31,6 @@ export async function fileTypeOf(
   // `.ts` names both video and TypeScript.
   const named = /\.(?!m?ts$)[^.]+$/i.test(name) ? mime.getType(name) : null;
   const type = named ?? (await sniffed(await readHead()));
-  return type.startsWith('text/') ? `${type}; charset=utf-8` : type;
+  // A page names its own encoding, which a charset here would override.
+  return type.startsWith('text/') && type !== 'text/html' ? `${type}; charset=utf-8` : type;
 }

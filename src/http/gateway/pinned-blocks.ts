@@ -14,7 +14,7 @@ import { createPace } from '../../content/formats/pace.ts';
 import { timeoutMsDefault } from '../fields.ts';
 
 const rememberedMax = 50_000;
-const pinCidCharactersMax = 128;
+export const pinCidCharactersMax = 128;
 
 /** The blocks at and below the CID of one request. */
 export interface Blocks {
@@ -23,10 +23,10 @@ export interface Blocks {
   rememberLinks(cid: CID, bytes: Uint8Array): void;
 }
 
-/** Returns a function that opens a CID, or throws `not-found`. `signal` ends its loads. */
-export function createPinnedBlocks(
-  agent: Pick<Agent, 'query' | 'block'>,
-): (start: CID, signal: AbortSignal) => Promise<Blocks> {
+/** Opens a CID, or throws `not-found`. `signal` ends its loads. */
+export type OpenBlocks = (start: CID, signal: AbortSignal) => Promise<Blocks>;
+
+export function createPinnedBlocks(agent: Pick<Agent, 'query' | 'block'>): OpenBlocks {
   const pinOf = new Map<BlockKey, CidText>();
 
   async function isPinned(cid: CidText): Promise<boolean> {
@@ -39,8 +39,7 @@ export function createPinnedBlocks(
     const cid = cidText(start);
     for (const root of [cid, pinOf.get(blockKey(start))])
       if (root !== undefined && (await isPinned(root))) return root;
-    // Clients probe a gateway with the empty identity CID.
-    if (inlineBytes(start)?.length === 0) return null;
+    if (inlineBytes(start) !== null) return null;
     await agent.block({ cid, root: null }).catch((thrown: unknown) => {
       if (!(thrown instanceof AgentError) || thrown.code !== 'not-found') throw thrown;
       throw new AgentError('not-found', `${start} is not pinned; only pinned content is served`);

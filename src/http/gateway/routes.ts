@@ -3,49 +3,34 @@ import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { cidField } from '../fields.ts';
 import { carType, rawType } from '../media-type.ts';
-import { type Exchange, type Route, route } from '../route.ts';
-
-/** Other parameters are ignored, because they belong to the served page. */
-const query = z.object({
-  format: z.enum(['raw', 'car']).optional(),
-  'dag-scope': z.enum(['block', 'entity', 'all']).default('all'),
-  'entity-bytes': z
-    .string()
-    .regex(/^-?\d{1,15}:(\*|-?\d{1,15})$/, 'It takes FROM:TO, such as 0:1023 or -1024:*')
-    .optional(),
-  'car-dups': z.enum(['y', 'n']).optional(),
-  filename: z.string().max(255).optional(),
-  download: z.string().optional(),
-});
-export type GatewayQuery = z.infer<typeof query>;
-
-export interface GatewayRequest extends Exchange {
-  readonly cid: string;
-  readonly path: string;
-  readonly query: GatewayQuery;
-}
+import { type Route, route } from '../route.ts';
+import { gatewayQuery } from './formats.ts';
+import type { PrivateRequest } from './private-gateway.ts';
 
 const common = {
   method: 'GET',
   access: 'read',
-  query,
-  headers: { Range: 'One range of a file', Accept: `${rawType} or ${carType}, as with \`format\`` },
+  query: gatewayQuery,
+  headers: { Range: 'One range of a file', Accept: 'The media type of a `format`' },
   answers: {
     200: {
-      description: "A file, a folder's index.html or listing, a block or a CAR",
+      description: "A file, a folder's index.html or listing, a block, a CAR or a tar archive",
       types: ['*/*', rawType, carType],
     },
     206: { description: 'The part of a file that `Range` names', types: ['*/*'] },
     301: { description: 'The path of a folder ends with a slash' },
+    302: {
+      description: '`@NAME` leads to its current CID, and a browser with the token to /view/',
+    },
     304: { description: 'If-None-Match names this content' },
     404: { description: 'The cluster does not pin this CID, or the path does not exist' },
   },
 } as const;
 
 export function createGatewayRoutes(agent: Agent): Route[] {
-  let gateway: Promise<(asked: GatewayRequest) => Promise<unknown>> | null = null;
-  async function serve(asked: GatewayRequest): Promise<unknown> {
-    gateway ??= import('./gateway.ts').then(({ createGateway }) => createGateway(agent));
+  let gateway: Promise<(asked: PrivateRequest) => Promise<unknown>> | null = null;
+  async function serve(asked: PrivateRequest): Promise<unknown> {
+    gateway ??= import('./private-gateway.ts').then((module) => module.createPrivateGateway(agent));
     return (await gateway)(asked);
   }
   return [
@@ -66,6 +51,25 @@ export function createGatewayRoutes(agent: Agent): Route[] {
       params: z.object({ cid: cidField, '*': z.string().max(4096) }),
       handle: ({ params, query }, exchange) =>
         serve({ ...exchange, cid: params.cid, path: params['*'], query }),
+    }),
+    route({
+      ...common,
+      operationId: 'viewGatewayContent',
+      url: '/view/{grant}/{cid}',
+      summary: 'IPFS gateway: the same for a browser, with a grant in place of the token',
+      open: true,
+      params: z.object({ grant: z.string().max(100), cid: cidField }),
+      handle: ({ params, query }, exchange) => serve({ ...exchange, ...params, path: '', query }),
+    }),
+    route({
+      ...common,
+      operationId: 'viewGatewayPath',
+      url: '/view/{grant}/{cid}/{*path}',
+      summary: 'IPFS gateway: a path for a browser, with a grant in place of the token',
+      open: true,
+      params: z.object({ grant: z.string().max(100), cid: cidField, '*': z.string().max(4096) }),
+      handle: ({ params: { grant, cid, '*': path }, query }, exchange) =>
+        serve({ ...exchange, grant, cid, path, query }),
     }),
   ];
 }

@@ -57,6 +57,8 @@ export type Change = {
   /** null: the client left before the answer, so the outcome is unknown. */
   readonly status: number | null;
   readonly address: string | null;
+  /** The member that has relayed the request. Its own log has the client's address. */
+  readonly via?: string;
 };
 
 export type AuditEntry = Change & { readonly seq: number; readonly at: string };

@@ -1,5 +1,5 @@
 /**
- * The TLS certificate of the HTTP and MCP ports, reloaded when its files change. The files are
+ * The TLS certificate of a port, reloaded when its files change. The files are
  * polled, because tools replace them by renames and symbolic links, which a file watch misses.
  */
 import type { Ms } from '../../base/brand.ts';
@@ -21,19 +21,20 @@ export interface WatchedCertificate extends ServedCertificate {
 export interface CertificateDeps {
   readonly paths: TlsPaths;
   readonly first: TlsCredentials;
-  readonly dataFolder: string;
+  /** Where local commands look for the certificate to trust; null if none calls this port. */
+  readonly dataFolder: string | null;
   readonly wallMs: () => Ms;
   readonly event: EmitEvent;
   readonly onFailure: (text: string, error: unknown) => void;
 }
 
 export function watchCertificate(deps: CertificateDeps): WatchedCertificate {
-  const { paths, event } = deps;
+  const { paths, event, dataFolder } = deps;
   const listeners = new Set<(next: TlsCredentials) => void>();
   let current = deps.first;
   let lastProblem: string | null = null;
   let refusal: string | null = null;
-  recordAgentCertificate(deps.dataFolder, [current.leaf]);
+  if (dataFolder !== null) recordAgentCertificate(dataFolder, [current.leaf]);
 
   async function reload(): Promise<void> {
     const texts = await readTlsTexts(paths);
@@ -43,7 +44,7 @@ export function watchCertificate(deps: CertificateDeps): WatchedCertificate {
     if (validFromDate.getTime() > deps.wallMs())
       throw new Error(`${paths.certFile} is not valid before ${validFromDate.toISOString()}`);
     // Local commands must trust the new certificate before it is served.
-    recordAgentCertificate(deps.dataFolder, [next.leaf, current.leaf]);
+    if (dataFolder !== null) recordAgentCertificate(dataFolder, [next.leaf, current.leaf]);
     current = next;
     for (const listener of listeners) listener(next);
     event('tls-certificate-reloaded', { fingerprint, expiresAt: validToDate.toISOString() });

@@ -1,4 +1,4 @@
-/** Reads and checks the certificate and key that `http.tls` names. */
+/** Reads and checks the certificate and key that `http.tls` or `gateway.tls` names. */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
@@ -12,6 +12,8 @@ const fileBytesMax = 1024 * 1024;
 export interface TlsPaths {
   readonly certFile: string;
   readonly keyFile: string;
+  /** The section that names them, for messages. @default http.tls */
+  readonly setting?: string;
 }
 
 /** The PEM texts, as `tls.createServer` takes them. */
@@ -25,10 +27,12 @@ export interface TlsCredentials extends TlsTexts {
   readonly leaf: X509Certificate;
 }
 
-const refusal = (paths: TlsPaths, field: keyof TlsPaths, why: string): AgentError =>
-  new AgentError('bad-request', `http.tls.${field}: ${paths[field]} ${why}`);
+type Field = 'certFile' | 'keyFile';
 
-async function textOf(paths: TlsPaths, field: keyof TlsPaths): Promise<string> {
+const refusal = (paths: TlsPaths, field: Field, why: string): AgentError =>
+  new AgentError('bad-request', `${paths.setting ?? 'http.tls'}.${field}: ${paths[field]} ${why}`);
+
+async function textOf(paths: TlsPaths, field: Field): Promise<string> {
   const unreadable = (cause: unknown): never => {
     throw refusal(paths, field, `can't be read: ${systemReason(cause)}`);
   };

@@ -7,6 +7,7 @@ import type { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { cidText } from '../../../src/content/formats/cid-text.ts';
+import { createPageGrants } from '../../../src/http/gateway/page-grants.ts';
 import { createHttpServer } from '../../../src/http/server.ts';
 import { bytesOf, nobodysCid } from '../../conformance/content.ts';
 import { createFakeAgent, token } from './fake-agent.ts';
@@ -56,19 +57,20 @@ async function setUp(shardSplitThresholdBytes = 100_000) {
     fetched.push(where.cid);
     return blocks.get(where.cid) ?? Promise.reject(new AgentError('unavailable', 'nobody has it'));
   };
+  const inject = (url: string, headers = {}) => port.server.inject({ url, headers });
   const get = (path: string, headers = {}) => port.server.inject({ url: `/ipfs/${path}`, headers });
   const carOf = async (path: string): Promise<string[]> => {
     const car = await CarReader.fromBytes((await get(path)).rawPayload);
     return (await Readable.from(car.cids()).toArray()).map(String);
   };
-  return { root, cids, blocks, pinned, fetched, get, carOf };
+  return { root, cids, blocks, pinned, fetched, get, inject, carOf };
 }
 
 test.each([
-  ['site/', 'text/html; charset=utf-8'],
+  ['site/', 'text/html'],
   ['site/app.js', 'text/javascript; charset=utf-8'],
   ['code.ts', 'text/plain; charset=utf-8'],
-  ['page', 'text/html; charset=utf-8'],
+  ['page', 'text/html'],
   ['picture', 'image/png'],
   ['large.bin', 'application/octet-stream'],
   ['page?filename=a.csv', 'text/csv; charset=utf-8'],
@@ -125,7 +127,11 @@ test('a CAR holds the path, then the blocks of its scope', async () => {
   ]);
   expect(await carOf(`${root}?format=car&dag-scope=entity`)).toEqual([root]);
   expect((await carOf(`${root}?format=car`)).sort()).toEqual([...blocks.keys()].sort());
-  for (const query of ['format=tar', 'format=car&dag-scope=some', 'format=car&entity-bytes=9:1'])
+  for (const query of [
+    'format=car&car-version=2',
+    'format=car&dag-scope=some',
+    'format=car&entity-bytes=9:1',
+  ])
     expect((await get(`${root}?${query}`)).statusCode).toBe(400);
 });
 
@@ -161,4 +167,29 @@ test('beyond loopback it needs the token, and lets a browser ask for it', async 
   const headers = { authorization: `Basic ${btoa(`:${token}`)}` };
   expect((await port.server.inject({ url, headers })).statusCode).toBe(404);
   await port.close();
+});
+
+test('a page that is opened with the token gets a grant for its own files, and no others', async () => {
+  const { root, cids, pinned, get, inject } = await setUp();
+  const visit = { authorization: `Basic ${btoa(`:${token}`)}`, accept: 'text/html,*/*' };
+  const location = String((await get(`${root}/site/?a=1`, visit)).headers.location);
+  expect(location).toMatch(new RegExp(`^/view/[^/]+/${root}/site/\\?a=1$`));
+  const script = location.replace('?a=1', 'app.js');
+  const { body, headers } = await inject(script);
+  expect([body, headers['access-control-allow-origin']]).toEqual(['run()', '*']);
+  expect(headers['content-security-policy']).toMatch(/^sandbox (?!.*allow-same-origin)/);
+  const other = cids.get('page') ?? '';
+  pinned.add(other);
+  const elsewhere = await inject(`${location.split(root)[0]}${other}`);
+  expect([elsewhere.statusCode, elsewhere.headers.location]).toEqual([302, `/ipfs/${other}`]);
+  expect((await inject(script.replace('/view/', '/view/9'))).statusCode).toBe(302);
+});
+
+test('a grant ends after an hour', () => {
+  let nowMs = 0;
+  const grants = createPageGrants(() => nowMs);
+  const grant = grants.grant('cid');
+  expect([grants.allows(grant, 'cid'), grants.allows('', 'cid')]).toEqual([true, false]);
+  nowMs = 3_600_000;
+  expect(grants.allows(grant, 'cid')).toBe(false);
 });

@@ -1,10 +1,27 @@
-/** The HTML listing of a folder. Names are escaped, and the page needs no script. */
+/** The pages that the gateway writes itself. Stored text is escaped, and they need no script. */
 import type { CID } from 'multiformats/cid';
 
 const entriesMax = 10_000;
 
 const escaped = (text: string): string =>
   text.replace(/[&<>"']/g, (one) => `&#${one.charCodeAt(0)};`);
+
+const pageOf = (title: string, body: string): string => `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width">
+<meta name="color-scheme" content="light dark">
+<title>${escaped(title)}</title>
+<style>
+body { font-family: system-ui, sans-serif; margin: 2rem; overflow-wrap: anywhere }
+h1 { font-size: 1.1rem }
+th, td { padding: 0.2rem 2rem 0.2rem 0; text-align: left }
+pre { white-space: pre-wrap }
+</style>
+<h1>${escaped(title)}</h1>
+${body}
+</html>
+`;
 
 /** `./` keeps a name such as `javascript:x` from being read as a URL. */
 function rowOf(name: string, cid: CID): string {
@@ -27,21 +44,11 @@ export async function folderPage(
     .slice(0, entriesMax)
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .map(({ name, cid }) => rowOf(name, cid));
-  return `<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width">
-<meta name="color-scheme" content="light dark">
-<title>${escaped(path)}</title>
-<style>
-body { font-family: system-ui, sans-serif; margin: 2rem; overflow-wrap: anywhere }
-h1 { font-size: 1.1rem }
-th, td { padding: 0.2rem 2rem 0.2rem 0; text-align: left }
-</style>
-<h1>Index of ${escaped(path)}</h1>
-${note}<table>
-<tr><th>Name<th>CID
-${hasParent ? '<tr><td><a href="../">..</a><td>\n' : ''}${rows.join('')}</table>
-</html>
-`;
+  const parent = hasParent ? '<tr><td><a href="../">..</a><td>\n' : '';
+  const table = `<table>\n<tr><th>Name<th>CID\n${parent}${rows.join('')}</table>`;
+  return pageOf(`Index of ${path}`, note + table);
 }
+
+/** A dag-cbor or dag-json block, given as dag-json. */
+export const documentPage = (path: string, json: string): string =>
+  pageOf(path, `<p><a href="?format=raw">Download the block</a></p>\n<pre>${escaped(json)}</pre>`);

@@ -1,0 +1,34 @@
+/** The `public` command, and what other commands do and print for `--public`. */
+import type { Command } from 'commander';
+import type { Act, Context } from '../command.ts';
+import { tableOf } from '../table.ts';
+
+/** `url` is null if the node that answered has no public gateway. */
+export const publicText = (url: string | null): string =>
+  url === null
+    ? 'public on every node that sets gateway.port; this one does not\n'
+    : `public at ${url}\n`;
+
+/** Applies `--public` or `--no-public` to a pin, and returns the line that says so. */
+export async function markAsAsked({ client, options }: Context, cid: string): Promise<string> {
+  if (options.public === undefined) return '';
+  const done = await (options.public ? client.publishPin({ cid }) : client.unpublishPin({ cid }));
+  if (!done.public) return 'not public, unless it is part of something that is\n';
+  return (options.public ? '' : "still a public name's version, so ") + publicText(done.url);
+}
+
+async function list({ client, print }: Context): Promise<void> {
+  const answer = await client.listPublic();
+  const rows = [
+    ...answer.names.map(({ name, cid, url }) => [`@${name}`, cid, url]),
+    ...answer.pins.map(({ name, cid, url }) => [name, cid, url]),
+  ];
+  print(answer, () => tableOf(['NAME', 'CID', 'URL'], rows));
+}
+
+export function addPublicCommand(program: Command, act: Act): void {
+  program
+    .command('public')
+    .description('list the names and pins that the public gateway serves')
+    .action(act(list));
+}

@@ -1,0 +1,50 @@
+/** Opens the public gateway's port for an agent, and keeps its certificate current. */
+import { networkInterfaces } from 'node:os';
+import type { Agent } from '../agent/api.ts';
+import { errorText } from '../base/error.ts';
+import type { PublicAddress } from '../http/public/address.ts';
+import { watchCertificate } from '../node/access/served-certificate.ts';
+import { loadTls } from '../node/access/tls-files.ts';
+import type { GatewayConfig } from '../node/config/gateway-schema.ts';
+import type { Io } from './io.ts';
+import { statusUrlOf } from './status-url.ts';
+
+export interface GatewayService {
+  readonly address: PublicAddress;
+  close(): Promise<void>;
+}
+
+export const gatewayTlsOf = ({ tls }: GatewayConfig) => tls && { ...tls, setting: 'gateway.tls' };
+
+/** null if the gateway is off. Its code is then not loaded. */
+export async function serveGateway(
+  agent: Agent,
+  config: GatewayConfig,
+  io: Io,
+  onBug: (error: unknown, request: string) => void,
+): Promise<GatewayService | null> {
+  const { port, host, domain } = config;
+  if (port === null) return null;
+  const { createPublicServer } = await import('../http/public/server.ts');
+  const paths = gatewayTlsOf(config);
+  const first = await loadTls(paths);
+  const certificate =
+    paths &&
+    first &&
+    watchCertificate({
+      paths,
+      first,
+      dataFolder: null,
+      wallMs: Date.now,
+      event: (type, details) => io.err(`gateway: ${type} ${JSON.stringify(details)}\n`),
+      onFailure: (text, error) => io.err(`gateway: ${text}: ${errorText(error)}\n`),
+    });
+  const server = createPublicServer(agent, { ...config, port, certificate, onBug });
+  const scheme = certificate ? 'https' : 'http';
+  const url = statusUrlOf(host, await server.listen(), networkInterfaces(), scheme);
+  io.err(`the public gateway answers on ${url}\n`);
+  return {
+    address: { url, domain },
+    close: async () => void (await Promise.all([certificate?.stop(), server.close()])),
+  };
+}

@@ -1,0 +1,71 @@
+/** Chooses the format of a gateway response from `?format=` and `Accept`. */
+import { z } from 'zod';
+import { carType, rawType } from '../media-type.ts';
+import { wrongField } from '../validation.ts';
+
+export const formatTypes = {
+  raw: rawType,
+  car: carType,
+  tar: 'application/x-tar',
+  json: 'application/json',
+  cbor: 'application/cbor',
+  'dag-json': 'application/vnd.ipld.dag-json',
+  'dag-cbor': 'application/vnd.ipld.dag-cbor',
+  'ipns-record': 'application/vnd.ipfs.ipns-record',
+} as const;
+export type Format = keyof typeof formatTypes;
+
+const formats = Object.keys(formatTypes) as Format[];
+
+/** The parameters of a CAR, which may also follow its media type in `Accept`. */
+const carOptions = {
+  'car-version': z.enum(['1']).optional(),
+  'car-order': z.enum(['dfs', 'unk']).optional(),
+  'car-dups': z.enum(['y', 'n']).optional(),
+};
+
+/** Other parameters, and other values of `format`, belong to the served page. */
+export const gatewayQuery = z.object({
+  format: z.string().optional().describe(formats.join(', ')),
+  'dag-scope': z.enum(['block', 'entity', 'all']).default('all'),
+  'entity-bytes': z
+    .string()
+    .regex(/^-?\d{1,15}:(\*|-?\d{1,15})$/, 'It takes FROM:TO, such as 0:1023 or -1024:*')
+    .optional(),
+  ...carOptions,
+  filename: z.string().max(255).optional(),
+  download: z.string().optional(),
+});
+export type GatewayQuery = z.infer<typeof gatewayQuery>;
+
+export interface Negotiated {
+  /** null: the content's own form. */
+  readonly format: Format | null;
+  /** The parameters that `Accept` gives this format, as those of a query. */
+  readonly options: Readonly<Record<string, string>>;
+}
+
+/** The query wins over the header, in which the first known type counts. Throws `bad-request`. */
+export function negotiate(query: Pick<GatewayQuery, 'format'>, accept = ''): Negotiated {
+  const named = formats.find((format) => format === query.format);
+  for (const range of accept.split(',')) {
+    const [type = '', ...parameters] = range.split(';').map((part) => part.trim());
+    const format = formats.find((one) => formatTypes[one] === type.toLowerCase());
+    if (format === undefined && named === undefined && /^application\/vnd\.ip(ld|fs)/i.test(type))
+      throw wrongField('Accept', type, `It takes ${Object.values(formatTypes).join(', ')}`);
+    if (format === undefined || format !== (named ?? format)) continue;
+    const pairs = parameters
+      .map((parameter) => parameter.replaceAll('"', '').split('='))
+      .map(([key, value = '']) => [`${format}-${key}`, value] as const);
+    return { format, options: Object.fromEntries(pairs.filter(([key]) => key in carOptions)) };
+  }
+  return { format: named ?? null, options: {} };
+}
+
+/** Throws `bad-request` for a kind of CAR that is not served. */
+export function carOptionsOf(query: GatewayQuery, { options }: Negotiated) {
+  const parsed = z.object(carOptions).safeParse({ ...options, ...query });
+  if (parsed.success) return parsed.data;
+  const takes = 'It takes a CAR with version=1, order=dfs or unk, and dups=y or n';
+  throw wrongField('Accept', Object.values(options).join(), takes);
+}

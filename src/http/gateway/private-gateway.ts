@@ -1,0 +1,67 @@
+/**
+ * The gateway of the HTTP port. Every response is sandboxed, so a stored page cannot read the API,
+ * and only one with a grant may be read by another origin.
+ */
+import type { Agent } from '../../agent/api.ts';
+import { isNameReference } from '../names/reference.ts';
+import { resolveName } from '../names/resolve.ts';
+import { readersOf } from '../readers.ts';
+import type { Exchange } from '../route.ts';
+import type { GatewayQuery } from './formats.ts';
+import { createGateway, namesOf, sandbox, startOf } from './gateway.ts';
+import { createPageGrants } from './page-grants.ts';
+import { createPinnedBlocks } from './pinned-blocks.ts';
+import { type Mount, partsOf, urlPathOf } from './response.ts';
+
+/** Private, because a shared cache would serve it without the token. */
+const immutable = 'private, max-age=29030400, immutable';
+
+export interface PrivateRequest extends Exchange {
+  readonly cid: string;
+  readonly path: string;
+  readonly query: GatewayQuery;
+  /** Set if the request came without the token's check. */
+  readonly grant?: string;
+}
+
+/** Whether a browser that was given the token as a password opens a page. */
+const isPageVisit = ({ request: { headers }, query }: PrivateRequest): boolean =>
+  /^basic /i.test(headers.authorization ?? '') &&
+  headers.accept?.startsWith('text/html') === true &&
+  query.format === undefined;
+
+/** Leads to the same path below another prefix. */
+function redirect(asked: PrivateRequest, prefix: string): unknown {
+  const url = urlPathOf(prefix, asked.path ? asked.path.split('/') : []);
+  const { path, search } = partsOf(asked);
+  const slash = asked.path === '' && path.endsWith('/') ? '/' : '';
+  return asked.reply.header('cache-control', 'no-store').redirect(url + slash + search, 302);
+}
+
+export function createPrivateGateway(agent: Agent): (asked: PrivateRequest) => Promise<unknown> {
+  const serve = createGateway(createPinnedBlocks(agent), readersOf(agent));
+  const grants = createPageGrants();
+  return async (asked) => {
+    const { request, reply, query, grant } = asked;
+    // What the gateway serves is cached for good, so a name only leads to its current CID.
+    if (grant === undefined && isNameReference(asked.cid))
+      return redirect(asked, urlPathOf('/ipfs', (await resolveName(agent, asked.cid)).split('/')));
+    const start = startOf(asked.cid);
+    const contentPath = `/ipfs/${start}`;
+    // The way back asks for the token, and gives a new grant.
+    if (grant !== undefined && !grants.allows(grant, `${start}`))
+      return redirect(asked, contentPath);
+    if (grant === undefined && isPageVisit(asked))
+      return redirect(asked, `/view/${grants.grant(`${start}`)}/${start}`);
+    reply.header('content-security-policy', sandbox);
+    if (grant !== undefined)
+      reply.header('access-control-allow-origin', '*').header('referrer-policy', 'no-referrer');
+    const mount: Mount = {
+      contentPath,
+      prefix: grant === undefined ? contentPath : `/view/${grant}/${start}`,
+      cacheControl: immutable,
+      pageCacheControl: 'private, max-age=604800',
+    };
+    return serve({ request, reply, query, start, names: namesOf(asked.path), mount });
+  };
+}

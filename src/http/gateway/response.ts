@@ -1,0 +1,96 @@
+/** What all responses of the gateways share: the resolved request, and its caching headers. */
+import type { CID } from 'multiformats/cid';
+import type { PathWalk } from '../../content/formats/resolve-path.ts';
+import type { Reader } from '../readers.ts';
+import type { Exchange } from '../route.ts';
+import type { GatewayQuery, Negotiated } from './formats.ts';
+import type { Blocks } from './pinned-blocks.ts';
+
+/** How a port presents the content below one CID. */
+export interface Mount {
+  /** `/ipfs/CID` or `/ipns/NAME`. */
+  readonly contentPath: string;
+  /** What precedes the content's paths in a URL. Empty if it has an origin of its own. */
+  readonly prefix: string;
+  readonly cacheControl: string;
+  /** That of generated pages, which a later release may write differently. */
+  readonly pageCacheControl: string;
+}
+
+export interface GatewayRequest extends Exchange {
+  readonly start: CID;
+  readonly names: readonly string[];
+  readonly query: GatewayQuery;
+  readonly mount: Mount;
+}
+
+/** A request whose path is resolved. */
+export interface Found extends GatewayRequest, PathWalk, Negotiated {
+  readonly reader: Reader;
+  readonly blocks: Blocks;
+  readonly walk: (start: CID, names: readonly string[]) => Promise<PathWalk>;
+}
+
+/** What a response of about one block reserves. */
+export const smallBytes = 1024 * 1024;
+
+export const urlPathOf = (prefix: string, names: readonly string[]): string =>
+  [prefix, ...names.map((name) => encodeURIComponent(name.toWellFormed()))].join('/');
+
+/** The request's path and its query with the question mark, as they were sent. */
+export function partsOf({ request }: Exchange): { path: string; search: string } {
+  const [, path = '', search = ''] = /^([^?]*)(.*)$/s.exec(request.url) ?? [];
+  return { path, search };
+}
+
+/** Relative links need the final slash. Returns null if the URL has it. */
+export function redirectToSlash(found: Found): unknown {
+  const { path, search } = partsOf(found);
+  if (path.endsWith('/')) return null;
+  const { reply, mount, names } = found;
+  reply.header('cache-control', mount.pageCacheControl);
+  return reply.redirect(`${urlPathOf(mount.prefix, names)}/${search}`, 301);
+}
+
+/** Sends a 304 if the client has this version; otherwise what `send` makes. */
+export async function unlessCached(
+  { request, reply, mount }: Found,
+  etag: string,
+  send: () => Promise<unknown>,
+  cacheControl = mount.cacheControl,
+): Promise<unknown> {
+  const known = request.headers['if-none-match']?.split(',') ?? [];
+  const bare = (tag: string): string => tag.trim().replace(/^W\//, '');
+  reply.header('etag', etag).header('cache-control', cacheControl);
+  if (known.some((tag) => [bare(etag), '*'].includes(bare(tag)))) return reply.code(304).send();
+  try {
+    return await send();
+  } catch (thrown) {
+    // An error must not be cached.
+    reply.removeHeader('etag').removeHeader('cache-control').removeHeader('content-disposition');
+    throw thrown;
+  }
+}
+
+/** Sets the name under which a browser shows or saves the response. `?filename=` overrides it. */
+export function nameAs({ reply, query }: Found, how: 'inline' | 'attachment', own: string): void {
+  const name = query.filename || own;
+  const plain = name.replace(/[^\w. -]/gu, '_');
+  const exact = encodeURIComponent(name.toWellFormed()).replace(
+    /['()*]/g,
+    (one) => `%${one.charCodeAt(0).toString(16)}`,
+  );
+  const kind = query.download === 'true' ? 'attachment' : how;
+  reply.header('content-disposition', `${kind}; filename="${plain}"; filename*=UTF-8''${exact}`);
+}
+
+export function sendPage(found: Found, etag: string, render: () => Promise<string>) {
+  const send = async (): Promise<unknown> => {
+    const page = await render();
+    found.reader.reserve(page.length);
+    return found.reply.type('text/html').send(page);
+  };
+  return unlessCached(found, etag, send, found.mount.pageCacheControl);
+}
+
+export const titleOf = ({ mount, names }: Found): string => [mount.contentPath, ...names].join('/');

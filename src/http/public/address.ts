@@ -1,0 +1,28 @@
+/** The URLs of public content at this node's gateway. */
+
+export interface PublicAddress {
+  /** Of the port itself, such as `http://10.0.0.1:8080`. */
+  readonly url: string;
+  readonly domain: string | null;
+}
+
+/** What has a name is reached by it. */
+interface Published {
+  readonly cid: string;
+  readonly name?: string;
+  readonly domain?: string | null;
+}
+
+export const labelCharactersMax = 63;
+
+/** null if this node has no public gateway. */
+export function publicUrlOf(address: PublicAddress | null, what: Published): string | null {
+  if (address === null) return null;
+  const { cid, name, domain } = what;
+  const url = new URL(address.url);
+  const label = name ?? (cid.length <= labelCharactersMax ? `${cid}.ipfs` : null);
+  const host = domain ?? (address.domain && label && `${label}.${address.domain}`);
+  if (host) url.hostname = host;
+  else url.pathname = name === undefined ? `/ipfs/${cid}` : `/ipns/${name}/`;
+  return url.href;
+}
