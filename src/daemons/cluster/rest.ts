@@ -30,9 +30,14 @@ const pinSchema = z.looseObject({
   metadata: z.record(z.string(), z.string()).nullish(),
 });
 
-const allocationSchema = z.looseObject({
+export const allocationSchema = z.looseObject({
   cid,
-  name: text,
+  name: z.string(),
+  type: z.string().max(64).optional(),
+  mode: z.string().max(64).optional(),
+  expire_at: z.string().max(64).nullish(),
+  timestamp: z.string().max(64).nullish(),
+  origins: z.array(text).nullish(),
   replication_factor_min: z.int(),
   replication_factor_max: z.int(),
   allocations: z.array(peerId).max(peersMax).nullable(),
@@ -163,9 +168,13 @@ export const pinProblems = (counts: readonly [string, number][]) =>
     }));
 
 /** The metadata key that marks the mirror's pins, which the mirror may remove. */
-const markName = 'bellwether';
+export const markName = 'bellwether';
+/** The marks between the steps of a move, whose factors no user has chosen. */
+export const movingMarks = { ours: 'moving-pin', theirs: 'moving' } as const;
+export const isMoving = ({ metadata }: Pick<ClusterAllocation, 'metadata'>): boolean =>
+  metadata?.[markName]?.startsWith(movingMarks.theirs) === true;
 export const isOurs = ({ metadata }: Pick<ClusterAllocation, 'metadata'>): boolean =>
-  metadata?.[markName] === 'pin';
+  metadata?.[markName] === 'pin' || metadata?.[markName] === movingMarks.ours;
 
 /** Returns the mirror's pins that a peer failed to fetch or has lost. */
 export async function failedPins(client: DaemonClient, signal: AbortSignal): Promise<string[]> {
@@ -201,6 +210,50 @@ export async function pin(
     signal,
   });
 }
+
+/** Replaces a pin with all its options. `peers` get the copies that the service has to place. */
+export function repin(
+  client: DaemonClient,
+  wanted: ClusterAllocation,
+  peers: readonly string[],
+  signal: AbortSignal,
+): Promise<ClusterAllocation> {
+  const metadata = Object.entries(wanted.metadata ?? {});
+  return client.json(allocationSchema, {
+    method: 'POST',
+    path: `/pins/${encodeURIComponent(wanted.cid)}`,
+    query: {
+      ...Object.fromEntries(metadata.map(([key, value]) => [`meta-${key}`, value])),
+      name: wanted.name,
+      mode: wanted.mode,
+      'replication-min': wanted.replication_factor_min,
+      'replication-max': wanted.replication_factor_max,
+      'expire-at': wanted.expire_at ?? undefined,
+      origins: wanted.origins?.join(',') || undefined,
+      'user-allocations': peers.join(',') || undefined,
+    },
+    signal,
+  });
+}
+
+/** Whether every peer that is to hold the pin has it in its kubo. */
+export async function isPinnedEverywhere(client: DaemonClient, of: string, signal: AbortSignal) {
+  const path = `/pins/${encodeURIComponent(of)}`;
+  const states = Object.values((await client.json(pinSchema, { path, signal })).peer_map);
+  const meant = states.filter(({ status }) => status !== 'remote');
+  return meant.length > 0 && meant.every(({ status }) => status === 'pinned');
+}
+
+/** A peer that does not answer has only its id and an error. */
+const peerSchema = z.looseObject({
+  id: peerId,
+  peername: z.string().max(256).default(''),
+  addresses: z.array(text).max(1000).nullish(),
+  ipfs: z.looseObject({ id: z.string().max(128).nullish() }).nullish(),
+});
+
+export const listPeers = (client: DaemonClient, signal: AbortSignal) =>
+  client.lines(peerSchema, { path: '/peers', signal });
 
 export const unpin = (client: DaemonClient, cid: string, signal: AbortSignal) =>
   client.json(allocationSchema, {

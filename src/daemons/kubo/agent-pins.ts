@@ -9,6 +9,8 @@ import { identity } from 'multiformats/hashes/identity';
 /** The names of the agents' own pins start with this, and end with the cluster's id. */
 export const pinNamePrefix = 'bellwether:';
 
+const sha256Code = 0x12;
+const dagPbCode = 0x70;
 const dagCborCode = 0x71;
 const dagJsonCode = 0x0129;
 /** A list of one, tag 42, and a byte string whose length follows in one byte. */
@@ -25,6 +27,16 @@ export function wrapperOf(root: CID): CID {
       : [...wrapperHead.slice(0, -1), 0x40 + link.length];
   return CID.createV1(dagCborCode, identity.digest(Uint8Array.from([...head, ...link])));
 }
+
+export const hasVersion0 = ({ code, multihash }: CID): boolean =>
+  code === dagPbCode && multihash.code === sha256Code && multihash.size === 32;
+
+/** Every CID under which we may have pinned the root. */
+export const formsOf = (root: CID): CID[] => [
+  root,
+  ...(hasVersion0(root) ? [root.toV0()] : []),
+  wrapperOf(root),
+];
 
 /** The root that one of our pins protects. */
 export function rootOf(pinned: CID): CID {

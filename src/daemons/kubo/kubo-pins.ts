@@ -60,6 +60,14 @@ export async function addPin(
   await client.json(z.looseObject({}), { ...rpc('pin/add', signal), query });
 }
 
+/** Removes the recursive or direct pin of this CID, if there is one. */
+export async function removePin(client: DaemonClient, cid: string, signal: AbortSignal) {
+  const ask = { ...rpc('pin/rm', signal), query: { arg: cid, offline: true } };
+  await client.json(z.looseObject({}), ask).catch((thrown: unknown) => {
+    if (!errorText(thrown).includes('not pinned')) throw thrown;
+  });
+}
+
 const shieldOf = (cid: string): string => `/bellwether-keeps-${cid}`;
 
 /**

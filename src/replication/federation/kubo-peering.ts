@@ -27,7 +27,7 @@ export interface KuboPeeringDeps {
   readonly options: DaemonOptions;
   /** Whether this node's copies are stored in kubo. */
   readonly kuboIsStore?: boolean;
-  readonly node: () => Pick<Node, 'mesh' | 'peers'> | null;
+  readonly node: () => Pick<Node, 'self' | 'mesh' | 'peers'> | null;
   readonly daemons: () => Daemons;
   readonly onFailure: (text: string, error: unknown) => void;
 }
@@ -48,9 +48,13 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
     return work(client).finally(() => client.close());
   }
 
-  async function meet({ mesh }: Pick<Node, 'mesh'>, member: PeerId, client: DaemonClient) {
+  async function addressesOf({ mesh }: Pick<Node, 'mesh'>, member: PeerId): Promise<string[]> {
     const answer = await mesh.request(member, request, Uint8Array.of(0), { timeoutMs: askMsMax });
-    const addresses = addressesSchema.parse(Buffer.from(answer).toString().split(' '));
+    return addressesSchema.parse(Buffer.from(answer).toString().split(' '));
+  }
+
+  async function meet(node: Pick<Node, 'mesh'>, member: PeerId, client: DaemonClient) {
+    const addresses = await addressesOf(node, member);
     kubos.set(member, peerIdOf(addresses[0] ?? '') ?? '');
     await connectTo(client, addresses, AbortSignal.timeout(askMsMax));
   }
@@ -91,5 +95,15 @@ export function createKuboPeering(deps: KuboPeeringDeps) {
       rounds.start();
     },
     stop: rounds.stop,
+    /** The peer id of the kubo in which a member stores its copies; null if it does not say. */
+    kuboIdOf: async (member: PeerId): Promise<string | null> => {
+      const node = deps.node();
+      if (node === null || (member === node.self && deps.kuboIsStore !== true)) return null;
+      const asking =
+        member === node.self
+          ? withKubo((client) => ownAddresses(client, AbortSignal.timeout(askMsMax)))
+          : addressesOf(node, member);
+      return peerIdOf((await asking.catch(() => null))?.[0] ?? '') ?? null;
+    },
   };
 }

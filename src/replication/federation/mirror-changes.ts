@@ -13,8 +13,12 @@ import {
   type ClusterAllocation,
   failedPins,
   isOurs,
+  isPinnedEverywhere,
+  markName,
+  movingMarks,
   pin,
   recover,
+  repin,
   unpin,
 } from '../../daemons/cluster/rest.ts';
 import type { DaemonClient } from '../../daemons/daemon-client.ts';
@@ -160,6 +164,56 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     return true;
   }
 
+  /**
+   * Gives a shared pin the options of `shown`, and moves it to `peers` unless that is null. Returns
+   * the pin as the service has it then, or null if it can't be changed now.
+   */
+  async function rewrite(
+    { client, node }: Target,
+    known: ClusterAllocation,
+    shown: ClusterAllocation,
+    peers: readonly string[] | null,
+  ): Promise<ClusterAllocation | null> {
+    const marked = (mark: string) => ({ ...shown.metadata, [markName]: mark });
+    const step = (factor: number): ClusterAllocation => ({
+      ...shown,
+      replication_factor_min: factor,
+      replication_factor_max: factor,
+      metadata: marked(isOurs(known) ? movingMarks.ours : movingMarks.theirs),
+    });
+    const steps = [isOurs(known) ? { ...shown, metadata: marked('pin') } : shown];
+    if (peers !== null) {
+      const there = await ask((signal) => allocatablePeers(client, signal));
+      if (peers.some((peer) => !there.has(peer))) return null;
+      // The service adds peers only up to the minimum, and keeps those that it has.
+      steps.unshift(step(peers.length));
+      if (mustForget(known, { peers })) steps.unshift(step(-1));
+    }
+    await deps.announceChange(known.cid);
+    let written: ClusterAllocation | null = null;
+    for (const each of steps) {
+      if (!(await mayChange(node))) return null;
+      written = await ask((signal) => repin(client, each, peers ?? [], signal));
+    }
+    const min = shown.replication_factor_min;
+    deps.event('cluster-pin', { cid: known.cid, min, peers: written?.allocations ?? [] });
+    return written;
+  }
+
+  /** Unpins a shared pin, whoever made it. Returns whether it did. */
+  async function unpinShared({ client, node }: Target, cid: string): Promise<boolean> {
+    await deps.announceChange(cid);
+    if (!(await mayChange(node))) return false;
+    await ask((signal) => unpin(client, cid, signal));
+    deps.event('cluster-unpin', { cid });
+    return true;
+  }
+
+  /** Unpins the mirror's twin of a pin, once the peers of that pin have it in their kubos. */
+  const removeTwin = async (to: Target, twin: string, kept: ClusterAllocation): Promise<boolean> =>
+    (await ask((signal) => isPinnedEverywhere(to.client, kept.cid, signal))) &&
+    unpinShared(to, twin);
+
   const failed = ({ client }: Target): Promise<string[]> =>
     ask((signal) => failedPins(client, signal));
 
@@ -176,5 +230,5 @@ export function createMirrorChanges(deps: MirrorChangesDeps, stop: AbortSignal) 
     deps.event('cluster-refill', { cid });
   }
 
-  return { isPaused, readPin, add, move, remove, failed, refill };
+  return { isPaused, readPin, add, move, remove, rewrite, unpinShared, removeTwin, failed, refill };
 }

@@ -28,7 +28,10 @@ export function createMirrorScope() {
   let changes: ChangeCursor | null = null;
   const changed = new Set<CidText>();
 
-  async function next({ stores }: MirrorNode, pinset: ServicePinset): Promise<MirrorWindow> {
+  async function next(
+    { stores }: MirrorNode,
+    pinset: Pick<ServicePinset, 'cids'>,
+  ): Promise<MirrorWindow> {
     const { catalog } = stores;
     const query: CatalogQuery = async (name, args) => (await catalog.query(name, args)).value;
     const page = await query('pins.list', { after, limit: windowPins });

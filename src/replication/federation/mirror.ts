@@ -3,7 +3,8 @@
  * level-triggered and idempotent. Before every change it checks that this node may act and that the
  * cluster is not paused. An incomplete pinset changes nothing. Pins that others created there are
  * left alone, and one of the mirror's is removed only if the catalog has its tombstone. Pins that
- * users made in kubo are protected by pin-guard.ts.
+ * users made in kubo are protected by pin-guard.ts. With the engine ipfs-cluster, changes go in
+ * both directions instead (shared-pinset.ts).
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
@@ -25,6 +26,7 @@ import { createMirrorScope, windowPins } from './mirror-scope.ts';
 import { matches, takersOf, type Wanted, wantedOf } from './mirrored-pin.ts';
 import { createReimports } from './reimport.ts';
 import { readServicePinset, type ServicePinset } from './service-pinset.ts';
+import { createSharedPinset, type SharedPinsetDeps } from './shared-pinset.ts';
 
 const roundMs: Ms = 3000;
 const listSilentMsMax: Ms = 60_000;
@@ -35,6 +37,8 @@ const againMs: Ms = 8000;
 const triedMax = 10_000;
 
 export interface MirrorDeps extends Omit<MirrorChangesDeps, 'capacity'>, MirrorCapacityDeps {
+  /** Set if both sides have one pinset. */
+  readonly shared?: Pick<SharedPinsetDeps, 'copiesDefault' | 'goneElsewhere'> | undefined;
   readonly node: () => MirrorNode | null;
   readonly hold: (pinset: Pick<ServicePinset, 'cids'>) => void;
   readonly onFailure: (text: string, error: unknown) => void;
@@ -47,6 +51,8 @@ export interface MirrorState {
   readonly pins: number;
   /** Of these, not yet in ipfs-cluster as the catalog wants them. */
   readonly queued: number;
+  /** With one pinset: pins that ipfs-cluster no longer lists, and whose removal is not followed. */
+  readonly removalsHeld?: number;
 }
 
 const off: MirrorState = { state: 'off', code: null, detail: null, pins: 0, queued: 0 };
@@ -72,6 +78,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
   const stop = aborter.signal;
   const capacity = createMirrorCapacity(deps);
   const change = createMirrorChanges({ ...deps, capacity }, stop);
+  const shared = deps.shared && createSharedPinset({ ...deps, ...deps.shared, change });
   const importQueue = createImportQueue();
   const reportFailure = (text: string) => (error: unknown) => {
     if (!stop.aborted) deps.onFailure(text, error);
@@ -127,6 +134,50 @@ export function createMirror(deps: MirrorDeps): Mirror {
     if (known !== undefined) await finish(change.move(to, wanted, known));
     else await importQueue.begin(wanted.cid, () => finish(change.add(to, wanted.cid)));
     stop.throwIfAborted();
+  }
+
+  async function share(
+    pins: NonNullable<typeof shared>,
+    node: MirrorNode,
+    record: FederationRecord,
+    endpoint: Endpoint,
+    total: number,
+  ): Promise<MirrorState> {
+    const to = { client: clientFor(endpoint), node };
+    const there = await currentPinset(to.client);
+    deps.hold(there);
+    if (await change.isPaused(node)) {
+      const queued = Math.max(0, total - there.size());
+      return {
+        state: 'queued',
+        code: 'paused',
+        detail: 'the cluster is paused',
+        pins: total,
+        queued,
+      };
+    }
+    const window = await scope.next(node, { cids: there.ourCids });
+    let changes = 0;
+    const mayChange = (cid: string): boolean => {
+      if (changes >= changesMax || stop.aborted || !mayTry(cid)) return false;
+      if (tried.size >= triedMax) tried = new Map();
+      tried.set(cid, deps.nowMs());
+      changes += 1;
+      return true;
+    };
+    const cids = window.pins.map(({ cid }) => cid);
+    const unknown = await pins.compare({ to, record, there, cids, total, mayChange });
+    for (const pin of unknown) {
+      const wanted = wantedOf(pin, record, node.directory.isMember);
+      if (wanted !== null && mayChange(pin.cid)) await put(to, wanted);
+    }
+    if (changes < changesMax) window.advance();
+    if (changes > 0) rounds.trigger();
+    const removalsHeld = pins.held();
+    const queued = window.isWhole
+      ? unknown.length
+      : Math.max(0, total - there.size() - removalsHeld);
+    return { state: 'mirroring', code: null, detail: null, pins: total, queued, removalsHeld };
   }
 
   async function mirror(
@@ -202,6 +253,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
     if (node === null || record === null || record.peers.length === 0) return off;
     if (node.replica.mayAct() === null) {
       listAtMs = 0; // another leader may change the pinset
+      shared?.forget();
       return { ...off, state: 'following' };
     }
     const { value } = await node.stores.catalog.query('stats', {});
@@ -219,6 +271,7 @@ export function createMirror(deps: MirrorDeps): Mirror {
       return { ...waiting, code: 'no-trusted-service', detail };
     }
     try {
+      if (shared) return await share(shared, node, record, endpoint, pins);
       return await mirror(node, record, endpoint, pins);
     } catch (thrown) {
       const detail = asAgentError(thrown).message;

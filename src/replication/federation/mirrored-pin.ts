@@ -60,5 +60,8 @@ export function matches(have: ClusterAllocation, wanted: Wanted): boolean {
  * Whether the allocation must be cleared first. The service keeps the current peers if there are
  * enough of them, whichever peers are requested.
  */
-export const mustForget = (have: ClusterAllocation, wanted: Wanted): boolean =>
+export const mustForget = (
+  have: ClusterAllocation,
+  wanted: Pick<Wanted, 'peers'> & Partial<Wanted>,
+): boolean =>
   wanted.peers.length > 0 && (have.allocations ?? []).some((peer) => !wanted.peers.includes(peer));

@@ -5,17 +5,21 @@
  * copy that the leader has not released.
  */
 import type { CID } from 'multiformats/cid';
-import { rootOf, wrapperOf } from '../../../daemons/kubo/agent-pins.ts';
+import { hasVersion0, rootOf, wrapperOf } from '../../../daemons/kubo/agent-pins.ts';
 import type { KuboApi } from './kubo-api.ts';
 import { createPinKeeper, type PinKeeper } from './pin-keeper.ts';
 
 export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
   const own = createPinKeeper(kubo, pinName);
+  const isPinned = async (cid: CID): Promise<boolean> =>
+    (await kubo.findPin(cid))?.direct === false;
+  // A pin that a user made in ipfs-cluster keeps the version of its CID.
   const peerHas = async (root: CID): Promise<boolean> =>
-    (await kubo.findPin(root))?.direct === false;
+    (await isPinned(root)) || (hasVersion0(root) && isPinned(root.toV0()));
   const isKept = async (root: CID): Promise<boolean> => (await peerHas(root)) || own.isKept(root);
 
   return {
+    // A repair removes the pins that count. An unnamed `Qm…` pin is too likely a user's.
     counts: (pinned, name) =>
       own.counts(pinned, name) || (pinned.version === 1 && rootOf(pinned).equals(pinned)),
     isKept,
@@ -26,7 +30,7 @@ export function createClusterKeeper(kubo: KuboApi, pinName: string): PinKeeper {
     release: own.release,
     tidy: async (pinned) => {
       const root = rootOf(pinned);
-      if (!root.equals(pinned) && (await peerHas(root))) await kubo.removePin(pinned);
+      if (!root.equals(pinned.toV1()) && (await peerHas(root))) await kubo.removePin(pinned);
     },
   };
 }

@@ -18,6 +18,7 @@ import { repoStat, rpc } from '../../../daemons/kubo/kubo-rpc.ts';
 import { pause, withDeadline } from '../../../system/deadline.ts';
 import { blockBytesMax } from '../block-source.ts';
 import type { KuboLink } from './kubo-link.ts';
+import { openRepoFiles, type ReadBlockFile } from './repo-files.ts';
 
 const silentMsMax: Ms = 30_000;
 /** kubo reports no progress while its garbage collection holds the pin lock. */
@@ -104,6 +105,7 @@ export function createKuboApi(first: KuboLink) {
   let link = first;
   let clients: { readonly usual: DaemonClient; readonly waiting: DaemonClient } | null = null;
   let changed = new AbortController();
+  let files: Promise<ReadBlockFile | null> | null = null;
 
   function open() {
     if (link.state !== 'up') throw new AgentError('unavailable', link.why);
@@ -120,6 +122,7 @@ export function createKuboApi(first: KuboLink) {
       // This also ends the calls that are under way.
       void Promise.allSettled([clients?.usual.close(), clients?.waiting.close()]);
       clients = null;
+      files = null;
     }
     link = next;
     changed.abort();
@@ -241,6 +244,14 @@ export function createKuboApi(first: KuboLink) {
     },
     /** A stored block, not verified; null if it is missing, wrong bytes if it is unreadable. */
     block: (cid: CID) => call((client, signal) => getBlock(client, cid, true, signal)),
+    /** Reads blocks faster than `block`; null if kubo's files are out of reach. */
+    files: (): Promise<ReadBlockFile | null> => {
+      const folder = link.state === 'up' ? link.folder : undefined;
+      files ??= call((client, signal) => openRepoFiles(client, { folder, signal })).catch(
+        () => null,
+      );
+      return files;
+    },
     blockSize: (cid: CID) =>
       call(async (client, signal) => {
         const ask = { ...rpc('block/stat', signal), query: { arg: `${cid}`, offline: true } };

@@ -2,8 +2,8 @@
  * Keeps the bytes of the block store in kubo instead of in files. kubo stores blocks by multihash,
  * so each is addressed as a raw block. Writes are sent in batches.
  *
- * Invariant: a write succeeds only after kubo has returned the same bytes. kubo accepts a block
- * that it believes it has without writing it, even if its own copy is corrupt or gone.
+ * Invariant: a write succeeds only after the same bytes were read back. kubo accepts a block that
+ * it believes it has without writing it, even if its own copy is corrupt or gone.
  *
  * Removing a block does nothing here. Other pins may need it, and only kubo's collection knows.
  */
@@ -68,18 +68,19 @@ export function createKuboBlocks({ kubo, db, ...deps }: KuboBlocksDeps): KuboBlo
       });
   }
 
-  async function putAndRead(block: Block): Promise<Uint8Array | null> {
+  async function putAndRead(key: BlockKey, block: Block): Promise<Uint8Array | null> {
     if (next === null) setImmediate(send);
     next ??= { blocks: [], sent: Promise.withResolvers() };
     next.blocks.push(block);
     await next.sent.promise;
-    return reads.run(() => kubo.block(block.cid));
+    const readFile = await kubo.files();
+    return reads.run(async () => (await readFile?.(key)) ?? kubo.block(block.cid));
   }
 
   async function write(key: BlockKey, bytes: Uint8Array): Promise<void> {
     const block = { cid: cidOfKey(key), bytes };
     // A failed read corrects kubo's cache of the blocks that it has, so the second write is real.
-    const stored = (await putAndRead(block)) ?? (await putAndRead(block));
+    const stored = (await putAndRead(key, block)) ?? (await putAndRead(key, block));
     if (stored === null) throw collectedError(`block ${key}`);
     if (Buffer.compare(stored, bytes) !== 0) await deps.onCorrupt(key, bytes);
     deps.onWritten(key);

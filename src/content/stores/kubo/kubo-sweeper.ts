@@ -1,5 +1,5 @@
 /**
- * Runs kubo's garbage collection in a repository that the agent created.
+ * Runs kubo's garbage collection in a repository that the agent created, and in a user's on demand.
  *
  * Invariant: it deletes only blocks that the block table has dropped. Every other block is pinned
  * or held before it starts, and nothing is written while it runs.
@@ -9,6 +9,7 @@
  * quiet. Only if the garbage exceeds the free space does it run to its end while writes wait.
  */
 import type { Ms } from '../../../base/brand.ts';
+import { AgentError } from '../../../base/error.ts';
 import { pause } from '../../../system/deadline.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import type { KuboApi } from './kubo-api.ts';
@@ -108,9 +109,22 @@ export function createKuboSweeper(deps: SweeperDeps) {
 
   /** Collects, if that is due and the last try is `apartMs` ago. Returns whether it did. */
   async function sweep(apartMs: Ms): Promise<boolean> {
+    const isUrgent = (garbageBytes ?? 0) > deps.bytesFree();
+    return isDue(apartMs, isUrgent) && run(isUrgent);
+  }
+
+  /** Collects to the end. Returns false if the repository is a user's, who has not agreed. */
+  async function sweepNow(inUsersKubo: boolean): Promise<boolean> {
+    while (current !== null) await pause(100, new AbortController().signal);
+    kubo.assertUp();
+    const link = kubo.link();
+    if (link.state === 'up' && !link.ownsRepo && !inUsersKubo) return false;
+    if (await run(true)) return true;
+    throw new AgentError('unavailable', 'kubo is adding or pinning, so it was not collected');
+  }
+
+  async function run(isUrgent: boolean): Promise<boolean> {
     const bytes = garbageBytes;
-    const isUrgent = (bytes ?? 0) > deps.bytesFree();
-    if (!isDue(apartMs, isUrgent)) return false;
     const mine: Sweep = { abort: new AbortController(), isUrgent, used: new Set(), gate: null };
     const begunMs = performance.now();
     let isDone = false;
@@ -148,6 +162,7 @@ export function createKuboSweeper(deps: SweeperDeps) {
   return {
     writing,
     sweep,
+    sweepNow,
     /** The block table has dropped blocks of this size. */
     dropped,
     /** An add or a pin needs this block. */

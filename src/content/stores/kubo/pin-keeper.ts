@@ -5,22 +5,10 @@
  * version, or on a wrapper: an inline dag-cbor list with one link to the root.
  */
 import type { CID } from 'multiformats/cid';
-import { sha256 } from 'multiformats/hashes/sha2';
 import { AgentError } from '../../../base/error.ts';
-import { wrapperOf } from '../../../daemons/kubo/agent-pins.ts';
-import { dagPbCode } from '../../formats/cid-text.ts';
+import { formsOf, hasVersion0 } from '../../../daemons/kubo/agent-pins.ts';
 import { isVersion0Block } from '../../formats/cid-version.ts';
 import type { KuboApi, Pinning } from './kubo-api.ts';
-
-const hasVersion0 = ({ code, multihash }: CID): boolean =>
-  code === dagPbCode && multihash.code === sha256.code && multihash.size === 32;
-
-/** Every CID under which we may have pinned the root. */
-const formsOf = (root: CID): CID[] => [
-  root,
-  ...(hasVersion0(root) ? [root.toV0()] : []),
-  wrapperOf(root),
-];
 
 export interface PinKeeper {
   /** Whether this recursive pin in kubo protects one of our copies. */

@@ -1,0 +1,83 @@
+/**
+ * Records, for each pin that we share with an ipfs-cluster, how that cluster last listed it. The
+ * row is the base of a three-way comparison: it shows which side has changed or removed a pin. It
+ * also names the kubo pins that the cluster's peers made, for the time when they have stopped.
+ */
+import { z } from 'zod';
+import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import type { SimpleCommand } from '../wire/command.ts';
+import { isPackPin, reservedPrefix } from '../wire/reserved-keys.ts';
+import { namesHolding } from './holds.ts';
+import { defineQuery, pageLimitMax } from './query.ts';
+import { indexGet, indexKeys } from './query-index.ts';
+import { type PinRecord, pinsGet, tombstonesGet } from './query-pins.ts';
+
+const index = 'content_metadata';
+const prefix = `${reservedPrefix}cluster-pin/`;
+
+export const sharedFields = ['name', 'copies', 'labels', 'expiry'] as const;
+export type Digests = Readonly<Record<(typeof sharedFields)[number], string>>;
+
+/** One entry of their pinset. Both versions of a CID may have one. */
+interface Entry {
+  /** As they spell it. */
+  readonly cid: string;
+  readonly direct: boolean;
+  /** Their peers that pin it in kubo; null for all. */
+  readonly peers: readonly string[] | null;
+}
+
+export interface ClusterPinRow {
+  readonly entries: readonly Entry[];
+  /** Null for an entry that has no pin here, such as a shard. */
+  readonly digests: Digests | null;
+  /** When they last wrote the pin, by their clock. */
+  readonly writtenAtMs: Ms;
+  /** Our pin was not made from theirs. */
+  readonly isOwn: boolean;
+}
+
+export interface SharedPin {
+  readonly cid: CidText;
+  readonly pin: PinRecord | null;
+  readonly hasTombstone: boolean;
+  /** The cluster itself or a name needs the pin, so they cannot end it. */
+  readonly isNeeded: boolean;
+  readonly row: ClusterPinRow | null;
+  /** 0 without a row. */
+  readonly rowVersion: LogIndex;
+}
+
+export const clusterPinsGet = defineQuery(
+  z.object({ cids: z.array(z.string()).max(pageLimitMax) }),
+  (db, { cids }): SharedPin[] =>
+    cids.map((cid) => {
+      const pin = pinsGet(db, { cid });
+      const row = indexGet(db, { index, key: prefix + cid });
+      return {
+        cid,
+        pin,
+        hasTombstone: pin === null && tombstonesGet(db, { cid }) !== null,
+        isNeeded: pin !== null && (isPackPin(pin) || namesHolding(db, cid).length > 0),
+        row: (row?.value ?? null) as ClusterPinRow | null,
+        rowVersion: row?.version ?? 0,
+      };
+    }),
+);
+
+/** A page of the CIDs that have a row. */
+export const clusterPinsList = defineQuery(
+  z.object({ after: z.string().nullable(), limit: z.int().min(1).max(pageLimitMax) }),
+  (db, { after, limit }) => {
+    const page = indexKeys(db, { index, prefix, after: after && prefix + after, limit });
+    const cids = page.keys.map((key) => key.slice(prefix.length));
+    return { cids, next: page.next === null ? null : (cids.at(-1) ?? null) };
+  },
+);
+
+/** Null removes the row. The command fails if the row has changed since it was read. */
+export function writeRow({ cid, rowVersion }: SharedPin, row: ClusterPinRow | null): SimpleCommand {
+  const place = { index, key: prefix + cid, expectedVersion: rowVersion } as const;
+  if (row === null) return { type: 'index.rm', ...place };
+  return { type: 'index.put', ...place, value: { ...row } };
+}

@@ -1,0 +1,155 @@
+/** `adopt ipfs-cluster URL`: prints what will change, then takes the pins and removals. */
+import { plural } from '../../base/words.ts';
+import type { Adoption, Client } from '../../client/index.ts';
+import type { TheirPin } from '../../replication/adoption/their-pins.ts';
+import type { Context } from '../command.ts';
+import { ExitError } from '../exit-code.ts';
+import { clean, tableOf } from '../table.ts';
+import { wrapped } from '../terminal.ts';
+import { pageBytesMax, readCluster, type TheirCluster } from './their-cluster.ts';
+
+const pageEntriesMax = 300;
+const listedMax = 20;
+
+function* pagesOf(groups: Iterable<TheirPin[]>): Generator<TheirPin[]> {
+  let page: TheirPin[] = [];
+  let bytes = 0;
+  for (const group of groups) {
+    const own = Buffer.byteLength(JSON.stringify(group));
+    if (page.length + group.length > pageEntriesMax || bytes + own > pageBytesMax) {
+      yield page;
+      page = [];
+      bytes = 0;
+    }
+    page.push(...group);
+    bytes += own;
+  }
+  if (page.length > 0) yield page;
+}
+
+export async function adoptedCids(client: Client): Promise<string[]> {
+  const cids: string[] = [];
+  for (let after: string | undefined, more = true; more; more = after !== undefined) {
+    const page = await client.listAdoptedPins({ after, limit: 1000 });
+    cids.push(...page.cids);
+    after = page.next ?? undefined;
+  }
+  return cids;
+}
+
+interface Removing {
+  readonly keep: boolean;
+  readonly confirmMany?: boolean;
+  readonly dryRun?: boolean;
+}
+
+export async function removeAll(client: Client, cids: readonly string[], how: Removing) {
+  const sum = { removed: 0, kept: 0, allowed: Number.POSITIVE_INFINITY };
+  for (let at = 0; at < cids.length; at += pageEntriesMax) {
+    const body = { cids: cids.slice(at, at + pageEntriesMax), ...how };
+    const { removed, kept, allowed } = await client.adoptRemovals({ body });
+    sum.removed += removed;
+    sum.kept += kept;
+    sum.allowed = allowed;
+  }
+  return sum;
+}
+
+async function takeAll({ client, io }: Context, theirs: TheirCluster, dryRun: boolean) {
+  const { peers } = await client.adoptPeers({ body: { peers: theirs.peers, dryRun } });
+  const nodes = Object.fromEntries(
+    peers.flatMap(({ id, node }) => (node ? [[id, node.peerId]] : [])),
+  );
+  const counts = { new: 0, changed: 0, same: 0, 'removed-here': 0, skipped: 0 };
+  const notes: { cid: string; reason: string }[] = [];
+  let done = 0;
+  for (const pins of pagesOf(theirs.pins.values())) {
+    const { results } = await client.adoptPins({ body: { nodes, pins, dryRun } });
+    for (const { cid, outcome, notes: own } of results) {
+      counts[outcome] += 1;
+      notes.push(...own.map((reason) => ({ cid: theirs.pins.get(cid)?.[0]?.cid ?? cid, reason })));
+    }
+    done += results.length;
+    if (io.watched)
+      io.err(`\r\x1b[K${dryRun ? 'compared' : 'adopted'} ${done} of ${theirs.pins.size}`);
+  }
+  if (io.watched) io.err('\r\x1b[K');
+  const { 'removed-here': removedHere, ...others } = counts;
+  return { peers, ...others, removedHere, notes };
+}
+
+const peersText = (peers: Adoption['peers']): string =>
+  tableOf(
+    ['PEER', 'ID', 'NODE ON ITS KUBO'],
+    peers.map(({ id, name, node }) => [name, id, node?.name ?? 'none']),
+  );
+
+export function listText(title: string, items: readonly { cid: string; reason: string }[]): string {
+  if (items.length === 0) return '';
+  const lines = items
+    .slice(0, listedMax)
+    .map(({ cid, reason }) => `  ${clean(`${cid}: ${reason}`)}\n`);
+  const more = items.length > listedMax ? `  and ${items.length - listedMax} more\n` : '';
+  return `${title}\n${lines.join('')}${more}`;
+}
+
+type Plan = Awaited<ReturnType<typeof takeAll>> &
+  Pick<TheirCluster, 'refused'> & { readonly removed: number; readonly kept: number };
+
+function planText(plan: Plan): string {
+  const rows: [number, string][] = [
+    [plan.new, 'to adopt'],
+    [plan.changed, 'to change'],
+    [plan.removed, 'to remove, as ipfs-cluster did'],
+    [plan.kept, 'to keep, although ipfs-cluster no longer lists them'],
+    [plan.same, 'unchanged'],
+    [plan.removedHere, 'removed here, and not brought back'],
+    [plan.skipped, 'shards or expired, which need no pin'],
+  ];
+  const counts = rows.filter(([count], i) => count > 0 || i === 0);
+  const alone = plan.peers.filter(({ node }) => node === null).length;
+  const warning =
+    `${plural(alone, 'peer')} without a node: such copies are made anew on other nodes. To keep ` +
+    'them in place, first start an agent with the engine kubo on each machine.\n';
+  return (
+    `${peersText(plan.peers)}\n${alone === 0 ? '' : wrapped(warning)}` +
+    counts.map(([count, what]) => `${String(count).padStart(7)}  ${what}\n`).join('') +
+    listText('These move with a loss:', plan.notes) +
+    listText("These can't move, and stay pinned in kubo:", plan.refused)
+  );
+}
+
+export async function adopt(context: Context, url: string): Promise<void> {
+  const { client, io, json, options, print } = context;
+  const dryRun = options.dryRun === true;
+  const how = { keep: options.keepRemoved === true, confirmMany: options.confirmMany === true };
+  // A row that is written after this list must not be compared with an older pinset.
+  const known = await adoptedCids(client);
+  const theirs = await readCluster(url, options.authFile as string | undefined);
+  const gone = known.filter((cid) => !theirs.pins.has(cid) && !theirs.unread.has(cid));
+  const { refused } = theirs;
+  const planned = await takeAll(context, theirs, true);
+  const { allowed, ...removals } = await removeAll(client, gone, { ...how, dryRun: true });
+  const plan = { ...planned, ...removals, refused };
+  if (!json) io.out(planText(plan));
+  if (dryRun) return print({ dryRun, ...plan }, () => 'This was a dry run: nothing is changed.\n');
+
+  const taken = await takeAll(context, theirs, false);
+  // An empty pinset is more often a peer that has lost its state.
+  const isMany = plan.removed > (theirs.pins.size === 0 ? 1 : allowed);
+  if (isMany && !how.confirmMany)
+    throw new ExitError(
+      'conflict',
+      `${plural(plan.removed, 'pin')} would be removed, and none was. If this peer has the whole ` +
+        'pinset, repeat with --confirm-many; --keep-removed keeps them',
+    );
+  const { removed, kept } = await removeAll(client, gone, how);
+  print({ dryRun, ...taken, removed, kept, refused }, () =>
+    wrapped(
+      `Adopted ${taken.new}, changed ${taken.changed}, removed ${removed}. The nodes now verify ` +
+        'their copies. Repeat this to catch up; then stop the peers and run --finish.\n',
+    ),
+  );
+  if (refused.length > 0)
+    throw new ExitError('failure', `${plural(refused.length, 'pin')} can't move`);
+}

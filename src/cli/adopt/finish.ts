@@ -1,0 +1,79 @@
+/** `adopt ipfs-cluster --finish`: checks the copies, and has the nodes take the kubo pins. */
+import { setTimeout as wait } from 'node:timers/promises';
+import { plural } from '../../base/words.ts';
+import type { Adoption, Client } from '../../client/index.ts';
+import type { Context } from '../command.ts';
+import { copiesText } from '../commands/pin.ts';
+import { ExitError } from '../exit-code.ts';
+import { clean, tableOf } from '../table.ts';
+import { hasCopies } from '../upload.ts';
+import { adoptedCids, listText, removeAll } from './adopt.ts';
+
+const pollMs = 500;
+const stalledMsDefault = 120_000;
+
+/** A pin for every peer cannot have more copies than there are nodes, whatever its minimum. */
+async function unverifiedIn(client: Client, adopted: ReadonlySet<string>, nodes: number) {
+  const found: { cid: string; reason: string }[] = [];
+  for (let after: string | undefined, more = true; more; more = after !== undefined) {
+    const page = await client.listPins({ after, limit: 500 });
+    for (const pin of page.pins)
+      if (adopted.has(pin.cid) && !hasCopies({ ...pin, min: Math.min(pin.min, nodes) }))
+        found.push({ cid: pin.given, reason: `verified copies: ${copiesText(pin)}` });
+    after = page.next ?? undefined;
+  }
+  return found;
+}
+
+const waitingIn = ({ peers }: Adoption): Adoption['peers'] =>
+  peers.filter(({ node, progress }) => node !== null && progress?.isDone !== true);
+
+async function handedOver(client: Client, begun: Adoption, stalledMs: number): Promise<Adoption> {
+  let now = begun;
+  let movedMs = performance.now();
+  while (waitingIn(now).length > 0) {
+    if (performance.now() - movedMs > stalledMs) {
+      const causes = waitingIn(now).map(
+        ({ node, progress }) => `${node?.name}: ${progress?.obstacle ?? 'it has not reported'}`,
+      );
+      const text = `not finished yet: ${clean(causes.join('; '))}. The nodes go on; repeat this`;
+      throw new ExitError('not now', text);
+    }
+    await wait(pollMs);
+    const next = await client.getAdoption();
+    if (JSON.stringify(next) !== JSON.stringify(now)) movedMs = performance.now();
+    now = next;
+  }
+  return now;
+}
+
+const resultText = ({ peers }: Adoption): string =>
+  tableOf(
+    ['PEER', 'NODE', 'NOW OURS', 'REMOVED', 'LEFT TO THEIR USER'],
+    peers.map(({ name, node, progress }) => [
+      name,
+      node?.name ?? 'none, so its kubo keeps its pins',
+      ...[progress?.taken, progress?.removed, progress?.left].map(
+        (count) => count?.toString() ?? null,
+      ),
+    ]),
+  );
+
+export async function finish({ client, io, options, print }: Context): Promise<void> {
+  const before = await client.getAdoption();
+  const cids = await adoptedCids(client);
+  const { members } = await client.listMembers();
+  const nodes = members.filter(({ role }) => role === 'master' || role === 'worker').length;
+  const unverified = before.isFinishing ? [] : await unverifiedIn(client, new Set(cids), nodes);
+  if (unverified.length > 0) {
+    io.err(listText('These lack verified copies:', unverified));
+    const count = plural(unverified.length, 'pin');
+    throw new ExitError('not now', `${count} not verified yet; wait, or pin rm what nobody has`);
+  }
+  if (options.dryRun === true)
+    return print(before, () => 'Every adopted pin is verified. Nothing is changed.\n');
+  const stalledMs = (options.wait as number | undefined) ?? stalledMsDefault;
+  const done = await handedOver(client, await client.finishAdoption(), stalledMs);
+  await removeAll(client, cids, { keep: true });
+  print(done, () => `${resultText(done)}\nFinished. Do not start the ipfs-cluster peers again.\n`);
+}

@@ -1,0 +1,43 @@
+/** The `adopt` command, which moves the pins of an ipfs-cluster here. */
+import { type Command, Option } from 'commander';
+import type { Act } from '../command.ts';
+import { ExitError } from '../exit-code.ts';
+import { durationMs } from '../option-values.ts';
+
+export function addAdoptCommand(program: Command, act: Act): void {
+  program
+    .command('adopt')
+    .description('take over the pins of another system')
+    .command('ipfs-cluster')
+    .description('take over its pins and leave the copies where they are; repeat it to catch up')
+    .argument('[url]', "a peer's REST API, such as http://127.0.0.1:9094")
+    .option('--dry-run', 'only print what would be done')
+    .option('--auth-file <file>', "file with USER:PASSWORD or a bearer token for the peer's API")
+    .option('--confirm-many', 'follow many removals')
+    .addOption(
+      new Option('--keep-removed', 'keep the pins that ipfs-cluster no longer lists').conflicts(
+        'confirmMany',
+      ),
+    )
+    .addOption(
+      new Option('--finish', 'make the kubo pins of the stopped peers ours').conflicts([
+        'authFile',
+        'confirmMany',
+        'keepRemoved',
+      ]),
+    )
+    .option(
+      '--wait <duration>',
+      'with --finish: how long a node may make no progress (default: 2m)',
+      durationMs,
+    )
+    .action(
+      act(async (context) => {
+        const [url] = context.args;
+        if ((url === undefined) !== (context.options.finish === true))
+          throw new ExitError('usage', "give one of: a peer's URL, or --finish");
+        if (url === undefined) await (await import('../adopt/finish.ts')).finish(context);
+        else await (await import('../adopt/adopt.ts')).adopt(context, url);
+      }),
+    );
+}

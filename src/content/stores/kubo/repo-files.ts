@@ -1,0 +1,54 @@
+/**
+ * Reads blocks from the files of a kubo on this machine. Through the RPC API, reading a DAG back
+ * costs more CPU time than kubo needs to fetch it.
+ *
+ * A file that is found is the one that kubo reads. Nothing follows from one that is not found: the
+ * repository may have another layout, or belong to another user.
+ */
+import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { z } from 'zod';
+import type { DaemonClient } from '../../../daemons/daemon-client.ts';
+import { rpc } from '../../../daemons/kubo/kubo-rpc.ts';
+import { bareHostOf, isLoopback } from '../../../system/loopback.ts';
+import type { BlockKey } from '../../formats/cid-text.ts';
+
+const idSchema = z.object({ ID: z.string() });
+const systemSchema = z.object({ environment: z.object({ IPFS_PATH: z.string() }) });
+const configSchema = z.object({ Identity: z.object({ PeerID: z.string() }) });
+const specSchema = z.object({
+  mounts: z.array(
+    z.object({ mountpoint: z.string(), path: z.string(), shardFunc: z.string().optional() }),
+  ),
+});
+const usualSharding = '/repo/flatfs/shard/v1/next-to-last/2';
+
+/** null if there is no such file. */
+export type ReadBlockFile = (key: BlockKey) => Promise<Uint8Array | null>;
+
+const jsonIn = async (file: string): Promise<unknown> => JSON.parse(await readFile(file, 'utf8'));
+
+/** null unless the repository is in kubo's usual layout, and is the one of this very kubo. */
+export async function openRepoFiles(
+  client: DaemonClient,
+  { folder, signal }: { readonly folder: string | undefined; readonly signal: AbortSignal },
+): Promise<ReadBlockFile | null> {
+  if (!isLoopback(bareHostOf(new URL(client.url)))) return null;
+  try {
+    const named = async (): Promise<string> =>
+      (await client.json(systemSchema, rpc('diag/sys', signal))).environment.IPFS_PATH;
+    const repo = folder ?? ((await named()) || join(homedir(), '.ipfs'));
+    const { ID } = await client.json(idSchema, rpc('id', signal));
+    if (configSchema.parse(await jsonIn(join(repo, 'config'))).Identity.PeerID !== ID) return null;
+    const { mounts } = specSchema.parse(await jsonIn(join(repo, 'datastore_spec')));
+    const blocks = mounts.find(({ mountpoint }) => mountpoint === '/blocks');
+    if (blocks?.shardFunc !== usualSharding) return null;
+    // A file's name is the key without its multibase prefix.
+    const fileOf = (key: BlockKey): string =>
+      join(repo, blocks.path, key.slice(-3, -1), `${key.slice(1)}.data`);
+    return (key) => readFile(fileOf(key)).catch(() => null);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,33 @@
+/** The adoption of an ipfs-cluster's pins. */
+import { z } from 'zod';
+import { flag, int, next, text, texts } from './parts.ts';
+
+export const AdoptionPeer = z.object({
+  id: text,
+  name: text,
+  node: z
+    .object({ peerId: text, name: text })
+    .nullable()
+    .describe("The member that stores its copies in this peer's kubo"),
+  progress: z
+    .object({ taken: int, removed: int, left: int, isDone: flag, obstacle: text.nullable() })
+    .nullable()
+    .describe('How far that member is with the kubo pins of the peer, once finishing has begun'),
+});
+export const Adoption = z.object({ peers: z.array(AdoptionPeer), isFinishing: flag });
+
+export const AdoptedPins = z.object({
+  results: z.array(
+    z.object({
+      cid: text,
+      outcome: z.enum(['new', 'changed', 'same', 'removed-here', 'skipped']),
+      notes: texts,
+    }),
+  ),
+});
+export const AdoptedCids = z.object({ cids: texts, next });
+export const AdoptedRemovals = z.object({
+  removed: int,
+  kept: int.describe('Pins that stay, because they were made here or are needed'),
+  allowed: int.describe('The removals that need no confirmation'),
+});

@@ -1,0 +1,183 @@
+/**
+ * The last step of an adoption, on each node: the kubo pins that its ipfs-cluster peer made become
+ * ours, or go if the node is to hold no copy. Every step can be repeated, so a restart begins anew.
+ *
+ * A kubo pin is the peer's only if the pinset allocated that CID to the peer, and the pin has that
+ * mode and no name. It is touched only while a pin of ours protects the copy, or none is wanted.
+ */
+import { CID } from 'multiformats/cid';
+import type { Ms, PeerId } from '../../base/brand.ts';
+import { AgentError, errorText } from '../../base/error.ts';
+import type { SharedPin } from '../../catalog/cluster-pins.ts';
+import { createDaemonClient, type DaemonClient } from '../../daemons/daemon-client.ts';
+import { formsOf, pinNamePrefix } from '../../daemons/kubo/agent-pins.ts';
+import { addPin, findPin, removePin } from '../../daemons/kubo/kubo-pins.ts';
+import type { Daemons } from '../../daemons/local-daemons.ts';
+import type { Node } from '../../node/node.ts';
+import { createReconcileLoop } from '../../system/reconcile-loop.ts';
+import { progressRow, stateRow } from '../../wire/adoption-rows.ts';
+import { type AdoptionState, listeningAt, type Progress } from './state.ts';
+
+const roundMs: Ms = 3000;
+const proposeMsMax: Ms = 10_000;
+const pageSize = 500;
+const pinsAtOnce = 4;
+
+type HandOverNode = Pick<Node, 'self' | 'stores' | 'replica'>;
+type Result = 'taken' | 'removed' | 'left' | 'waiting';
+
+export interface HandOverDeps {
+  readonly engine: string;
+  readonly node: () => HandOverNode | null;
+  readonly daemons: () => Daemons;
+  readonly onFailure: (text: string, error: unknown) => void;
+}
+
+interface Place {
+  readonly kubo: DaemonClient;
+  readonly self: PeerId;
+  /** The ipfs-cluster peer that used this kubo. */
+  readonly peer: string;
+  readonly signal: AbortSignal;
+}
+
+async function ownPinOf(root: CID, { kubo, signal }: Place) {
+  for (const form of formsOf(root)) {
+    const pin = await findPin(kubo, `${form}`, signal);
+    if (pin?.name.startsWith(pinNamePrefix)) return { cid: `${form}`, name: pin.name };
+  }
+  return null;
+}
+
+async function handOver({ cid, pin, row }: SharedPin, place: Place): Promise<Result[]> {
+  const { kubo, signal } = place;
+  const results: Result[] = [];
+  const isWanted = row?.digests != null && pin?.allocation.peers.includes(place.self) === true;
+  for (const entry of row?.entries ?? []) {
+    if (entry.peers !== null && !entry.peers.includes(place.peer)) continue;
+    const theirs = await findPin(kubo, entry.cid, signal);
+    if (theirs === null || theirs.name.startsWith(pinNamePrefix)) continue;
+    if (theirs.name !== '' || theirs.direct !== entry.direct) {
+      results.push('left');
+      continue;
+    }
+    const own = isWanted ? await ownPinOf(CID.parse(cid), place) : null;
+    if (isWanted && own === null) {
+      results.push('waiting');
+      continue;
+    }
+    // Ours takes the CID as users know it. The pin that it had protects the blocks meanwhile.
+    const takesPlace = own !== null && !entry.direct && results.length === 0;
+    if (takesPlace) await addPin(kubo, entry.cid, { name: own.name, direct: false }, signal);
+    await removePin(kubo, takesPlace ? own.cid : entry.cid, signal);
+    results.push(isWanted ? 'taken' : 'removed');
+  }
+  return results;
+}
+
+export function createHandOver(deps: HandOverDeps) {
+  const aborter = new AbortController();
+  const { signal } = aborter;
+  let isRetired = false;
+
+  async function handOverAll(
+    node: HandOverNode,
+    peer: string,
+    onPage: (results: Result[]) => Promise<void>,
+  ) {
+    const endpoint = deps.daemons().one('ipfs').endpoint();
+    if (endpoint === null) throw new AgentError('unavailable', 'its kubo is not running');
+    const { catalog } = node.stores;
+    const place = { kubo: createDaemonClient(endpoint), self: node.self, peer, signal };
+    try {
+      for (let after: string | null = null, more = true; more; more = after !== null) {
+        const page: { cids: string[]; next: string | null } = (
+          await catalog.query('clusterPins.list', { after, limit: pageSize })
+        ).value;
+        const results: Result[] = [];
+        for (let at = 0; at < page.cids.length; at += pinsAtOnce) {
+          const cids = page.cids.slice(at, at + pinsAtOnce);
+          const { value } = await catalog.query('clusterPins.get', { cids });
+          results.push(...(await Promise.all(value.map((each) => handOver(each, place)))).flat());
+        }
+        await onPage(results);
+        after = page.next;
+      }
+    } finally {
+      await place.kubo.close();
+    }
+  }
+
+  async function round(node: HandOverNode): Promise<void> {
+    const { catalog } = node.stores;
+    const found = (await catalog.query('index.get', stateRow)).value;
+    const state = found?.value as AdoptionState | undefined;
+    isRetired = state?.isFinishing === true && deps.engine === 'kubo';
+    const peer = state?.peers.find((each) => each.node === node.self);
+    if (found === null || peer === undefined || !state?.isFinishing) return;
+    const row = progressRow(node.self);
+    const last = (await catalog.query('index.get', row)).value?.value as Progress | undefined;
+    const stateVersion = found.version;
+    const fresh = { stateVersion, taken: 0, removed: 0, left: 0, isDone: false, obstacle: null };
+    let progress: Progress = last?.stateVersion === stateVersion ? last : fresh;
+    if (progress.isDone) return;
+
+    async function report(change: Partial<Progress>): Promise<void> {
+      progress = { ...progress, ...change };
+      if (JSON.stringify(progress) === JSON.stringify(last)) return;
+      const put = {
+        type: 'index.put',
+        ...row,
+        value: { ...progress },
+        expectedVersion: null,
+      } as const;
+      await node.replica.proposer.propose(put, { idempotency: null, timeoutMs: proposeMsMax });
+    }
+
+    try {
+      if (deps.engine !== 'kubo')
+        throw new AgentError('conflict', `its engine is ${deps.engine}; restart it with kubo`);
+      const address = await listeningAt(peer, true);
+      if (address !== undefined)
+        throw new AgentError('conflict', `its peer still listens on ${address}; stop it`);
+      const seen = { left: 0, waiting: 0 };
+      await handOverAll(node, peer.id, async (results) => {
+        const count = (wanted: Result): number => results.filter((each) => each === wanted).length;
+        seen.left += count('left');
+        seen.waiting += count('waiting');
+        const taken = progress.taken + count('taken');
+        await report({ taken, removed: progress.removed + count('removed'), obstacle: null });
+      });
+      const obstacle = seen.waiting === 0 ? null : `${seen.waiting} of its copies are not verified`;
+      await report({ left: seen.left, isDone: obstacle === null, obstacle });
+    } catch (thrown) {
+      if (!signal.aborted) await report({ obstacle: errorText(thrown).slice(0, 300) });
+    }
+  }
+
+  const rounds = createReconcileLoop({
+    periodMs: roundMs,
+    gatherMs: 0,
+    apartMs: roundMs,
+    run: async () => {
+      const node = deps.node();
+      if (node !== null) await round(node);
+      return 0;
+    },
+    onFailure: (error) => {
+      if (!signal.aborted) deps.onFailure("ipfs-cluster's kubo pins were not taken over", error);
+    },
+  });
+
+  return {
+    start: (): void => {
+      if (deps.engine !== 'embedded') rounds.start();
+    },
+    stop: (): Promise<void> => {
+      aborter.abort();
+      return rounds.stop();
+    },
+    /** Whether the ipfs-cluster of this node has been stopped for good. */
+    isRetired: (): boolean => isRetired,
+  };
+}

@@ -1,0 +1,184 @@
+/**
+ * Decides what an entry of ipfs-cluster's pinset changes here, by comparing it with the row of the
+ * last comparison. Only the fields that they have changed since are taken, so a repeat undoes none
+ * of our own changes or removals. `adopt` and the engine ipfs-cluster both use it.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { present } from '../../base/assert.ts';
+import type { Ms, PeerId, Term } from '../../base/brand.ts';
+import {
+  type ClusterPinRow,
+  type SharedPin,
+  sharedFields,
+  writeRow,
+} from '../../catalog/cluster-pins.ts';
+import { givenLabel, withGiven } from '../../catalog/given-cid.ts';
+import { type Copies, type PinPolicy, pinPut } from '../../catalog/pin-request.ts';
+import type { PinRecord } from '../../catalog/query-pins.ts';
+import { isMoving, isOurs } from '../../daemons/cluster/rest.ts';
+import type { Command, SimpleCommand } from '../../wire/command.ts';
+import { isPackPin } from '../../wire/reserved-keys.ts';
+import { firstAllocation } from '../plan/first-allocation.ts';
+import {
+  copiesMax,
+  digestsOf,
+  entriesOf,
+  isDirect,
+  isPart,
+  isSharded,
+  policyOf,
+  primaryOf,
+  type TheirPin,
+  writtenAtMsOf,
+} from './their-pins.ts';
+
+export const outcomes = ['new', 'changed', 'same', 'removed-here', 'skipped'] as const;
+
+export interface Intake {
+  readonly outcome: (typeof outcomes)[number];
+  /** To be committed together. */
+  readonly commands: readonly SimpleCommand[];
+  readonly notes: readonly string[];
+}
+
+export interface IntakeContext {
+  /** Our node on the machine of each of their peers. */
+  readonly nodes: ReadonlyMap<string, PeerId>;
+  readonly usual: Copies;
+  readonly term: Term;
+  readonly nowMs: Ms;
+}
+
+/** Whether the pin was made after the row, so that the row speaks of an earlier one. */
+const isNewer = ({ pin, rowVersion }: SharedPin): boolean =>
+  pin !== null && pin.createdIndex > rowVersion;
+
+export const rowOf = (listed: readonly TheirPin[], known: SharedPin): ClusterPinRow => {
+  const primary = present(primaryOf(listed), 'an entry');
+  return {
+    entries: entriesOf(listed),
+    digests: digestsOf(primary),
+    writtenAtMs: writtenAtMsOf(primary),
+    isOwn: known.pin !== null && (isNewer(known) || known.row?.isOwn === true),
+  };
+};
+
+function holdersOf(listed: readonly TheirPin[], { nodes }: IntakeContext): PeerId[] {
+  const peers = listed.flatMap((pin) =>
+    pin.allocations?.length || isSharded(pin) ? (pin.allocations ?? []) : [...nodes.keys()],
+  );
+  return [...new Set(peers.flatMap((peer) => nodes.get(peer) ?? []))].slice(0, copiesMax);
+}
+
+/** Two pins that were made apart: neither loses a label, a copy or a day. */
+const union = (ours: PinRecord, theirs: PinPolicy): PinPolicy => ({
+  name: ours.name || theirs.name,
+  min: Math.max(ours.min, theirs.min),
+  max: Math.max(ours.max, theirs.max),
+  labels: { ...theirs.labels, ...ours.labels },
+  expiresAtMs:
+    ours.expiresAtMs === null || theirs.expiresAtMs === null
+      ? null
+      : Math.max(ours.expiresAtMs, theirs.expiresAtMs),
+});
+
+function merged(ours: PinRecord, theirs: PinPolicy, changed: readonly string[]): PinPolicy {
+  const from = (field: (typeof sharedFields)[number]) => (changed.includes(field) ? theirs : ours);
+  const given = ours.labels[givenLabel];
+  return {
+    name: from('name').name,
+    min: from('copies').min,
+    max: from('copies').max,
+    labels: { ...from('labels').labels, ...(given !== undefined && { [givenLabel]: given }) },
+    expiresAtMs: from('expiry').expiresAtMs,
+  };
+}
+
+/** `listed` are their entries for the pin `known.cid`; there is at least one. */
+export function intakeOf(
+  listed: readonly TheirPin[],
+  known: SharedPin,
+  context: IntakeContext,
+): Intake {
+  const { cid, pin, row: old } = known;
+  const whole = listed.filter((each) => !isPart(each));
+  const primary = primaryOf(whole);
+  const result = (
+    outcome: Intake['outcome'],
+    row: ClusterPinRow | null,
+    commands: readonly SimpleCommand[] = [],
+    notes: readonly string[] = [],
+  ): Intake => {
+    // The row must not stay older than its pin.
+    const isBehind = outcome === 'new' || isNewer(known);
+    const isSame = row === null || (!isBehind && isDeepStrictEqual(row, old));
+    return { outcome, commands: isSame ? commands : [...commands, writeRow(known, row)], notes };
+  };
+  const entries = entriesOf(listed);
+  const bare = { entries, digests: null, writtenAtMs: 0, isOwn: false };
+  if (primary === undefined) return result('skipped', bare);
+  // A peer that lags shows an older state, and the mirror's steps show none that a user meant.
+  const row = { ...rowOf(whole, known), entries };
+  if (isMoving(primary) || row.writtenAtMs < (old?.writtenAtMs ?? 0))
+    return result(pin === null ? 'removed-here' : 'same', null);
+  const { policy, notes } = policyOf(primary, context.usual);
+  const base = old?.digests ?? null;
+  const changed = sharedFields.filter((field) => base?.[field] !== row.digests?.[field]);
+
+  if (pin === null) {
+    const wasRemoved =
+      base === null
+        ? isOurs(primary) && known.hasTombstone
+        : changed.length === 0 && (isOurs(primary) || row.writtenAtMs === old?.writtenAtMs);
+    if (wasRemoved) return result('removed-here', row);
+    if (isPackPin(policy) || (policy.expiresAtMs ?? Infinity) <= context.nowMs)
+      return result('skipped', bare);
+    const put = pinPut(cid, policy, { expectedVersion: 0 });
+    const made = isDirect(primary) ? put : withGiven(put, primary.cid);
+    const holders = holdersOf(whole, context);
+    const placed = holders.length === 0 ? [] : [firstAllocation(cid, holders, context.term)];
+    return result('new', row, [made, ...placed], notes);
+  }
+  if (known.isNeeded || (base === null && isOurs(primary))) return result('same', row);
+  const isFirst = base === null || isNewer(known);
+  const wanted = isFirst ? union(pin, policy) : merged(pin, policy, changed);
+  if (isDeepStrictEqual(wanted, merged(pin, policy, []))) return result('same', row);
+  return result('changed', row, [pinPut(cid, wanted, { expectedVersion: pin.version })], notes);
+}
+
+/** Whether our pin goes now that they no longer list it. An expired one goes by itself. */
+export const followsRemoval = (known: SharedPin, nowMs: Ms): boolean =>
+  known.pin !== null &&
+  known.row?.digests != null &&
+  !known.isNeeded &&
+  !isNewer(known) &&
+  (known.pin.expiresAtMs ?? Infinity) > nowMs;
+
+/** `ofPins` makes the leader's guard count the removal. */
+export function removalOf(known: SharedPin, ofPins: number | null): SimpleCommand[] {
+  const expectedVersion = present(known.pin, 'the pin to remove').version;
+  const counted = ofPins === null ? {} : { ofPins };
+  return [{ type: 'pin.rm', cid: known.cid, expectedVersion, ...counted }, writeRow(known, null)];
+}
+
+const batchCommandsMax = 900;
+/** A character takes up to three of the log entry's bytes. */
+const batchCharactersMax = 300_000;
+
+/** Packs groups of commands into log entries, and splits no group. */
+export function* batchesOf(groups: Iterable<readonly SimpleCommand[]>): Generator<Command> {
+  let commands: SimpleCommand[] = [];
+  let characters = 0;
+  for (const group of groups) {
+    const { length } = JSON.stringify(group);
+    const isFull = commands.length >= batchCommandsMax || characters + length > batchCharactersMax;
+    if (isFull && commands.length > 0) {
+      yield { type: 'batch', commands };
+      commands = [];
+      characters = 0;
+    }
+    commands.push(...group);
+    characters += length;
+  }
+  if (commands.length > 0) yield { type: 'batch', commands };
+}

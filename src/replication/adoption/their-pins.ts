@@ -1,0 +1,174 @@
+/** Converts between the pins of ipfs-cluster and ours. */
+import { hash } from 'node:crypto';
+import { CID } from 'multiformats/cid';
+import type { CidText, Ms } from '../../base/brand.ts';
+import type { ClusterPinRow, Digests } from '../../catalog/cluster-pins.ts';
+import { givenLabel } from '../../catalog/given-cid.ts';
+import { type Copies, copiesOf, type PinPolicy } from '../../catalog/pin-request.ts';
+import { cidText, pinnableCid, rawCode } from '../../content/formats/cid-text.ts';
+import { type ClusterAllocation, isOurs, markName } from '../../daemons/cluster/rest.ts';
+
+export type TheirPin = ClusterAllocation;
+
+export const everywhere = -1;
+/** Our highest maximum stands for "every peer". */
+export const copiesMax = 100;
+/** Holds the CID of a direct pin. */
+export const directLabel = 'ipfs-cluster.direct';
+
+const nameCharactersMax = 512;
+const keyCharactersMax = 63;
+const valueCharactersMax = 255;
+/** Two of our 64 labels are left for the CID. */
+const labelsMax = 62;
+
+export const isSharded = ({ type }: TheirPin): boolean => type === 'meta-pin';
+/** A shard, or the list of a file's shards. */
+export const isPart = ({ type }: TheirPin): boolean =>
+  type === 'shard-pin' || type === 'clusterdag-pin';
+/** A shard's mode shows its depth, which kubo ignores. */
+export const isDirect = (pin: TheirPin): boolean =>
+  pin.mode === 'direct' && !isSharded(pin) && pin.type !== 'shard-pin';
+
+/**
+ * The CID of our pin for theirs. Our pins are recursive, so a direct one becomes a pin of the same
+ * block as raw bytes, which has no links. Throws `bad-request` for a CID that we cannot hold.
+ */
+export function ourCidOf(pin: TheirPin): CidText {
+  const cid = pinnableCid(pin.cid, 'the CID');
+  return cidText(isDirect(pin) ? CID.createV1(rawCode, cid.multihash) : cid);
+}
+
+/** Null for a CID that we cannot hold. */
+export function adoptableCidOf(pin: TheirPin): CidText | null {
+  try {
+    return ourCidOf(pin);
+  } catch {
+    return null;
+  }
+}
+
+/** They store whole seconds. */
+const msOf = (time: string | null | undefined): Ms =>
+  Math.max(0, Math.floor((Date.parse(time ?? '') || 0) / 1000) * 1000);
+
+export const writtenAtMsOf = ({ timestamp }: TheirPin): Ms => msOf(timestamp);
+export const expiresAtMsOf = ({ expire_at }: TheirPin): Ms | null => msOf(expire_at) || null;
+
+/** Of the entries for one pin, the newest that a user made. The mirror's may be a twin of it. */
+export const primaryOf = (entries: readonly TheirPin[]): TheirPin | undefined =>
+  [...entries].sort(
+    (a, b) =>
+      Number(isOurs(a)) - Number(isOurs(b)) ||
+      writtenAtMsOf(b) - writtenAtMsOf(a) ||
+      (a.cid < b.cid ? -1 : 1),
+  )[0];
+
+const sorted = (record: Readonly<Record<string, string>>): [string, string][] =>
+  Object.entries(record).sort(([a], [b]) => (a < b ? -1 : 1));
+
+/** Without the mirror's mark. */
+export const metadataOf = ({ metadata }: TheirPin): Record<string, string> =>
+  Object.fromEntries(sorted(metadata ?? {}).filter(([key]) => key !== markName));
+
+/** Cuts a text into pieces of at most `length` code units, never inside a character. */
+function piecesOf(text: string, length: number): string[] {
+  const pieces = [''];
+  for (const character of text) {
+    const last = pieces.pop() ?? '';
+    pieces.push(
+      ...(last.length + character.length > length ? [last, character] : [last + character]),
+    );
+  }
+  return pieces;
+}
+
+/** A long value continues in the labels `KEY+1`, `KEY+2` and so on. `lost` names the others. */
+function labelsOf(pin: TheirPin): { labels: Record<string, string>; lost: string[] } {
+  const metadata = metadataOf(pin);
+  const labels: [string, string][] = [];
+  const lost: string[] = [];
+  for (const [key, value] of Object.entries(metadata)) {
+    const own = piecesOf(value, valueCharactersMax).map((piece, i): [string, string] => [
+      i === 0 ? key : `${key}+${i}`,
+      piece,
+    ]);
+    const fits = own.every(
+      ([name], i) => name.length <= keyCharactersMax && (i === 0 || !Object.hasOwn(metadata, name)),
+    );
+    const isReserved = key === givenLabel || key === '__proto__';
+    if (fits && !isReserved && labels.length + own.length <= labelsMax) labels.push(...own);
+    else lost.push(key);
+  }
+  return { labels: Object.fromEntries(labels), lost };
+}
+
+const nameOf = ({ name }: TheirPin): string => piecesOf(name, nameCharactersMax)[0] ?? '';
+
+/** `notes` say what does not arrive as it is. */
+export function policyOf(pin: TheirPin, usual: Copies): { policy: PinPolicy; notes: string[] } {
+  const { labels, lost } = labelsOf(pin);
+  const factor = (given: number): number | undefined =>
+    given > 0 ? Math.min(given, copiesMax) : undefined;
+  const isEverywhere = pin.replication_factor_max === everywhere;
+  const max = isEverywhere ? copiesMax : factor(pin.replication_factor_max);
+  const name = nameOf(pin);
+  const isWrapped = isDirect(pin) && ourCidOf(pin) !== pin.cid;
+  const policy = {
+    name,
+    ...copiesOf({ min: factor(pin.replication_factor_min), max }, usual),
+    labels: isWrapped ? { ...labels, [directLabel]: pin.cid } : labels,
+    expiresAtMs: expiresAtMsOf(pin),
+  };
+  const notes = lost.map((key) => `its metadata ${key.slice(0, 80)} does not fit into labels`);
+  if (name !== pin.name) notes.push(`its name is cut to ${nameCharactersMax} characters`);
+  return { policy, notes };
+}
+
+/** The reverse of `labelsOf`. It keeps what they have and our labels could not hold. */
+function metadataFor(labels: PinPolicy['labels'], theirs: TheirPin): Record<string, string> {
+  const own = new Map(Object.entries(labels));
+  own.delete(givenLabel);
+  own.delete(directLabel);
+  const old = metadataOf(theirs);
+  for (const [key, value] of Object.entries(old)) {
+    if (value.length <= valueCharactersMax || !own.has(key)) continue;
+    for (let i = 1; own.has(`${key}+${i}`); i++) {
+      own.set(key, `${own.get(key)}${own.get(`${key}+${i}`)}`);
+      own.delete(`${key}+${i}`);
+    }
+  }
+  for (const key of labelsOf(theirs).lost) if (!own.has(key)) own.set(key, old[key] ?? '');
+  return Object.fromEntries(own);
+}
+
+/** Their pin with our name, labels and expiry, and these factors. */
+export const withPolicy = (theirs: TheirPin, ours: PinPolicy, { min, max }: Copies): TheirPin => ({
+  ...theirs,
+  name: ours.name === nameOf(theirs) ? theirs.name : ours.name,
+  replication_factor_min: min,
+  replication_factor_max: max,
+  metadata: metadataFor(ours.labels, theirs),
+  expire_at: ours.expiresAtMs === null ? null : new Date(ours.expiresAtMs).toISOString(),
+});
+
+const digest = (value: unknown): string =>
+  hash('sha256', JSON.stringify(value), 'base64url').slice(0, 11);
+
+export const digestsOf = (pin: TheirPin): Digests => ({
+  name: digest(pin.name),
+  copies: `${pin.replication_factor_min} ${pin.replication_factor_max}`,
+  labels: digest(sorted(metadataOf(pin))),
+  expiry: `${expiresAtMsOf(pin) ?? ''}`,
+});
+
+/** The root of a sharded file is pinned in no kubo. */
+export const entriesOf = (listed: readonly TheirPin[]): ClusterPinRow['entries'] =>
+  listed
+    .filter((pin) => !isSharded(pin))
+    .map((pin) => ({
+      cid: pin.cid,
+      direct: isDirect(pin),
+      peers: pin.allocations?.length ? [...pin.allocations].sort() : null,
+    }))
+    .sort((a, b) => (a.cid < b.cid ? -1 : 1));

@@ -1,0 +1,258 @@
+/** An operator's own ipfs-cluster peers: adopted and retired, or kept with one shared pinset. */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { CID } from 'multiformats/cid';
+import { identity } from 'multiformats/hashes/identity';
+import { expect, onTestFinished, test } from 'vitest';
+import { runProgram } from '../../src/cli/program.ts';
+import { cidOf } from '../../src/http/cid-reference.ts';
+import type { ShownPin } from '../../src/http/pin-listing.ts';
+import { createCluster } from '../e2e/cluster.ts';
+import { type ForeignService, startKubo, startService } from './foreign-daemons.ts';
+
+const poll = <T>(ask: () => Promise<T>) => expect.poll(ask, { timeout: 60_000, interval: 500 });
+
+interface TheirPin {
+  readonly cid: string;
+  readonly name: string;
+  readonly type: string;
+  readonly allocations: string[];
+}
+
+async function linesAt<T>(url: string, init?: RequestInit): Promise<T[]> {
+  const answer = await fetch(url, init);
+  const text = await answer.text();
+  if (!answer.ok) throw new Error(`${url}: ${text}`);
+  return text.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)));
+}
+
+async function startSite(names: readonly string[], engine: 'kubo' | 'ipfs-cluster') {
+  const folder = mkdtempSync(join(tmpdir(), 'bellwether-moving-in-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const kubos = await Promise.all(names.map((name) => startKubo(join(folder, name, 'kubo'))));
+  onTestFinished(async () => void (await Promise.all(kubos.map((kubo) => kubo.end()))));
+  const secret = randomBytes(32).toString('hex');
+  const peers: ForeignService[] = [];
+  onTestFinished(async () => void (await Promise.all(peers.map((peer) => peer.end()))));
+  for (const [i, kubo] of kubos.entries()) {
+    const [first] = peers;
+    const seed = first && { peer: `/ip4/127.0.0.1/tcp/${first.swarm}/p2p/${first.peerId}` };
+    peers.push(
+      await startService({ folder: join(folder, `${i}`), kubo: kubo.url, secret, ...seed }),
+    );
+    for (const { swarm, peerId } of kubos.slice(0, i))
+      await kubo.ipfs('swarm', 'connect', `/ip4/127.0.0.1/tcp/${swarm}/p2p/${peerId}`);
+  }
+  const url = peers[0]?.url ?? '';
+  await poll(() => linesAt(`${url}/monitor/metrics/freespace`)).toHaveLength(names.length);
+  const cluster = await createCluster({
+    names,
+    configOf: (name) => {
+      const i = names.indexOf(name);
+      const peer = { ipfs_cluster_service: { mode: 'external', url: peers[i]?.url } };
+      const ipfs = { mode: 'external', url: kubos[i]?.url };
+      return { content: { engine }, daemons: { ipfs, ...(engine !== 'kubo' && peer) } };
+    },
+  });
+  onTestFinished(cluster.stop);
+
+  async function cli(...words: string[]) {
+    const [first = ''] = names;
+    const said = { out: '', err: '' };
+    const code = await runProgram(words, {
+      env: { BELLWETHER_URL: cluster.node(first).url, BELLWETHER_TOKEN: cluster.token(first) },
+      watched: false,
+      out: (text) => void Object.assign(said, { out: said.out + text }),
+      err: (text) => void Object.assign(said, { err: said.err + text }),
+    });
+    return { code, ...said };
+  }
+
+  async function add(query: string, bytes = randomBytes(100)): Promise<string> {
+    const body = new FormData();
+    body.set('file', new File([bytes], 'file'));
+    const added = await linesAt<TheirPin>(`${url}/add?${query}`, { method: 'POST', body });
+    return added.find(({ name }) => name === 'file')?.cid ?? '';
+  }
+
+  const theirs = () => linesAt<TheirPin>(`${url}/allocations`);
+  const ours = async (...filters: string[]): Promise<ShownPin[]> =>
+    JSON.parse((await cli('pin', 'ls', '--json', ...filters)).out);
+  return {
+    kubos,
+    peers,
+    cluster,
+    url,
+    cli,
+    add,
+    theirs,
+    ours,
+    their: async (cid: string) => (await theirs()).find((pin) => pin.cid === cid),
+    our: async (cid: string) => (await ours()).find((pin) => pin.cid === cidOf(cid)),
+    post: (path: string, method = 'POST') => linesAt(`${url}/pins/${path}`, { method }),
+    settled: () => poll(() => linesAt(`${url}/pins?filter=queued,pinning,error`)).toEqual([]),
+  };
+}
+
+test('three peers with 300 mixed pins move in without copying a block', async () => {
+  const names = ['master-1', 'master-2', 'worker-1'];
+  const site = await startSite(names, 'kubo');
+  const { kubos, peers, cli, add, url } = site;
+  const kinds = [
+    'replication=2&meta-team=web',
+    'replication=2&cid-version=1',
+    'replication=1&expire-in=100h',
+    'replication=-1',
+  ];
+  const cids: string[] = [];
+  while (cids.length < 296)
+    cids.push(...(await Promise.all(kinds.map((kind) => add(`${kind}&name=n${cids.length}`)))));
+  const large = await add('replication=2&cid-version=1', randomBytes(600_000));
+  const sharded = await add(
+    'replication=2&name=big&shard=true&shard-size=600000',
+    randomBytes(1e6),
+  );
+  const direct =
+    (await kubos[0]?.ipfs(
+      'object',
+      'patch',
+      'add-link',
+      'QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn',
+      'a',
+      cids[3] ?? '',
+    )) ?? '';
+  await site.post(`${direct}?mode=direct&replication=2`);
+  const named = await add('replication=-1');
+  await site.settled();
+  await kubos[0]?.ipfs('pin', 'add', '--name=mine', named);
+  const blocks = () =>
+    Promise.all(kubos.map(async (kubo) => (await kubo.ipfs('refs', 'local')).split('\n').sort()));
+  const before = await blocks();
+
+  site.cluster.startAll();
+  await site.cluster.voters(3);
+  await poll(async () => (await cli('adopt', 'ipfs-cluster', url, '--dry-run')).out).not.toContain(
+    'without a node',
+  );
+  expect(await cli('adopt', 'ipfs-cluster', url)).toMatchObject({ code: 0 });
+  await poll(() => site.ours('--state', 'pinned')).toHaveLength(300);
+  const nodeOf = (peer: string) => names[peers.findIndex(({ peerId }) => peerId === peer)];
+  const holders = new Map(
+    (await site.ours()).map((pin) => [pin.given, pin.copies.map(({ node }) => node).sort()]),
+  );
+  for (const { cid, type, allocations } of await site.theirs())
+    if (type === 'pin' && cid !== direct)
+      expect(holders.get(cid), cid).toEqual(
+        allocations.length ? allocations.map(nodeOf).sort() : names,
+      );
+  // The agents add a few blocks of their own, such as the folder that claims a kubo.
+  const content = new Set(before.flat());
+  const after = (await blocks()).map((own) => own.filter((cid) => content.has(cid)));
+  expect(after).toEqual(before);
+
+  const [gone = '', kept = ''] = cids;
+  await site.post(gone, 'DELETE');
+  expect((await cli('adopt', 'ipfs-cluster', url)).out).toContain('removed 1');
+  expect((await cli('adopt', 'ipfs-cluster', '--finish')).err).toContain('stop these');
+  await Promise.all(peers.map((peer) => peer.end()));
+  expect(await cli('adopt', 'ipfs-cluster', '--finish')).toMatchObject({ code: 0 });
+  expect(await site.ours('--state', 'pinned')).toHaveLength(299);
+  const lists = await Promise.all(
+    kubos.map((kubo) => kubo.ipfs('pin', 'ls', '--type=recursive', '--names')),
+  );
+  const others = lists
+    .flatMap((list) => list.split('\n'))
+    .filter((line) => !/bellwether:|^baguqea|^QmUNLL/.test(line));
+  expect(others.filter((line) => !line.startsWith(gone))).toEqual([`${named} recursive mine`]);
+  expect(lists.join()).toContain(`${kept} recursive bellwether:`);
+
+  expect(await cli('pin', 'rm', large, sharded, named)).toMatchObject({ code: 0 });
+  const left = async (): Promise<boolean[]> => {
+    await Promise.all(kubos.map((kubo) => kubo.ipfs('repo', 'gc')));
+    const all = (await blocks()).flat().map((cid) => cid.slice(8));
+    return [large, sharded, named].map((cid) => all.includes(cidOf(cid).slice(8)));
+  };
+  await expect.poll(left, { timeout: 120_000, interval: 3000 }).toEqual([false, false, true]);
+});
+
+test('with the engine ipfs-cluster both sides have one pinset', async () => {
+  const site = await startSite(['master-1', 'master-2'], 'ipfs-cluster');
+  const { add, cli, our, their, post } = site;
+  const old = await add('replication=1&name=old&meta-team=web');
+  await post(`${cidOf(old)}?replication=2&meta-bellwether=pin`); // a twin of release 0.2.0
+  await site.settled();
+  site.cluster.startAll();
+  await poll(() => our(old)).toMatchObject({
+    given: old,
+    max: 1,
+    labels: { team: 'web' },
+    verified: 1,
+  });
+  await poll(site.theirs).toMatchObject([{ cid: old, metadata: { team: 'web' } }]);
+
+  const added = await add('replication=2&name=new');
+  const leaving = await add('replication=2&cid-version=1');
+  await poll(() => our(added)).toMatchObject({ name: 'new', verified: 2 });
+  await poll(() => our(leaving)).toMatchObject({ verified: 2 });
+  await cli('pin', 'add', old, '--min', '1', '--max', '2', '--label', 'team=data');
+  await post(`${added}?replication=1&name=renamed`);
+  await post(leaving, 'DELETE');
+  const changed = { replication_factor_min: 1, replication_factor_max: 2, name: 'old' };
+  await poll(() => their(old)).toMatchObject({ ...changed, allocations: { length: 2 } });
+  expect(await their(old)).toHaveProperty('metadata', { team: 'data' });
+  await poll(() => our(added)).toMatchObject({ name: 'renamed', min: 1, max: 1 });
+  await poll(() => our(leaving)).toBeUndefined();
+  expect(await our(old)).toMatchObject({ min: 1, max: 2, labels: { team: 'data' } });
+
+  await cli('pin', 'rm', old);
+  await post(added, 'DELETE');
+  await poll(site.theirs).toEqual([]);
+  await poll(() => site.ours()).toEqual([]);
+  for (const kubo of site.kubos)
+    await poll(() => kubo.ipfs('pin', 'ls', '--type=recursive')).not.toMatch(
+      new RegExp([old, cidOf(old), added, leaving].join('|')),
+    );
+});
+
+test('adopting 100,000 pins keeps each agent under 500 MB, and causes no election', async () => {
+  const { cluster, cli, peers, url } = await startSite(
+    ['master-1', 'master-2', 'worker-1'],
+    'kubo',
+  );
+  const peerList = await (await fetch(`${url}/peers`)).text();
+  await Promise.all(peers.map((peer) => peer.end()));
+  // Real peers would take an hour to make these pins. Their blocks are inside their CIDs.
+  const lines = Array.from({ length: 100_000 }, (_, n) => {
+    const cid = CID.createV1(0x55, identity.digest(Buffer.from(`the file with number ${n}`)));
+    const allocations = peers.filter((_peer, i) => i !== n % 3).map(({ peerId }) => peerId);
+    const factors = { replication_factor_min: 2, replication_factor_max: 2 };
+    const pin = { cid: `${cid}`, name: `file ${n}`, ...factors, allocations, metadata: { a: 'b' } };
+    return `${JSON.stringify(pin)}\n`;
+  }).join('');
+  const server = createServer((request, response) =>
+    response.end(request.url === '/peers' ? peerList : lines),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  cluster.startAll();
+  await cluster.voters(3);
+  // A take-over by rank would count as an election.
+  await cluster.leads('master-1');
+  const termOf = async () => (await cluster.status('master-1'))?.election.term;
+  const term = await termOf();
+  const { port } = server.address() as AddressInfo;
+  const { code, out } = await cli('adopt', 'ipfs-cluster', `127.0.0.1:${port}`, '--json');
+  expect([code, JSON.parse(out).new]).toEqual([0, 100_000]);
+  const peaks = cluster.nodes.map(({ pid }) => {
+    const status = readFileSync(`/proc/${pid()}/status`, 'utf8');
+    return (Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) * 1024) / 1e6;
+  });
+  console.log(`peak memory in MB: ${peaks.map(Math.round).join(', ')}`);
+  expect(Math.max(...peaks)).toBeLessThan(500);
+  expect(await termOf()).toBe(term);
+});
