@@ -1,14 +1,14 @@
 /** `pin import`: streams a list of pins to the agent in batches, and reports its bad lines. */
 
 import { createReadStream } from 'node:fs';
-import { AgentError, systemCode } from '../base/error.ts';
+import { systemCode } from '../base/error.ts';
 import { systemReason } from '../base/system-reason.ts';
 import { plural } from '../base/words.ts';
-import { cidOf } from '../http/cid-reference.ts';
+import { cidOrName } from '../http/names/reference.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
-import { linesOf } from './lines.ts';
-import { type ListedPin, readPinLine } from './pin-list.ts';
+import type { Item, ListedPin } from './pin-lists/entry.ts';
+import { pinItems } from './pin-lists/items.ts';
 import { clean } from './table.ts';
 
 const batchPinsMax = 1000;
@@ -18,7 +18,6 @@ const badKeptMax = 1000;
 /** After this many bad lines without a good one, the input is taken for something else. */
 const badAtStartMax = 100;
 /** How often progress is printed when standard error is no terminal. */
-const lineBytesMax = 100_000;
 const tellEveryMs = 5000;
 
 async function* fileBytes(path: string): AsyncGenerator<Uint8Array> {
@@ -52,6 +51,7 @@ export async function importPins(context: Context): Promise<void> {
   const batch = new Map<string, { line: number; pin: ListedPin }>();
   const erase = io.watched ? '\r\x1b[K' : '';
   let batchBytes = 0;
+  let isEmpty = true;
   let toldMs = performance.now();
 
   function refuse(line: number, detail: string): void {
@@ -74,30 +74,26 @@ export async function importPins(context: Context): Promise<void> {
     io.err(`${erase}${plural(counts.pinned, 'pin')} imported${io.watched ? '' : '\n'}`);
   }
 
-  function read(text: string, line: number): ListedPin | null {
-    try {
-      const pin = readPinLine(text, Date.now());
-      if (pin === 'skipped') counts.skipped += 1;
-      return typeof pin === 'string' ? null : pin;
-    } catch (thrown) {
-      if (!(thrown instanceof AgentError)) throw thrown;
-      refuse(line, thrown.message);
-      return null;
-    }
+  function read(item: Item): ListedPin | null {
+    isEmpty &&= 'pin' in item && item.pin === 'blank';
+    if ('error' in item) refuse(item.line, item.error);
+    else if ('note' in item) io.err(`${erase}bellwether: line ${item.line}: ${clean(item.note)}\n`);
+    else if (item.pin === 'skipped') counts.skipped += 1;
+    else if (item.pin !== 'blank') return item.pin;
+    return null;
   }
 
   try {
-    const lines = linesOf(await sourceOf(context), lineBytesMax);
-    for await (const { number: line, text, error } of lines) {
-      if (error !== null) refuse(line, error);
-      const pin = error === null ? read(text, line) : null;
+    for await (const item of pinItems(await sourceOf(context))) {
+      const { line } = item;
+      const pin = read(item);
       if (counts.bad >= badAtStartMax && counts.pinned + counts.skipped + batch.size === 0)
         throw new ExitError(
           'usage',
           `the first ${counts.bad} lines are bad; this is no list of pins`,
         );
       if (pin === null) continue;
-      const cid = cidOf(pin.cid);
+      const cid = cidOrName(pin.cid);
       const earlier = batch.get(cid);
       if (earlier !== undefined) counts.skipped += 1;
       // A later line for the same CID changes only the fields that it has.
@@ -119,6 +115,8 @@ export async function importPins(context: Context): Promise<void> {
     throw thrown;
   }
   io.err(erase);
+  if (isEmpty && options.fromKubo !== true)
+    throw new ExitError('usage', 'the input has no pins; did the command that writes it fail?');
   const { pinned, skipped, bad } = counts;
   print(
     { ...counts, errors },

@@ -1,16 +1,18 @@
 /**
  * Converts between folders and tar streams. Entries are processed one at a time with backpressure,
- * so memory does not grow with the folder. Links, and names that would escape the folder, are
- * refused.
+ * so memory does not grow with the folder. An archive may be gzipped. Names that would escape the
+ * folder are refused, and so are symbolic links in an upload.
  */
 import { isUtf8 } from 'node:buffer';
 import { once } from 'node:events';
 import { PassThrough, type Readable, Transform } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import tar from 'tar-stream';
 import { AgentError, errorText } from '../base/error.ts';
 import type { AddEntry } from '../content/api.ts';
 import { createPace } from '../content/formats/pace.ts';
+import { unpacked } from '../system/byte-streams.ts';
 
 const pathCharactersMax = 4096;
 const nameBytesMax = 255;
@@ -30,7 +32,12 @@ export function pathInside(name: string, field = 'tar entry'): string | null {
   return parts.length === 0 ? null : parts.join('/');
 }
 
-const storedTypes: ReadonlySet<string | null> = new Set(['file', 'contiguous-file', 'directory']);
+const storedTypes: ReadonlySet<string | null> = new Set([
+  'file',
+  'contiguous-file',
+  'directory',
+  'link',
+]);
 
 const refusedEntry = (name: string, why: string): AgentError =>
   new AgentError('bad-request', `tar entry '${name.slice(0, 200)}' ${why}`);
@@ -45,8 +52,6 @@ function mustBePlain(name: string, header: tar.Header): void {
   if (Object.keys(pax).some((field) => field.startsWith('GNU.sparse.')))
     throw refusedEntry(pax['GNU.sparse.name'] ?? name, `is a sparse file; ${noHoles}`);
   if (type === null) throw refusedEntry(name, `is a special or sparse file; ${noHoles}`);
-  if (type === 'link')
-    throw refusedEntry(name, "is a hard link; pack it with GNU tar's --hard-dereference");
   if (storedTypes.has(type)) return;
   const remedy = type === 'symlink' ? '; --dereference packs its target instead' : '';
   throw refusedEntry(name, `is a ${type}: only files and folders can be added${remedy}`);
@@ -77,24 +82,6 @@ function createParser() {
   return { extract, nameOf };
 }
 
-/** Formats that people send in place of a plain archive, by their first bytes in hex. */
-const packedFormats = {
-  gzip: '1f8b',
-  bzip2: '425a68',
-  xz: 'fd377a',
-  zstd: '28b52ffd',
-  zip: '504b03',
-};
-
-function refusePacked(start: string): void {
-  for (const [format, magic] of Object.entries(packedFormats))
-    if (start.startsWith(magic))
-      throw new AgentError(
-        'bad-request',
-        `the body is ${format}; send an uncompressed tar archive`,
-      );
-}
-
 function brokenOff(thrown: unknown): AgentError {
   if (thrown instanceof AgentError) return thrown;
   const why = errorText(thrown);
@@ -107,21 +94,29 @@ const endMarkBytes = 1024;
  * Requires the 1,024 zero bytes that end an archive. The parser alone accepts one that was cut
  * between two entries.
  */
-function endMarkCheck(onStart: (hex: string) => void): Transform {
+function endMarkCheck(): Transform {
   let zeros = 0;
-  let isFirst = true;
+  let isEmpty = true;
   return new Transform({
     transform(chunk: Buffer, _encoding, done) {
-      if (isFirst) onStart(chunk.toString('hex', 0, 4));
-      isFirst = false;
+      isEmpty = false;
       const last = chunk.findLastIndex((byte) => byte !== 0);
       zeros = last < 0 ? Math.min(endMarkBytes, zeros + chunk.length) : chunk.length - 1 - last;
       done(null, chunk);
     },
     flush(done) {
-      done(zeros >= endMarkBytes ? null : new Error('its end mark is missing'));
+      if (isEmpty) done(new AgentError('bad-request', 'the tar archive is empty'));
+      else done(zeros >= endMarkBytes ? null : new Error('its end mark is missing'));
     },
   });
+}
+
+function linkOf(path: string, header: tar.Header): AddEntry {
+  const name = paxOf(header).linkpath || Buffer.from(header.linkname ?? '', 'latin1').toString();
+  if (header.type === 'symlink')
+    return { path, content: null, link: { type: 'symbolic', target: name } };
+  const target = pathInside(name, 'the target of a hard link') ?? '';
+  return { path, content: null, link: { type: 'hard', target } };
 }
 
 /** One entry's bytes; whatever the consumer left unread is skipped, so that the archive goes on. */
@@ -148,15 +143,17 @@ function contentOf(entry: AsyncIterable<Uint8Array>) {
  * Yields the entries of an archive in order. A folder is yielded only if it is empty; an archive
  * names a folder before its files.
  */
-export async function* readTar(source: Readable): AsyncIterable<AddEntry> {
+export async function* readTar(
+  source: Readable,
+  { takesSymlinks = false } = {},
+): AsyncIterable<AddEntry> {
   const { extract, nameOf } = createParser();
-  /** The first bytes, until an entry shows that they are part of a name. */
-  let start = '';
-  const checked = endMarkCheck((hex) => {
-    start = hex;
-  });
   // tar-stream is typed for streamx, but works with Node's streams.
-  const feeding = pipeline(source, checked, extract as unknown as NodeJS.WritableStream);
+  const feeding = pipeline(
+    unpacked(source),
+    endMarkCheck(),
+    extract as unknown as NodeJS.WritableStream,
+  );
   // The loop below throws the same error; this keeps it from being "unhandled" meanwhile.
   const fed = feeding.then(
     () => null,
@@ -165,21 +162,21 @@ export async function* readTar(source: Readable): AsyncIterable<AddEntry> {
   let folder: string | null = null;
   try {
     for await (const entry of extract) {
-      start = '';
       const name = nameOf(entry.header);
-      mustBePlain(name, entry.header);
-      const path = pathInside(name);
       const { type } = entry.header;
+      if (type !== 'symlink' || !takesSymlinks) mustBePlain(name, entry.header);
+      const path = pathInside(name);
       if (folder !== null && !path?.startsWith(`${folder}/`)) yield { path: folder, content: null };
       folder = type === 'directory' ? path : null;
       const { content, skip } = contentOf(entry as AsyncIterable<Uint8Array>);
-      if (path !== null && type !== 'directory') yield { path, content };
+      if (path !== null && (type === 'link' || type === 'symlink'))
+        yield linkOf(path, entry.header);
+      else if (path !== null && type !== 'directory') yield { path, content };
       else if (type !== 'directory')
         throw new AgentError('bad-request', `tar entry '${name}': a file has a name`);
       await skip();
     }
   } catch (thrown) {
-    refusePacked(start);
     throw brokenOff(thrown);
   } finally {
     extract.destroy();
@@ -193,6 +190,22 @@ export interface TarItem {
   readonly path: string;
   readonly type: 'file' | 'directory';
   readonly bytes: number;
+  /** Set for a symbolic link, whose bytes are its target. */
+  readonly symlink?: true;
+}
+
+/** Reads the target of a symbolic link. Throws if no file system would take it. */
+export async function symlinkTarget(
+  { path, bytes }: Pick<TarItem, 'path' | 'bytes'>,
+  read: () => Uint8Array | AsyncIterable<Uint8Array>,
+): Promise<string> {
+  const content = bytes < pathCharactersMax ? read() : new Uint8Array();
+  const target = content instanceof Uint8Array ? Buffer.from(content) : await buffer(content);
+  if (target.length > 0 && isUtf8(target) && !target.includes(0)) return target.toString();
+  throw new AgentError(
+    'bad-request',
+    `the symbolic link '${path.slice(0, 200)}' has no valid target; --car gets its blocks`,
+  );
 }
 
 /** The bytes of a file; they must be as many as its item says. */
@@ -221,6 +234,11 @@ async function packInto<Item extends TarItem>(
     const { path, type, bytes } = item;
     if (type === 'directory') {
       pack.entry({ name: `${path}/`, type: 'directory', mode: 0o755 });
+      continue;
+    }
+    if (item.symlink) {
+      const linkname = await symlinkTarget(item, () => read(item));
+      pack.entry({ name: path, type: 'symlink', linkname, mode: 0o777 });
       continue;
     }
     const header = { name: path, type: 'file', size: bytes, mode: 0o644 } as const;

@@ -3,20 +3,18 @@
  * its DAGs once, for a backup or another engine such as kubo. An import verifies the hash of every
  * block and pins a root only if all of its blocks arrived.
  */
-import { asyncIterableReader, createDecoder } from '@ipld/car/decoder';
 import { encode } from '@ipld/dag-cbor';
 import { varint } from 'multiformats';
 import type { CID } from 'multiformats/cid';
 import type { CidText } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
-import { swept } from '../../system/buffer-sweeper.ts';
+import { carSections } from './car-sections.ts';
 import {
   type BlockKey,
   blockKey,
   cidText,
   inlineBytes,
   matchesKey,
-  pinnableCid,
   rawCode,
   whyUnsupported,
 } from './cid-text.ts';
@@ -96,21 +94,21 @@ interface CarRules {
   /** Limit on the header and on each block, checked before they are buffered. */
   readonly sectionBytesMax: number;
   readonly blocksMax: number;
-  readonly checkRoots: (roots: readonly CID[]) => void;
-  /** Called for each block that has links. */
-  readonly onLinks?: (cid: CID, links: readonly DagLink[]) => void;
-  readonly refuse: (why: string, cause?: unknown) => AgentError;
+  readonly onRoot: (root: CID) => void;
+  readonly onBlock: (cid: CID, links: readonly DagLink[]) => void;
 }
 
-/** Reads a CAR to its end and passes each verified block to `keep` once. */
-async function scanCar(source: AsyncIterable<Uint8Array>, keep: KeepBlock, rules: CarRules) {
-  const { sectionBytesMax, blocksMax, refuse } = rules;
+type Refuse = (why: string, cause?: unknown) => AgentError;
+
+/** Reads CARs to their ends and passes each verified block to `keep` once. */
+export function createCarScan(keep: KeepBlock, rules: CarRules) {
+  const { sectionBytesMax, blocksMax } = rules;
   /** The received blocks, each with a codec under which it has no links. */
   const received = new Map<BlockKey, number>();
   const pace = createPace();
   let bytes = 0;
 
-  async function take(cid: CID, data: Uint8Array): Promise<void> {
+  async function take(cid: CID, data: Uint8Array, refuse: Refuse): Promise<void> {
     await pace();
     const key = blockKey(cid);
     const why = whyUnsupported(cid);
@@ -118,7 +116,7 @@ async function scanCar(source: AsyncIterable<Uint8Array>, keep: KeepBlock, rules
     if (!(await matchesKey(key, data)))
       throw refuse(`block ${cidText(cid)} does not match its hash`);
     const links = linksOf(cid, data);
-    if (links.length > 0) rules.onLinks?.(cid, links);
+    rules.onBlock(cid, links);
     // The same bytes may come twice: as a raw block, and under a codec that has links.
     const isKnown = received.has(key);
     if (!isKnown) received.set(key, rawCode);
@@ -129,49 +127,51 @@ async function scanCar(source: AsyncIterable<Uint8Array>, keep: KeepBlock, rules
     await keep(key, data, cid);
   }
 
-  const chunks = source[Symbol.asyncIterator]();
-  const reader = asyncIterableReader({ [Symbol.asyncIterator]: () => chunks });
-  const { exactly } = reader;
-  reader.exactly = async (length, seek) => {
-    if (length >= 0 && length <= sectionBytesMax) return exactly(length, seek);
-    throw refuse(
-      `it is no CAR file, or has a block over ${sectionBytesMax} bytes: one claims ${length}`,
-    );
-  };
-  try {
-    const decoder = createDecoder(reader);
-    const { roots } = await decoder.header();
-    rules.checkRoots(roots);
-    for await (const block of decoder.blocks()) await take(block.cid, block.bytes);
+  async function read(source: AsyncIterable<Uint8Array>, refuse: Refuse): Promise<void> {
+    const tooLarge = (length: number): AgentError =>
+      refuse(
+        `it is no CAR file, or has a block over ${sectionBytesMax} bytes: one claims ${length}`,
+      );
+    try {
+      for await (const section of carSections(source, sectionBytesMax, tooLarge))
+        if ('roots' in section) section.roots.forEach(rules.onRoot);
+        else await take(section.cid, section.bytes, refuse);
+    } catch (thrown) {
+      if (thrown instanceof AgentError) throw thrown;
+      throw refuse(errorText(thrown), thrown);
+    }
+  }
+
+  /** Takes the blocks that identity CIDs among the roots contain. */
+  async function takeInline(roots: Iterable<CID>, refuse: Refuse): Promise<void> {
     for (const root of roots) {
       const inline = inlineBytes(root);
-      if (inline !== null) await take(root, inline);
+      if (inline !== null) await take(root, inline, refuse);
     }
-    while ((await chunks.next()).done !== true); // the index of a CARv2
-    return { roots, received, bytes };
-  } catch (thrown) {
-    if (thrown instanceof AgentError) throw thrown;
-    throw refuse(errorText(thrown), thrown);
-  } finally {
-    await chunks.return?.();
   }
+
+  return { read, takeInline, received, bytes: () => bytes };
 }
 
 /**
  * Returns a block below `root` that was not received, or null. It skips and extends `whole`.
  * `linksIn` gives the links of a received block, or null if they are unknown.
  */
-async function missingBelow(
+export async function missingBelow(
   root: CID,
   received: ReadonlyMap<BlockKey, number>,
   linksIn: (cid: CID) => Promise<readonly DagLink[] | null>,
   whole: Set<WalkKey>,
+  supply?: (cid: CID) => Promise<void>,
 ): Promise<BlockKey | null> {
   const walk = createDagWalk(root);
   for await (const { cid } of walk.steps()) {
     const key = blockKey(cid);
     const leafCode = received.get(key);
-    if (leafCode === undefined) return key;
+    if (leafCode === undefined) {
+      if (supply === undefined) return key;
+      await supply(cid);
+    }
     if (cid.code === rawCode || cid.code === leafCode || whole.has(walkKey(cid))) continue;
     const links = await linksIn(cid);
     if (links === null) return key;
@@ -187,61 +187,26 @@ export async function readCar(
   keep: KeepBlock,
 ): Promise<CarStats> {
   const links = new Map<WalkKey, WalkKey[]>();
-  const { roots, received, bytes } = await scanCar(source, keep, {
+  const roots: CID[] = [];
+  const scan = createCarScan(keep, {
     sectionBytesMax: Infinity,
     blocksMax: Infinity,
-    checkRoots: () => undefined,
-    onLinks: (cid, below) =>
-      links.set(
-        walkKey(cid),
-        below.map((link) => walkKey(link.cid)),
-      ),
-    refuse: (why, cause) => new AgentError('damaged', `the blocks (CAR): ${why}`, { cause }),
+    onRoot: (root) => roots.push(root),
+    onBlock: (cid, below) => {
+      const keys = below.map((link) => walkKey(link.cid));
+      if (keys.length > 0) links.set(walkKey(cid), keys);
+    },
   });
+  const refuse: Refuse = (why, cause) =>
+    new AgentError('damaged', `the blocks (CAR): ${why}`, { cause });
+  await scan.read(source, refuse);
+  await scan.takeInline(roots, refuse);
+  const { received } = scan;
   const linksIn = async (cid: CID): Promise<DagLink[] | null> =>
     links.get(walkKey(cid))?.map((key) => ({ cid: cidOfWalkKey(key), bytes: null })) ?? null;
   const whole = new Set<WalkKey>();
   const complete: CidText[] = [];
   for (const root of roots)
     if ((await missingBelow(root, received, linksIn, whole)) === null) complete.push(cidText(root));
-  return { roots: complete, blocks: received.size, bytes };
-}
-
-const rootsMax = 100;
-
-function refuseCar(why: string, cause?: unknown): AgentError {
-  const hint = cause === undefined ? '' : 'it is cut off or is no CAR file: ';
-  return new AgentError('bad-request', `the CAR is refused: ${hint}${why}`, { cause });
-}
-
-/**
- * Reads a user's CAR and returns its distinct roots. Throws `bad-request` unless every block
- * matches its CID and the DAG of every root is complete. `kept` reads a block back.
- */
-export async function readWholeCar(
-  source: AsyncIterable<Uint8Array>,
-  keep: KeepBlock,
-  kept: (key: BlockKey) => Promise<Uint8Array>,
-): Promise<CID[]> {
-  const { roots, received } = await scanCar(swept(source), keep, {
-    sectionBytesMax: 2 * 1024 * 1024, // larger blocks can't be exchanged with IPFS nodes
-    blocksMax: 2_000_000,
-    checkRoots: (listed) => {
-      if (listed.length === 0 || listed.length > rootsMax)
-        throw refuseCar(`its header names ${listed.length} roots; it needs 1 to ${rootsMax}`);
-      for (const root of listed) pinnableCid(cidText(root), 'the root of the CAR');
-    },
-    refuse: refuseCar,
-  });
-  const linksIn = async (cid: CID): Promise<DagLink[]> => linksOf(cid, await kept(blockKey(cid)));
-  const whole = new Set<WalkKey>();
-  for (const root of roots) {
-    const missing = await missingBelow(root, received, linksIn, whole);
-    if (missing === blockKey(root)) throw refuseCar(`it lacks its root block ${root}`);
-    if (missing !== null)
-      throw refuseCar(
-        `it is cut off or partial: ${root} needs the block with multihash ${missing}`,
-      );
-  }
-  return [...new Map(roots.map((root) => [cidText(root), root])).values()];
+  return { roots: complete, blocks: received.size, bytes: scan.bytes() };
 }

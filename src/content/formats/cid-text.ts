@@ -21,12 +21,26 @@ export const dagPbCode = 0x70;
 export const rawCode = 0x55;
 export const dagCborCode = 0x71;
 export const dagJsonCode = 0x0129;
-export const codecs: ReadonlySet<number> = new Set([dagPbCode, rawCode, dagCborCode, dagJsonCode]);
+const jsonCode = 0x0200;
+const cborCode = 0x51;
+export const codecNames: ReadonlyMap<number, string> = new Map([
+  [dagPbCode, 'dag-pb'],
+  [rawCode, 'raw'],
+  [dagCborCode, 'dag-cbor'],
+  [dagJsonCode, 'dag-json'],
+  [jsonCode, 'json'],
+  [cborCode, 'cbor'],
+]);
+export const codecs: ReadonlySet<number> = new Set(codecNames.keys());
+
+/** Plain JSON and CBOR have no links, so their blocks are read as bytes. */
+export const asBytes = (cid: CID): CID =>
+  cid.code === jsonCode || cid.code === cborCode ? CID.createV1(rawCode, cid.multihash) : cid;
 
 /** Why this CID's block can't be stored, or null. */
 export function whyUnsupported({ code, multihash }: CID): string | null {
   if (!codecs.has(code))
-    return `has codec 0x${code.toString(16)}; dag-pb, raw, dag-cbor and dag-json are accepted`;
+    return `has codec 0x${code.toString(16)}; ${[...codecNames.values()].join(', ')} are accepted`;
   if (isVerifiable(multihash)) return null;
   const hash = `hash 0x${multihash.code.toString(16)} of ${multihash.size} bytes`;
   return `has ${hash}; accepted is ${hashNames}, with a digest of 20 to 64 bytes`;

@@ -4,11 +4,12 @@
  * their links.
  */
 import { decode as decodeCbor } from '@ipld/dag-cbor';
-import { decode as decodeJson } from '@ipld/dag-json';
+import { decode as decodeJson, encode as encodeJson } from '@ipld/dag-json';
 import { decode as decodePb } from '@ipld/dag-pb';
 import { CID } from 'multiformats/cid';
 import { AgentError, errorText, systemCode } from '../../base/error.ts';
 import {
+  asBytes,
   type BlockKey,
   blockKey,
   cidText,
@@ -50,13 +51,17 @@ function decodeLinks(cid: CID, bytes: Uint8Array): DagLink[] {
   }
 }
 
+/** A dag-cbor or dag-json block as dag-json. */
+export const dagJsonTextOf = (cid: CID, bytes: Uint8Array): string =>
+  Buffer.from(cid.code === dagCborCode ? encodeJson(decodeCbor(bytes)) : bytes).toString();
+
 function mustBeSupported(cid: CID): void {
   const why = whyUnsupported(cid);
   if (why !== null) throw new AgentError('bad-request', `block ${cidText(cid)} ${why}`);
 }
 
 /** The limit of kubo. It also bounds how deep identity CIDs nest. */
-const inlineBytesMax = 128;
+export const inlineBytesMax = 128;
 
 /**
  * The blocks that this block needs. An identity CID contains its block, so its own links take its
@@ -64,7 +69,7 @@ const inlineBytesMax = 128;
  */
 export function writtenLinksOf(cid: CID, bytes: Uint8Array): DagLink[] {
   mustBeSupported(cid);
-  if (cid.code === rawCode) return [];
+  if (asBytes(cid).code === rawCode) return [];
   return decodeLinks(cid, bytes).flatMap((link) => {
     mustBeSupported(link.cid);
     const inline = inlineBytes(link.cid);

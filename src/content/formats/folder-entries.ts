@@ -97,6 +97,16 @@ export async function* childrenOf(directory: Directory, source: Source): AsyncIt
     : await flatChildren(directory, source);
 }
 
+/** Of two sharded folders, leaves the part of the first that differs. Others stay as they are. */
+export function withoutShared(directory: Directory, other: Directory): Directory {
+  const isAlike = isSharded(other) && directory.unixfs.fanout === other.unixfs.fanout;
+  if (!isSharded(directory) || !isAlike) return directory;
+  const keyOf = ({ Name, Hash }: Directory['node']['Links'][number]): string => `${Hash}/${Name}`;
+  const shared = new Set(other.node.Links.map(keyOf));
+  const Links = directory.node.Links.filter((link) => !shared.has(keyOf(link)));
+  return { ...directory, node: { ...directory.node, Links } };
+}
+
 /** For a missing name it returns undefined, or throws the exporter's `NotFoundError`. */
 export async function childOf(
   directory: Directory,

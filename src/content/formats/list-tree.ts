@@ -55,6 +55,13 @@ const tooLarge = (why: string): AgentError =>
 /** The CID as a flat string. As it is built, it takes twenty times the memory. */
 const flatText = (cid: CID): CidText => Buffer.from(cidText(cid), 'latin1').toString('latin1');
 
+export function fileListing(path: string, entry: Entry): Listing {
+  const file = { path, type: 'file', bytes: sizeOf(entry) } as const;
+  return entry.type === 'file' && entry.unixfs.type === 'symlink'
+    ? { ...file, symlink: true }
+    : file;
+}
+
 function readFolders(top: Directory, deps: TreeDeps, entriesMax: number): Promise<Folder> {
   const charactersMax = entriesMax * charactersPerEntry;
   const folders = new Map<WalkKey, Folder>();
@@ -76,8 +83,7 @@ function readFolders(top: Directory, deps: TreeDeps, entriesMax: number): Promis
     let folder = folders.get(walkKey(cid));
     if (folder === undefined) {
       const entry = await deps.load(cid);
-      if (entry.type !== 'directory')
-        return { path, type: 'file', bytes: sizeOf(entry), cid: own() } as const;
+      if (entry.type !== 'directory') return { ...fileListing(path, entry), cid: own() };
       folder = await readFolder(entry, depth + 1);
       folders.set(walkKey(cid), folder);
     }
@@ -124,9 +130,9 @@ export async function listFolder(
     for (const child of children) {
       await deps.pace();
       if (found.length >= pageEntries) await deps.onPage(found.splice(0));
-      const { type, bytes, cid, folder } = child;
+      const { type, bytes, cid, symlink, folder } = child;
       const path = `${prefix}${child.path}`;
-      if (folder === undefined) found.push({ path, type, bytes, cid });
+      if (folder === undefined) found.push({ path, type, bytes, cid, ...(symlink && { symlink }) });
       else {
         found.push({ path, type, bytes });
         await unfold(folder, path === '' ? '' : `${path}/`);

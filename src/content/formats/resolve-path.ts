@@ -3,13 +3,15 @@ import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import { CID } from 'multiformats/cid';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { BlockLoader } from './car-file.ts';
+import { asBytes } from './cid-text.ts';
+import { walkKey } from './dag-walk.ts';
 import { childOf, sourceOf } from './folder-entries.ts';
 
 /** A decoded block: a file, a folder, raw bytes or an object. */
 export type Entry = UnixFSEntry;
 
 export const loadEntry = (cid: CID, load: BlockLoader): Promise<Entry> =>
-  exporter(cid, sourceOf(load));
+  exporter(asBytes(cid), sourceOf(asBytes(cid) === cid ? load : () => load(cid)));
 
 /** Maps the exporter's errors to error codes by name. */
 export function readError(thrown: unknown, shown: string): AgentError {
@@ -26,26 +28,59 @@ const fieldOf = (value: unknown, name: string): unknown =>
     ? (value as Record<string, unknown>)[name]
     : undefined;
 
+export interface PathWalk {
+  /** The block in which the path ends. It is not loaded. */
+  readonly target: CID;
+  /** The last names of the path, if they lead to a value inside the target. */
+  readonly remainder: readonly string[];
+  /** The block that the path has reached at its start, and after each name. */
+  readonly roots: readonly CID[];
+  /** The blocks that were read on the way, with those of sharded folders. */
+  readonly proof: readonly CID[];
+}
+
+/** Throws `not-found`. */
+export async function walkPath(
+  root: CID,
+  names: readonly string[],
+  load: BlockLoader,
+): Promise<PathWalk> {
+  const shown = [root, ...names].join('/');
+  const proof = new Map<string, CID>();
+  const loadAndNote: BlockLoader = (cid) => {
+    proof.set(walkKey(cid), cid);
+    return load(cid);
+  };
+  const source = sourceOf(loadAndNote);
+  const roots = [root];
+  let target = root;
+  let remainder: string[] = [];
+  let at: unknown = root;
+  try {
+    for (const name of names) {
+      const entry = at instanceof CID ? await loadEntry(at, loadAndNote) : null;
+      if (entry === null) at = fieldOf(at, name);
+      else if (entry.type === 'object') at = fieldOf(entry.object, name);
+      else at = entry.type === 'directory' ? await childOf(entry, name, source) : undefined;
+      if (at === undefined) throw new AgentError('not-found', `${shown} does not exist`);
+      if (at instanceof CID) target = at;
+      remainder = at instanceof CID ? [] : [...remainder, name];
+      roots.push(target);
+    }
+  } catch (thrown) {
+    throw readError(thrown, shown);
+  }
+  return { target, remainder, roots, proof: [...proof.values()] };
+}
+
 /** Returns the CID at the path, without loading its block. Throws `not-found`. */
 export async function resolvePath(
   root: CID,
   names: readonly string[],
   load: BlockLoader,
 ): Promise<CID> {
+  const { target, remainder } = await walkPath(root, names, load);
+  if (remainder.length === 0) return target;
   const shown = [root, ...names].join('/');
-  const source = sourceOf(load);
-  let at: unknown = root;
-  try {
-    for (const name of names) {
-      const entry = at instanceof CID ? await exporter(at, source) : null;
-      if (entry === null) at = fieldOf(at, name);
-      else if (entry.type === 'object') at = fieldOf(entry.object, name);
-      else at = entry.type === 'directory' ? await childOf(entry, name, source) : undefined;
-      if (at === undefined) throw new AgentError('not-found', `${shown} does not exist`);
-    }
-  } catch (thrown) {
-    throw readError(thrown, shown);
-  }
-  if (at instanceof CID) return at;
   throw new AgentError('bad-request', `${shown} is a value inside a block; a path ends at a link`);
 }

@@ -5,6 +5,7 @@
  */
 
 import { Readable } from 'node:stream';
+import { encode as encodePb } from '@ipld/dag-pb';
 import {
   type ImporterOptions,
   type ImportResult,
@@ -12,12 +13,13 @@ import {
   importFile,
 } from 'ipfs-unixfs-importer';
 import { pipe } from 'it-pipe';
+import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { present } from '../../base/assert.ts';
 import { AgentError } from '../../base/error.ts';
-import type { SmallFile } from '../api.ts';
-import { rawCode } from './cid-text.ts';
+import type { AddEntry, SmallFile } from '../api.ts';
+import { dagPbCode, rawCode } from './cid-text.ts';
 import { entryNames } from './entry-path.ts';
 import { type ImportProfile, importProfileDefault } from './import-profile.ts';
 
@@ -26,11 +28,7 @@ const filesAtOnceMax = 8;
 const blockWriteConcurrency = 1;
 const entriesMax = 2_000_000;
 
-/** One entry of an add; `content` is null for a directory. */
-export interface ImportEntry {
-  readonly path: string;
-  readonly content: AsyncIterable<Uint8Array> | null;
-}
+export type ImportEntry = AddEntry;
 
 /** Stores a block. */
 export type PutBlock = (cid: CID, bytes: Uint8Array) => Promise<void>;
@@ -61,7 +59,13 @@ function createPathLedger() {
     kinds.set(path, kind);
   }
 
-  return (path: string, isFile: boolean): void => {
+  return ({ path, content, link }: ImportEntry): void => {
+    if (link?.type === 'hard' && kinds.get(link.target) !== 'file')
+      throw new AgentError(
+        'bad-request',
+        `path ${JSON.stringify(path)} is a hard link to no earlier file`,
+      );
+    const isFile = content !== null || link !== undefined;
     const names = entryNames(path);
     for (let i = 1; i < names.length; i++) note(names.slice(0, i).join('/'), 'directory', false);
     note(path, isFile ? 'file' : 'directory', isFile);
@@ -77,10 +81,15 @@ function countingContent(content: AsyncIterable<Uint8Array>, onBytes: Progress) 
   })();
 }
 
+/** `size` is that of its blocks, and `bytes` that of its content. */
+type StoredFile = Pick<ImportResult, 'cid' | 'size'> & { readonly bytes: number };
+
 /** A stored file, or (with null) a folder that has yet to be made. */
 interface Stored {
   readonly path: string;
-  readonly file: ImportResult | null;
+  readonly file: StoredFile | null;
+  /** For a hard link: the path of its file, which may still be on its way. */
+  readonly sameAs?: string;
 }
 
 type Target = Parameters<typeof importer>[1];
@@ -118,6 +127,41 @@ async function* importFiles(
   yield* done.splice(0);
 }
 
+/** Gives each hard link the result of its file, once all files are stored. */
+async function* withHardLinks(
+  stored: AsyncIterable<Stored>,
+  onCopy: (file: StoredFile) => void,
+): AsyncGenerator<Stored> {
+  const files = new Map<string, StoredFile>();
+  const links = new Map<string, string>();
+  for await (const one of stored) {
+    if (one.file !== null) files.set(one.path, one.file);
+    if (one.sameAs === undefined) yield one;
+    else links.set(one.path, links.get(one.sameAs) ?? one.sameAs);
+  }
+  for (const [path, target] of links) {
+    const file = present(files.get(target), 'the file of a hard link');
+    onCopy(file);
+    yield { path, file };
+  }
+}
+
+/** The importer makes no symbolic links. The node's data is UnixFS type 4 with the target. */
+async function importSymlink(
+  put: PutBlock,
+  target: string,
+  profile: ImportProfile,
+): Promise<StoredFile> {
+  const text = Buffer.from(target);
+  const length = varint.encodeTo(text.length, new Uint8Array(varint.encodingLength(text.length)));
+  const bytes = encodePb({ Data: Buffer.concat([Buffer.of(8, 4, 0x12), length, text]), Links: [] });
+  const version = profile === 'unixfs-v0-2015' ? 0 : 1;
+  const cid = CID.create(version, dagPbCode, await sha256.digest(bytes));
+  const size = BigInt(bytes.length);
+  await put(cid, bytes);
+  return { cid, size, bytes: 0 };
+}
+
 export async function importUnixfs(
   put: PutBlock,
   entries: AsyncIterable<ImportEntry>,
@@ -141,20 +185,31 @@ export async function importUnixfs(
     onProgress(bytes);
   };
 
-  async function storeOne({ path, content }: ImportEntry): Promise<Stored> {
+  const onCopy = (file: StoredFile): void => {
+    files += 1;
+    onBytes(file.bytes);
+  };
+
+  async function storeOne({ path, content, link }: ImportEntry): Promise<Stored> {
+    if (link?.type === 'hard') return { path, file: null, sameAs: link.target };
+    if (link !== undefined) return { path, file: await importSymlink(put, link.target, profile) };
     if (content === null) return { path, file: null };
     files += 1;
-    const counted = countingContent(content, onBytes);
-    const file = await importFile({ content: counted }, target, {
+    let own = 0;
+    const counted = countingContent(content, (count) => {
+      own += count;
+      onBytes(count);
+    });
+    const { cid, size } = await importFile({ content: counted }, target, {
       ...options,
       blockWriteConcurrency,
     });
-    return { path, file };
+    return { path, file: { cid, size, bytes: own } };
   }
 
   async function* checkPaths(source: AsyncIterable<ImportEntry>): AsyncGenerator<ImportEntry> {
     for await (const entry of source) {
-      note(entry.path, entry.content !== null);
+      note(entry);
       yield entry;
     }
   }
@@ -163,6 +218,7 @@ export async function importUnixfs(
     entries,
     checkPaths,
     (checked) => importFiles(checked, storeOne),
+    (stored) => withHardLinks(stored, onCopy),
     (stored) => buildTree(stored, (children) => makeFolder(children, target, options)),
   );
   return { root, bytes, files };
@@ -216,7 +272,7 @@ async function buildTree(
   for await (const { path, file } of stored) {
     const [folder, name] = splitPath(path);
     if (file === null) childrenOf(folders, path);
-    else childrenOf(folders, folder).set(name, { cid: file.cid, size: file.size });
+    else childrenOf(folders, folder).set(name, file);
   }
   const top = childrenOf(folders, '');
   for (const [path, children] of [...folders].reverse()) {
@@ -245,3 +301,25 @@ async function makeFolder(
   for await (const made of results) if (made.path === '') return made;
   throw new AgentError('internal', 'the importer made no folder');
 }
+
+/** A file or folder as its parent links to it. `size` is that of all its blocks. */
+export type TreeNode = Pick<ImportResult, 'cid' | 'size'>;
+
+const targetOf = (put: PutBlock): Target =>
+  ({ put: (cid: CID, block: Uint8Array) => put(cid, block).then(() => cid) }) as unknown as Target;
+
+/** One file under the default profile, for a caller that builds the tree itself. */
+export const importFileNode = (
+  put: PutBlock,
+  content: AsyncIterable<Uint8Array>,
+): Promise<TreeNode> =>
+  importFile({ content }, targetOf(put), {
+    ...profileOptions[importProfileDefault],
+    blockWriteConcurrency,
+  });
+
+/** One folder of finished entries under the default profile. */
+export const importFolderNode = (
+  put: PutBlock,
+  children: ReadonlyMap<string, TreeNode>,
+): Promise<TreeNode> => makeFolder(children, targetOf(put), profileOptions[importProfileDefault]);

@@ -1,8 +1,12 @@
 /** The lines that `pin import` reads. */
+import { Readable } from 'node:stream';
+import { gzipSync } from 'node:zlib';
 import { CID } from 'multiformats/cid';
 import { expect, test } from 'vitest';
-import { readPinLine } from '../../../src/cli/pin-list.ts';
+import { readPinLine } from '../../../src/cli/pin-lists/entry.ts';
+import { pinItems } from '../../../src/cli/pin-lists/items.ts';
 import { holdOf, wrapperOf } from '../../../src/daemons/kubo/agent-pins.ts';
+import { commandLine } from './command-line.ts';
 
 const cid = 'QmYwAPJzv5CZsnA625s3Xf2nemtYgPpHdWEz79ojWnPbdG';
 const nowMs = Date.parse('2026-01-01T00:00:00Z');
@@ -18,6 +22,8 @@ const exported = (fields: object): string =>
     type: 'pin',
     ...fields,
   });
+const ctl = (type: string, rest = 'Metadata: no | Exp: ∞'): string =>
+  `${cid} | a | b | ${type} | Repl. Factor: 2--3 | Allocations: [x y] | Recursive | ${rest}`;
 const full = {
   name: 'site',
   replication_factor_min: 1,
@@ -49,6 +55,12 @@ test.each([
   [exported({ expire_at: '2025-01-01T00:00:00Z' }), 'skipped'],
   [exported({ type: 'shard-pin' }), 'skipped'],
   [exported({ type: 16 }), 'skipped'],
+  [exported({ type: 'meta-pin', mode: 'direct' }), { cid, max: 100 }],
+  [`"${cid}"`, { cid }],
+  [`${cid}\tpinned\tmy site`, { cid, name: 'my site' }],
+  [ctl('PIN'), { cid, name: 'a | b', min: 2, max: 3 }],
+  [ctl('SHARD-PIN'), 'skipped'],
+  [`{"ipfs_pin_hash":"${cid}","date_unpinned":"2020-01-01"}`, 'skipped'],
 ])('%s is read', (line, wanted) => {
   expect(readPinLine(line, nowMs)).toEqual(wanted);
 });
@@ -56,11 +68,71 @@ test.each([
 test.each([
   [cid.slice(0, -3), 'It takes a CID'],
   [`${cid} ${cid}`, 'after the CID comes'],
-  [`{"Keys":{"${cid}":{"Type":"recursive"}}}`, '--stream'],
+  [`{"Keys":{"${cid}":{"Type":"recursive"}}}`, 'a whole list'],
+  [`${cid},site`, 'first line such as cid,name'],
+  [ctl('PIN', 'Metadata: yes | Exp: ∞'), 'metadata; use ipfs-cluster-ctl --enc=json'],
+  [ctl('PIN', 'Metadata: no | Exp: 2030-01-01 10:00:00'), 'exact expiry'],
+  ['{"id":1}', 'no field cid, only id'],
   [`${cid} direct`, 'direct pin'],
   [exported({ mode: 'direct' }), 'direct pin'],
   [exported({}).slice(0, -5), 'not valid JSON'],
   [exported({ metadata: { long: 'x'.repeat(256) } }), 'metadata'],
 ])('%s is refused', (line, why) => {
   expect(() => readPinLine(line, nowMs)).toThrow(why);
+});
+
+const name = 'Zoë, "2"';
+const itemsOf = (bytes: Buffer) =>
+  Readable.from(pinItems(Readable.from([...bytes].map((byte) => Buffer.of(byte))))).toArray();
+const pinsOf = async (bytes: Buffer) =>
+  (await itemsOf(bytes)).map((item) => item.pin ?? item).filter((pin) => pin !== 'blank');
+
+test.each([
+  ['kubo', JSON.stringify({ Keys: { [cid]: { Type: 'recursive', Name: name } } })],
+  ['an array', JSON.stringify([{ cid, name }], null, 2)],
+  ['ipfs-cluster-ctl', JSON.stringify({ cid, name, allocations: ['x'], origins: [] }, null, 4)],
+  ['Pinata', JSON.stringify({ count: 1, rows: [{ ipfs_pin_hash: cid, metadata: { name } }] })],
+  ["Pinata's files", JSON.stringify({ data: { files: [{ cid, name }] } })],
+  ['a pinning service', JSON.stringify({ results: [{ requestid: '1', pin: { cid, name } }] })],
+  ['a commented file', `# pins\n[\n \n${JSON.stringify({ cid, name })}]`],
+  ['a table', `cid,name\n${cid},"Zoë, ""2"""\n`],
+  ['a spreadsheet', `Our pins;\n;\n"Name"; CID\n"Zoë, ""2""";${cid}\n;\n`],
+])('the list of %s gives the same pin however it was saved', async (_format, text) => {
+  const windows = `\ufeff${text.replaceAll('\n', '\r\n')}`;
+  const forms = [text, windows].map((each) => Buffer.from(each));
+  for (const bytes of [...forms, Buffer.from(windows, 'utf16le'), gzipSync(text)])
+    expect(await pinsOf(bytes)).toEqual([{ cid, name }]);
+  expect(await pinsOf(Buffer.from(text, 'latin1'))).toMatchObject([
+    { error: expect.stringContaining('not UTF-8') },
+  ]);
+});
+
+test.each([
+  [`["${cid}", 5]`, { error: 'item 2: it is neither a CID nor an object with one' }],
+  [`[\n"${cid}",\n`, { error: expect.stringContaining('not complete') }],
+  [`[\n"${cid}"\n;`, { line: 3, error: expect.stringContaining('not valid JSON') }],
+  [`{"count":9,"rows":["${cid}"]}`, { note: expect.stringContaining('1 of 9 pins') }],
+  [`cid,name\n${cid}\n${cid},a,b`, { line: 3, error: expect.stringContaining('more cells') }],
+])('%j keeps its first pin, and says what is wrong', async (text, fault) => {
+  expect(await pinsOf(Buffer.from(text))).toMatchObject([{ cid }, fault]);
+});
+
+test('a document on one line may be larger than any line', async () => {
+  const text = JSON.stringify(Array(3000).fill({ cid, name: 'n'.repeat(400) }));
+  const items = await Readable.from(pinItems(Readable.from([Buffer.from(text)]))).toArray();
+  expect(items.filter(({ pin }) => pin?.cid === cid)).toHaveLength(3000);
+});
+
+test.each(['', '\n# nothing\n'])('the input %j is an error', async (text) => {
+  const { run, write } = await commandLine();
+  const result = await run(['pin', 'import', write('pins', text)]);
+  expect(result).toMatchObject({ code: 2, err: expect.stringContaining('has no pins') });
+});
+
+test('a line may give a name, which the agent resolves', () => {
+  expect(readPinLine('@site/docs recursive manual', 0)).toEqual({
+    cid: '@site/docs',
+    name: 'manual',
+  });
+  expect(() => readPinLine('@Site', 0)).toThrow('lower-case');
 });

@@ -1,0 +1,217 @@
+/**
+ * One entry of a list that `pin import` reads: a CID, or a pin as kubo, ipfs-cluster, Pinata or a
+ * pinning service prints it in text or JSON. `pin export` writes ipfs-cluster's JSON.
+ */
+
+import { stripVTControlCharacters } from 'node:util';
+import { z } from 'zod';
+import { AgentError } from '../../base/error.ts';
+import type { Pin } from '../../client/index.ts';
+import { isAgentsPin } from '../../daemons/kubo/agent-pins.ts';
+import { cidOrName } from '../../http/names/reference.ts';
+import { briefly, firstIssues } from '../../wire/decode-checked.ts';
+import { ruleSchema } from '../../wire/pin-rule.ts';
+
+/** An item of `POST /v1/pins/batch`. An existing pin keeps the fields that are left out. */
+export interface ListedPin {
+  readonly cid: string;
+  readonly name?: string | undefined;
+  readonly min?: number | undefined;
+  readonly max?: number | undefined;
+  readonly on?: string[] | undefined;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  readonly expiresAt?: string | undefined;
+}
+
+/** `blank` is an empty line or a comment. `skipped` is a valid line that needs no pin. */
+export type PinLine = ListedPin | 'blank' | 'skipped';
+
+const copiesMax = 100;
+/** ipfs-cluster's values for "on every peer" and "never expires". */
+const everywhere = -1;
+const never = '0001-01-01T00:00:00Z';
+/** The parts of a sharded pin are covered by the pin of its root. Old releases write numbers. */
+const shardingTypes: readonly unknown[] = ['clusterdag-pin', 'shard-pin', 8, 16];
+const shardedRootTypes: readonly unknown[] = ['meta-pin', 4];
+
+const factor = z.int().min(everywhere).max(copiesMax).nullish();
+const clusterPin = z.object({
+  cid: z.union([z.string(), z.object({ '/': z.string() }).transform((link) => link['/'])]),
+  name: z.string().max(512).nullish(),
+  replication_factor_min: factor,
+  replication_factor_max: factor,
+  /** Only in lists of `pin export`. */
+  on: ruleSchema.optional(),
+  metadata: z
+    .record(z.string().max(63), z.string().max(255))
+    .refine((labels) => Object.keys(labels).length <= 64, 'at most 64 keys fit')
+    .nullish(),
+  expire_at: z.iso.datetime({ offset: true }).nullish(),
+  mode: z.string().nullish(),
+  type: z.union([z.string(), z.int()]).nullish(),
+});
+const kuboPin = z.object({
+  Cid: z.string(),
+  Type: z.string().default('recursive'),
+  Name: z.string().nullish(),
+});
+const pinataPin = z.object({
+  ipfs_pin_hash: z.string(),
+  date_unpinned: z.string().nullish(),
+  metadata: z.object({ name: z.unknown(), keyvalues: z.unknown() }).partial().nullish(),
+});
+
+const refuse = (why: string): AgentError => new AgentError('bad-request', why);
+
+function kuboLine(cid: string, type: string, name: string): PinLine {
+  // A pin of an agent protects a copy. It is no wish of a user, and its name is not the content's.
+  if (type === 'indirect' || isAgentsPin(cid, name)) return 'skipped';
+  cidOrName(cid);
+  if (type === 'direct')
+    throw refuse(`${cid} is a direct pin, but pins here are recursive; pin add pins its whole DAG`);
+  if (type !== 'recursive')
+    throw refuse(
+      `after the CID comes recursive, direct or indirect, not ${JSON.stringify(type.slice(0, 40))}`,
+    );
+  if (name.length > 512) throw refuse('the name is longer than 512 characters');
+  return { cid, name: name || undefined };
+}
+
+function clusterLine(pin: z.infer<typeof clusterPin>, nowMs: number): PinLine {
+  const {
+    replication_factor_min: min,
+    replication_factor_max: max,
+    metadata,
+    expire_at: end,
+  } = pin;
+  if (shardingTypes.includes(pin.type)) return 'skipped';
+  // Older releases write the Unix epoch for "never".
+  const expiresAt = end && Date.parse(end) > 0 ? end : undefined;
+  if (expiresAt !== undefined && Date.parse(expiresAt) <= nowMs) return 'skipped';
+  // The root of a sharded file is listed as direct, because its shards pin the blocks.
+  const mode = (!shardedRootTypes.includes(pin.type) && pin.mode) || 'recursive';
+  if (kuboLine(pin.cid, mode, pin.name ?? '') === 'skipped') return 'skipped';
+  return {
+    cid: pin.cid,
+    name: pin.name || undefined,
+    min: min && min !== everywhere ? min : undefined,
+    max: max === everywhere ? copiesMax : max || undefined,
+    ...(pin.on && { on: pin.on }),
+    labels: metadata && Object.keys(metadata).length > 0 ? metadata : undefined,
+    expiresAt,
+  };
+}
+
+function checked<T>(schema: z.ZodType<T>, value: unknown): T {
+  const parsed = schema.safeParse(value, briefly);
+  if (parsed.success) return parsed.data;
+  throw refuse(firstIssues(parsed.error));
+}
+
+/** Reads one JSON value. Throws `bad-request` with the reason. */
+export function readPinValue(value: unknown, nowMs: number): PinLine {
+  if (typeof value === 'string') return kuboLine(value.trim(), 'recursive', '');
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    throw refuse('it is neither a CID nor an object with one');
+  if ('Keys' in value) throw refuse('this is a whole list; import it as a file of its own');
+  if ('Cid' in value) {
+    const { Cid, Type, Name } = checked(kuboPin, value);
+    return kuboLine(Cid, Type, Name ?? '');
+  }
+  if ('ipfs_pin_hash' in value) {
+    const { ipfs_pin_hash: cid, date_unpinned: end, metadata } = checked(pinataPin, value);
+    return end ? 'skipped' : readPinValue({ ...metadata, cid }, nowMs);
+  }
+  if ('requestid' in value && 'pin' in value) return readPinValue(value.pin, nowMs);
+  if (!('cid' in value) && !('/' in value))
+    throw refuse(`it has no field cid, only ${Object.keys(value).slice(0, 8).join(', ') || '{}'}`);
+  return clusterLine(checked(clusterPin, inClusterTerms(value)), nowMs);
+}
+
+/** Renames the fields that other services, and `pin ls --json`, have for the same things. */
+function inClusterTerms(value: Record<string, unknown>): object {
+  const { given, min, max, expiresAt, labels = value.meta ?? value.keyvalues } = value;
+  const asText = ([key, each]: [string, unknown]) => [
+    key,
+    typeof each === 'string' ? each : JSON.stringify(each),
+  ];
+  return {
+    replication_factor_min: min,
+    replication_factor_max: max,
+    expire_at: expiresAt,
+    metadata: labels ? Object.fromEntries(Object.entries(labels).map(asText)) : null,
+    ...value,
+    cid: given ?? value.cid ?? value['/'],
+  };
+}
+
+const ctlLine =
+  /^(\S+) \| (.*) \| ([A-Z-]+) \| Repl\. Factor: (-1|\d+--\d+) \| Allocations: [^|]*\| (\w+)(.*)/s;
+
+/** A line of `ipfs-cluster-ctl pin ls`. It omits the metadata, and the time zone of an expiry. */
+function readCtlLine([, cid, name, type = '', factors = '', mode, rest = '']: string[]): PinLine {
+  const [min, max = min] = factors.split('--').map(Number);
+  const pin = { cid, name, min, max, type: type.toLowerCase(), mode: mode?.toLowerCase() };
+  if (shardingTypes.includes(pin.type)) return 'skipped';
+  const lost = /Metadata: yes/.test(rest) ? 'metadata' : /Exp: \d/.test(rest) && 'exact expiry';
+  if (lost)
+    throw refuse(`this text lacks the pin's ${lost}; use ipfs-cluster-ctl --enc=json pin ls`);
+  return readPinValue(pin, 0);
+}
+
+/** In `ipfs pin remote ls`, the state of the request takes the place of the type. */
+const remoteStates = ['queued', 'pinning', 'pinned', 'failed'];
+
+/** Reads one line. Throws `bad-request` with the reason. */
+export function readPinLine(line: string, nowMs: number): PinLine {
+  const text = stripVTControlCharacters(line)
+    .trim()
+    .replace(/^(["'])([^"']*)\1[,;]?$/, '$2');
+  if (text === '' || text.startsWith('#')) return 'blank';
+  if (/^[[{]/.test(text)) return readPinValue(jsonOf(text), nowMs);
+  const ctl = ctlLine.exec(text.replaceAll('\u00a0', ' '));
+  if (ctl !== null) return readCtlLine(ctl);
+  if (/^"?\w{40,}"?[,;]/.test(text))
+    throw refuse('this is a row of a table; give it a first line such as cid,name');
+  const [, cid = '', type = 'recursive', name = ''] =
+    /^(\S+)(?:\s+([^#\s]\S*)\s*(.*))?/s.exec(text) ?? [];
+  return kuboLine(cid, remoteStates.includes(type) ? 'recursive' : type, name);
+}
+
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw refuse('it is not valid JSON; each line needs one whole object');
+  }
+}
+
+/** An entry with its line: a pin, why it is bad, or something that the user should know. */
+export type Item = { readonly line: number } & (
+  | { readonly pin: PinLine }
+  | { readonly error: string }
+  | { readonly note: string }
+);
+
+export function itemOf(line: number, read: () => PinLine): Item {
+  try {
+    return { line, pin: read() };
+  } catch (thrown) {
+    if (thrown instanceof AgentError) return { line, error: thrown.message };
+    throw thrown;
+  }
+}
+
+export const pinLineOf = ({ given, cid, name, min, max, on, labels, expiresAt }: Pin): string =>
+  `${JSON.stringify({
+    cid: given ?? cid,
+    name,
+    replication_factor_min: min,
+    replication_factor_max: max,
+    on,
+    metadata: labels,
+    expire_at: expiresAt ?? never,
+    mode: 'recursive',
+    type: 'pin',
+    max_depth: -1,
+  })}\n`;

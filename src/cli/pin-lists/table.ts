@@ -1,0 +1,119 @@
+/** Reads the pins of a CSV table, whose header names a column of CIDs. */
+import { isUtf8 } from 'node:buffer';
+import { pipeline, Readable } from 'node:stream';
+import { CsvError, parse } from 'csv-parse';
+import { AgentError } from '../../base/error.ts';
+import { type Item, itemOf, type PinLine, readPinValue } from './entry.ts';
+
+const delimiters = [',', ';', '\t', '|'];
+/** A spreadsheet may have a title above the header. */
+const titleLinesMax = 20;
+const rowBytesMax = 100_000;
+
+/** The field of ipfs-cluster's JSON that a column fills, by the letters of its title. */
+const columns: Readonly<Record<string, RegExp>> = {
+  cid: /^((root|content|ipfs|ipfspin|pin)?(cid|hash)s?)$/,
+  name: /^(pin|file)?name$/,
+  replication_factor_min: /^(replication(factor)?)?min$/,
+  replication_factor_max: /^(replication(factor)?)?max$/,
+  expire_at: /^expires?(at)?$/,
+  mode: /^mode$/,
+};
+
+function fieldOf(title: string): string | undefined {
+  const letters = title.toLowerCase().replace(/[^a-z0-9]/g, '');
+  return Object.keys(columns).find((field) => columns[field]?.test(letters));
+}
+
+export interface Header {
+  /** From 1. */
+  readonly line: number;
+  readonly delimiter: string;
+}
+
+/** Finds the header in the first lines. A line with a CID ends the search. */
+export function headerIn(start: string): Header | null {
+  for (const [i, text] of start.split(/\r\n|\n|\r/, titleLinesMax).entries()) {
+    if (/\b(Qm\w{44}|ba[a-z2-7]{40,})\b/.test(text)) return null;
+    const delimiter = delimiters.find((each) => text.split(each).map(fieldOf).includes('cid'));
+    if (delimiter !== undefined) return { line: i + 1, delimiter };
+  }
+  return null;
+}
+
+function decoded(cell: string): string {
+  const bytes = Buffer.from(cell, 'latin1');
+  if (isUtf8(bytes)) return bytes.toString().trim();
+  throw new AgentError('bad-request', 'it is not UTF-8; save the file in that encoding');
+}
+
+const badCell = (column: string, cell: string, wanted: string): AgentError =>
+  new AgentError('bad-request', `${column}: got ${JSON.stringify(cell.slice(0, 40))}. ${wanted}`);
+
+function copiesIn(cell: string, column: string): number {
+  if (/^-?\d+(\.0*)?$/.test(cell)) return Number(cell);
+  throw badCell(column, cell, 'It takes a whole number of copies');
+}
+
+/** Databases write a space before the time, and an offset without a colon or minutes. */
+const zonedTime =
+  /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d(?:\.\d+)?) ?(?:(Z|UTC)|([+-]\d\d)(?::?(\d\d))?)$/;
+
+function timeIn(cell: string): string {
+  const [, date, time, utc, hours, minutes = '00'] = zonedTime.exec(cell) ?? [];
+  if (date !== undefined) return `${date}T${time}${utc ? 'Z' : `${hours}:${minutes}`}`;
+  throw badCell('expiresAt', cell, 'It takes a time with its zone, such as 2031-03-04T12:00:00Z');
+}
+
+function readRow(fields: readonly (string | undefined)[], row: readonly string[]): PinLine {
+  const cells = row.map(decoded);
+  if (cells.every((cell) => cell === '')) return 'blank';
+  if (cells.slice(fields.length).some((cell) => cell !== ''))
+    throw new AgentError('bad-request', 'it has more cells than the header; quote its text');
+  const pin: Record<string, string | number> = { cid: '' };
+  for (const [i, field] of fields.entries()) {
+    const cell = cells[i] ?? '';
+    if (field === undefined || cell === '') continue;
+    if (field.startsWith('replication')) pin[field] = copiesIn(cell, field.slice(-3));
+    else pin[field] = field === 'expire_at' ? timeIn(cell) : cell;
+  }
+  return readPinValue(pin, Date.now());
+}
+
+/** `text` is UTF-8 with one character for each byte. */
+export async function* tableItems(
+  text: AsyncIterable<string>,
+  { line: headerLine, delimiter }: Header,
+): AsyncGenerator<Item> {
+  const parser = parse({
+    delimiter,
+    from_line: headerLine,
+    record_delimiter: ['\r\n', '\n', '\r'],
+    max_record_size: rowBytesMax,
+    relax_column_count: true,
+    relax_quotes: true,
+    ltrim: delimiter !== '\t',
+    info: true,
+  });
+  let fields: (string | undefined)[] | null = null;
+  try {
+    for await (const { record, info } of pipeline(Readable.from(text), parser, () => undefined)) {
+      const row = record as string[];
+      const line = info.lines as number;
+      if (fields !== null) {
+        const known = fields;
+        yield itemOf(line, () => readRow(known, row));
+        continue;
+      }
+      fields = row.map(fieldOf);
+      const twice = fields.find((field, i) => field && fields?.indexOf(field) !== i);
+      if (twice) return yield { line, error: `two columns give the ${twice}; remove one` };
+      const unread = row.filter((title) => title.trim() !== '' && fieldOf(title) === undefined);
+      const titles = Buffer.from(unread.join(', '), 'latin1').toString();
+      if (unread.length > 0) yield { line, note: `these columns are not read: ${titles}` };
+    }
+  } catch (thrown) {
+    if (!(thrown instanceof CsvError)) throw thrown;
+    yield { line: Number(thrown.lines), error: `the table cannot be read on: ${thrown.message}` };
+  }
+}

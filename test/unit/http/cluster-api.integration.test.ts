@@ -1,0 +1,169 @@
+/** The two compatible ports, driven by the client libraries that applications use. */
+import { randomBytes } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { Cluster } from '@nftstorage/ipfs-cluster';
+import { create } from 'kubo-rpc-client';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { restDialect, rpcDialect } from '../../../src/http/cluster-api/dialects.ts';
+import { createHttpServer } from '../../../src/http/server.ts';
+import type { Role } from '../../../src/wire/member.ts';
+import { createEnginePlace } from '../content/engine-fixture.ts';
+import { useEngine } from './engine-agent.ts';
+import { createFakeAgent, token } from './fake-agent.ts';
+
+const place = await createEnginePlace();
+const { engine } = await place.open('cluster-api');
+afterAll(() => place.close());
+
+const hello = 'Qmf412jQZiuVUtdgnB36FXFX7xg5V6KEbSJ4dpQuhkLyfD';
+const rawHello = 'bafkreifzjut3te2nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e';
+const headers = { authorization: `Bearer ${token}` };
+const all = <T>(items: AsyncIterable<T>): Promise<T[]> => Readable.from(items).toArray();
+const textOf = async (bytes: AsyncIterable<Uint8Array>) => String(await buffer(bytes));
+
+async function setUp(role: Role = 'master') {
+  const agent = createFakeAgent(role);
+  useEngine(agent, engine);
+  const onBug = (bug: unknown): never => expect.fail(String(bug));
+  const options = { host: '127.0.0.1', port: 0, names: [], version: '9.9.9', onBug };
+  const [rest = '', rpc = ''] = await Promise.all(
+    [restDialect, rpcDialect].map(async (dialectOf) => {
+      const server = createHttpServer(agent, options, dialectOf(agent, options.version));
+      onTestFinished(() => server.close());
+      return `http://127.0.0.1:${(await server.listen()).port}`;
+    }),
+  );
+  const ipfs = create({ url: rpc, headers });
+  const pinned = async () => (await all(ipfs.pin.ls())).map(({ cid }) => `${cid}`);
+  return { agent, rest, rpc, ipfs, pinned, cluster: new Cluster(rest, { headers }) };
+}
+
+async function post(url: string, init: RequestInit = {}) {
+  const answer = await fetch(url, { method: 'POST', headers, ...init });
+  return { status: answer.status, body: await answer.json() };
+}
+
+test('a client of ipfs-cluster adds, changes, reads and removes a pin', async () => {
+  const { cluster } = await setUp();
+  const expireAt = new Date('2100-01-01T00:00:00Z');
+  const policy = { name: 'greeting', metadata: { team: 'a&b' }, replicationFactorMax: 1, expireAt };
+  const added = await cluster.add(new File(['hello world'], 'a.txt'), policy);
+  expect(added).toMatchObject({ name: 'a.txt', cid: rawHello, size: 11 });
+  expect(await cluster.allocation(rawHello)).toMatchObject({ ...policy, replicationFactorMin: 1 });
+  expect(await cluster.statusAll({ filter: ['pin_queued'] })).toMatchObject([{ cid: rawHello }]);
+  expect(await cluster.statusAll({ filter: ['pinned'] }).catch(() => [])).toEqual([]);
+  const changed = await cluster.pin(rawHello, { replicationFactorMax: -1 });
+  expect(changed).toMatchObject({ name: '', metadata: null, replicationFactorMax: -1 });
+  await cluster.unpin(rawHello);
+  await expect(cluster.unpin(rawHello)).rejects.toThrow('404');
+  expect(await cluster.version()).toBe('1.1.6+bellwether.9.9.9');
+});
+
+test('a client of kubo adds, reads, pins by path and updates', async () => {
+  const { ipfs, pinned } = await setUp();
+  const large = randomBytes(600_000);
+  const files = [
+    { path: 'site/a b+ü.txt', content: 'hello world' },
+    { path: 'site/deep/large', content: large },
+    { path: 'site/empty' },
+  ];
+  const added = await all(ipfs.addAll(files));
+  const folders = ['site/deep', 'site/empty', 'site'];
+  expect(added.map(({ path }) => path)).toEqual(['site/a b+ü.txt', 'site/deep/large', ...folders]);
+  const site = `${added.at(-1)?.cid}`;
+  expect(await buffer(ipfs.cat(`${site}/deep/large`))).toEqual(large);
+  expect(await textOf(ipfs.cat(hello, { offset: 6, length: 3 }))).toBe('wor');
+  expect(await all(ipfs.ls(site))).toMatchObject([
+    { name: 'a b+ü.txt', type: 'file', size: 11 },
+    { name: 'deep', type: 'dir' },
+    { name: 'empty', type: 'dir' },
+  ]);
+  expect(`${await ipfs.pin.add(`/ipfs/${site}/a b+ü.txt`)}`).toBe(hello);
+  await ipfs.pin.update(hello, `/ipfs/${site}/deep`);
+  expect((await pinned()).sort()).toEqual([site, `${added[2]?.cid}`].sort());
+  await ipfs.pin.rm(site);
+  await expect(ipfs.pin.rm(site)).rejects.toThrow('not part of the pinset');
+});
+
+test('unpinned content can be read and pinned, and never shortens the life of a pin', async () => {
+  const { ipfs, pinned, agent } = await setUp();
+  const leaf = await ipfs.block.put(Buffer.from('hello world'));
+  const node = await ipfs.dag.put({ leaf, n: 1 });
+  expect(await pinned()).toEqual([]);
+  expect((await ipfs.dag.get(node, { path: '/n' })).value).toBe(1);
+  expect((await agent.pin(rawHello)).expiresAt).not.toBeNull();
+  await ipfs.pin.add(leaf);
+  await ipfs.add('hello world', { pin: false, cidVersion: 1 });
+  expect(await agent.pin(rawHello)).toMatchObject({ name: '', expiresAt: null });
+  const car = await buffer(ipfs.dag.export(node));
+  expect(await all(ipfs.dag.import([car]))).toEqual([{ root: { cid: node, pinErrorMsg: '' } }]);
+  expect((await pinned()).sort()).toEqual([rawHello, `${node}`]);
+  const parent = await ipfs.dag.put({ node }, { pin: true });
+  expect(await pinned()).toContain(`${parent}`);
+});
+
+const form = (): FormData => {
+  const body = new FormData();
+  body.set('file', new File(['{"a":1.0}'], 'a'));
+  return body;
+};
+
+test.each([
+  ['add?chunker=rabin', 'chunker=rabin is not supported'],
+  ['add?nocopy=true', 'nocopy=true is not supported'],
+  ['add?only-hash=true', 'only-hash=true is not supported'],
+  ['add?to-files=/a', 'to-files=/a is not supported'],
+  ['add?raw-leaves=true', 'cid-version=0 with raw-leaves=true'],
+  ['add?pin=maybe', 'pin takes true or false'],
+  ['dag/put', 'the float 1.0'],
+  [`pin/add?arg=${hello}&recursive=false`, 'recursive=false is not supported'],
+  ['files/ls', 'has no POST /api/v0/files/ls; it takes a POST of add, block/get'],
+])("%s is refused by name in kubo's format", async (path, why) => {
+  const { rpc, agent } = await setUp();
+  const { body } = await post(`${rpc}/api/v0/${path}`, { body: form() });
+  expect(body).toEqual({ Message: expect.stringContaining(why), Code: 0, Type: 'error' });
+  expect((await agent.pins(null, 1)).pins).toEqual([]);
+});
+
+test.each([
+  ['add?shard=true', 'shard=true'],
+  ['add?layout=trickle', 'layout=trickle'],
+  ['add?replication-min=3&replication-max=2', 'at most max'],
+  ['add?expire-at=2001-01-01T00:00:00Z', 'a time to come'],
+  [`add?meta-a=${'x'.repeat(256)}`, 'labels.a'],
+  [`pins/${hello}?mode=direct`, 'mode=direct'],
+])("%s is refused by name in ipfs-cluster's format", async (path, why) => {
+  const { rest } = await setUp();
+  const { body } = await post(`${rest}/${path}`, { body: form() });
+  expect(body).toEqual({ code: 400, message: expect.stringContaining(why) });
+});
+
+test.each([0, 10, 100_000])('an upload that ends after %i bytes pins nothing', async (length) => {
+  const { rpc, agent } = await setUp();
+  const body = `--b\r\nContent-Disposition: form-data; name="f"; filename="a"\r\n\r\n${'x'.repeat(length)}`;
+  const own = { ...headers, 'content-type': 'multipart/form-data; boundary=b' };
+  const answer = await post(`${rpc}/api/v0/add`, { body, headers: own });
+  expect(answer.body).toMatchObject({ Message: expect.stringContaining('cut off') });
+  expect((await agent.pins(null, 1)).pins).toEqual([]);
+});
+
+test("both ports have the HTTP port's access rules", async () => {
+  const { agent, rest, rpc } = await setUp();
+  const basic = { authorization: `Basic ${btoa(`anybody:${token}`)}` };
+  const leecher = await setUp('leecher');
+  for (const url of [`${rest}/pins/${hello}`, `${rpc}/api/v0/pin/add?arg=${hello}`]) {
+    const statusWith = async (own: Record<string, string>, at = url) =>
+      (await post(at, { headers: own })).status;
+    expect(await statusWith({})).toBe(401);
+    expect(await statusWith({ ...headers, origin: 'https://other.example' })).toBe(403);
+    expect(
+      await statusWith(headers, url.replace(rest, leecher.rest).replace(rpc, leecher.rpc)),
+    ).toBe(403);
+    expect(await statusWith(basic)).toBe(200);
+  }
+  await post(`${rpc}/api/v0/add?api-auth=bearer:${token}`, { body: form() });
+  await expect
+    .poll(async () => (await agent.access.audit.list(0, 10)).at(-1))
+    .toMatchObject({ path: '/api/v0/add?api-auth=***', subjects: [expect.stringMatching(/^baf/)] });
+});
