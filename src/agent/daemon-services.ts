@@ -21,6 +21,7 @@ import { askPeerId } from '../mesh/ask-peer-id.ts';
 import type { Config } from '../node/config/config.ts';
 import type { DataFolder } from '../node/datadir/data-folder.ts';
 import { sendingKeyText } from '../node/trust/network-key-ring.ts';
+import { createHandOver } from '../replication/adoption/hand-over.ts';
 import { createFederation, type FederationNode } from '../replication/federation/federation.ts';
 import {
   createFollowerCopies,
@@ -29,6 +30,7 @@ import {
 } from '../replication/federation/follower-copies.ts';
 import { createKuboPeering } from '../replication/federation/kubo-peering.ts';
 import { createMirror, type MirrorState } from '../replication/federation/mirror.ts';
+import { createPeerPinsets } from '../replication/federation/peer-pinsets.ts';
 import { createPinGuard } from '../replication/federation/pin-guard.ts';
 import type { EmitEvent } from '../wire/event.ts';
 
@@ -63,6 +65,8 @@ export interface DaemonServices extends Daemons {
   joined(): void;
   page(): FederationPage | null;
   followerCopies(pin: { cid: CidText; bytes: number | null }): Promise<FollowerCopy[]>;
+  /** The peer id of the kubo in which a member stores its copies, or null. */
+  kuboIdOf(member: string): Promise<string | null>;
   /** The cluster that this node's follower follows, and the URL of its configuration. */
   follows(): { readonly clusterName: string; readonly url: string };
   /** The configuration for followers. Throws `unavailable` before there is a federation. */
@@ -127,12 +131,22 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     kuboIsStore,
     daemons: () => daemons,
   });
+  const peerPinsets = createPeerPinsets({
+    node,
+    daemons: () => daemons,
+    record: federation.record,
+  });
+  const { engine } = config.content;
+  const handOver = createHandOver({ ...common, engine, daemons: () => daemons });
+  const { goneElsewhere } = peerPinsets;
   const mirror = createMirror({
     ...common,
+    shared:
+      engine === 'ipfs-cluster' ? { copiesDefault: config.replication, goneElsewhere } : undefined,
     nowMs,
     wallMs: () => clock.wallMs(),
     daemons: () => daemons,
-    record: federation.record,
+    record: () => (handOver.isRetired() ? null : federation.record()),
     hold: federation.pinsets.hold,
     announceChange: guard.announceChange,
     car: deps.car,
@@ -161,17 +175,26 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
       peering.start();
       mirror.start();
       followers.start();
+      peerPinsets.serve();
+      handOver.start();
     },
     followerCopies: followers.of,
+    kuboIdOf: peering.kuboIdOf,
     stop: async (how) => {
-      await Promise.all([mirror.stop(), guard.stop(), peering.stop(), followers.stop()]);
+      await Promise.all([
+        mirror.stop(),
+        guard.stop(),
+        peering.stop(),
+        followers.stop(),
+        handOver.stop(),
+      ]);
       await federation.stop();
       await daemons.stop(how);
       templatePort?.close();
     },
     page: () => {
       const record = federation.record();
-      if (record === null || record.peers.length === 0) return null;
+      if (record === null || record.peers.length === 0 || handOver.isRetired()) return null;
       const peers = federation.view()?.peers ?? [];
       return {
         peers: peers.map((peer) => ({

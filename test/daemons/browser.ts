@@ -5,10 +5,13 @@ import axe from 'axe-core';
 import { chromium, type Page } from 'playwright-core';
 import { expect } from 'vitest';
 
-export async function openBrowser() {
+export function chromiumPath(): string {
   execFileSync(join(import.meta.dirname, '../../scripts/install-peers'), ['chromium']);
-  const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
-  const browser = await chromium.launch({ executablePath });
+  return execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
+}
+
+export async function openBrowser() {
+  const browser = await chromium.launch({ executablePath: chromiumPath() });
   const page = await browser.newPage({ viewport: { width: 1360, height: 900 } });
   page.setDefaultTimeout(30_000);
   const errors: string[] = [];

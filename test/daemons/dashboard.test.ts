@@ -38,10 +38,14 @@ beforeAll(async () => {
     binary: daemonBinary('ipfs'),
     ports: { rpc, gateway, swarm },
   };
+  const timing = { holdMs: 1000, takeoverCooldownMs: 1000 };
   cluster = await createCluster({
     names: ['master-1', 'master-2', 'worker-1', 'worker-2', 'leecher-1'],
-    timing: { holdMs: 1000, takeoverCooldownMs: 1000 },
-    configOf: (name) => (name === here ? { daemons: { ipfs, coolDownMs: 1000 } } : {}),
+    timing,
+    configOf: (name) =>
+      name === here
+        ? { daemons: { ipfs, coolDownMs: 1000 }, timing: { ...timing, voterGraceMs: 600_000 } }
+        : {},
   });
   cluster.startAll();
   browser = await openBrowser();
@@ -167,16 +171,30 @@ test('Nodes explains the election, answers what-if, and drains', async () => {
 
 test('Settings refuses a wrong value with the reason, and changes a cluster-wide one', async () => {
   await open('Settings');
-  const change = async (value: string) => {
-    await press('Change alerts.rules.member-failed.forMs');
+  await page.getByText('alerts.rules.member-failed', { exact: true }).click();
+  await press('Change alerts.rules.member-failed.forMs');
+  const enter = async (value: string) => {
     await page.getByRole('dialog').getByLabel('Value').fill(value);
     await confirm('Save');
   };
-  await change('soon');
-  await sees(/Refused: .*member-failed/);
+  await enter('soon');
+  await page
+    .getByRole('dialog')
+    .getByText(/Refused: .*member-failed/)
+    .waitFor();
   expectFailed(/status of 400/);
-  await change('1s');
+  await enter('1s');
   await page.getByRole('button', { name: 'Reset alerts.rules.member-failed.forMs' }).waitFor();
+
+  // The node's own file overrides this one.
+  await page.getByLabel('Filter', { exact: true }).fill('voterGrace');
+  await press('Change timing.voterGraceMs');
+  await enter('2h');
+  await sees('is set for the cluster, but this node keeps the value from its file');
+  await sees("overrides the cluster's 7200000");
+  await press('Reset timing.voterGraceMs');
+  await confirm('Reset');
+  await page.getByText("overrides the cluster's").waitFor({ state: 'detached' });
   await page.getByLabel('Filter', { exact: true }).fill('timing');
   await checkLooks(page, 'settings');
 });
@@ -227,11 +245,19 @@ test('Overview follows a failover, and Alerts and Events tell of it', async () =
   await checkLooks(page, 'events');
 });
 
-test('a lost connection shows the age of the data, and the page recovers', async () => {
+test('a lost connection shows the age of the data, offers a running node, and recovers', async () => {
   await open('Content');
   await open('Events');
   await cluster.signal(here, 'SIGTERM');
   await sees(/What you see is \d+ s old/);
+  const offered = page.getByRole('alert').getByRole('link');
+  await offered.first().waitFor();
+  const running = cluster.nodes
+    .filter((node) => node.running())
+    .map(({ url }) => `${url}/#/events`);
+  for (const link of await offered.all())
+    expect(running).toContain(await link.getAttribute('href'));
+  await checkLooks(page, 'lost');
   cluster.start(here);
   await page.getByText('No current data').waitFor({ state: 'detached' });
   await sees('Agent is stopping');
@@ -250,8 +276,7 @@ test('a port beyond loopback serves the page without the token, and the page ask
   await page.getByLabel('Token', { exact: true }).fill(token);
   await press('Continue');
   await follow('dropped');
-  await press('Remove');
-  await confirm('Remove');
-  await sees(/Refused: this node is a leecher/);
-  expectFailed(/status of 40[13]/);
+  await sees('Changes are disabled: leecher-1 is a leecher');
+  expect(await page.getByRole('button', { name: 'Remove' }).isDisabled()).toBe(true);
+  expectFailed(/status of 401/);
 });

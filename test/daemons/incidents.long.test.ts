@@ -43,7 +43,7 @@ async function mcpStatus(): Promise<string> {
 /** The times in a sentence move on while the commands run. */
 const timeless = (text: string): string => text.replace(/less than a minute|\d+ min\b/g, 'TIME');
 
-async function expectEverywhere(text: string, node: string, title: string): Promise<void> {
+async function expectEverywhere(text: string, node: string): Promise<void> {
   for (const command of ['status', 'top', 'doctor']) {
     const [first = ''] = (await cli(command)).out.split('\n\n');
     expect(timeless(first), command).toContain(timeless(text));
@@ -53,8 +53,31 @@ async function expectEverywhere(text: string, node: string, title: string): Prom
     await visit(place);
     const shown = async () => timeless((await browser.page.getByRole('alert').textContent()) ?? '');
     await expect.poll(shown, { timeout: 30_000 }).toContain(timeless(text).replaceAll('`', ''));
-    await browser.page.getByText('Loading…').first().waitFor({ state: 'detached' });
-    await checkLooks(browser.page, `${title}-${place.split('?')[0]}`);
+  }
+}
+
+/** Checks every page in this state of the cluster. */
+async function checkAllPages(title: string): Promise<void> {
+  const [{ cid }] = JSON.parse((await cli('pin', 'ls', '--json')).out);
+  const plain = 'overview nodes files content daemons alerts events cluster settings'.split(' ');
+  const places = {
+    ...Object.fromEntries(plain.map((name) => [name, name])),
+    node: 'nodes?name=worker-1',
+    pin: `content?cid=${cid}`,
+    file: `files?cid=${cid}`,
+    search: 'search?q=report',
+    'daemons-there': 'daemons?node=worker-1',
+  };
+  for (const [name, place] of Object.entries(places)) {
+    await visit(place);
+    await browser.page
+      .getByRole('heading', { level: 1, name: place.split('?')[0] ?? '' })
+      .waitFor();
+    await browser.page
+      .getByText(/Loading…|checking…/)
+      .first()
+      .waitFor({ state: 'detached' });
+    await checkLooks(browser.page, `${title}-${name}`);
   }
 }
 
@@ -86,32 +109,41 @@ afterAll(async () => {
   await cluster.stop();
 });
 
+test('a healthy cluster has no incident', async () => {
+  const file = join(cluster.dir, 'report.txt');
+  writeFileSync(file, 'a report');
+  await cli('add', file, '--min', '4', '--max', '4', '--wait');
+  await expect.poll(async () => (await status())?.incidents, { timeout: 60_000 }).toEqual([]);
+  await visit('overview');
+  await browser.page.evaluate(`sessionStorage['bellwether-token'] = '${cluster.token(here)}'`);
+  await checkAllPages('healthy');
+});
+
 test('a crash loop on another machine', async () => {
   mkdirSync(join(cluster.dir, 'repo'), { recursive: true });
   writeFileSync(join(cluster.dir, 'repo/fault'), 'exit-3');
   await cliOn('worker-1', 'daemon', 'restart', 'ipfs', '--force', '--timeout', '1s');
   const text = await incident(/^kubo on worker-1 keeps crashing\. It has been down/);
-  await expectEverywhere(text, 'worker-1', 'crash-loop');
+  await expectEverywhere(text, 'worker-1');
   await visit('daemons');
   await browser.page.getByText('kubo on worker-1 keeps crashing').waitFor();
-  await checkLooks(browser.page, 'crash-loop-daemons');
+  await checkAllPages('crash-loop');
   expect(await runProposed(text)).toMatchObject({ exit: 0, out: expect.stringMatching(/\w/) });
   await cliOn('worker-1', 'daemon', 'stop', 'ipfs');
 });
 
 test('a dead node, whose copies are repaired when the grace time has passed', async () => {
-  writeFileSync(join(cluster.dir, 'report.txt'), 'a report');
-  const file = join(cluster.dir, 'report.txt');
-  await cli('add', file, '--min', '4', '--max', '4', '--wait');
   const [pin] = JSON.parse((await cli('pin', 'ls', '--json')).out);
   const holders: string[] = pin.copies.map(({ node }: { node: string }) => node);
   const dead = holders.find((name) => ['worker-2', 'worker-3'].includes(name)) ?? '';
   await cluster.signal(dead, 'SIGKILL');
   const text = await incident(/1 pin has 3 of 4 copies; repair starts within 10 min\./);
-  await expectEverywhere(text, dead, 'dead');
+  await expectEverywhere(text, dead);
+  await browser.page.getByText('Loading…').first().waitFor({ state: 'detached' });
   const shown = await browser.page.getByRole('main').textContent();
   expect(shown).toContain(`${dead} does not lead: it is down`);
   expect(shown).not.toMatch(/Nothing lowers|Make leader|Free disk/);
+  await checkAllPages('dead');
   expect((await cli('health', dead)).out).toMatch(/failed; it last reported .* not known\n$/);
   expect((await cli('why-not', dead)).out).toContain('it is down');
   expect((await cli('events', '-n', '200')).out).toContain(`${dead} has joined as a worker`);
@@ -133,7 +165,18 @@ test('no quorum', async () => {
   for (const node of cluster.nodes)
     if (node.name !== here && node.running()) await cluster.signal(node.name, 'SIGKILL');
   const text = await incident(/^There is no quorum: master-1 counts 1 of/);
-  await expectEverywhere(text, 'master-2', 'no-quorum');
+  await expectEverywhere(text, 'master-2');
+  await checkAllPages('no-quorum');
+  for (const place of ['settings?filter=replication.', 'alerts', 'cluster', 'files']) {
+    await visit(place);
+    await browser.page
+      .getByText(/(disabled|added): there is no quorum/)
+      .first()
+      .waitFor();
+    const changes = browser.page.getByRole('button', { name: /^(Change|Silence|Pause|Pin a CID)/ });
+    await changes.first().waitFor();
+    for (const button of await changes.all()) expect(await button.isDisabled(), place).toBe(true);
+  }
   const doctor = await cli('doctor');
   expect([doctor.exit, doctor.out]).toEqual([5, expect.not.stringContaining('does not reach')]);
   expect((await cli('leader')).err).toContain('There is no quorum');

@@ -15,7 +15,14 @@ export interface Question {
   readonly harmful?: boolean;
 }
 
+interface Refused {
+  readonly reason: string;
+  /** What the user had entered. */
+  readonly fields: Fields;
+}
+
 interface Asked extends Question {
+  readonly refused: Refused | null;
   answer(fields: Fields | null): void;
 }
 
@@ -28,8 +35,8 @@ const toastMs = 6000;
 let show: { question(asked: Asked | null): void; toast(toast: Toast | null): void } | null = null;
 
 /** Resolves with the form's fields, or with null if the user cancels. */
-const ask = (question: Question): Promise<Fields | null> =>
-  new Promise((answer) => show?.question({ ...question, answer }));
+const ask = (question: Question, refused: Refused | null = null): Promise<Fields | null> =>
+  new Promise((answer) => show?.question({ ...question, refused, answer }));
 
 export const tell = (text: string, failed = false): void => show?.toast({ text, failed });
 
@@ -61,18 +68,24 @@ async function hasToken(refusal: string | null): Promise<boolean> {
   return fields !== null;
 }
 
-/** `change` resolves with the text that reports its success. */
+/** `change` resolves with the text that reports its success. Wrong input is asked for again. */
 export async function act(
   question: Question | null,
   change: (fields: Fields) => Promise<string>,
 ): Promise<void> {
-  const fields = question === null ? {} : await ask(question);
+  let fields = question === null ? {} : await ask(question);
   for (let refusal: string | null = null; fields !== null && (await hasToken(refusal)); )
     try {
       tell(await change(fields));
       break;
     } catch (thrown) {
       const { message } = thrown as Error;
+      const isWrongInput = !(thrown instanceof ApiError) || thrown.status === 400;
+      if (question !== null && isWrongInput && Object.keys(fields).length > 0) {
+        fields = await ask(question, { reason: message, fields });
+        refusal = null;
+        continue;
+      }
       if (!(thrown instanceof ApiError) || (thrown.status !== 401 && thrown.code !== 'scope')) {
         const isUnknown =
           thrown instanceof ApiError && (thrown.status === 0 || thrown.code === 'outcome-unknown');
@@ -88,7 +101,11 @@ export async function act(
 
 function Dialog({ asked, close }: { asked: Asked; close(): void }): VNode {
   const dialog = useRef<HTMLDialogElement>(null);
-  useEffect(() => dialog.current?.showModal(), []);
+  useEffect(() => {
+    for (const field of dialog.current?.querySelectorAll<HTMLInputElement>('[name]') ?? [])
+      field.value = asked.refused?.fields[field.name] ?? field.value;
+    dialog.current?.showModal();
+  }, []);
   const end = (fields: Fields | null): void => {
     dialog.current?.close();
     close();
@@ -98,6 +115,7 @@ function Dialog({ asked, close }: { asked: Asked; close(): void }): VNode {
     <dialog ref={dialog} aria-labelledby="question" onCancel={() => end(null)}>
       <form onSubmit={onSubmit(end)}>
         <h2 id="question">{asked.title}</h2>
+        {asked.refused && <p class="notice bad">Refused: {asked.refused.reason}</p>}
         {asked.body}
         <div class="buttons">
           <button type="button" onClick={() => end(null)}>

@@ -18,6 +18,7 @@ import { Search } from './pages/search.tsx';
 import { Settings } from './pages/settings.tsx';
 import { Incidents } from './parts/incidents.tsx';
 import { Age, Badge, Empty } from './parts/layout.tsx';
+import { Alternatives } from './parts/other-dashboards.tsx';
 import { linkTo, onSubmit, type Params, useRoute } from './route.ts';
 
 const pages: ReadonlyMap<string, FunctionComponent<PageProps>> = new Map(
@@ -72,6 +73,7 @@ function Notices({ live, route }: { live: Live<StatusPage>; route: Place }): VNo
           </span>
         </p>
       )}
+      {isLost && data && <Alternatives status={data} />}
       {!isLost && data && <Incidents of={incidentsFor(data, route)} />}
     </div>
   );
@@ -113,7 +115,7 @@ function App(): VNode {
   const Page = pages.get(title) ?? Overview;
   const alarms = firing(alerts.data).length;
   const heading = useRef<HTMLHeadingElement>(null);
-  const place = `${page} ${page === 'nodes' ? params.name : params.cid} ${params.path}`;
+  const place = `${page} ${page === 'content' ? '' : params.name} ${params.cid} ${params.path}`;
   useEffect(() => {
     document.title = [alarms > 0 ? `(${alarms}) ${title}` : title, status?.node.name, 'Bellwether']
       .filter(Boolean)

@@ -1,9 +1,10 @@
 /**
  * The `daemon` commands: state, start, stop, restart, logs and auto-healing of the daemons on the
- * agent's machine. A failed start exits with code 1 and the reason.
+ * agent's machine, or with `--node` on another. A failed start exits with code 1 and the reason.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
+import { stripVTControlCharacters } from 'node:util';
 import type { Command } from 'commander';
 import type { Daemon, DaemonLogs } from '../../client/index.ts';
 import { daemonTypes, waitingOf } from '../../daemons/api.ts';
@@ -11,16 +12,25 @@ import { daemonTitle } from '../../wire/daemon-text.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { waitMs, wholeNumber } from '../option-values.ts';
-import { tableOf } from '../table.ts';
+import { clean, tableOf } from '../table.ts';
 import { fieldsText } from '../terminal.ts';
 
 const followEveryMs = 500;
 const typeHelp = 'ipfs (or kubo), ipfs_cluster_service, ipfs_cluster_follow or lotus';
 
 /** Takes a daemon's type or its title, such as kubo. The agent refuses any other name. */
-const typeOf = ([name = '']: Context['args']) =>
+const typeOf = (name = '') =>
   (daemonTypes.find((type) => daemonTitle(type).toLowerCase() === name.toLowerCase()) ??
     name) as Daemon['type'];
+
+const nodeOf = ({ options }: Context): string | undefined => options.node as string | undefined;
+
+/** The daemon and the member that the command names. */
+const targetOf = (context: Context) => ({ type: typeOf(context.args[0]), node: nodeOf(context) });
+
+/** A daemon's output may come from another machine, which must not control this terminal. */
+const printable = (text: string): string =>
+  stripVTControlCharacters(text).replace(/[^\t\n]+/g, clean);
 
 const portsOf = ({ ports }: Daemon): string =>
   Object.entries(ports)
@@ -72,20 +82,20 @@ function daemonText(view: Daemon): string {
     ...view.unenforced.map((text): [string, string] => ['limit', text]),
     ...(finding?.problems ?? []).map(({ text }): [string, string] => ['problem', text]),
   ];
-  return fieldsText(
-    lines.filter((line): line is [string, string] => line[1] !== null),
-    8,
-  );
+  const known = lines.filter((line): line is [string, string] => line[1] !== null);
+  return printable(fieldsText(known, 8));
 }
 
-async function followOutput({ client, io, args, json }: Context, from: DaemonLogs): Promise<void> {
+async function followOutput(context: Context, from: DaemonLogs): Promise<void> {
+  const { client, io, json } = context;
   const show = ({ lines }: DaemonLogs): void => {
-    for (const line of lines) io.out(json ? `${JSON.stringify({ line })}\n` : `${line}\n`);
+    for (const line of lines)
+      io.out(json ? `${JSON.stringify({ line })}\n` : `${printable(line)}\n`);
   };
   show(from);
   for (let { cursor } = from; ; ) {
     await wait(followEveryMs);
-    const next = await client.getDaemonLogs({ type: typeOf(args), after: cursor, lines: 1000 });
+    const next = await client.getDaemonLogs({ ...targetOf(context), after: cursor, lines: 1000 });
     show(next);
     cursor = next.cursor;
   }
@@ -101,17 +111,19 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
     .option('--timeout <duration>', 'how long to wait for the new state (default: 60s)', waitMs);
   if (what !== 'stop') command.option('--force', 'skip the cool-down');
   command.action(
-    act(async ({ client, print, args, options }) => {
+    act(async (context) => {
+      const { client, print, options } = context;
       const body = {
         force: options.force === true,
         timeoutMs: Number(options.timeout ?? 60_000),
       };
-      const view = await client[`${what}Daemon`]({ type: typeOf(args), body });
+      const view = await client[`${what}Daemon`]({ ...targetOf(context), body });
       if (view.state !== targetState[what]) {
         const { lastFailure } = view;
         const failure = lastFailure && `${lastFailure.cause}, ${lastFailure.detail}`;
         const why = waitingOf(view) ?? failure;
-        throw new ExitError('failure', `${view.title} is ${view.state}${why ? `: ${why}` : ''}`);
+        const text = `${view.title} is ${view.state}${why ? `: ${why}` : ''}`;
+        throw new ExitError('failure', printable(text));
       }
       print(view, () => daemonText(view));
     }),
@@ -119,14 +131,16 @@ function addAct(daemon: Command, act: Act, what: keyof typeof targetState, text:
 }
 
 export function addDaemonCommands(program: Command, act: Act): void {
-  const daemon = program.command('daemon').description("manage the daemons on the agent's machine");
+  const daemon = program
+    .command('daemon')
+    .description("manage the daemons on any member's machine");
   daemon
     .command('ls')
     .description('list daemons and their state')
     .action(
-      act(async ({ client, print }) => {
-        const { daemons } = await client.listDaemons();
-        print(daemons, () => daemonTable(daemons));
+      act(async (context) => {
+        const { daemons } = await context.client.listDaemons({ node: nodeOf(context) });
+        context.print(daemons, () => daemonTable(daemons));
       }),
     );
   daemon
@@ -134,9 +148,9 @@ export function addDaemonCommands(program: Command, act: Act): void {
     .description('probe one daemon and show its details')
     .argument('<daemon>', typeHelp)
     .action(
-      act(async ({ client, print, args }) => {
-        const view = await client.getDaemon({ type: typeOf(args), timeoutMs: 5000 });
-        print(view, () => daemonText(view));
+      act(async (context) => {
+        const view = await context.client.getDaemon({ ...targetOf(context), timeoutMs: 5000 });
+        context.print(view, () => daemonText(view));
       }),
     );
   addAct(daemon, act, 'start', 'start a daemon and wait until it is ready');
@@ -150,11 +164,11 @@ export function addDaemonCommands(program: Command, act: Act): void {
     .option('-f, --follow', 'keep printing new output')
     .action(
       act(async (context) => {
-        const { client, print, args, options } = context;
+        const { client, print, options } = context;
         const lines = options.lines as number;
-        const found = await client.getDaemonLogs({ type: typeOf(args), lines });
+        const found = await client.getDaemonLogs({ ...targetOf(context), lines });
         if (options.follow === true) await followOutput(context, found);
-        else print(found, () => found.lines.map((line) => `${line}\n`).join(''));
+        else print(found, () => found.lines.map((line) => `${printable(line)}\n`).join(''));
       }),
     );
   daemon
@@ -163,13 +177,16 @@ export function addDaemonCommands(program: Command, act: Act): void {
     .argument('<daemon>', typeHelp)
     .argument('<on|off>', 'on: restart the daemon when it fails')
     .action(
-      act(async ({ client, print, args }) => {
+      act(async (context) => {
+        const { client, print, args } = context;
         const [, word] = args;
         if (word !== 'on' && word !== 'off')
           throw new ExitError('usage', `heal: got '${word}'. It takes on or off`);
         const body = { auto_heal: word === 'on' };
-        const view = await client.updateDaemon({ type: typeOf(args), body });
-        print(view, () => `${view.title}: healing is ${view.autoHeal ? 'on' : 'off'}\n`);
+        const view = await client.updateDaemon({ ...targetOf(context), body });
+        print(view, () => `${clean(view.title)}: healing is ${view.autoHeal ? 'on' : 'off'}\n`);
       }),
     );
+  for (const command of daemon.commands)
+    command.option('--node <name>', "the member whose daemon is meant (default: the agent's own)");
 }

@@ -1,48 +1,12 @@
-/** This node's daemons. */
+/** A node's daemons. */
 import { z } from 'zod';
-import { daemonTypes } from '../../daemons/api.ts';
-import { daemonStates } from '../../daemons/supervise/api.ts';
-import { flag, int, number, scalar, text, texts, time } from './parts.ts';
+import { scalar, text, texts } from './parts.ts';
 
-export const Daemon = z.object({
-  type: z.enum(daemonTypes),
-  title: text,
-  mode: z.enum(['managed', 'external', 'off']),
-  desired: z.enum(['started', 'stopped']),
-  state: z.enum(daemonStates),
-  autoHeal: flag,
-  pid: int.nullable(),
-  adopted: flag,
-  ports: z.record(text, int),
-  url: text.nullable(),
-  folder: text.nullable(),
-  binary: text.nullable(),
-  restarts: int,
-  failures: int,
-  cooldownMsRemaining: number,
-  held: text.nullable(),
-  steady: flag,
-  lastFailure: z.object({ cause: text, detail: text, at: time }).nullable(),
-  lastHealAt: time.nullable(),
-  alertSince: time.nullable(),
-  finding: z
-    .object({
-      ready: flag,
-      version: text.nullable(),
-      detail: text,
-      progress: text.nullable(),
-      facts: z.record(text, scalar.nullable()),
-      problems: z.array(z.object({ code: text, text })),
-    })
-    .nullable(),
-  findingAt: time.nullable(),
-  lastCheckAt: time.nullable(),
-  checkError: text.nullable(),
-  unenforced: texts,
-  notes: texts,
-});
-export const DaemonList = z.object({ daemons: z.array(Daemon) });
-export const DaemonLogs = z.object({ lines: texts, cursor: text });
+export {
+  daemonListSchema as DaemonList,
+  daemonLogsSchema as DaemonLogs,
+  daemonViewSchema as Daemon,
+} from '../../daemons/answer-schemas.ts';
 
 export const FollowerConfig = z.object({
   cluster: z.object({

@@ -1,17 +1,25 @@
 /**
- * Routes for this node's daemons: state, logs, start, stop and restart. Reads return the last
- * probe's result and never wait for a daemon, unless `timeoutMs` asks for a new probe.
+ * Routes for the daemons of this node, or with `node` of another: state, logs, start, stop and
+ * restart. Reads return the last probe's result, unless `timeoutMs` asks for a new probe.
  */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
-import { AgentError } from '../../base/error.ts';
 import { daemonTypes } from '../../daemons/api.ts';
+import { carryOut, type DaemonAnswers } from '../../daemons/requests.ts';
+import { type DaemonRequest, daemonActions, logCursor } from '../../wire/daemon-message.ts';
+import { callerOf } from '../access.ts';
 import { limit, orDuration, wholeNumber } from '../fields.ts';
 import { type Route, route } from '../route.ts';
 
 /** As in /api/: `ipfs_cluster` is the service. */
 const typeNames = [...daemonTypes, 'ipfs_cluster'] as const;
 const params = z.object({ type: z.enum(typeNames) });
+const typeOf = ({ type }: z.infer<typeof params>): string =>
+  type === 'ipfs_cluster' ? 'ipfs_cluster_service' : type;
+
+const onNode = z.strictObject({
+  node: z.string().min(1).max(63).optional().describe('The member to ask; by default this one'),
+});
 
 const actTimeoutMs = z.int().min(1).max(120_000);
 const actBody = z
@@ -19,8 +27,10 @@ const actBody = z
   .nullish();
 
 const refusals = {
-  404: { description: 'No such kind of daemon' },
+  403: { description: "This node's role does not allow that on another `node`" },
+  404: { description: 'No such kind of daemon, or no such `node`' },
   409: { description: '`daemon-external`, `daemon-off` or `cooling-down`; nothing was done' },
+  501: { description: '`node` runs a release before 0.3' },
 };
 
 const acts = {
@@ -30,10 +40,13 @@ const acts = {
 } as const;
 
 export function createDaemonRoutes(agent: Agent): Route[] {
-  const one = (type: (typeof typeNames)[number]) =>
-    agent.daemons.one(type === 'ipfs_cluster' ? 'ipfs_cluster_service' : type);
+  function ask<Request extends DaemonRequest>(node: string | undefined, request: Request) {
+    const answer =
+      node === undefined ? carryOut(agent.daemons, request) : agent.askDaemons(node, request);
+    return answer as Promise<DaemonAnswers[Request['type']]>;
+  }
 
-  const actRoutes = (['start', 'stop', 'restart'] as const).map((what) =>
+  const actRoutes = daemonActions.map((what) =>
     route({
       operationId: `${what}Daemon`,
       method: 'POST',
@@ -41,6 +54,7 @@ export function createDaemonRoutes(agent: Agent): Route[] {
       summary: acts[what],
       access: 'local-write',
       params,
+      query: onNode,
       body: actBody,
       answers: {
         200: {
@@ -49,8 +63,12 @@ export function createDaemonRoutes(agent: Agent): Route[] {
         },
         ...refusals,
       },
-      handle: ({ params: { type }, body }) =>
-        one(type).ask(what, {
+      handle: ({ params, query, body }, { request }) =>
+        ask(query.node, {
+          type: 'act',
+          daemon: typeOf(params),
+          action: what,
+          caller: callerOf(request),
           force: body?.force ?? false,
           timeoutMs: body?.timeoutMs ?? 60_000,
         }),
@@ -62,12 +80,13 @@ export function createDaemonRoutes(agent: Agent): Route[] {
       operationId: 'listDaemons',
       method: 'GET',
       url: '/v1/daemons',
-      summary: 'The daemons of this node, as of their last probe',
+      summary: 'The daemons of a node, as of their last probe',
       access: 'read',
+      query: onNode,
       answers: {
         200: { description: 'Daemons', schema: 'DaemonList' },
       },
-      handle: () => ({ daemons: agent.daemons.views() }),
+      handle: ({ query }) => ask(query.node, { type: 'list' }),
     }),
     route({
       operationId: 'getDaemon',
@@ -76,10 +95,10 @@ export function createDaemonRoutes(agent: Agent): Route[] {
       summary: 'One daemon; with `timeoutMs` after a new probe with that timeout',
       access: 'read',
       params,
-      query: z.strictObject({ timeoutMs: orDuration(wholeNumber(1, 60_000)).optional() }),
+      query: onNode.extend({ timeoutMs: orDuration(wholeNumber(1, 60_000)).optional() }),
       answers: { 200: { description: 'The daemon', schema: 'Daemon' }, ...refusals },
-      handle: ({ params: { type }, query }) =>
-        query.timeoutMs === undefined ? one(type).view() : one(type).check(query.timeoutMs),
+      handle: ({ params, query: { node, timeoutMs = null } }) =>
+        ask(node, { type: 'status', daemon: typeOf(params), timeoutMs }),
     }),
     route({
       operationId: 'updateDaemon',
@@ -88,9 +107,16 @@ export function createDaemonRoutes(agent: Agent): Route[] {
       summary: 'Switches healing on or off; kept over restarts',
       access: 'local-write',
       params,
+      query: onNode,
       body: z.strictObject({ auto_heal: z.boolean() }),
       answers: { 200: { description: 'The daemon', schema: 'Daemon' }, ...refusals },
-      handle: ({ params: { type }, body }) => one(type).setAutoHeal(body.auto_heal),
+      handle: ({ params, query, body }, { request }) =>
+        ask(query.node, {
+          type: 'heal',
+          daemon: typeOf(params),
+          on: body.auto_heal,
+          caller: callerOf(request),
+        }),
     }),
     route({
       operationId: 'getDaemonLogs',
@@ -99,13 +125,7 @@ export function createDaemonRoutes(agent: Agent): Route[] {
       summary: 'What the daemon printed: the newest lines, or those after a cursor',
       access: 'read',
       params,
-      query: z.strictObject({
-        lines: limit,
-        after: z
-          .string()
-          .regex(/^\d+:\d+$/)
-          .optional(),
-      }),
+      query: onNode.extend({ lines: limit, after: logCursor.optional() }),
       answers: {
         200: {
           description: 'Lines, oldest first; `cursor` goes into `after`',
@@ -113,16 +133,8 @@ export function createDaemonRoutes(agent: Agent): Route[] {
         },
         ...refusals,
       },
-      handle: ({ params: { type }, query }) => {
-        const { output } = one(type);
-        if (output === null)
-          throw new AgentError(
-            'not-found',
-            `${type}: its output is only here when this agent runs it (mode managed)`,
-          );
-        const { lines, after } = query;
-        return after === undefined ? output.tail(lines) : output.after(after, lines);
-      },
+      handle: ({ params, query: { node, lines, after = null } }) =>
+        ask(node, { type: 'logs', daemon: typeOf(params), lines, after }),
     }),
     ...actRoutes,
   ];

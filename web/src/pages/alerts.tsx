@@ -4,9 +4,9 @@ import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment, unknown } from '../format.ts';
 import { severityTone } from '../parts/incidents.tsx';
-import { Badge, Card, Loaded, Table, type Tone } from '../parts/layout.tsx';
+import { Badge, Blocked, Card, Loaded, Table, type Tone } from '../parts/layout.tsx';
 import { linkTo } from '../route.ts';
-import type { Alert, PageProps } from './page.ts';
+import { type Alert, type PageProps, whyNoChanges } from './page.ts';
 
 const hourMs = 3_600_000;
 const order = ['firing', 'pending', 'resolved'];
@@ -51,73 +51,80 @@ const endSilence = (id: string): Promise<void> =>
     send('DELETE', urlOf(['v1', 'alerts', 'silences', id])).then(() => 'The silence has ended.'),
   );
 
-function actionOf(alert: Alert): VNode | string {
+function actionOf(alert: Alert, isBlocked: boolean): VNode | string {
   if (alert.silenced) return <Badge>silenced</Badge>;
   if (alert.state === 'resolved') return unknown;
   return (
-    <button type="button" onClick={() => silence(alert)}>
+    <button type="button" disabled={isBlocked} onClick={() => silence(alert)}>
       Silence
     </button>
   );
 }
 
-export const AlertsPage = ({ alerts: live }: PageProps): VNode => (
-  <Loaded live={live}>
-    {({ alerts, silences, deliveries }) => (
-      <>
-        <Card title="Alerts" aside={<a href={linkTo('settings', { filter: 'alerts.' })}>Rules</a>}>
-          <Table
-            rows={alerts.toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state))}
-            keyOf={({ rule, node, since, detail }) =>
-              `${rule} ${node} ${since} ${detail.slice(0, 12)}`
-            }
-            empty="No alert is firing, pending or recently resolved."
-            columns={{
-              Rule: ({ rule }) => <strong>{rule}</strong>,
-              State: (alert) => <Badge tone={toneOf(alert)}>{alert.state}</Badge>,
-              Severity: ({ severity }) => severity,
-              Node: ({ node }) => node ?? 'cluster',
-              Since: ({ since }) => moment(since),
-              Detail: ({ detail }) => detail,
-              Action: actionOf,
-            }}
-          />
-        </Card>
-        <Card title="Silences">
-          <Table
-            rows={silences}
-            keyOf={({ id }) => id}
-            empty="Nothing is silenced."
-            columns={{
-              Rule: ({ rule }) => rule,
-              Node: ({ node }) => node ?? 'any',
-              Until: ({ until }) => moment(until),
-              Reason: ({ reason }) => reason || unknown,
-              Action: ({ id }) => (
-                <button type="button" onClick={() => endSilence(id)}>
-                  End
-                </button>
-              ),
-            }}
-          />
-        </Card>
-        <Card title="Notifications">
-          <Table
-            rows={deliveries}
-            keyOf={({ receiver, at }) => `${receiver} ${at}`}
-            empty="Nothing has been sent. Receivers are set in alerts.receivers."
-            columns={{
-              Receiver: ({ receiver }) => receiver,
-              Type: ({ type }) => type,
-              Outcome: ({ ok }) => (
-                <Badge tone={ok ? 'good' : 'bad'}>{ok ? 'delivered' : 'failed'}</Badge>
-              ),
-              Time: ({ at }) => moment(at),
-              Detail: ({ detail }) => detail || unknown,
-            }}
-          />
-        </Card>
-      </>
-    )}
-  </Loaded>
-);
+export function AlertsPage({ status, alerts: live }: PageProps): VNode {
+  const blocked = whyNoChanges(status);
+  return (
+    <Loaded live={live}>
+      {({ alerts, silences, deliveries }) => (
+        <>
+          <Card
+            title="Alerts"
+            aside={<a href={linkTo('settings', { filter: 'alerts.' })}>Rules</a>}
+          >
+            <Blocked reason={blocked} />
+            <Table
+              rows={alerts.toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state))}
+              keyOf={({ rule, node, since, detail }) =>
+                `${rule} ${node} ${since} ${detail.slice(0, 12)}`
+              }
+              empty="No alert is firing, pending or recently resolved."
+              columns={{
+                Rule: ({ rule }) => <strong>{rule}</strong>,
+                State: (alert) => <Badge tone={toneOf(alert)}>{alert.state}</Badge>,
+                Severity: ({ severity }) => severity,
+                Node: ({ node }) => node ?? 'cluster',
+                Since: ({ since }) => moment(since),
+                Detail: ({ detail }) => detail,
+                Action: (alert) => actionOf(alert, blocked !== null),
+              }}
+            />
+          </Card>
+          <Card title="Silences">
+            <Table
+              rows={silences}
+              keyOf={({ id }) => id}
+              empty="Nothing is silenced."
+              columns={{
+                Rule: ({ rule }) => rule,
+                Node: ({ node }) => node ?? 'any',
+                Until: ({ until }) => moment(until),
+                Reason: ({ reason }) => reason || unknown,
+                Action: ({ id }) => (
+                  <button type="button" disabled={blocked !== null} onClick={() => endSilence(id)}>
+                    End
+                  </button>
+                ),
+              }}
+            />
+          </Card>
+          <Card title="Notifications">
+            <Table
+              rows={deliveries}
+              keyOf={({ receiver, at }) => `${receiver} ${at}`}
+              empty="Nothing has been sent. Receivers are set in alerts.receivers."
+              columns={{
+                Receiver: ({ receiver }) => receiver,
+                Type: ({ type }) => type,
+                Outcome: ({ ok }) => (
+                  <Badge tone={ok ? 'good' : 'bad'}>{ok ? 'delivered' : 'failed'}</Badge>
+                ),
+                Time: ({ at }) => moment(at),
+                Detail: ({ detail }) => detail || unknown,
+              }}
+            />
+          </Card>
+        </>
+      )}
+    </Loaded>
+  );
+}

@@ -6,7 +6,7 @@ import { act, keepToken, tokenFields } from '../actions.tsx';
 import { get, send, storedToken, urlOf } from '../api.ts';
 import { moment, unknown } from '../format.ts';
 import { useLive, usePolled } from '../live.ts';
-import { Badge, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
+import { Badge, Blocked, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
 import { linkTo, onSubmit } from '../route.ts';
 import { type PageProps, whyNoChanges } from './page.ts';
 
@@ -119,6 +119,7 @@ const Pause = ({ status }: Props): VNode => (
     }
   >
     <p>A pause stops repairs, indexing and daemon restarts. Elections and reads go on.</p>
+    <Blocked reason={whyNoChanges(status)} />
   </Card>
 );
 
@@ -208,7 +209,7 @@ const AuditLog = ({ status }: Props): VNode => (
           empty="Nothing has been changed through this node."
           columns={{
             Time: ({ at }) => moment(at),
-            By: ({ token }) => token.name ?? token.id,
+            By: ({ token, via }) => `${token.name ?? token.id}${via ? ` via ${via}` : ''}`,
             Request: ({ method, path }) => <code>{`${method} ${path}`}</code>,
             Status: (entry) => entry.status ?? unknown,
           }}

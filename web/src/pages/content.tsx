@@ -116,10 +116,11 @@ function Pins({ status, params }: PageProps): VNode {
 }
 
 export function Content(props: PageProps): VNode {
-  if (props.params.cid !== undefined) return <PinDetail cid={props.params.cid} />;
+  const blocked = whyNoChanges(props.status);
+  if (props.params.cid !== undefined) return <PinDetail cid={props.params.cid} blocked={blocked} />;
   return (
     <>
-      <Upload blocked={whyNoChanges(props.status)} />
+      <Upload blocked={blocked} />
       <Pins {...props} />
     </>
   );

@@ -1,19 +1,26 @@
-/** This machine's daemons: a card each, with controls and the live log. */
+/** The daemons of one member: a card each, with controls and the live log. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { DaemonView } from '../../../src/daemons/api.ts';
+import { isDown } from '../../../src/monitoring/rules/incidents.ts';
+import { daemonsText } from '../../../src/wire/daemon-text.ts';
 import { act } from '../actions.tsx';
 import { get, send, urlOf } from '../api.ts';
 import { count, moment, size, words } from '../format.ts';
 import { useLive, usePolled } from '../live.ts';
-import { Badge, Card, Empty, Facts, Loaded, type Tone } from '../parts/layout.tsx';
-import { dashboardOf } from './node-detail.tsx';
+import { Badge, Blocked, Card, Empty, Facts, Loaded, type Tone } from '../parts/layout.tsx';
+import { goTo } from '../route.ts';
 import type { PageProps } from './page.ts';
 
 type Found = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 const linesMax = 500;
-const membersLinkedMax = 20;
+
+interface Target {
+  readonly daemon: DaemonView;
+  /** The member that runs it, unless that serves this page. */
+  readonly node: string | undefined;
+}
 
 const number = (value: Found[string]): string =>
   typeof value === 'string' ? value : count(value as number);
@@ -50,11 +57,15 @@ function toneOf({ mode, state, desired, finding }: DaemonView): Tone {
   return state === 'starting' ? 'warn' : 'bad';
 }
 
-function Log({ daemon }: { daemon: DaemonView }): VNode {
+function Log({ daemon, node }: Target): VNode {
   type Lines = { lines: readonly string[]; cursor: string };
   const live = usePolled<Lines>(daemon.type, 1000, async (known) => {
     const more = await get<Lines>(
-      urlOf(['v1', 'daemons', daemon.type, 'logs'], { after: known?.cursor, lines: linesMax }),
+      urlOf(['v1', 'daemons', daemon.type, 'logs'], {
+        node,
+        after: known?.cursor,
+        lines: linesMax,
+      }),
     );
     return { ...more, lines: [...(known?.lines ?? []), ...more.lines].slice(-linesMax) };
   });
@@ -82,7 +93,8 @@ function Log({ daemon }: { daemon: DaemonView }): VNode {
   );
 }
 
-function control({ type, title }: DaemonView, action: 'start' | 'stop' | 'restart'): Promise<void> {
+function control({ daemon, node }: Target, action: 'start' | 'stop' | 'restart'): Promise<void> {
+  const title = node === undefined ? daemon.title : `${daemon.title} on ${node}`;
   const consequence = action === 'stop' ? 'until you start it again' : 'until it is back';
   const label = action === 'stop' ? 'Stop' : 'Restart';
   const body = (
@@ -93,13 +105,17 @@ function control({ type, title }: DaemonView, action: 'start' | 'stop' | 'restar
       ? null
       : { title: `${label} ${title}?`, body, confirm: label, harmful: true },
     async () => {
-      const now = await send<DaemonView>('POST', urlOf(['v1', 'daemons', type, action]), {});
+      const now = await send<DaemonView>(
+        'POST',
+        urlOf(['v1', 'daemons', daemon.type, action], { node }),
+        {},
+      );
       return `${title} is ${words(now.state)}.`;
     },
   );
 }
 
-function Daemon({ daemon }: { daemon: DaemonView }): VNode {
+function Daemon({ daemon, node, blocked }: Target & { blocked: string | null }): VNode {
   const { title, type, mode, state, finding, ports, lastFailure, checkError } = daemon;
   const [showsLog, setShowsLog] = useState(false);
   const badge = <Badge tone={toneOf(daemon)}>{mode === 'off' ? 'off' : words(state)}</Badge>;
@@ -113,7 +129,11 @@ function Daemon({ daemon }: { daemon: DaemonView }): VNode {
     );
   const isReachable = state === 'running' && finding !== null && checkError === null;
   const button = (action: 'start' | 'stop' | 'restart', label: string): VNode => (
-    <button type="button" onClick={() => control(daemon, action)}>
+    <button
+      type="button"
+      disabled={blocked !== null}
+      onClick={() => control({ daemon, node }, action)}
+    >
       {label}
     </button>
   );
@@ -150,41 +170,56 @@ function Daemon({ daemon }: { daemon: DaemonView }): VNode {
           </button>
         </div>
       )}
-      {showsLog && <Log daemon={daemon} />}
+      {mode === 'managed' && <Blocked reason={blocked} />}
+      {showsLog && <Log daemon={daemon} node={node} />}
     </Card>
   );
 }
 
-export function Daemons({ status }: PageProps): VNode {
-  const live = useLive<{ daemons: readonly DaemonView[] }>('v1/daemons', 1000);
-  const others = status.members
-    .filter(({ name }) => name !== status.node.name)
-    .slice(0, membersLinkedMax);
+export function Daemons({ status, params }: PageProps): VNode {
+  const { name: self, role } = status.node;
+  const name = params.node || self;
+  const node = name === self ? undefined : name;
+  const member = status.members.find((each) => each.name === name);
+  const isGone = member !== undefined && isDown(member);
+  const live = useLive<{ daemons: readonly DaemonView[] }>(
+    isGone ? null : urlOf(['v1', 'daemons'], { node }),
+    node === undefined ? 1000 : 2000,
+  );
+  const blocked =
+    node !== undefined && role !== 'master'
+      ? `only a master controls the daemons of another node, and ${self} is a ${role}`
+      : null;
   return (
     <>
-      <p class="badges">
-        <span class="muted">
-          These run on {status.node.name}.{others.length > 0 && ' Other nodes:'}
-        </span>
-        {others.map((member) => (
-          <a
-            key={member.name}
-            href={dashboardOf(member, 'daemons') ?? undefined}
-            class="badge plain"
+      <div class="card filters">
+        <label>
+          Machine
+          <select
+            value={name}
+            onChange={({ currentTarget }) => goTo('daemons', { node: currentTarget.value })}
           >
-            {member.name}
-          </a>
-        ))}
-      </p>
-      <Loaded live={live}>
-        {({ daemons }) => (
-          <div class="columns loose">
-            {daemons.map((daemon) => (
-              <Daemon key={daemon.type} daemon={daemon} />
+            {status.members.map((each) => (
+              <option key={each.name} value={each.name}>
+                {[each.name, daemonsText(each.daemonStates ?? {})].filter(Boolean).join(': ')}
+              </option>
             ))}
-          </div>
-        )}
-      </Loaded>
+          </select>
+        </label>
+      </div>
+      {isGone ? (
+        <Empty>Not known: {name} is down. Its daemons may still run.</Empty>
+      ) : (
+        <Loaded live={live}>
+          {({ daemons }) => (
+            <div class="columns loose">
+              {daemons.map((daemon) => (
+                <Daemon key={`${name} ${daemon.type}`} {...{ daemon, node, blocked }} />
+              ))}
+            </div>
+          )}
+        </Loaded>
+      )}
     </>
   );
 }

@@ -1,12 +1,15 @@
 /** One place inside a pin: a folder's entries or a file's preview, below its breadcrumbs. */
 import type { VNode } from 'preact';
-import type { FileEntry } from '../../../src/client/generated/types.ts';
+import type { FileEntry, PublicList, PublicWritten } from '../../../src/client/generated/types.ts';
+import { send, urlOf } from '../api.ts';
 import { count, shortCid, size } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Download } from '../parts/download.tsx';
-import { Card, Empty, Loaded, Table } from '../parts/layout.tsx';
+import { Blocked, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
 import { Preview, urlBelow } from '../parts/preview.tsx';
+import { PublicLink, PublishButton } from '../parts/publishing.tsx';
 import { linkTo, type Params } from '../route.ts';
+import { giveName } from './names.tsx';
 
 const pageSize = 500;
 /** Content never changes, so it is asked for again only in case the request failed. */
@@ -20,6 +23,7 @@ export function Orders({ params, of }: { params: Params; of: readonly string[] }
     return linkTo('files', {
       ...params,
       offset: undefined,
+      after: undefined,
       sort: order,
       descending: isDescending ? 'true' : undefined,
     });
@@ -37,7 +41,7 @@ export function Orders({ params, of }: { params: Params; of: readonly string[] }
   );
 }
 
-export function Pages(props: { params: Params; size: number; hasNext: boolean }): VNode {
+function Pages(props: { params: Params; size: number; hasNext: boolean }): VNode {
   const offset = Number(props.params.offset) || 0;
   const linkAt = (at: number): string => linkTo('files', { ...props.params, offset: String(at) });
   return (
@@ -80,7 +84,7 @@ function Folder({ folder, params }: { folder: FileEntry; params: Params }): VNod
         empty="The folder is empty."
         columns={{
           Name: ({ name, type }) => (
-            <a href={linkTo('files', { cid, path: pathOf(name) })}>
+            <a href={linkTo('files', { cid, name: params.name, path: pathOf(name) })}>
               {name}
               {type === 'directory' && '/'}
             </a>
@@ -94,15 +98,21 @@ function Folder({ folder, params }: { folder: FileEntry; params: Params }): VNod
   );
 }
 
-function Breadcrumbs({ cid, path, root }: { cid: string; path: string; root: string }): VNode {
+function Breadcrumbs({ params, root }: { params: Params; root: string }): VNode {
+  const { cid, path = '' } = params;
   const names = path.split('/').filter(Boolean);
   return (
     <nav class="breadcrumbs" aria-label="Breadcrumbs">
       <a href={linkTo('files')}>Files</a>
+      {params.name !== undefined && (
+        <span>
+          <a href={linkTo('files', { name: params.name })}>@{params.name}</a>
+        </span>
+      )}
       {[root, ...names].map((name, at) => (
         <span key={names.slice(0, at).join('/')}>
           <a
-            href={linkTo('files', { cid, path: names.slice(0, at).join('/') })}
+            href={linkTo('files', { cid, name: params.name, path: names.slice(0, at).join('/') })}
             aria-current={at === names.length ? 'page' : undefined}
           >
             {name}
@@ -113,21 +123,46 @@ function Breadcrumbs({ cid, path, root }: { cid: string; path: string; root: str
   );
 }
 
-export function FileView({ params }: { params: Params }): VNode {
+/** The link to a path of a pin, if that is public itself or as a name's current version. */
+function publicLinkOf({ names, pins }: PublicList, cid: string, path: string) {
+  const found = [...names, ...pins].find((one) => one.cid === cid);
+  if (!found?.url || path === '') return { public: found !== undefined, url: found?.url ?? null };
+  return { public: true, url: `${found.url.replace(/\/$/, '')}/${urlOf(path.split('/'))}` };
+}
+
+export function FileView({ params, blocked }: { params: Params; blocked: string | null }): VNode {
   const { cid = '', path = '', offset } = params;
   const live = useLive<FileEntry>(
     urlBelow('files', cid, path, { offset, limit: pageSize }),
     againMs,
   );
-  const buttons = ({ name, pinName }: FileEntry): VNode => (
+  const published = useLive<PublicList>('v1/public', againMs).data;
+  const link = published && publicLinkOf(published, cid, path);
+  const buttons = ({ name, pinName, cid: target }: FileEntry): VNode => (
     <>
       {pinName !== null && <a href={linkTo('content', { cid })}>Copies and policy</a>}
       <Download cid={cid} path={path} name={name} />
+      <button type="button" disabled={blocked !== null} onClick={() => giveName(target)}>
+        Give a name
+      </button>
+      {link && pinName !== null && path === '' && (
+        <PublishButton
+          title={pinName || shortCid(cid)}
+          isPublic={link.public}
+          blocked={blocked}
+          set={(isPublic) =>
+            send<PublicWritten>(isPublic ? 'PUT' : 'DELETE', urlOf(['v1', 'public', cid]))
+          }
+        />
+      )}
     </>
   );
   return (
     <>
-      <Breadcrumbs cid={cid} path={path} root={live.data?.pinName || shortCid(cid)} />
+      <Breadcrumbs
+        params={params}
+        root={(params.name === undefined && live.data?.pinName) || shortCid(cid)}
+      />
       <Loaded live={live}>
         {(entry) => (
           <Card title={entry.name || shortCid(entry.cid)} aside={buttons(entry)}>
@@ -136,6 +171,13 @@ export function FileView({ params }: { params: Params }): VNode {
                 `${size(entry.bytes)} · ${entry.mediaType?.split(';')[0]} · `}
               <code>{entry.cid}</code>
             </p>
+            {link?.public && (
+              <p>
+                <span class="muted">Public link: </span>
+                <PublicLink of={link} />
+              </p>
+            )}
+            <Blocked reason={blocked} />
             {entry.type === 'directory' ? (
               <Folder folder={entry} params={params} />
             ) : (

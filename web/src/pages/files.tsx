@@ -1,4 +1,4 @@
-/** The pins by name, size or date, with upload and the removal of many; or one place in a pin. */
+/** The names and the pins, with upload and the removal of many; or one of them. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { listOf } from '../../../src/base/words.ts';
@@ -10,7 +10,8 @@ import { useLive } from '../live.ts';
 import { Card, Loaded, Table } from '../parts/layout.tsx';
 import { Upload } from '../parts/upload.tsx';
 import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
-import { FileView, Orders, Pages } from './file-view.tsx';
+import { FileView, Orders } from './file-view.tsx';
+import { NameDetail, Names } from './names.tsx';
 import { type PageProps, whyNoChanges } from './page.ts';
 
 const pageSize = 50;
@@ -54,14 +55,19 @@ const remove = (pins: readonly Pin[]): Promise<void> =>
       harmful: true,
     },
     async () => {
-      for (const { cid } of pins) await send('DELETE', urlOf(['v1', 'pins', cid]));
-      return `Removed ${plural(pins.length, 'pin')}.`;
+      let kept = 0;
+      for (const { cid } of pins) {
+        const answer = await send<{ keptFor?: string[] }>('DELETE', urlOf(['v1', 'pins', cid]));
+        if (answer.keptFor?.length) kept += 1;
+      }
+      const removed = `Removed ${plural(pins.length - kept, 'pin')}.`;
+      return kept === 0 ? removed : `${removed} Names keep ${plural(kept, 'pin')} as versions.`;
     },
   );
 
 function Pins({ params, blocked }: { params: Params; blocked: string | null }): VNode {
-  const { sort, descending, contains, offset } = params;
-  const query = { sort, descending, contains, offset, limit: pageSize };
+  const { sort, descending, contains, after } = params;
+  const query = { sort, descending, contains, after, limit: pageSize };
   const live = useLive<FilePage>(urlOf(['v1', 'files'], query), everyMs);
   const [ticked, setTicked] = useState<readonly string[]>([]);
   // Only what is on the page can be removed.
@@ -107,7 +113,7 @@ function Pins({ params, blocked }: { params: Params; blocked: string | null }): 
         <Orders params={params} of={['name', 'size', 'date']} />
       </div>
       <Loaded live={live}>
-        {({ pins, total }) => (
+        {({ pins, next }) => (
           <>
             <Table
               rows={pins}
@@ -120,11 +126,10 @@ function Pins({ params, blocked }: { params: Params; blocked: string | null }): 
                 CID: ({ given }) => <code title={given}>{shortCid(given)}</code>,
               }}
             />
-            <Pages
-              params={params}
-              size={pageSize}
-              hasNext={Number(offset ?? 0) + pageSize < total}
-            />
+            <nav class="buttons" aria-label="Pages of files">
+              {after && <a href={linkTo('files', { sort, descending, contains })}>First page</a>}
+              {next !== null && <a href={linkTo('files', { ...params, after: next })}>Next page</a>}
+            </nav>
           </>
         )}
       </Loaded>
@@ -133,11 +138,13 @@ function Pins({ params, blocked }: { params: Params; blocked: string | null }): 
 }
 
 export function Files({ status, params }: PageProps): VNode {
-  if (params.cid !== undefined) return <FileView params={params} />;
   const blocked = whyNoChanges(status);
+  if (params.cid !== undefined) return <FileView params={params} blocked={blocked} />;
+  if (params.name !== undefined) return <NameDetail params={params} blocked={blocked} />;
   return (
     <>
       <Upload blocked={blocked} />
+      <Names params={params} />
       <Pins params={params} blocked={blocked} />
     </>
   );

@@ -4,14 +4,14 @@ import { useState } from 'preact/hooks';
 import type { MemberDetail, MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { DrainState } from '../../../src/operations/api.ts';
-import { daemonTitle } from '../../../src/wire/daemon-text.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { count, duration, plural, size, words } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Chart } from '../parts/chart.tsx';
 import { Badge, Card, Empty, Facts, Loaded, Meter } from '../parts/layout.tsx';
-import { MemberState } from '../parts/member-state.tsx';
+import { DaemonStates, MemberState } from '../parts/member-state.tsx';
+import { DashboardLink } from '../parts/other-dashboards.tsx';
 import { goTo, linkTo } from '../route.ts';
 import { whyNoChanges } from './page.ts';
 import { WhyNot } from './why-not.tsx';
@@ -31,10 +31,6 @@ const usage = (value: number | null | undefined): VNode => (
     tone={(value ?? 0) >= 90 ? 'bad' : (value ?? 0) >= 80 ? 'warn' : 'accent'}
   />
 );
-
-/** The link to a member's own dashboard. Its address comes from that member, so it is checked. */
-export const dashboardOf = ({ statusUrl }: MemberRow, page: string): string | null =>
-  /^https?:\/\/[^/?#]+$/.test(statusUrl ?? '') ? `${statusUrl}/${linkTo(page)}` : null;
 
 function Actions({ member, leads }: { member: MemberRow; leads: boolean }): VNode {
   const { name, role, draining } = member;
@@ -97,7 +93,7 @@ function Actions({ member, leads }: { member: MemberRow; leads: boolean }): VNod
 }
 
 function Health({ detail }: { detail: MemberDetail }): VNode {
-  const { score, components, healthReasons, healthAgeMs, resources, daemons } = detail;
+  const { score, components, healthReasons, healthAgeMs, resources } = detail;
   const meters = components.map((one) => [
     words(one.name),
     <Meter key={one.name} percent={one.score} text={String(one.score)} />,
@@ -112,7 +108,6 @@ function Health({ detail }: { detail: MemberDetail }): VNode {
         </Empty>
       </Card>
     );
-  const running = Object.values(daemons).filter(({ mode }) => mode !== 'off');
   return (
     <div class="columns">
       <Card title={`Health score ${count(score)}`}>
@@ -137,10 +132,6 @@ function Health({ detail }: { detail: MemberDetail }): VNode {
             Size:
               resources?.capacity &&
               `${plural(resources.capacity.cores, 'core')}, ${size(resources.capacity.memoryBytes)}`,
-            Daemons:
-              running
-                .map(({ type, state }) => `${daemonTitle(type)} (${words(state)})`)
-                .join(', ') || 'none',
           }}
         />
       </Card>
@@ -175,7 +166,6 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
   const [spanMs, setSpan] = useState(hourMs);
   if (member === undefined) return <Empty>No member is called “{name}”.</Empty>;
   const blocked = whyNoChanges(status);
-  const own = dashboardOf(member, 'overview');
   const chart = { node: name, spanMs, max: 100, format: percent, isPast: member.state !== 'alive' };
   const spanButtons = Object.entries(spans).map(([label, ms]) => (
     <button key={label} type="button" aria-pressed={ms === spanMs} onClick={() => setSpan(ms)}>
@@ -215,7 +205,8 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
             Role: member.role,
             Zone: member.zone,
             Version: member.version,
-            Dashboard: own && <a href={own}>{member.statusUrl}</a>,
+            Daemons: <DaemonStates member={member} />,
+            Dashboard: name === status.node.name ? 'this one' : <DashboardLink member={member} />,
             Pins: <a href={linkTo('content', { node: name })}>Copies on this node</a>,
           }}
         />

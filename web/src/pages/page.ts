@@ -43,6 +43,7 @@ export const firing = (alerts: Alerts | null): readonly Alert[] =>
 
 /** Why this node takes no changes now, or null. An election ends too soon to count. */
 export function whyNoChanges({ degradedReason: reason, node }: StatusPage): string | null {
+  if (node.role === 'leecher') return `${node.name} is a leecher, which only reads`;
   if (reason === null || reason === 'no-leader') return null;
   return reason === 'no-quorum' ? 'there is no quorum' : `${node.name} takes no changes`;
 }

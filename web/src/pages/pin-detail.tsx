@@ -1,13 +1,15 @@
 /** One pin: its policy, each copy with its progress, and the changes that can be made to it. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { listOf } from '../../../src/base/words.ts';
 import type { ShownPin } from '../../../src/http/pin-listing.ts';
+import { everywhereMax } from '../../../src/wire/pin-rule.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment, size, unknown } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Download } from '../parts/download.tsx';
-import { Badge, Card, Facts, Loaded, Meter, Table } from '../parts/layout.tsx';
+import { Badge, Blocked, Card, Facts, Loaded, Meter, Table } from '../parts/layout.tsx';
 import { goTo, linkTo } from '../route.ts';
 
 type Copy = ShownPin['copies'][number];
@@ -26,11 +28,18 @@ export function Copies({ pin }: { pin: ShownPin }): VNode {
   return (
     <span class="badges">
       <Badge tone={tone}>
-        {verified ?? '?'} ({min === max ? min : `${min} to ${max}`} wanted)
+        {verified ?? '?'} (
+        {min === max ? min : max === everywhereMax ? `at least ${min}` : `${min} to ${max}`} wanted)
       </Badge>
       {fetching && <Progress copy={fetching} bytes={bytes} />}
     </span>
   );
+}
+
+function ruleText({ on = [], max }: ShownPin): string {
+  if (max === everywhereMax)
+    return on.length === 0 ? 'every node' : `every node of ${on.join(', ')}`;
+  return on.length === 0 ? 'any node' : `only on ${on.join(', ')}`;
 }
 
 const pairsOf = ({ labels }: ShownPin): string[] =>
@@ -92,14 +101,15 @@ const changePolicy = (pin: ShownPin): Promise<void> =>
     },
   );
 
-export function PinDetail({ cid }: { cid: string }): VNode {
+export function PinDetail({ cid, blocked }: { cid: string; blocked: string | null }): VNode {
   const [isRemoving, setRemoving] = useState(false);
   const live = useLive<ShownPin>(urlOf(['v1', 'pins', cid]), isRemoving ? 60_000 : 1000);
   const remove = async (pin: ShownPin): Promise<void> => {
     const body = <p>Every node deletes its copy of “{pin.name || cid}”. This cannot be undone.</p>;
     setRemoving(true);
     await act({ title: 'Remove this pin?', body, confirm: 'Remove', harmful: true }, async () => {
-      await send('DELETE', urlAt(pin));
+      const { keptFor = [] } = await send<{ keptFor?: string[] }>('DELETE', urlAt(pin));
+      if (keptFor.length > 0) return `It stays pinned as a version of ${listOf(keptFor)}.`;
       goTo('content');
       await new Promise((resolve) =>
         addEventListener('hashchange', () => setTimeout(resolve, 100), { once: true }),
@@ -112,10 +122,10 @@ export function PinDetail({ cid }: { cid: string }): VNode {
     <>
       <a href={linkTo('files', { cid: pin.cid })}>Open</a>
       <Download cid={pin.cid} name={pin.name} />
-      <button type="button" onClick={() => changePolicy(pin)}>
+      <button type="button" disabled={blocked !== null} onClick={() => changePolicy(pin)}>
         Change policy
       </button>
-      <button type="button" onClick={() => remove(pin)}>
+      <button type="button" disabled={blocked !== null} onClick={() => remove(pin)}>
         Remove
       </button>
     </>
@@ -125,6 +135,8 @@ export function PinDetail({ cid }: { cid: string }): VNode {
       {(pin) => (
         <>
           <Card title={pin.name || '(no name)'} aside={buttons(pin)}>
+            <Blocked reason={blocked} />
+            {pin.why && <p class="notice warn">{pin.why}</p>}
             <p>
               <code>{pin.given}</code>
             </p>
@@ -132,6 +144,7 @@ export function PinDetail({ cid }: { cid: string }): VNode {
               of={{
                 Size: size(pin.bytes),
                 'Verified copies': <Copies pin={pin} />,
+                Placement: ruleText(pin),
                 Labels: <Labels pin={pin} />,
                 Created: moment(pin.createdAt),
                 Expires: pin.expiresAt === null ? 'never' : moment(pin.expiresAt),

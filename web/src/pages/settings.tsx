@@ -1,12 +1,13 @@
-/** Every setting of this node with its source. The cluster-wide ones can be changed here. */
+/** This node's settings by section, each with its source. The cluster-wide ones can be changed. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { severities } from '../../../src/wire/alert-rules.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
-import { duration, size, unknown } from '../format.ts';
+import { count, duration, size } from '../format.ts';
 import { useLive } from '../live.ts';
-import { Badge, Card, Loaded, Table } from '../parts/layout.tsx';
-import type { PageProps } from './page.ts';
+import { Badge, Blocked, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
+import { type PageProps, whyNoChanges } from './page.ts';
 
 interface Setting {
   readonly key: string;
@@ -18,17 +19,42 @@ interface Setting {
   readonly description: string | null;
 }
 
+/** A filter that leaves no more settings than this opens their sections. */
+const openedMax = 20;
+
 const textOf = (value: unknown): string =>
   typeof value === 'string' ? value : JSON.stringify(value);
 
-/** A large number of milliseconds or bytes is also shown in a unit that people read. */
-function unitOf({ value, unit }: Setting): string {
-  if (typeof value !== 'number' || value < 10_000) return unit || unknown;
-  const friendly = unit === 'ms' ? duration(value) : unit === 'bytes' ? size(value) : null;
-  return friendly === null ? unit || unknown : `${unit} (${friendly})`;
+/** The exact value with its unit, and a large one also in a unit that people read. */
+function Value({ value, unit }: Pick<Setting, 'value' | 'unit'>): VNode {
+  if (value === null) return <span class="muted">not set</span>;
+  if (typeof value !== 'number') return <code>{textOf(value)}</code>;
+  const exact = unit ? `${count(value)} ${unit}` : String(value);
+  if (value < 10_000 || (unit !== 'ms' && !unit?.startsWith('bytes'))) return <>{exact}</>;
+  return (
+    <>
+      {unit === 'ms' ? duration(value) : `${size(value)}${unit.slice('bytes'.length)}`}
+      <div class="muted">{exact}</div>
+    </>
+  );
 }
 
 const urlFor = ({ key }: Setting): string => urlOf(['v1', 'settings', key]);
+
+function Field({ key, value }: Setting): VNode {
+  const isSeverity = key.endsWith('.severity');
+  if (typeof value !== 'boolean' && !isSeverity)
+    return <input name="value" required defaultValue={textOf(value)} />;
+  return (
+    <select name="value">
+      {(isSeverity ? severities : ['true', 'false']).map((choice) => (
+        <option key={choice} selected={choice === textOf(value)}>
+          {choice}
+        </option>
+      ))}
+    </select>
+  );
+}
 
 const change = (setting: Setting): Promise<void> =>
   act(
@@ -37,9 +63,11 @@ const change = (setting: Setting): Promise<void> =>
       body: (
         <>
           <p>{setting.description}</p>
+          {/* biome-ignore lint/a11y/noLabelWithoutControl: Field is the control */}
           <label>
-            Value{setting.unit && ` (${setting.unit})`}
-            <input name="value" required defaultValue={textOf(setting.value)} />
+            Value
+            {setting.unit === 'ms' ? ' (ms, or such as 5m)' : setting.unit && ` (${setting.unit})`}
+            {Field(setting)}
           </label>
           <p>It applies at once to every node whose own configuration does not set it.</p>
         </>
@@ -70,8 +98,7 @@ const columns = {
       {description && <div class="muted">{description}</div>}
     </>
   ),
-  Value: ({ value }: Setting) => <code>{textOf(value)}</code>,
-  Unit: unitOf,
+  Value,
   Source: ({ source, clusterValue }: Setting) => (
     <>
       <Badge tone={source === 'default' ? 'plain' : 'accent'}>{source}</Badge>
@@ -82,31 +109,64 @@ const columns = {
   ),
 };
 
-const Buttons = (setting: Setting): VNode => (
-  <span class="buttons">
-    <button type="button" aria-label={`Change ${setting.key}`} onClick={() => change(setting)}>
-      Change
+function buttonsOf(setting: Setting, isBlocked: boolean): VNode {
+  const button = (label: string, run: typeof change): VNode => (
+    <button
+      type="button"
+      aria-label={`${label} ${setting.key}`}
+      disabled={isBlocked}
+      onClick={() => run(setting)}
+    >
+      {label}
     </button>
-    {setting.clusterValue !== null && (
-      <button type="button" aria-label={`Reset ${setting.key}`} onClick={() => reset(setting)}>
-        Reset
-      </button>
-    )}
-  </span>
-);
+  );
+  return (
+    <span class="buttons">
+      {button('Change', change)}
+      {setting.clusterValue !== null && button('Reset', reset)}
+    </span>
+  );
+}
+
+/** Each alert rule is a section. Other settings go by the first part of their key. */
+function sectionOf({ key }: Setting): string {
+  const [first = '', ...rest] = key.split('.');
+  if (key.startsWith('alerts.rules.')) return `alerts.rules.${rest[1]}`;
+  return rest.length === 0 ? 'general' : first;
+}
+
+function Sections(props: { of: readonly Setting[]; isOpen: boolean; isBlocked: boolean }): VNode {
+  if (props.of.length === 0) return <Empty>No setting matches.</Empty>;
+  const Action = (setting: Setting): VNode => buttonsOf(setting, props.isBlocked);
+  const sections = [...Map.groupBy(props.of, sectionOf)].map(([name, settings]) => {
+    const set = settings.filter(({ source }) => source !== 'default').length;
+    return (
+      <details key={name} open={props.isOpen}>
+        <summary>
+          {name} {set > 0 && <Badge tone="accent">{set} set</Badge>}
+        </summary>
+        <Table
+          rows={settings}
+          keyOf={({ key }) => key}
+          columns={settings[0]?.clusterWide ? { ...columns, Action } : columns}
+        />
+      </details>
+    );
+  });
+  return <div class="sections">{sections}</div>;
+}
 
 export function Settings({ status, params }: PageProps): VNode {
   const live = useLive<{ settings: readonly Setting[] }>('v1/settings', 5000);
   const [filter, setFilter] = useState(params.filter ?? '');
-  const table = (settings: readonly Setting[], wide: boolean): VNode => (
-    <Table
-      rows={settings.filter(
-        ({ key, clusterWide }) =>
-          clusterWide === wide && key.toLowerCase().includes(filter.toLowerCase()),
-      )}
-      keyOf={({ key }) => key}
-      empty="No setting matches."
-      columns={wide ? { ...columns, Action: Buttons } : columns}
+  const blocked = whyNoChanges(status);
+  const matching =
+    live.data?.settings.filter(({ key }) => key.toLowerCase().includes(filter.toLowerCase())) ?? [];
+  const sections = (isClusterWide: boolean): VNode => (
+    <Sections
+      of={matching.filter(({ clusterWide }) => clusterWide === isClusterWide)}
+      isOpen={matching.length <= openedMax}
+      isBlocked={blocked !== null}
     />
   );
   return (
@@ -122,14 +182,17 @@ export function Settings({ status, params }: PageProps): VNode {
         </label>
       </div>
       <Loaded live={live}>
-        {({ settings }) => (
+        {() => (
           <>
-            <Card title="Cluster-wide">{table(settings, true)}</Card>
+            <Card title="Cluster-wide">
+              <Blocked reason={blocked} />
+              {sections(true)}
+            </Card>
             <Card
               title={`Only ${status.node.name}`}
               aside={<span class="muted">set in its configuration; applied at a restart</span>}
             >
-              {table(settings, false)}
+              {sections(false)}
             </Card>
           </>
         )}

@@ -11,6 +11,7 @@ export const severityTone = (severity: string): Tone =>
 function linkOf({ code, nodes: [node, ...more] }: Incident): [href: string, label: string] | null {
   if (code === 'under-replicated') return [linkTo('content', { state: code }), 'Show pins'];
   if (node === undefined) return null;
+  if (code === 'daemon-down') return [linkTo('daemons', { node }), 'Show daemon'];
   return more.length > 0
     ? [linkTo('nodes'), 'Show nodes']
     : [linkTo('nodes', { name: node }), node];

@@ -15,6 +15,10 @@ export const Badge = ({ tone = 'plain', children }: Parent & { tone?: Tone }): V
 
 export const Empty = ({ children }: Parent): VNode => <p class="empty">{children}</p>;
 
+/** Says why the buttons nearby are disabled. */
+export const Blocked = ({ reason }: { reason: string | null }): VNode | null =>
+  reason === null ? null : <Empty>Changes are disabled: {reason}.</Empty>;
+
 export const Card = (props: Parent & { title: string; aside?: ComponentChildren }): VNode => (
   <section class="card" aria-label={props.title}>
     <header>

@@ -1,7 +1,9 @@
 /** How a member's state is named and coloured. */
 import type { VNode } from 'preact';
 import type { MemberRow } from '../../../src/agent/status-document.ts';
-import { words } from '../format.ts';
+import { daemonTitle } from '../../../src/wire/daemon-text.ts';
+import { unknown, words } from '../format.ts';
+import { linkTo } from '../route.ts';
 import { Badge, type Tone } from './layout.tsx';
 
 export function toneOf({ state, health }: Pick<MemberRow, 'state' | 'health'>): Tone {
@@ -28,3 +30,25 @@ export const MemberState = ({ member }: { member: MemberRow }): VNode => (
     ))}
   </span>
 );
+
+const daemonTones: Readonly<Record<string, Tone>> = {
+  running: 'good',
+  starting: 'warn',
+  stopping: 'warn',
+  stopped: 'plain',
+};
+
+/** The daemons that a member uses. Each links to its controls and log. */
+export function DaemonStates({ member: { name, daemonStates } }: { member: MemberRow }): VNode {
+  if (daemonStates === null) return <>{unknown}</>;
+  const links = Object.entries(daemonStates).map(([type, state]) => (
+    <a
+      key={type}
+      class={`badge ${daemonTones[state] ?? 'bad'}`}
+      href={linkTo('daemons', { node: name })}
+    >
+      {daemonTitle(type)}: {words(state)}
+    </a>
+  ));
+  return links.length === 0 ? <span class="muted">none</span> : <span class="badges">{links}</span>;
+}

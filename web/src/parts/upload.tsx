@@ -1,6 +1,7 @@
 /** Adds files and folders by drag and drop or from a file dialog, each as its own pin. */
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import type { AddedContent } from '../../../src/client/generated/types.ts';
 import { act } from '../actions.tsx';
 import { authorization, errorOf, urlOf } from '../api.ts';
 import { plural } from '../format.ts';
@@ -8,7 +9,11 @@ import { archiveOf, fileOf } from './folder-archive.ts';
 import { Meter } from './layout.tsx';
 
 /** `fetch` does not report the progress of an upload. */
-function post(name: string, body: Blob, onPercent: (percent: number) => void): Promise<void> {
+function post(
+  name: string,
+  body: Blob,
+  onPercent: (percent: number) => void,
+): Promise<AddedContent> {
   return new Promise((resolve, reject) => {
     const sent = new XMLHttpRequest();
     sent.open('POST', urlOf(['v1', 'content'], { name }));
@@ -17,7 +22,9 @@ function post(name: string, body: Blob, onPercent: (percent: number) => void): P
       sent.setRequestHeader(...header);
     sent.upload.onprogress = ({ loaded, total }) => onPercent((100 * loaded) / total);
     sent.onloadend = () =>
-      sent.status === 201 ? resolve() : reject(errorOf(sent.status, sent.responseText));
+      sent.status === 201
+        ? resolve(JSON.parse(sent.responseText))
+        : reject(errorOf(sent.status, sent.responseText));
     sent.send(body);
   });
 }
@@ -30,15 +37,20 @@ export function Upload({ blocked }: { blocked: string | null }): VNode {
 
   const add = (items: readonly (File | FileSystemEntry)[]): Promise<void> =>
     act(null, async () => {
+      let renames = '';
       try {
         for (const item of items) {
           const { name } = item;
           setProgress({ name, percent: 0 });
           const body =
             item instanceof File ? item : await (item.isFile ? fileOf(item) : archiveOf(item));
-          await post(name, body, (percent) => setProgress({ name, percent }));
+          const { renamedFrom } = await post(name, body, (percent) =>
+            setProgress({ name, percent }),
+          );
+          if (renamedFrom)
+            renames += ` ${renamedFrom} has the same content, and is now named ${name}.`;
         }
-        return `Added ${items.length === 1 ? items[0]?.name : plural(items.length, 'pin')}.`;
+        return `Added ${items.length === 1 ? items[0]?.name : plural(items.length, 'pin')}.${renames}`;
       } finally {
         setProgress(null);
       }

@@ -1,0 +1,252 @@
+/** The names on the Files page, and one name with its versions. */
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type {
+  Name,
+  NameDiff,
+  NameHistory,
+  NamePage,
+  NameWritten,
+} from '../../../src/client/generated/types.ts';
+import { act } from '../actions.tsx';
+import { send, urlOf } from '../api.ts';
+import { moment, plural, shortCid } from '../format.ts';
+import { useLive } from '../live.ts';
+import { Badge, Blocked, Card, Empty, Facts, Loaded, Table } from '../parts/layout.tsx';
+import { PublicLink, PublishButton } from '../parts/publishing.tsx';
+import { goTo, linkTo, type Params } from '../route.ts';
+
+/** A cluster has no more. */
+const namesMax = 1000;
+const namesShown = 10;
+const changesShown = 200;
+/** Two versions never change. */
+const diffEveryMs = 60_000;
+
+type Version = NameHistory['versions'][number];
+type Changing = { readonly blocked: string | null };
+
+/** The version makes a change fail if somebody else has moved the name meanwhile. */
+const urlAt = ({ name, version }: Pick<Name, 'name' | 'version'>, ...below: string[]): string =>
+  urlOf(['v1', 'names', name, ...below], { expectedVersion: version });
+
+/** Asks for a name, and makes the CID its next version. */
+export const giveName = (cid: string): Promise<void> =>
+  act(
+    {
+      title: 'Point a name here',
+      body: (
+        <>
+          <p>A name that exists gets a new version, and one that is public shows it at once.</p>
+          <label>
+            Name, in lower-case letters, digits and hyphens
+            <input name="name" required maxLength={63} />
+          </label>
+        </>
+      ),
+      confirm: 'Save',
+    },
+    async ({ name = '' }) => {
+      await send('PUT', urlOf(['v1', 'names', name]), { cid });
+      goTo('files', { name });
+      return `@${name} points to it.`;
+    },
+  );
+
+/** Follows the filter of the pins, and their order by date. It is hidden while there is no name. */
+export function Names({ params }: { params: Params }): VNode | null {
+  const { contains = '', sort, descending } = params;
+  const live = useLive<NamePage>(urlOf(['v1', 'names'], { limit: namesMax }), 5000);
+  const [showsAll, setShowsAll] = useState(false);
+  const names = live.data?.names.filter(({ name }) => name.includes(contains.toLowerCase())) ?? [];
+  if (names.length === 0) return null;
+  if (sort === 'date') names.sort((a, b) => a.version - b.version);
+  if (descending && sort !== 'size') names.reverse();
+  const more = names.length > namesShown && (
+    <button type="button" aria-pressed={showsAll} onClick={() => setShowsAll(!showsAll)}>
+      Show all
+    </button>
+  );
+  return (
+    <Card title={plural(names.length, 'name')} aside={more}>
+      <Table
+        rows={showsAll ? names : names.slice(0, namesShown)}
+        keyOf={({ name }) => name}
+        columns={{
+          Name: ({ name, cid }) => <a href={linkTo('files', { cid, name })}>@{name}</a>,
+          Updated: ({ updatedAt }) => moment(updatedAt),
+          'Public link': (name) => <PublicLink of={name} />,
+          Versions: ({ name }) => (
+            <a href={linkTo('files', { name })} aria-label={`Versions of ${name}`}>
+              Versions
+            </a>
+          ),
+        }}
+      />
+    </Card>
+  );
+}
+
+const rollBack = (name: Name, { version, createdAt }: Version): Promise<void> =>
+  act(
+    {
+      title: `Roll @${name.name} back?`,
+      body: (
+        <p>
+          The content of {moment(createdAt)} becomes a new version
+          {name.public && ', and visitors see it at once'}. A second roll-back undoes that.
+        </p>
+      ),
+      confirm: 'Roll back',
+    },
+    async () => {
+      await send('POST', urlAt(name, 'rollback'), { to: version });
+      return `@${name.name} has the content of version ${version} again.`;
+    },
+  );
+
+const remove = (name: Name): Promise<void> =>
+  act(
+    {
+      title: `Remove @${name.name}?`,
+      body: (
+        <p>Versions that nothing else pins are deleted on every node. This cannot be undone.</p>
+      ),
+      confirm: 'Remove',
+      harmful: true,
+    },
+    async () => {
+      await send('DELETE', urlAt(name));
+      goTo('files');
+      return `@${name.name} is removed.`;
+    },
+  );
+
+function Changes({ name, to }: { name: string; to: string }): VNode {
+  const url = urlOf(['v1', 'names', name, 'diff'], { to, limit: changesShown });
+  const tones = { added: 'good', changed: 'accent', removed: 'bad' } as const;
+  return (
+    <Card title={`Changes in version ${to}`}>
+      <Loaded live={useLive<NameDiff>(url, diffEveryMs)}>
+        {({ changes, truncated }) => (
+          <>
+            <Table
+              rows={changes}
+              keyOf={({ path }) => path}
+              empty="Nothing differs."
+              columns={{
+                Path: ({ path }) => path || '(the whole content)',
+                Change: ({ change }) => <Badge tone={tones[change]}>{change}</Badge>,
+              }}
+            />
+            {truncated && (
+              <Empty>
+                These are the first {changesShown}. <code>bellwether name diff</code> lists more.
+              </Empty>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function Versions({ name, blocked }: Changing & { name: Name }): VNode {
+  const live = useLive<NameHistory>(urlOf(['v1', 'names', name.name, 'history']));
+  const actionOf = (version: Version): VNode | null => {
+    if (version.version === name.version) return <Badge tone="accent">current</Badge>;
+    if (version.cid === name.cid) return <span class="muted">same as the current</span>;
+    return (
+      <button
+        type="button"
+        aria-label={`Roll back to ${version.version}`}
+        disabled={blocked !== null}
+        onClick={() => rollBack(name, version)}
+      >
+        Roll back
+      </button>
+    );
+  };
+  return (
+    <Card title="Versions" aside={<span class="muted">the last {name.keep} stay pinned</span>}>
+      <Loaded live={live}>
+        {({ versions }) => (
+          <Table
+            rows={versions}
+            keyOf={({ version }) => String(version)}
+            columns={{
+              Version: ({ version }) => version,
+              Made: ({ createdAt }) => moment(createdAt),
+              Content: ({ cid, pin }) =>
+                pin === 'missing' ? (
+                  <Badge tone="warn">not pinned</Badge>
+                ) : (
+                  <a href={linkTo('files', { cid, name: name.name })}>{shortCid(cid)}</a>
+                ),
+              Changes: ({ version }) =>
+                version === versions.at(-1)?.version ? (
+                  <span class="muted">oldest kept</span>
+                ) : (
+                  <a href={linkTo('files', { name: name.name, changes: String(version) })}>
+                    Show changes
+                  </a>
+                ),
+              Action: actionOf,
+            }}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function NameDetail({ params, blocked }: Changing & { params: Params }): VNode {
+  const live = useLive<Name>(urlOf(['v1', 'names', params.name ?? '']));
+  const buttons = (name: Name): VNode => (
+    <>
+      <a href={linkTo('files', { cid: name.cid, name: name.name })}>Open</a>
+      <PublishButton
+        title={`@${name.name}`}
+        isPublic={name.public}
+        blocked={blocked}
+        set={(isPublic) =>
+          send<NameWritten>('PUT', urlAt(name), { cid: name.cid, public: isPublic })
+        }
+      />
+      <button type="button" disabled={blocked !== null} onClick={() => remove(name)}>
+        Remove
+      </button>
+    </>
+  );
+  return (
+    <Loaded live={live}>
+      {(name) => (
+        <>
+          <Card title={`@${name.name}`} aside={buttons(name)}>
+            <Blocked reason={blocked} />
+            {name.followError !== null && <p class="notice warn">{name.followError}</p>}
+            <p>
+              <span class="muted">Public link: </span>
+              <PublicLink of={name} />
+            </p>
+            {name.ipns !== null && (
+              <p>
+                <span class="muted">IPNS: </span>
+                <code>{name.ipns}</code>
+              </p>
+            )}
+            <Facts
+              of={{
+                Updated: moment(name.updatedAt),
+                Copies: <a href={linkTo('content', { cid: name.cid })}>Copies and policy</a>,
+                ...(name.follows !== null && { Follows: name.follows }),
+              }}
+            />
+          </Card>
+          {params.changes !== undefined && <Changes name={name.name} to={params.changes} />}
+          <Versions name={name} blocked={blocked} />
+        </>
+      )}
+    </Loaded>
+  );
+}

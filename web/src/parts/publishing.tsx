@@ -1,0 +1,54 @@
+/** Shows whether a name or pin is public, with its link, and changes that. */
+import type { VNode } from 'preact';
+import { act } from '../actions.tsx';
+import { Badge } from './layout.tsx';
+
+interface Published {
+  readonly public: boolean;
+  /** null if this node has no public gateway. */
+  readonly url: string | null;
+}
+
+export function PublicLink({ of }: { of: Published }): VNode {
+  if (!of.public) return <span class="muted">private</span>;
+  if (of.url === null)
+    return (
+      <span class="badges">
+        <Badge tone="warn">public</Badge>
+        <span class="muted">no link, because this node has no gateway.port</span>
+      </span>
+    );
+  return (
+    <a href={of.url} target="_blank" rel="noreferrer">
+      {of.url}
+    </a>
+  );
+}
+
+interface ButtonProps {
+  readonly title: string;
+  readonly isPublic: boolean;
+  readonly blocked: string | null;
+  set(isPublic: boolean): Promise<{ readonly public: boolean }>;
+}
+
+export function PublishButton({ title, isPublic, blocked, set }: ButtonProps): VNode {
+  const question = {
+    title: `Make ${title} public?`,
+    body: <p>Anybody who reaches a public gateway of this cluster can read it, without a token.</p>,
+    confirm: 'Make public',
+    harmful: true,
+  };
+  const toggle = (): Promise<void> =>
+    act(isPublic ? null : question, async () => {
+      if (!(await set(!isPublic)).public) return `${title} is private.`;
+      return isPublic
+        ? `${title} stays public, because a public name points to it.`
+        : `${title} is public.`;
+    });
+  return (
+    <button type="button" disabled={blocked !== null} onClick={toggle}>
+      {isPublic ? 'Make private' : 'Make public'}
+    </button>
+  );
+}
