@@ -1,8 +1,8 @@
 // Writes pins straight into the data folders of stopped agents, as if they had been added and
-// copied. Every pin is one small raw block with copies on two nodes, which share one folder of
-// block files.
+// copied. Every pin is one small raw block with copies on the first nodes, whose block files are
+// hard links.
 import { hash } from 'node:crypto';
-import { copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { copyFileSync, linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { CID } from 'multiformats/cid';
@@ -11,7 +11,7 @@ import { openCatalog } from '../src/catalog/catalog.ts';
 import { createTables } from '../src/catalog/tables.ts';
 import { blockKey, cidText, rawCode } from '../src/content/formats/cid-text.ts';
 
-const blockBytes = 16;
+export const blockBytes = 16;
 const fastWrites = 'PRAGMA synchronous = OFF; PRAGMA cache_size = -500000; BEGIN';
 
 export const catalogOf = (node) => join(node.data, 'catalog', 'catalog-1.sqlite');
@@ -44,9 +44,9 @@ function seedCatalogs(nodes, peers, blocks) {
   const [{ node, db, catalog }, ...others] = opened;
   const tables = createTables(db);
   tables.digest.load(catalog.digest());
-  const placed = { peers: JSON.stringify(peers.toSorted()), copies: 2, relies_on: '[]' };
+  const placed = { peers: JSON.stringify(peers.toSorted()), copies: peers.length, relies_on: '[]' };
   const allocation = { allocation_version: 1, allocation_term: 1, allocation_reason: 'new-pin' };
-  const policy = { copies_min: 2, copies_max: 2, labels: '{}', expires_at_ms: null };
+  const policy = { copies_min: 2, copies_max: peers.length, labels: '{}', expires_at_ms: null };
   const made = { version: 1, created_index: 1, created_at_ms: Date.now() };
   const row = { bytes: blockBytes, blocks: 1, ...placed, ...allocation, ...policy, ...made };
   db.exec(fastWrites);
@@ -64,11 +64,15 @@ function seedCatalogs(nodes, peers, blocks) {
   for (const other of others) copyDatabase(catalogOf(node), catalogOf(other.node));
 }
 
-function seedContent([first, second], blocks) {
+function seedContent([first, ...others], blocks) {
   for (const [shard, own] of Map.groupBy(blocks, ({ key }) => key.slice(-2))) {
-    const folder = join(contentOf(first, 'blocks'), shard);
-    mkdirSync(folder, { recursive: true });
-    for (const { key, text } of own) writeFileSync(join(folder, `${key}.data`), text);
+    const folders = [first, ...others].map((node) => join(contentOf(node, 'blocks'), shard));
+    for (const folder of folders) mkdirSync(folder, { recursive: true });
+    for (const { key, text } of own) {
+      const [file, ...links] = folders.map((folder) => join(folder, `${key}.data`));
+      writeFileSync(file, text);
+      for (const link of links) linkSync(file, link);
+    }
   }
   const db = new DatabaseSync(contentOf(first, 'content.sqlite'));
   db.exec(fastWrites);
@@ -81,15 +85,14 @@ function seedContent([first, second], blocks) {
   }
   db.exec('INSERT INTO pin_blocks SELECT id, 0, id FROM pins; COMMIT');
   db.close();
-  for (const name of ['content.sqlite', 'generation'])
-    copyDatabase(contentOf(first, name), contentOf(second, name));
-  rmSync(contentOf(second, 'blocks'), { recursive: true });
-  symlinkSync(contentOf(first, 'blocks'), contentOf(second, 'blocks'));
+  for (const other of others)
+    for (const name of ['content.sqlite', 'generation'])
+      copyDatabase(contentOf(first, name), contentOf(other, name));
 }
 
-/** The first two of `nodes` get the copies; `peers` are their peer ids. */
+/** The first of `nodes` get the copies; `peers` are their peer ids. */
 export function seedPins(nodes, peers, count) {
   const blocks = blocksOf(count);
   seedCatalogs(nodes, peers, blocks);
-  seedContent(nodes, blocks);
+  seedContent(nodes.slice(0, peers.length), blocks);
 }

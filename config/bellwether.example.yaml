@@ -5,6 +5,7 @@
 # role: worker            # master, worker, leecher or witness; must match the certificate
 # nodeId: host-name       # node name; default: from the certificate
 # zone: default           # failure zone; default: from the certificate
+# tags: {disk: ssd}       # what pins' rules can select this node by
 # data: ~/.bellwether     # data folder, absolute or relative
 
 httpHost: 127.0.0.1
@@ -47,6 +48,7 @@ replication:
   # min: 2 # copies of a new pin that names none
   # max: 3
   # repairBytesPerSecond: 100MiB # rate limit for all repairs together
+  # rebalance: true # moves copies from fuller nodes to emptier ones
 
 content:
   engine: embedded # where copies are stored: embedded, kubo or ipfs-cluster (docs/kubo.md)
@@ -79,6 +81,18 @@ mcp:
   enabled: true # masters and workers serve the Model Context Protocol at /mcp
   port: 9998 # or the next free one
 
+# clusterApi: # off by default; with the access rules and TLS of the HTTP port
+#   port: 9094 # ipfs-cluster's REST API
+#   proxyPort: 9095 # kubo's RPC
+
+gateway:
+  port: null # of the public gateway, which serves only what is marked --public; null: off
+  host: 0.0.0.0
+  tls: null # {certFile, keyFile}; with it the port speaks TLS and HTTP/2
+  domain: null # NAME.DOMAIN and CID.ipfs.DOMAIN get an origin of their own
+  proxies: [] # addresses or networks whose X-Forwarded headers are believed
+  requestsPerVisitor: 16 # more wait for their turn
+
 log:
   keepEntries: 10000      # entries kept for lagging members; older state comes as a snapshot
   cutEntries: 20000       # applied entries between log compactions
@@ -103,6 +117,7 @@ alerts:
   #   lotus-behind: { severity: warning, forMs: 10m, threshold: 10 } # epochs
   #   follower-out-of-sync: { severity: warning, forMs: 10m, threshold: 0 } # pins
   #   certificate-expiring: { severity: warning, forMs: 5m, threshold: 14 } # days
+  #   ipns-expiring: { severity: warning, forMs: 10m, threshold: 3 } # days
   #   storage-damage: { severity: critical, forMs: 0, threshold: 0 } # repairs in an hour
 
 history:

@@ -33,9 +33,9 @@ WHATSOEVER RESULTING FROM LOSS OF USE, DATA OR PROFITS, WHETHER IN AN
 ACTION OF CONTRACT, NEGLIGENCE OR OTHER TORTIOUS ACTION, ARISING OUT OF OR
 IN CONNECTION WITH THE USE OR PERFORMANCE OF THIS SOFTWARE.`;
 
-/** Matches the terms of MIT, ISC, BSD or Apache, as opposed to a link to them. */
+/** Matches the terms of MIT, ISC, BSD, Apache or Blue Oak, as opposed to a link to them. */
 const fullTerms =
-  /Permission (is hereby granted|to use, copy)|Redistribution and use|TERMS AND CONDITIONS/;
+  /Permission (is hereby granted|to use, copy)|Redistribution and use|TERMS AND CONDITIONS|Each contributor licenses/;
 
 const textOf = (...path) => readFileSync(join(...path), 'utf8').trim();
 const manifestIn = (folder) => JSON.parse(textOf(folder, 'package.json'));
@@ -131,7 +131,7 @@ function componentsIn(root, folder, files, terms) {
 function cycloneDxLicences(licence) {
   if (licence === undefined) return [];
   if (/ (OR|AND) /.test(licence)) return [{ expression: licence }];
-  const isId = /^(0BSD|Apache-2\.0|BSD-[23]-Clause|ISC|MIT|MIT-0)$/.test(licence);
+  const isId = /^(0BSD|Apache-2\.0|BlueOak-1\.0\.0|BSD-[23]-Clause|ISC|MIT|MIT-0)$/.test(licence);
   return [{ license: isId ? { id: licence } : { name: licence } }];
 }
 

@@ -36,6 +36,7 @@ function succeeds([file = '', ...args]: readonly string[]): boolean {
 
 const known = {
   '/proc': () => existsSync('/proc/self/stat'),
+  prlimit: () => succeeds(['prlimit', '--version']),
   '/dev/full': () => existsSync('/dev/full'),
   'the address ::1': () =>
     Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1')),

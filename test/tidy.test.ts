@@ -59,7 +59,18 @@ const layers: Record<string, readonly string[]> = {
     'mcp',
     'client',
   ],
-  cli: ['base', 'wire', 'system', ...features, 'agent', 'http', 'mcp', 'client', 'sim'],
+  cli: [
+    'base',
+    'wire',
+    'system',
+    'content/formats',
+    ...features,
+    'agent',
+    'http',
+    'mcp',
+    'client',
+    'sim',
+  ],
   sim: pure,
 };
 
@@ -84,7 +95,7 @@ const bans: readonly (readonly [RegExp, string])[] = [
 
 /** Packages that only some folders may import. */
 const owners: readonly (readonly [RegExp, readonly string[]])[] = [
-  [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['mesh', 'content/transfer']],
+  [/^(libp2p$|@libp2p\/|@chainsafe\/)/, ['mesh', 'content/transfer', 'content/ipns']],
   [/^(@helia\/|ipfs-unixfs|blockstore-fs|@ipld\/)/, ['content']],
   [/^fastify/, ['http']],
   [/^commander/, ['cli']],

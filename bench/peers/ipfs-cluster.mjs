@@ -62,6 +62,7 @@ export const startKuboEngine = () =>
       names,
       configOf: (name) => ({
         content: { engine: 'kubo' },
+        index: { enabled: false },
         daemons: { ipfs: { mode: 'external', url: kubos[names.indexOf(name)].url } },
       }),
     });

@@ -42,6 +42,7 @@ import { createSystemClock } from '../system/system-clock.ts';
 import { version } from '../system/version.ts';
 import type { Command } from '../wire/command.ts';
 import type { Agent, Readiness } from './api.ts';
+import { type AskDaemons, startDaemonRelay } from './daemon-relay.ts';
 import { createDaemonServices } from './daemon-services.ts';
 import { leaderlessReason } from './mode.ts';
 import { createNodeView, type NodeView } from './node-view.ts';
@@ -99,7 +100,9 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
   let replication: Replication | null = null;
   let search: Search | null = null;
   let monitoring: RunningMonitoring | null = null;
+  let askDaemons: AskDaemons | null = null;
   let whatIf: WhatIf | null = null;
+  let mayWriteNewFormats: (() => Promise<boolean>) | null = null;
   let stopTracing: (() => Promise<void>) | null = null;
   let mcp: StatusPage['mcp'] = null;
   let health: HealthWatch | null = null;
@@ -215,6 +218,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     const begun = [starter.start(aborter.signal), openEvents(), daemons.start()] as const;
     const [started] = await Promise.all([...begun, access.start()]);
     node = started;
+    askDaemons = startDaemonRelay(started, daemons, access.audit);
     health = startHealth({
       node: started,
       clock,
@@ -274,7 +278,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       readiness: view.readiness,
     });
     const { maintenanceState } = maintenance;
-    const mayWriteNewFormats = createRowsGate(started, folder);
+    mayWriteNewFormats = createRowsGate(started, folder);
     replication = startContent(started, maintenanceState, health, mayWriteNewFormats);
     search = startSearch({
       node: started,
@@ -302,6 +306,8 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     whatIf = createWhatIf({
       ...observed,
       gaps: replication.gaps,
+      members: replication.taggedMembers,
+      rebalances: () => config.replication.rebalance,
       isPaused: () => maintenanceState.pause() !== null,
     });
     monitoring = startMonitoring({
@@ -371,6 +377,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       mayWriteRows,
       paused: () => maintenanceState.pause() !== null,
       isDraining: maintenanceState.isDraining,
+      isStopReserved: maintenanceState.isStopReserved,
       onEngine: engineEvents(started.refusalLog, event),
       trace: (text, data) => logger.debug(data, text),
       onProvider: () => announceNow(),
@@ -403,8 +410,10 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
   return {
     search: searching,
     monitoring: () => joined(monitoring),
-    whatIf: async (loss, signal) => joined(whatIf)(loss, signal),
+    whatIf: () => joined(whatIf),
+    stores: content,
     copiesDefault: config.replication,
+    mayWriteNewFormats: async () => joined(mayWriteNewFormats)(),
     setMcp: (state) => {
       mcp = state;
     },
@@ -443,6 +452,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
       recordAgentUrl(folder.path, url);
       announceNow();
     },
+    peerId: () => node?.self ?? null,
     status: () => seen().status(),
     clusterWallMs: () => seen().clusterWallMs(),
     readiness: () => (view === null || stopping !== null ? notJoined : view.readiness()),
@@ -480,6 +490,7 @@ export function createAgent(own: Config, options: AgentOptions = {}): Agent {
     nextEvent: events.nextSeq,
     onEvent: events.onNumbered,
     daemons,
+    askDaemons: async (member, request) => joined(askDaemons)(member, request),
     resources: () => health?.resources() ?? null,
     mesh: () => health?.meshReport() ?? null,
     healMesh: async (why) => seen().healMesh(why),

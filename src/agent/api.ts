@@ -3,10 +3,10 @@
  * access the consensus core directly.
  */
 
-import type { CidText, LogIndex, Ms } from '../base/brand.ts';
+import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import type { Copies } from '../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../catalog/queries.ts';
-import type { AddEntry, BlockPlace, ListedFile, Span } from '../content/api.ts';
+import type { AddEntry, BlockPlace, CarSource, ListedFile, Span } from '../content/api.ts';
 import type { MeshReport } from '../health/api.ts';
 import type { MeshHealing } from '../mesh/api.ts';
 import type { Monitoring } from '../monitoring/api.ts';
@@ -18,7 +18,7 @@ import type { Operations } from '../operations/api.ts';
 import type { Recovery } from '../operations/recovery/api.ts';
 import type { WhatIf } from '../operations/what-if.ts';
 import type { AddOptions, AddResult } from '../replication/add.ts';
-import type { ReplicationSummary } from '../replication/api.ts';
+import type { Replication, ReplicationSummary } from '../replication/api.ts';
 import type { WaitForCopies } from '../replication/copy-waits.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
 import type { Task } from '../replication/tasks.ts';
@@ -26,6 +26,7 @@ import type { SearchApi } from '../search/api.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import type { Resources } from '../wire/health-record.ts';
 import type { Role } from '../wire/member.ts';
+import type { AskDaemons } from './daemon-relay.ts';
 import type { DaemonServices } from './daemon-services.ts';
 import type { Mode } from './mode.ts';
 import type { MemberDetail, StatusPage } from './status-document.ts';
@@ -57,9 +58,14 @@ export interface Agent {
   search(): SearchApi;
   /** History, alerts and settings. Throws `unavailable` before the agent has joined. */
   monitoring(): Monitoring;
-  readonly whatIf: WhatIf;
+  /** Throws `unavailable` before the agent has joined. */
+  whatIf(): WhatIf;
+  /** The nodes' tags and stores. Throws `unavailable` before the agent has joined. */
+  stores(): Pick<Replication, 'placeRule' | 'taggedMembers' | 'upkeep'>;
   /** The copies of a new pin whose request names none. They follow the cluster-wide settings. */
   readonly copiesDefault: Copies;
+  /** Whether no member runs a release before 0.3, or can be rolled back to one. */
+  mayWriteNewFormats(): Promise<boolean>;
   status(): Promise<StatusPage>;
   /** How fresh this node's catalog is. Answered from memory. */
   freshness(): { readonly appliedIndex: LogIndex; readonly staleMs: Ms | null };
@@ -68,6 +74,8 @@ export interface Agent {
    * are later. Throws `unavailable` while too few of those are known.
    */
   clusterWallMs(): Ms;
+  /** null before the agent has joined. */
+  peerId(): PeerId | null;
   readiness(): Readiness;
   leader(): LeaderAnswer;
   /** Proposes through the leader; resolves with the result of applying it. */
@@ -83,7 +91,7 @@ export interface Agent {
   ): Promise<Fresh<QueryResult<Name>>>;
   /** Stores content here, then pins it in the cluster. */
   add(entries: AsyncIterable<AddEntry>, options: AddOptions): Promise<AddResult>;
-  addCar(car: AsyncIterable<Uint8Array>, options: AddOptions): Promise<AddResult>;
+  addCar(car: CarSource, options: AddOptions): Promise<AddResult>;
   readonly waitForCopies: WaitForCopies;
   /** One verified block; see `ContentEngine.block`. */
   block(where: BlockPlace): Promise<Uint8Array>;
@@ -116,7 +124,12 @@ export interface Agent {
   /** The cluster's counts of pins and copies, as in the status; null while they are unknown. */
   replication(): ReplicationSummary | null;
   /** The daemons on this machine; its views come from memory. */
-  readonly daemons: Pick<DaemonServices, 'views' | 'one' | 'follows' | 'followTemplate'>;
+  readonly daemons: Pick<
+    DaemonServices,
+    'views' | 'one' | 'follows' | 'followTemplate' | 'kuboIdOf'
+  >;
+  /** The daemons of any member. Throws `unavailable` before the agent has joined. */
+  readonly askDaemons: AskDaemons;
   /** This machine's resource usage as last read; null before the first reading. */
   resources(): Resources | null;
   /** null before the node has joined. */

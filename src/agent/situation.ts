@@ -36,15 +36,24 @@ export function createSituationReader(
     const holders = running.filter(({ role, draining }) => isStoring(role) && !draining);
     const hasRoom = (peer: PeerId): boolean =>
       currentRecordOf(input, peer)?.figures?.bytes_free !== 0;
+    const takers = holders.filter(({ peerId }) => hasRoom(peerId));
     const args = {
       down,
       running: running.map(({ peerId }) => peerId),
       holders: holders.map(({ peerId }) => peerId),
-      takers: holders.map(({ peerId }) => peerId).filter(hasRoom),
     };
-    const key = JSON.stringify([args, short]);
+    async function ask(): Promise<CopyOutlook> {
+      const tags = await deps.query('nodes.tags', {});
+      const tagged = takers.map(({ peerId: peer, name }) => ({
+        peer,
+        name,
+        tags: tags[peer] ?? {},
+      }));
+      return deps.query('placements.outlook', { ...args, takers: tagged });
+    }
+    const key = JSON.stringify([args, takers.map(({ name }) => name), short]);
     if (cached?.key !== key || deps.monoMs() - cached.atMs >= outlookMsMax) {
-      const answer = within(queryMsMax, 'placements', deps.query('placements.outlook', args));
+      const answer = within(queryMsMax, 'placements', ask());
       cached = { key, atMs: deps.monoMs(), outlook: answer.catch(() => null) };
     }
     return cached.outlook;

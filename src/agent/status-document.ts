@@ -38,6 +38,8 @@ export interface MemberRow extends Pick<MemberHealth, 'state' | 'health' | 'scor
   readonly dialable: boolean | null;
   readonly notDialledBy: readonly string[];
   readonly incarnation: number | null;
+  /** The states of the daemons that it uses, by type; null unless its report is current. */
+  readonly daemonStates: Readonly<Record<string, string>> | null;
 }
 
 /** `GET /v1/members/{name}`: the row, and the member's last health record with its age. */

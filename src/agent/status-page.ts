@@ -110,6 +110,7 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
   const self = peerId === input.directory.self;
   const info = input.directory.infoOf(peerId);
   const { state, lastSeenMs, health, score, record, flapsForMs } = input.healthOf(peerId);
+  const used = currentRecordOf(input, peerId)?.daemons.filter(({ mode }) => mode !== 'off');
   return {
     name,
     peerId,
@@ -130,6 +131,7 @@ export function memberRow(input: StatusInput, member: Certificate): MemberRow {
     score,
     incarnation: self ? input.incarnation : info.incarnation,
     lastSeenMs: lastSeenMs === null ? null : Math.round(lastSeenMs),
+    daemonStates: used ? Object.fromEntries(used.map((one) => [one.type, one.state])) : null,
   };
 }
 

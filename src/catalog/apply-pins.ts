@@ -14,6 +14,7 @@ import { isPackPin } from '../wire/reserved-keys.ts';
 import { type ApplyContext, conflict, done, expected, refused } from './apply-context.ts';
 import { dropAddedMetadata } from './apply-index.ts';
 import { isOver } from './apply-operations.ts';
+import { labelsText, parseLabels, replacesLabel } from './pin-labels.ts';
 import { type PinPolicy, type PinPut, withKept } from './pin-request.ts';
 import type { PinRow, TombstoneRow } from './schema.ts';
 import { peersOf } from './tables.ts';
@@ -38,7 +39,7 @@ export function applyPinPut(context: ApplyContext, asked: PinPut): CommandResult
     blocks: command.blocks ?? old?.blocks ?? null,
     copies_min: command.min,
     copies_max: command.max,
-    labels: sortedJson(command.labels),
+    labels: labelsText(command.labels, command.on ?? []),
     expires_at_ms: command.expiresAtMs,
     version: index,
     created_index: old?.created_index ?? index,
@@ -60,13 +61,17 @@ export function applyPinPut(context: ApplyContext, asked: PinPut): CommandResult
   return done(context, index, command.keeps === undefined ? null : { min, max });
 }
 
-const policyOf = (row: PinRow): PinPolicy => ({
-  name: row.name,
-  min: row.copies_min,
-  max: row.copies_max,
-  labels: JSON.parse(row.labels) as Record<string, string>,
-  expiresAtMs: row.expires_at_ms,
-});
+function policyOf(row: PinRow): PinPolicy {
+  const { labels, on = [], replaces } = parseLabels(row.labels);
+  return {
+    name: row.name,
+    min: row.copies_min,
+    max: row.copies_max,
+    labels: replaces === undefined ? labels : { ...labels, [replacesLabel]: replaces },
+    on,
+    expiresAtMs: row.expires_at_ms,
+  };
+}
 
 export function applyPinRemove(context: ApplyContext, command: Of<'pin.rm'>): CommandResult {
   const { tables, index } = context;
@@ -162,9 +167,4 @@ function dropOldTombstone(context: ApplyContext): void {
   if (oldest === undefined) return;
   tables.tombstones.remove(oldest as TombstoneRow);
   tables.counters.add('tombstones', -1);
-}
-
-function sortedJson(labels: Readonly<Record<string, string>>): string {
-  const pairs = Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1));
-  return JSON.stringify(Object.fromEntries(pairs));
 }

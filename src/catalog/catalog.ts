@@ -31,6 +31,7 @@ import { dumpState, restoreState } from './dump.ts';
 import { createIdempotency } from './idempotency.ts';
 import { type CatalogLimits, catalogLimits } from './limits.ts';
 import { packPinIndex } from './packs.ts';
+import { versionIndex } from './query-fleet.ts';
 import { fixUpAfterRestore } from './restore-fixup.ts';
 import { ensureSchema } from './schema.ts';
 import { createSessions } from './sessions.ts';
@@ -49,6 +50,7 @@ export function openCatalog(
 ): CheckedCatalog {
   ensureSchema(db);
   db.exec(packPinIndex);
+  db.exec(versionIndex);
   const tables = createTables(db);
   const meta = createMeta(db);
   const applyEntry = createApplyEntry(db, tables, limits);

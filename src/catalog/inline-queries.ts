@@ -6,12 +6,16 @@ import type { QueryName } from './queries.ts';
 
 export const inlineQueries: ReadonlySet<QueryName> = new Set([
   'members.list',
+  'nodes.tags',
   'pins.get',
   'tombstones.get',
   'pins.expired',
   'allocations.pick',
   'index.counts',
   'indexing.counts',
+  'names.get',
+  'names.find',
+  'public.has',
   'monitoring.changed',
   'ballots.get',
   'operations',
@@ -29,12 +33,17 @@ export const inlineIfSmall: ReadonlySet<QueryName> = new Set([
   'pins.getMany',
   'pins.changed',
   'pins.packs',
+  'holds.get',
+  'pins.predecessors',
   'index.list',
+  'names.withIpns',
+  'names.withSurplus',
   'allocations.forPeer',
   'allocations.count',
   'placements.survey',
   'placements.outlook',
   'placements.unsettled',
+  'placements.movable',
 ]);
 
 /** Queries that read one row by its key. */

@@ -5,6 +5,8 @@
  */
 import type { CidText, Ms } from '../base/brand.ts';
 import type { SimpleCommand } from '../wire/command.ts';
+import type { Rule } from '../wire/pin-rule.ts';
+import { replacesLabel } from './pin-labels.ts';
 
 export type PinPut = Extract<SimpleCommand, { type: 'pin.put' }>;
 
@@ -14,6 +16,7 @@ export interface PinPolicy {
   readonly min: number;
   readonly max: number;
   readonly labels: Readonly<Record<string, string>>;
+  readonly on?: Rule;
   /** Null if the pin never expires. */
   readonly expiresAtMs: Ms | null;
 }
@@ -49,26 +52,38 @@ export function pinPut(
     ...copiesOf(request, usual),
     labels: { ...request.labels },
     expiresAtMs: request.expiresAtMs ?? null,
+    ...(request.on !== undefined && { on: [...request.on] }),
     keeps: fields.filter((field) => request[field] === undefined),
     expectedVersion: null,
     ...more,
   };
 }
 
+/** Makes the command create its pin, and leave an existing one as it is. */
+export const unlessPinned = (command: PinPut): PinPut => ({ ...command, keeps: [...fields] });
+
 /**
  * Fills in the fields that the existing pin keeps. A kept bound yields to a conflicting new one.
  */
 export function withKept(command: PinPut, old: PinPolicy): PinPut {
   const kept = new Set<string>(command.keeps);
-  const of = <K extends keyof PinPolicy>(field: K): PinPolicy[K] =>
+  const of = <K extends (typeof fields)[number]>(field: K): PinPolicy[K] =>
     kept.has(field) ? old[field] : command[field];
-  const [min, max] = [of('min'), of('max')];
+  const min = of('min');
+  const max = of('max');
   return {
     ...command,
     name: of('name'),
     min: kept.has('min') ? Math.min(min, max) : min,
     max: kept.has('max') ? Math.max(min, max) : max,
     labels: { ...of('labels') },
+    on: command.on ?? [...(old.on ?? [])],
     expiresAtMs: of('expiresAtMs'),
   };
 }
+
+/** Makes a new pin prefer the holders of the one that it replaces. */
+export const replacing = (command: PinPut, cid: CidText): PinPut => ({
+  ...command,
+  labels: { ...command.labels, [replacesLabel]: cid },
+});

@@ -5,9 +5,22 @@
  * depend on the table's size. The exception is `pins.sorted`.
  */
 
+import { clusterPinsGet, clusterPinsList } from './cluster-pins.ts';
+import { holdsGet } from './holds.ts';
+import {
+  namesCount,
+  namesFind,
+  namesGet,
+  namesList,
+  namesSuperseded,
+  namesWithIpns,
+  namesWithSurplus,
+} from './names.ts';
+import { publicHas, publicList } from './public.ts';
 import type { Query } from './query.ts';
 import { federationGet } from './query-federation.ts';
 import { pinsSorted } from './query-files.ts';
+import { allocationsCounts, nodesTags, pinsByLabel, pinsPredecessors } from './query-fleet.ts';
 import {
   certificatesList,
   networkKeysList,
@@ -25,6 +38,7 @@ import {
   indexList,
 } from './query-index.ts';
 import { monitoringChanged, pinsGrouped } from './query-monitoring.ts';
+import { placementsMovable } from './query-movable.ts';
 import { operations } from './query-operations.ts';
 import {
   allocationsForPeer,
@@ -42,6 +56,7 @@ import {
 import {
   allocationsCount,
   placementsAtRisk,
+  placementsBound,
   placementsOutlook,
   placementsSurvey,
   placementsUnsettled,
@@ -50,30 +65,48 @@ import { ballotsGet, ballotsList, membersList, stats, takeoversList } from './qu
 
 const table = {
   'members.list': membersList,
+  'nodes.tags': nodesTags,
   'pins.list': pinsList,
   'pins.packs': pinsPacks,
   'pins.sorted': pinsSorted,
   'pins.grouped': pinsGrouped,
+  'pins.byLabel': pinsByLabel,
+  'pins.predecessors': pinsPredecessors,
   'pins.get': pinsGet,
   'pins.getMany': pinsGetMany,
   'pins.expired': pinsExpired,
   'pins.changed': pinsChanged,
   'pins.changedCount': pinsChangedCount,
   'allocations.count': allocationsCount,
+  'allocations.counts': allocationsCounts,
   'allocations.forPeer': allocationsForPeer,
   'allocations.pick': allocationsPick,
   'placements.survey': placementsSurvey,
   'placements.unsettled': placementsUnsettled,
+  'placements.movable': placementsMovable,
   'placements.outlook': placementsOutlook,
+  'placements.bound': placementsBound,
   'placements.atRisk': placementsAtRisk,
+  'clusterPins.get': clusterPinsGet,
+  'clusterPins.list': clusterPinsList,
   'tombstones.get': tombstonesGet,
   'tombstones.list': tombstonesList,
+  'holds.get': holdsGet,
   'index.get': indexGet,
   'index.list': indexList,
   'index.counts': indexCounts,
   'index.getMany': indexGetMany,
   'index.keys': indexKeys,
   'indexing.counts': indexingCounts,
+  'names.get': namesGet,
+  'names.find': namesFind,
+  'names.list': namesList,
+  'names.count': namesCount,
+  'names.withIpns': namesWithIpns,
+  'names.withSurplus': namesWithSurplus,
+  'names.superseded': namesSuperseded,
+  'public.has': publicHas,
+  'public.list': publicList,
   'monitoring.changed': monitoringChanged,
   'ballots.list': ballotsList,
   'ballots.get': ballotsGet,

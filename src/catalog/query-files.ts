@@ -1,6 +1,7 @@
 /**
  * Pins in the order of their names, sizes or dates. No index serves these orders, because one more
- * would slow every write of a pin. A page therefore scans all pins, on a reader thread.
+ * would slow every write of a pin. A page therefore scans all pins, on a reader thread. After a
+ * cursor it sorts only one page of them, however deep that page is.
  */
 import { z } from 'zod';
 import { givenLabel } from './given-cid.ts';
@@ -8,10 +9,20 @@ import { isPackPinSql } from './packs.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 
 export const fileOrders = ['name', 'size', 'date'] as const;
-const columns = { name: 'name COLLATE NOCASE', size: 'bytes', date: 'created_index' } as const;
+const columns = {
+  name: 'name COLLATE NOCASE',
+  size: 'coalesce(bytes, -1)',
+  date: 'created_index',
+} as const;
 
 /** A deeper page would keep this many rows in the sorter. */
 export const offsetMax = 100_000;
+
+/** The last pin of a page as `CID/VALUE`, with its value in the order. It outlasts that pin. */
+export const cursorSchema = z
+  .string()
+  .max(1024)
+  .regex(/^\w+\//, 'It takes the `next` of a page');
 
 export const pinsSorted = defineQuery(
   z.object({
@@ -21,27 +32,40 @@ export const pinsSorted = defineQuery(
     contains: z.string().default(''),
     /** The whole name. */
     name: z.string().nullable().default(null),
+    after: cursorSchema.nullable().default(null),
     offset: z.int().min(0).max(offsetMax).default(0),
     limit: pageArgs.limit,
   }),
-  (db, { sort, descending, contains, name, offset, limit }) => {
+  (db, { sort, descending, contains, name, after, offset, limit }) => {
     const matching = `FROM pins WHERE (:contains = '' OR instr(lower(name), lower(:contains)) > 0)
       AND (:name IS NULL OR name = :name) AND NOT (${isPackPinSql})`;
     const filter = { contains, name };
     const totals = statement(db, `SELECT count(*) AS pins, total(bytes) AS bytes ${matching}`);
+    const column = columns[sort];
+    const direction = descending ? 'DESC' : 'ASC';
+    const [afterCid = null, afterText = ''] = after?.split(/\/(.*)/s) ?? [];
+    const afterValue = sort === 'name' ? afterText : Number(afterText);
+    // The sorter holds only the keys, which matters with a large offset.
     const rows = statement(
       db,
-      `SELECT cid, name, bytes, created_at_ms, labels ${matching}
-       ORDER BY ${columns[sort]} ${descending ? 'DESC' : 'ASC'}, cid LIMIT :limit OFFSET :offset`,
-    ).all({ ...filter, limit, offset });
+      `SELECT cid, value, name, bytes, created_at_ms, labels FROM (
+         SELECT cid, ${column} AS value ${matching}
+           AND (:afterCid IS NULL OR ${column} ${descending ? '<' : '>'} :afterValue
+             OR (${column} = :afterValue AND cid > :afterCid))
+         ORDER BY ${column} ${direction}, cid LIMIT :limit + 1 OFFSET :offset
+       ) CROSS JOIN pins USING (cid) ORDER BY ${column} ${direction}, cid`,
+    ).all({ ...filter, afterCid, afterValue, limit, offset });
     const { pins: total, bytes } = totals.get(filter) ?? {};
-    const pins = rows.map((row) => ({
+    const page = rows.slice(0, limit);
+    const last = rows.length > limit ? page.at(-1) : undefined;
+    const pins = page.map((row) => ({
       cid: String(row.cid),
       given: String(JSON.parse(String(row.labels))[givenLabel] ?? row.cid),
       name: String(row.name),
       bytes: row.bytes === null ? null : Number(row.bytes),
       createdAtMs: Number(row.created_at_ms),
     }));
-    return { pins, total: Number(total), bytes: Number(bytes) };
+    const next = last === undefined ? null : `${last.cid}/${last.value}`;
+    return { pins, next, total: Number(total), bytes: Number(bytes) };
   },
 );

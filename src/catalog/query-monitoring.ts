@@ -6,7 +6,9 @@ import {
   monitoringRowNames,
   monitoringRowOf,
 } from '../wire/monitoring-rows.ts';
+import type { Rule } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
+import { parseLabels, ruleTextOf } from './pin-labels.ts';
 import { defineQuery, pageArgs, statement } from './query.ts';
 import { type IndexRecord, indexGet } from './query-index.ts';
 import type { PinRow } from './schema.ts';
@@ -38,6 +40,7 @@ export interface PinGroup {
   readonly peers: readonly PeerId[];
   readonly min: number;
   readonly max: number;
+  readonly on?: Rule | undefined;
   /** Without those of packs, whose bytes count all the same. */
   readonly pins: number;
   /** The sum of the known sizes. */
@@ -53,17 +56,18 @@ export interface PinGroupPage {
 export const pinsGrouped = defineQuery(
   z.object({ after: pageArgs.after, limit: z.int().min(1).max(20_000).default(5000) }),
   (db, { after, limit }): PinGroupPage => {
-    const sql = `SELECT cid, name, peers, copies_min, copies_max, bytes FROM pins
+    const sql = `SELECT cid, name, peers, copies_min, copies_max, bytes, labels FROM pins
       WHERE cid > ? ORDER BY cid LIMIT ?`;
     const groups = new Map<string, PinGroup & { pins: number; bytes: number }>();
     const rows = statement(db, sql).all(after ?? '', limit) as unknown as PinRow[];
-    for (const { cid, name, peers, copies_min: min, copies_max: max, bytes } of rows) {
-      const key = `${min} ${max} ${peers}`;
+    for (const { cid, name, peers, copies_min: min, copies_max: max, bytes, labels } of rows) {
+      const key = `${min} ${max} ${peers} ${ruleTextOf(labels)}`;
       const group = groups.get(key) ?? {
         cid,
         peers: JSON.parse(peers),
         min,
         max,
+        on: parseLabels(labels).on,
         pins: 0,
         bytes: 0,
       };

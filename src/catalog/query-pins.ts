@@ -3,18 +3,18 @@ import type { DatabaseSync } from 'node:sqlite';
 import { z } from 'zod';
 import type { CidText, LogIndex, Ms, PeerId } from '../base/brand.ts';
 import { isPackPinSql } from './packs.ts';
+import { parseLabels, type StoredLabels } from './pin-labels.ts';
 import { defineQuery, pageArgs, pageLimitMax, pageOf, statement } from './query.ts';
 import type { PinRow } from './schema.ts';
 
 /** A pin with its policy and its allocation, as queries answer it. */
-export interface PinRecord {
+export interface PinRecord extends StoredLabels {
   readonly cid: CidText;
   readonly name: string;
   readonly bytes: number | null;
   readonly blocks: number | null;
   readonly min: number;
   readonly max: number;
-  readonly labels: Readonly<Record<string, string>>;
   readonly expiresAtMs: Ms | null;
   /** Version of the policy. */
   readonly version: LogIndex;
@@ -59,7 +59,7 @@ function pinRecord(raw: Record<string, unknown>): PinRecord {
     blocks: row.blocks,
     min: row.copies_min,
     max: row.copies_max,
-    labels: JSON.parse(row.labels) as Record<string, string>,
+    ...parseLabels(row.labels),
     expiresAtMs: row.expires_at_ms,
     version: row.version,
     createdIndex: row.created_index,

@@ -4,10 +4,10 @@ import type { Command, HelpConfiguration } from 'commander';
 /** In the order shown. A command that is not named here comes last. */
 const groups: Readonly<Record<string, string>> = {
   'Get started:': 'demo init token join agent ui doctor completion',
-  'Watch the cluster:': 'status top members leader health alerts events why why-not what-if',
-  'Store and find content:': 'add get ls cat du pin search graph index mcp',
+  'Watch the cluster:': 'status top members usage leader health alerts events why why-not what-if',
+  'Store and find content:': 'add sync get ls cat du pin name public search graph index mcp',
   'Operate:':
-    'daemon config switchover drain undrain pause resume safe-to-stop update leave forget',
+    'daemon config gc switchover drain undrain pause resume safe-to-stop update leave forget',
   'Control access:': 'api-token audit role revoke authority network-key',
   'Back up and recover:': 'backup restore repair recover rejoin support-bundle',
 };
@@ -20,15 +20,17 @@ const examples: Readonly<Record<string, readonly string[]>> = {
     'top --url http://a:9099,http://b:9099',
   ],
   add: ['add report.pdf photos/ --min 3 --wait', 'add --car site.car --name site'],
+  sync: ['sync dist site --public --wait', 'sync ~/notes notes --watch'],
   get: ['get CID/notes/todo.txt -o -'],
   ls: ['ls --sort size', 'ls photos/2019'],
   cat: ['cat notes/todo.txt'],
   search: ['search how to restore a backup', 'search invoice --media-type application/pdf'],
   pin: ['pin add CID --name site --wait', 'pin ls --state under-replicated --watch'],
+  name: ['name set site CID', 'name rollback site', 'get @site/index.html'],
   index: ['index status', 'index import embeddings vectors.jsonl'],
   graph: ['graph neighbors CID/readme.md --direction both'],
   events: ['events -f --type member'],
-  'what-if': ['what-if lose worker-1 worker-2', 'what-if --zone rack-a'],
+  'what-if': ['what-if lose worker-1 worker-2', 'what-if --zone rack-a', 'what-if add --bytes 4TB'],
   daemon: ['daemon ls --watch', 'daemon restart ipfs'],
   drain: ['drain worker-2 --reason "new disk"'],
   completion: [

@@ -15,7 +15,9 @@ function utf16Of([first, second]: Uint8Array): string | null {
 }
 
 /** Yields UTF-8 as one character a byte, so that each line can be checked by itself. */
-async function* asUtf8(source: AsyncIterable<Uint8Array>): AsyncIterable<string> {
+export async function* asUtf8(
+  source: AsyncIterable<Uint8Array> | Uint8Array[],
+): AsyncIterable<string> {
   let decoder: InstanceType<typeof TextDecoder> | null | undefined;
   for await (const chunk of source) {
     const encoding = decoder === undefined ? utf16Of(chunk) : null;

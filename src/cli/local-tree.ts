@@ -3,9 +3,9 @@
  * Downloaded names cannot escape their folder.
  */
 import { isUtf8 } from 'node:buffer';
-import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
-import { lstat, mkdir, readdir, rename, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { closeSync, lstatSync, mkdirSync, openSync, type Stats, writeFileSync } from 'node:fs';
+import { mkdir, readdir, rename, stat, symlink } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { present } from '../base/assert.ts';
 import { systemCode } from '../base/error.ts';
@@ -17,9 +17,14 @@ import { isExcluded } from './exclude.ts';
 import { ExitError } from './exit-code.ts';
 import { openStable, unreadable } from './stable-file.ts';
 
+export interface TreeItem extends TarItem {
+  /** For a file in a folder: what changes whenever its content does. */
+  readonly version?: { readonly inode: number; readonly mtimeMs: number; readonly ctimeMs: number };
+}
+
 export interface Tree {
   readonly isFolder: boolean;
-  readonly items: readonly TarItem[];
+  readonly items: readonly TreeItem[];
   readonly files: number;
   readonly bytes: number;
   /** Links and devices, which are not added. */
@@ -32,12 +37,14 @@ export interface TreeFilter {
   /** Whether entries whose name starts with a dot are included. @default true */
   readonly hidden?: boolean | undefined;
   readonly exclude?: readonly string[] | undefined;
+  /** Asked for each hidden entry that would be left out. */
+  readonly keepsHidden?: (path: string) => boolean;
 }
 
 interface Walk {
   readonly top: string;
   readonly filter: TreeFilter;
-  readonly items: TarItem[];
+  readonly items: TreeItem[];
   readonly skipped: string[];
   readonly hidden: string[];
 }
@@ -74,6 +81,15 @@ const escaped = (name: Buffer): string =>
     .toString('latin1')
     .replace(/[\x80-\xff]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`);
 
+/** It blocks, because a trip to the thread pool takes longer than the call. */
+function infoOf(path: Buffer): Stats {
+  try {
+    return lstatSync(path);
+  } catch (cause) {
+    throw unreadable(path.toString(), cause);
+  }
+}
+
 async function walk(found: Walk, below: string): Promise<void> {
   const { top, items } = found;
   const { hidden = true, exclude = [] } = found.filter;
@@ -85,10 +101,9 @@ async function walk(found: Walk, below: string): Promise<void> {
     const name = raw.toString('utf8');
     const isHidden = name.startsWith('.');
     const path = below === '' ? name : `${below}/${name}`;
-    if ((isHidden && !hidden) || isExcluded(exclude, path, false)) continue;
-    const info = await lstat(Buffer.concat([Buffer.from(`${folder}/`), raw])).catch((cause) => {
-      throw unreadable(join(top, path), cause);
-    });
+    if (isExcluded(exclude, path, false)) continue;
+    if (isHidden && !hidden && !found.filter.keepsHidden?.(path)) continue;
+    const info = infoOf(Buffer.concat([Buffer.from(`${folder}/`), raw]));
     if (info.isDirectory() && isExcluded(exclude, path, true)) continue;
     if (!info.isDirectory() && !info.isFile()) {
       found.skipped.push(path);
@@ -100,7 +115,10 @@ async function walk(found: Walk, below: string): Promise<void> {
     if (info.isDirectory()) {
       items.push({ path, type: 'directory', bytes: 0 });
       await walk(found, path);
-    } else items.push({ path, type: 'file', bytes: info.size });
+    } else {
+      const version = { inode: info.ino, mtimeMs: info.mtimeMs, ctimeMs: info.ctimeMs };
+      items.push({ path, type: 'file', bytes: info.size, version });
+    }
   }
 }
 
@@ -136,6 +154,21 @@ export function tarOf(path: string, tree: Tree, onBytes: (count: number) => void
     present(file, 'the open file').read(onBytes, bytes),
   );
 }
+
+async function* openedFiles(paths: readonly string[]) {
+  for (const path of paths) {
+    const file = await openStable(path, true);
+    try {
+      yield { path: basename(path), type: 'file' as const, bytes: file.bytes, file };
+    } finally {
+      await file.close();
+    }
+  }
+}
+
+/** The files as an archive, each under its base name. */
+export const tarOfFiles = (paths: readonly string[], onBytes: (count: number) => void): Readable =>
+  writeTar(openedFiles(paths), ({ file, bytes }) => file.read(onBytes, bytes));
 
 export async function* counted(
   source: AsyncIterable<Uint8Array>,
@@ -178,12 +211,18 @@ export const writeFolderWhole = (
   writeAtomically(path, async (draft) => {
     await mkdir(draft);
     let made = draft;
-    for await (const { path: below, content } of readTar(source)) {
+    const symlinks: { at: string; target: string }[] = [];
+    for await (const { path: below, content, link } of readTar(source, { takesSymlinks: true })) {
+      if (link?.type === 'hard')
+        throw new ExitError('failure', `the agent sent a link at ${below}`);
       const target = join(draft, below);
-      const folder = content === null ? target : dirname(target);
+      const folder = content === null && link === undefined ? target : dirname(target);
       if (folder !== made) mkdirSync(folder, { recursive: true });
       made = folder;
       if (content !== null) await unpackFile(target, counted(content, onBytes));
+      if (link !== undefined) symlinks.push({ at: target, target: link.target });
     }
+    // Links come after all files and folders, so that nothing is written through one.
+    for (const { at, target } of symlinks) await symlink(target, at);
     await rename(draft, path);
   });

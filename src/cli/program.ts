@@ -5,6 +5,7 @@ import type { Client } from '../client/index.ts';
 import { expandHome } from '../system/home.ts';
 import { version } from '../system/version.ts';
 import type { Act, Run } from './command.ts';
+import { addAdoptCommand } from './commands/adopt.ts';
 import { addAgentCommand } from './commands/agent.ts';
 import { addAlertCommands } from './commands/alert.ts';
 import { addApiTokenCommands } from './commands/api-token.ts';
@@ -20,15 +21,18 @@ import { addHealthCommand } from './commands/health.ts';
 import { addIdentityCommands } from './commands/identity.ts';
 import { addJoinCommands } from './commands/join.ts';
 import { addMcpCommand } from './commands/mcp.ts';
+import { addNameCommands } from './commands/name.ts';
 import { addNetworkKeyCommands } from './commands/network-key.ts';
 import { addOperationCommands } from './commands/operation.ts';
 import { addPinCommands } from './commands/pin.ts';
+import { addPublicCommand } from './commands/public.ts';
 import { addRecoveryCommands } from './commands/recovery.ts';
 import { addSearchCommand } from './commands/search.ts';
 import { addIndexCommands } from './commands/shared-index.ts';
 import { addSimCommand } from './commands/sim.ts';
 import { addStatusCommands } from './commands/status.ts';
 import { addSupportBundleCommand } from './commands/support-bundle.ts';
+import { addSyncCommand } from './commands/sync.ts';
 import { addTopCommand } from './commands/top.ts';
 import { addUiCommand } from './commands/ui.ts';
 import { addUpdateCommand } from './commands/update.ts';
@@ -67,7 +71,8 @@ function actFor(io: Io, exit: Run): Act {
             print: (value, text) => to.out(json ? `${JSON.stringify(value)}\n` : text()),
           });
         const everyMs = options.watch === true ? watchMsDefault : options.watch;
-        if (typeof everyMs === 'number') exit(await watch(io, { everyMs, json }, once));
+        const repeats = listings.test(command.name()) && typeof everyMs === 'number';
+        if (repeats) exit(await watch(io, { everyMs, json }, once));
         else await once(io);
       } catch (thrown) {
         exit(reportError(thrown, io, json));
@@ -120,6 +125,10 @@ export function createProgram(io: Io, exit: Run): Command {
   addContentCommands(program, act);
   addFileCommands(program, act);
   addPinCommands(program, act);
+  addAdoptCommand(program, act);
+  addNameCommands(program, act);
+  addSyncCommand(program, act);
+  addPublicCommand(program, act);
   addSearchCommand(program, act);
   addGraphCommands(program, act);
   addIndexCommands(program, act);

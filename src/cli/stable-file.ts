@@ -22,7 +22,7 @@ export interface StableFile {
 export const unreadable = (path: string, cause: unknown): ExitError =>
   new ExitError('failure', `${path} can't be read: ${systemReason(cause)}`, { cause });
 
-const changed = (path: string): ExitError =>
+export const changed = (path: string): ExitError =>
   new ExitError(
     'failure',
     `${path} changed while it was read, so nothing was pinned; add it again when it is at rest`,

@@ -10,17 +10,21 @@ import { asMissing, type Missing } from './client/failure.ts';
 import { askUntil } from './client/poll.ts';
 import type { Context } from './command.ts';
 import { ExitError } from './exit-code.ts';
-import { bytesOf, counted, type Tree, tarOf } from './local-tree.ts';
+import { bytesOf, counted, type Tree, tarOf, tarOfFiles } from './local-tree.ts';
+import type { RuleFields } from './rule-options.ts';
 import { clean } from './table.ts';
 import { wrapped } from './terminal.ts';
 
 export interface UploadOptions {
+  readonly rule?: RuleFields;
   readonly name?: string | undefined;
   readonly min?: number | undefined;
   readonly max?: number | undefined;
   readonly profile?: InputOf<'addContent'>['profile'];
   /** The file is a CAR whose DAGs are to be stored. */
   readonly car?: boolean | undefined;
+  /** For a CAR: the roots to pin, in place of those in its header. */
+  readonly root?: string[] | undefined;
   readonly index?: boolean | undefined;
   readonly onBytes?: (count: number) => void;
 }
@@ -32,6 +36,9 @@ const fileType = ({ car }: UploadOptions): InputOf<'addContent'>['contentType'] 
 const indexOf = ({ index }: UploadOptions): false | undefined =>
   index === false ? false : undefined;
 
+/** In a query, one empty value stands for a rule without terms. */
+const ruleQueryOf = ({ rule }: UploadOptions) => ({ ...rule, on: rule?.on?.join(',') });
+
 export function upload(client: Client, path: string, tree: Tree, options: UploadOptions) {
   const { name = basename(resolve(path)), min, max, profile, onBytes = () => undefined } = options;
   const body = tree.isFolder ? tarOf(path, tree, onBytes) : bytesOf(path, onBytes);
@@ -41,8 +48,10 @@ export function upload(client: Client, path: string, tree: Tree, options: Upload
     name,
     min,
     max,
+    ...ruleQueryOf(options),
     profile,
     index,
+    root: options.root,
     bytes: tree.bytes,
     contentType,
     body,
@@ -55,11 +64,29 @@ export function uploadStream(
   source: AsyncIterable<Uint8Array>,
   options: UploadOptions,
 ) {
-  const { name = 'stdin', min, max, profile, onBytes = () => undefined } = options;
+  const { name = 'stdin', min, max, profile, root, onBytes = () => undefined } = options;
   const index = indexOf(options);
   const contentType = fileType(options);
   const body = counted(source, onBytes);
-  return client.addContent({ name, min, max, profile, index, contentType, body });
+  return client.addContent({
+    name,
+    min,
+    max,
+    ...ruleQueryOf(options),
+    profile,
+    index,
+    root,
+    contentType,
+    body,
+  });
+}
+
+/** Stores CAR files as one import. The pins get the name of the first file. */
+export function uploadCars(client: Client, paths: readonly string[], options: UploadOptions) {
+  const { name = basename(paths[0] ?? ''), min, max, root, onBytes = () => undefined } = options;
+  const body = tarOfFiles(paths, onBytes);
+  const how = { name, min, max, ...ruleQueryOf(options), root, index: indexOf(options), car: true };
+  return client.addContent({ ...how, contentType: 'application/x-tar', body });
 }
 
 /** A pin or a not-found problem, each with the applied index of the answering node. */

@@ -5,8 +5,9 @@
 import type { CID } from 'multiformats/cid';
 import { present } from '../base/assert.ts';
 import type { ContentEngine, CopyTo, PinStatus, SmallFile, StoredItem } from './api.ts';
-import { readWholeCar } from './formats/car-file.ts';
-import { type BlockKey, blockKey, cidText, rawCidOf } from './formats/cid-text.ts';
+import type { BlockLoader } from './formats/car-file.ts';
+import { readWholeCar } from './formats/car-import.ts';
+import { type BlockKey, blockKey, cidText, parseCid, rawCidOf } from './formats/cid-text.ts';
 import { listDag } from './formats/dag.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
 import { importSmallFile, importUnixfs, type PutBlock } from './formats/unixfs-import.ts';
@@ -36,6 +37,8 @@ export interface AddsDeps {
   readonly ready: () => Promise<void>;
   /** Dials the members that are not connected. */
   readonly connect: () => void;
+  /** Loads the blocks of a pin from other nodes. */
+  readonly loaderOf: (root: CID) => BlockLoader;
   readonly newHolder: () => number;
   readonly discard: (holder: number) => Promise<void>;
   readonly onPinChange: (status: PinStatus) => void;
@@ -115,7 +118,17 @@ export function createAdds(deps: AddsDeps): Adds {
       return { ...present(item, 'the added root'), ...sizes };
     });
 
-  const addCar: Adds['addCar'] = (car, onProgress, copyTo = []) =>
+  /** Makes sure that a block of `base` is here and intact. Its holders need no push. */
+  function supplierOf(holder: number, base: CID): (cid: CID) => Promise<void> {
+    const load = deps.loaderOf(base);
+    return async (cid) => {
+      const key = blockKey(cid);
+      store.hold(holder, key);
+      if ((await sound.read(key)) === null) await sound.put(holder, key, await load(cid));
+    };
+  }
+
+  const addCar: Adds['addCar'] = (car, onProgress, copyTo = [], base = undefined) =>
     holding(async (holder) => {
       const put = putterOf(holder, copyTo);
       let done = 0;
@@ -124,7 +137,8 @@ export function createAdds(deps: AddsDeps): Adds {
         done += bytes.length;
         onProgress(done);
       };
-      const roots = await readWholeCar(car, keep, store.get);
+      const supply = base === undefined ? undefined : supplierOf(holder, parseCid(base, 'base'));
+      const roots = await readWholeCar(car, keep, store.get, supply);
       await store.flush(holder);
       return pinStored(roots);
     });

@@ -5,13 +5,26 @@
  */
 import type { CidText, Ms } from '../base/brand.ts';
 import type { NetworkKeys } from '../wire/network-key.ts';
+import type { CopySize } from '../wire/node-message.ts';
 import type { ImportProfile } from './formats/import-profile.ts';
 
 export interface AddEntry {
   /** Relative path with `/`; no `..`. A single file has just its name. */
   readonly path: string;
-  readonly content: AsyncIterable<Uint8Array> | null; // null: an empty directory
+  readonly content: AsyncIterable<Uint8Array> | null; // null: an empty directory, or a link
+  readonly link?: EntryLink | undefined;
 }
+
+/** A hard link repeats the file at an earlier path of the add. A symbolic link stores its text. */
+export interface EntryLink {
+  readonly type: 'hard' | 'symbolic';
+  readonly target: string;
+}
+
+/** One CAR, or several files that are one import. `roots` replace those of the headers. */
+export type CarSource =
+  | AsyncIterable<Uint8Array>
+  | { readonly files: AsyncIterable<AddEntry>; readonly roots?: readonly string[] | undefined };
 
 /** The only entry of an add, whole in memory. */
 export interface SmallFile {
@@ -35,6 +48,8 @@ export interface Listing {
   readonly bytes: number;
   /** A file's own CID, if `cat` takes it. Reading by CID saves resolving the path again. */
   readonly cid?: CidText | undefined;
+  /** Set for a symbolic link, whose bytes are its target. */
+  readonly symlink?: true;
 }
 
 /** A file that is small enough to be read in one piece, with the size that its listing gave. */
@@ -126,12 +141,14 @@ export interface ContentEngine {
   ): Promise<StoredItem>;
   /**
    * Imports a CAR and pins all of its roots here, or none: `readWholeCar` says what is refused.
-   * Returns one item per root, with the bytes of its DAG and `files` 0.
+   * Returns one item per root, with the bytes of its DAG and `files` 0. The CAR may leave out
+   * blocks of the pin `base`; those that are not here are fetched.
    */
   addCar(
-    car: AsyncIterable<Uint8Array>,
+    car: CarSource,
     onProgress: (bytes: number) => void,
     copyTo?: CopyTo,
+    base?: CidText,
   ): Promise<StoredItem[]>;
   /**
    * Gives back the claims that a successful `add` or `addCar` holds on its roots. Call it once with
@@ -195,6 +212,10 @@ export interface ContentEngine {
    * `next` is null at the end, and a page may be empty before that.
    */
   looseRoots(after: number): Promise<LooseRoots>;
+  /** For each complete copy its bytes, and those that no other copy here has; otherwise null. */
+  sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
+  /** Tries this failed copy again now, or all of them. Returns how many there were. */
+  retry(cid: CidText | null): Promise<number>;
   onPinChange(listener: (status: PinStatus) => void): void;
   /**
    * Proof of possession: SHA-256 over nonce and the named block's bytes, hex; throws `not-
@@ -209,5 +230,10 @@ export interface ContentEngine {
   verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
   /** Deletes blocks that no pin needs, except those of the `spared` DAGs. */
   collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
+  /**
+   * Has kubo delete what `collectGarbage` has given up. In a user's kubo that also deletes the
+   * user's unpinned blocks, so it needs `inUsersKubo`. Resolves to false if it lacked that.
+   */
+  reclaim(inUsersKubo: boolean): Promise<boolean>;
   usage(): Promise<{ bytesStored: number; bytesFree: number; blocks: number }>;
 }

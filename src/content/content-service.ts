@@ -6,6 +6,7 @@
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { type NetworkKeys, onlyNetworkKey } from '../wire/network-key.ts';
+import type { CopySize } from '../wire/node-message.ts';
 import { type Adds, createAdds } from './adds.ts';
 import {
   type BlockPlace,
@@ -19,6 +20,7 @@ import { type BackendDeps, openBackend } from './backend.ts';
 import { type BlockKey, blockKey, cidText, parseCid, wantedCid } from './formats/cid-text.ts';
 import type { OnPage } from './formats/list-tree.ts';
 import { createAddedRoots } from './pins/added-roots.ts';
+import { createCopySizes } from './pins/copy-sizes.ts';
 import { createCollector, discardHolder } from './pins/gc.ts';
 import { createListAudit } from './pins/list-audit.ts';
 import { adoptOrphans, releaseOrphans } from './pins/orphan-blocks.ts';
@@ -28,6 +30,7 @@ import { createPossession } from './pins/possession.ts';
 import { createPushedBlocks } from './pins/pushed-blocks.ts';
 import { createVerifiedBlocks } from './pins/verified-blocks.ts';
 import {
+  createLoader,
   createSharedByReads,
   exportCar,
   type FilePart,
@@ -48,6 +51,8 @@ import type { RefusedPeer } from './transfer/transport.ts';
 
 /** Long, because other pins may fill a slow link. A silent provider is dropped much sooner. */
 const stallMsDefault = 120_000;
+/** How long an add waits for a block that its CAR left out. */
+const baseTimeoutMs = 20_000;
 const backoffMsMaxDefault = 300_000;
 /** Gossip carries at most this many addresses per host. */
 const addressesMax = 16;
@@ -76,6 +81,9 @@ export interface ContentService extends Adds {
   /** Returns those CIDs whose root is stored here and would go with the next collection. */
   abandoned(cids: readonly CidText[]): CidText[];
   looseRoots(after: number): LooseRoots;
+  sizesOf(cids: readonly CidText[]): Promise<(CopySize | null)[]>;
+  retry(cid: CidText | null): number;
+  reclaim(inUsersKubo: boolean): Promise<boolean>;
   prove(cid: CidText, blockIndex: number, nonce: string): Promise<string>;
   verify(cid: CidText): Promise<{ blocks: number; bytes: number }>;
   collectGarbage(spared?: readonly CidText[]): Promise<{ blocks: number; bytes: number }>;
@@ -226,6 +234,7 @@ export async function openContentService(
     discard,
     ready: backend.ready,
     connect: exchange.connect,
+    loaderOf: (root) => createLoader(reading, root, { timeoutMs: baseTimeoutMs, signal }),
     onPinChange: deps.onPinChange,
   });
   /** Exports under way: they hold the blocks of every pin that is removed meanwhile. */
@@ -310,6 +319,13 @@ export async function openContentService(
         const key = blockKey(root);
         return store.has(key) && !table.refers(key) && table.find(cid) === null;
       }),
+    sizesOf: createCopySizes(db, table),
+    retry: (cid) => {
+      const copies = table.retry(cid);
+      runner.kick();
+      return copies;
+    },
+    reclaim: async () => true,
     prove: possession.prove,
     verify: possession.verify,
     collectGarbage: collect,

@@ -147,6 +147,7 @@ export function withKubo(
       await storage.reclaim(spared.length === 0 ? 0 : sweepsApartMs);
       return collected;
     },
+    reclaim: storage.sweepNow,
     stop: async () => {
       changes += 1;
       kubo.setLink({ state: 'down', why: 'content is stopping' });

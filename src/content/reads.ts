@@ -12,6 +12,7 @@ import { createSemaphore, type Semaphore } from '../system/semaphore.ts';
 import type { BlockPlace, ListedFile, Span } from './api.ts';
 import { type BlockLoader, carOf } from './formats/car-file.ts';
 import {
+  asBytes,
   type BlockKey,
   blockKey,
   cidText,
@@ -22,7 +23,7 @@ import {
 import { readNames } from './formats/entry-path.ts';
 import { fileBytes, sizeOf } from './formats/file-bytes.ts';
 import { type Source, sourceOf } from './formats/folder-entries.ts';
-import { listFolder, type OnPage } from './formats/list-tree.ts';
+import { fileListing, listFolder, type OnPage } from './formats/list-tree.ts';
 import { createPace } from './formats/pace.ts';
 import { createReadMemory, type ReadMemory } from './formats/read-memory.ts';
 import { readError, resolvePath } from './formats/resolve-path.ts';
@@ -71,7 +72,7 @@ export interface ReadOptions {
 }
 
 /** Loads the blocks of one read, from here or from a provider. */
-function createLoader(
+export function createLoader(
   { store, sound, exchange, waiting }: ReadDeps,
   root: CID,
   options: ReadOptions,
@@ -172,7 +173,7 @@ async function entryAt(
   const load: BlockLoader = (cid) => loadAny(cid.toV1());
   const source = sourceOf(load);
   try {
-    const entry = await exporter(await resolvePath(root, names, load), source);
+    const entry = await exporter(asBytes(await resolvePath(root, names, load)), source);
     return { entry, source, shown };
   } catch (thrown) {
     throw readError(thrown, shown);
@@ -234,9 +235,8 @@ export async function listTree(
 ): Promise<void> {
   const list = async (signal: AbortSignal): Promise<void> => {
     const { entry, source, shown } = await entryAt(deps, where, { ...options, signal });
-    if (entry.type !== 'directory')
-      return onPage([{ path: '', type: 'file', bytes: sizeOf(entry) }]);
-    const load = (cid: CID): Promise<UnixFSEntry> => exporter(cid, source);
+    if (entry.type !== 'directory') return onPage([fileListing('', entry)]);
+    const load = (cid: CID): Promise<UnixFSEntry> => exporter(asBytes(cid), source);
     const tree = { store: deps.store, source, load, onPage, pace: createPace(signal) };
     return listFolder(entry, tree, smallListingMax)
       .catch((thrown: unknown) => {

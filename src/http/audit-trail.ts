@@ -8,7 +8,7 @@ const subjectsMax = 1000;
 const subjectCharactersMax = 128;
 
 /** These reads hand out the cluster's secrets. */
-const secretReads = new Set(['/v1/backup', '/v1/federation/service.json']);
+const secretReads = new Set(['/v1/backup', '/v1/federation/service.json', '/v1/names/{name}/key']);
 
 /** For a route that needs the token: whether its requests are recorded. */
 export const isAudited = ({ method, url }: Route): boolean =>
@@ -42,6 +42,12 @@ export function keepAnswer(
   done(null, payload);
 }
 
+/** Adds CIDs to the entry of a request whose answer is streamed. */
+export function noteSubjects(request: FastifyRequest, cids: readonly string[]): void {
+  const earlier = subjectsOf(answers.get(request));
+  answers.set(request, { pin: [...earlier, ...cids].slice(0, subjectsMax) });
+}
+
 export function auditRequest(
   log: AuditLog,
   token: Caller,
@@ -56,8 +62,10 @@ export function auditRequest(
     log.record({
       token,
       method: request.method,
-      // A whole token may be sent by mistake in place of its id.
-      path: request.url.replace(/(?<=bwat_\w{12}_)\w+/g, '***').slice(0, pathCharactersMax),
+      // A whole token may be sent by mistake in place of its id. `ipfs` sends --api-auth along.
+      path: request.url
+        .replace(/(?<=bwat_\w{12}_)\w+|(?<=[?&]api-auth=)[^&]+/g, '***')
+        .slice(0, pathCharactersMax),
       // JSON escapes of control characters would exceed the size of an entry.
       subjects: subjects
         .slice(0, subjectsMax)

@@ -48,6 +48,13 @@ export async function started(source: AsyncIterable<Uint8Array>): Promise<Readab
   return bytes;
 }
 
+/** All bytes of a short stream. */
+export async function collected(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of source) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}
+
 /** Answers with the file, or with the part of it that the request names. */
 export async function sendBytes(
   exchange: Exchange,
@@ -57,7 +64,8 @@ export async function sendBytes(
   const { request, reply } = exchange;
   const span = spanOf(exchange, etag, size);
   // For HEAD, do not open a stream: it would be read to its end, perhaps from other nodes.
-  const source = request.method === 'HEAD' ? null : await started(read(span));
+  const open = (span?.length ?? size) <= sliceBytes ? collected : started;
+  const source = request.method === 'HEAD' ? undefined : await open(read(span));
   if (span)
     reply
       .code(206)

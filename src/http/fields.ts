@@ -130,7 +130,8 @@ export function idempotencyKeyOf(request: FastifyRequest): string | null {
 
 /**
  * Proposes a command and returns the result of applying it. `asked` identifies the request for
- * idempotency; the timeout is not part of it.
+ * idempotency; the timeout is not part of it. The catalog also stores a refusal under the key, so
+ * each further `attempt` has a key of its own.
  */
 export function proposeFor(
   agent: Agent,
@@ -138,14 +139,20 @@ export function proposeFor(
   command: Command,
   timeout: number,
   asked: object = command,
+  attempt = 1,
 ): Promise<CommandResult> {
-  const key = idempotencyKeyOf(request);
+  const given = idempotencyKeyOf(request);
+  const key = given === null || attempt === 1 ? given : hash('sha256', `${attempt} ${given}`);
   const hashed = () => hash('sha256', JSON.stringify(asked), 'hex');
   return agent.propose(command, {
     idempotency: key === null ? null : { key, requestHash: hashed() },
     timeoutMs: timeout,
   });
 }
+
+/** Whether a row or pin did not have the version that the command expected. */
+export const isOutdated = (result: CommandResult): boolean =>
+  !result.ok && result.code === 'conflict' && result.version !== undefined;
 
 /** Converts the catalog's refusal to a problem. */
 export function refusalOf(result: Extract<CommandResult, { ok: false }>): ProblemError {

@@ -13,6 +13,7 @@ import { cidReferenceOf } from './cid-reference.ts';
 import { timeoutMsDefault } from './fields.ts';
 import { fileTypeOf, headBytes } from './gateway/file-type.ts';
 import { type Blocks, createPinnedBlocks } from './gateway/pinned-blocks.ts';
+import { resolveName } from './names/resolve.ts';
 import { readersOf } from './readers.ts';
 import type { Exchange, Sent } from './route.ts';
 import { pathInside } from './tar-folder.ts';
@@ -75,7 +76,7 @@ export function createEntryReader(agent: Agent): DescribeEntry {
   const open = createPinnedBlocks(agent);
   const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
   return async (asked, exchange) => {
-    const { cid, names: inCid } = cidReferenceOf(asked.cid);
+    const { cid, names: inCid } = cidReferenceOf(await resolveName(agent, asked.cid));
     const path = pathInside([...inCid, asked.path].join('/'), 'path') ?? '';
     const names = path === '' ? [] : path.split('/');
     const reader = readersOf(agent)(exchange);

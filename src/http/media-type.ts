@@ -29,3 +29,6 @@ export function mediaTypeOf(path: string): string {
 
 export const carType = 'application/vnd.ipld.car';
 export const rawType = 'application/vnd.ipld.raw';
+
+/** The body is the link's target. */
+export const symlinkType = 'inode/symlink';

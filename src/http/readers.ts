@@ -4,6 +4,7 @@
  * with 503, unless a download that has stalled can be ended in its place.
  */
 import type { ServerResponse } from 'node:http';
+import type { Writable } from 'node:stream';
 import type { Agent } from '../agent/api.ts';
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -11,10 +12,19 @@ import { createReadMemory, type ReadShare } from '../content/formats/read-memory
 import type { Exchange } from './route.ts';
 
 const mebibyte = 1024 * 1024;
-const readersMax = 256;
-const bytesMax = 128 * mebibyte;
-/** Responses above 1 MiB leave the rest to small ones. */
-const largeBytesMax = 96 * mebibyte;
+
+export interface ReadBudget {
+  readonly readersMax: number;
+  readonly bytesMax: number;
+  /** Responses above 1 MiB leave the rest to small ones. */
+  readonly largeBytesMax: number;
+}
+
+const apiBudget: ReadBudget = {
+  readersMax: 256,
+  bytesMax: 128 * mebibyte,
+  largeBytesMax: 96 * mebibyte,
+};
 /** A stream buffers at most this much, however long it is. */
 const streamBytesMax = 4 * mebibyte;
 const listedEntryBytes = 512;
@@ -40,7 +50,14 @@ interface Admitted {
   release(): void;
 }
 
-export function createReaders(nowMs: () => Ms = () => performance.now()): AdmitReader {
+/** Over HTTP/2 it is the response's stream that waits for the client. */
+const isBlocked = (response: ServerResponse & { readonly stream?: Writable }): boolean =>
+  (response.stream ?? response).writableNeedDrain;
+
+export function createReaders(
+  nowMs: () => Ms = () => performance.now(),
+  { readersMax, bytesMax, largeBytesMax }: ReadBudget = apiBudget,
+): AdmitReader {
   const memory = createReadMemory();
   const admitted = new Set<Admitted>();
   let usedBytes = 0;
@@ -48,7 +65,7 @@ export function createReaders(nowMs: () => Ms = () => performance.now()): AdmitR
   function makeRoom(fits: () => boolean): void {
     for (const { response, movedMs, release } of admitted) {
       if (fits()) return;
-      if (!response.writableNeedDrain || nowMs() - movedMs < stalledMs) continue;
+      if (!isBlocked(response) || nowMs() - movedMs < stalledMs) continue;
       response.destroy();
       release();
     }

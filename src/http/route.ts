@@ -71,7 +71,7 @@ interface RouteBase {
    * ignored.
    */
   readonly probe?: true;
-  /** Never needs the token, because it returns nothing about the cluster. */
+  /** Never needs the token, because it returns nothing about the cluster, or checks a grant. */
   readonly open?: true;
   /** Content types of a body that the handler reads as a stream. */
   readonly streams?: readonly string[];

@@ -14,15 +14,23 @@ import { createAccess } from './access.ts';
 import { auditRequest, isAudited, keepAnswer } from './audit-trail.ts';
 import { createCompatRoutes } from './compat/routes.ts';
 import { answerEverybody, inRequestOrder, limitBody, refuseBytes } from './connections.ts';
+import { type Dialect, dialectScopeOf, sendError } from './dialect.ts';
 import { createGatewayRoutes } from './gateway/routes.ts';
 import { createHttpMetrics } from './http-metrics.ts';
 import { takeJson } from './json-body.ts';
-import { createReplacedPinsLoop } from './pinning/replaced-pins.ts';
+import { createIpnsRoutes } from './names/ipns-routes.ts';
+import { createSources, type Sources } from './names/ipns-sources.ts';
+import { createNameRoutes } from './names/routes.ts';
+import { createNameUpkeep } from './names/upkeep.ts';
 import { createPinningRoutes } from './pinning/routes.ts';
 import { encodingRefusal, problemOf, refusePart, sendProblem, typeRefusal } from './problem.ts';
+import type { PublicAddress } from './public/address.ts';
+import { createPublicRoutes } from './public/routes.ts';
 import { createReadGate } from './read-gate.ts';
+import { createReleaseLoop } from './release-loop.ts';
 import { inRequestSpan, traceRequest } from './request-tracing.ts';
 import { type Route, route, type Sent } from './route.ts';
+import { createAdoptionRoutes } from './routes/adoption.ts';
 import { createAlertRoutes } from './routes/alert.ts';
 import { createApiTokenRoutes } from './routes/api-token.ts';
 import { createAuthorityRoutes } from './routes/authority.ts';
@@ -47,6 +55,8 @@ import { createIndexRoutes } from './routes/shared-index.ts';
 import { createSignInRoutes } from './routes/sign-in.ts';
 import { createStatusRoutes } from './routes/status.ts';
 import { createUpdateRoutes } from './routes/update.ts';
+import { createUpkeepRoutes } from './routes/upkeep.ts';
+import { createUsageRoutes } from './routes/usage.ts';
 import { createWhatIfRoutes } from './routes/what-if.ts';
 import { scopeOf } from './scopes.ts';
 import { followCertificate, listenHostOf, tlsOptions } from './tls.ts';
@@ -68,6 +78,10 @@ export interface HttpServerOptions {
   /** Serve `/livez`, `/readyz`, `/leader` and `/metrics` without a token. @default false */
   readonly openProbes?: boolean;
   readonly version: string;
+  /** Where this node's public gateway is, if it has one. */
+  readonly gateway?: PublicAddress | undefined;
+  /** The trustless gateways that may be asked for IPNS records. */
+  readonly gateways?: readonly string[];
   /** Called for every internal error; the client gets a neutral text. */
   readonly onBug: (error: unknown, request: string) => void;
 }
@@ -97,7 +111,12 @@ function refuseByRole(agent: Agent, { fromLeecher }: Route): void {
  * Checks the content type for this route; the server itself accepts the types of all routes. No
  * route takes a compressed or partial body.
  */
-function refuseByType(request: FastifyRequest, { streams, body }: Route, all: Set<string>): void {
+function refuseByType(
+  request: FastifyRequest,
+  { streams, body }: Route,
+  all: Set<string>,
+  takesAny: boolean,
+): void {
   const { 'content-encoding': encoding = 'identity' } = request.headers;
   const isPlain = /^\s*(identity)?\s*$/i.test(encoding);
   const takesBody = streams !== undefined || body !== undefined;
@@ -105,13 +124,19 @@ function refuseByType(request: FastifyRequest, { streams, body }: Route, all: Se
   const range = request.headers['content-range'];
   if (takesBody && range !== undefined) refusePart(range);
   const type = request.headers['content-type']?.split(';')[0]?.trim().toLowerCase();
-  if (type === undefined) return;
+  if (type === undefined || takesAny) return;
   if (streams ? !streams.includes(type) : body !== undefined && all.has(type)) throw typeRefusal();
 }
 
-function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, version: string) {
+function routesOf(
+  agent: Agent,
+  metrics: ReturnType<typeof createHttpMetrics>,
+  options: HttpServerOptions,
+  sources: Sources,
+) {
+  const { version, gateway = null } = options;
   const routes: Route[] = [
-    ...createDashboardRoutes(),
+    ...createDashboardRoutes(agent),
     ...createSignInRoutes(),
     ...createProbeRoutes(agent),
     ...createStatusRoutes(agent, metrics),
@@ -119,6 +144,9 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createFileRoutes(agent),
     ...createPinRoutes(agent),
     ...createPinBatchRoutes(agent),
+    ...createNameRoutes(agent, gateway),
+    ...createIpnsRoutes(agent, sources),
+    ...createPublicRoutes(agent, gateway),
     ...createGatewayRoutes(agent),
     ...createPinningRoutes(agent),
     ...createIndexRoutes(agent),
@@ -133,12 +161,15 @@ function routesOf(agent: Agent, metrics: ReturnType<typeof createHttpMetrics>, v
     ...createAlertRoutes(agent),
     ...createSettingRoutes(agent),
     ...createWhatIfRoutes(agent),
+    ...createUsageRoutes(agent),
+    ...createUpkeepRoutes(agent),
     ...createOperationRoutes(agent),
     ...createUpdateRoutes(agent),
     ...createRecoveryRoutes(agent),
     ...createDaemonRoutes(agent),
     ...createCompatRoutes(agent),
     ...createFederationRoutes(agent),
+    ...createAdoptionRoutes(agent),
   ];
   let document: Promise<Sent<'OpenApiDocument'>> | null = null;
   routes.push(
@@ -186,8 +217,13 @@ function unused(): never {
   throw new AgentError('internal', 'no route has a JSON Schema');
 }
 
-export function createHttpServer(agent: Agent, options: HttpServerOptions): HttpServer {
-  const { host, names, openProbes = false, version, onBug } = options;
+/** Serves our own API, or the routes of `dialect` in its place. */
+export function createHttpServer(
+  agent: Agent,
+  options: HttpServerOptions,
+  dialect?: Dialect,
+): HttpServer {
+  const { host, names, openProbes = false, onBug } = options;
   const metrics = createHttpMetrics();
   const { audit, certificate } = agent.access;
   const access = createAccess({
@@ -198,12 +234,20 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
     openProbes,
   });
   const gate = createReadGate();
-  const routes = routesOf(agent, metrics, version);
-  const replacedPins = createReplacedPinsLoop(agent, (bug) => onBug(bug, 'replaced pins'));
+  const closing = new AbortController();
+  const sources = createSources(agent, options.gateways ?? [], closing.signal);
+  const routes = dialect?.routes ?? routesOf(agent, metrics, options, sources);
+  const upkeep = createNameUpkeep({
+    agent,
+    sources,
+    stop: closing.signal,
+    onBug: (bug) => onBug(bug, 'upkeep of names'),
+  });
+  const releases = createReleaseLoop(agent, (bug) => onBug(bug, 'releasing pins'));
   const refuse = (thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply => {
     const problem = problemOf(thrown);
     if (problem.code === 'internal') onBug(thrown, `${request.method} ${pathOf(request)}`);
-    return sendProblem(reply, problem);
+    return dialect ? sendError(dialect, reply, problem) : sendProblem(reply, problem);
   };
   // Our access check reports a missing Host header.
   const http = { requireHostHeader: false };
@@ -232,14 +276,15 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
   const streams = new Set(routes.flatMap((each) => each.streams ?? []));
   for (const type of streams)
     app.addContentTypeParser(type, (_request, payload, done) => done(null, payload));
+  // Clients of kubo name a content type for requests that have no body.
+  if (dialect) app.addContentTypeParser('*', (_request, _payload, done) => done(null));
   app.setValidatorCompiler<z.ZodType>(({ schema, httpPart }) =>
     validatorOf(schema, httpPart ?? 'body'),
   );
 
   app.setErrorHandler(refuse);
-  const streaming = new Set(routes.filter((each) => each.streams).map(({ url }) => url));
   app.addHook('onRequest', (request, reply, done) => {
-    limitBody(request, reply, streaming.has(request.routeOptions.url ?? ''));
+    limitBody(request, reply, 'streams' in request.routeOptions.config);
     done();
   });
   const unknownPath = metrics.observer('unknown');
@@ -247,6 +292,8 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
   app.setNotFoundHandler(async (request, reply) => {
     // An unauthorised client must not learn which paths exist.
     await access.check(request, false);
+    if (dialect)
+      throw new AgentError('not-built', dialect.unknown(`${request.method} ${pathOf(request)}`));
     answerUnknown(request, reply);
     unknownPath(reply.statusCode, reply.elapsedTime / 1000);
     return reply;
@@ -255,14 +302,14 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
     const write = each.access !== 'read';
     const name = `${each.method} ${each.url}`;
     const observe = metrics.observer(name);
-    const scope = scopeOf(each);
+    const scope = dialect ? dialectScopeOf(each) : scopeOf(each);
     async function admit(request: FastifyRequest, reply: FastifyReply): Promise<void> {
       if (each.open) return access.checkHost(request);
       const caller = await access.check(request, write, scope);
       access.endWithToken(request, reply);
       if (caller && write && isAudited(each)) auditRequest(audit, caller, request, reply);
       if (each.access === 'write' && agent.role === 'leecher') refuseByRole(agent, each);
-      refuseByType(request, each, streams);
+      refuseByType(request, each, streams, dialect !== undefined);
     }
     async function admitChange(request: FastifyRequest, reply: FastifyReply): Promise<void> {
       if (each.writesIf?.(request.body) !== true) return;
@@ -278,6 +325,7 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
       method: verbsOf(each),
       url: fastifyPath(each.url),
       schema: schemaOf(each),
+      config: each.streams ? { streams: true } : {},
       onRequest: (request, reply, done) => {
         traceRequest(each.url, request, reply);
         inRequestOrder(request, reply, write, () => {
@@ -308,15 +356,18 @@ export function createHttpServer(agent: Agent, options: HttpServerOptions): Http
         if (systemCode(thrown) === 'EADDRINUSE')
           throw new AgentError(
             'port-in-use',
-            `port ${options.port} of ${host} is in use; give another one with --http-port`,
+            `port ${options.port} of ${host} is in use; give another one with ${dialect?.setting ?? '--http-port'}`,
             { cause: thrown },
           );
         throw thrown;
       }
-      replacedPins.start();
+      if (!dialect) for (const loop of [releases, upkeep]) loop.start();
       const address = app.server.address();
       return { port: typeof address === 'object' && address ? address.port : options.port };
     },
-    close: async () => void (await Promise.all([replacedPins.stop(), app.close()])),
+    close: async () => {
+      closing.abort();
+      await Promise.all([releases.stop(), upkeep.stop(), app.close()]);
+    },
   };
 }

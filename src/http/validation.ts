@@ -63,6 +63,13 @@ function issueIn(where: string, issue: z.core.$ZodIssue, schema: z.ZodType): Iss
   return issueOf(field, issue.input, reason ?? issue.message);
 }
 
+/** Validates a value as a part of a request is validated. Throws `bad-request`. */
+export function validated<T>(schema: z.ZodType<T>, input: unknown, where: string): T {
+  const result = validatorOf(schema, where)(input);
+  if ('error' in result) throw result.error;
+  return result.value as T;
+}
+
 /** Compiles one schema into the function that fastify calls for every request. */
 export function validatorOf(schema: z.ZodType, part: string) {
   const where = { querystring: 'query', params: 'path', body: 'body' }[part] ?? part;

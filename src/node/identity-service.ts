@@ -23,6 +23,7 @@ import { type CaKeyHolders, createCaKeyStore } from './trust/ca/key-store.ts';
 import { createRenewal, type Renewal } from './trust/ca/renewal.ts';
 import type { IssuedCertificates } from './trust/ca/roles.ts';
 import { createTokenCheck } from './trust/ca/token-check.ts';
+import { vaultRow } from './trust/ca/vault.ts';
 import { createCatalogSync } from './trust/catalog-sync.ts';
 import { createCredentialWriter } from './trust/credential-writer.ts';
 import type { Credentials } from './trust/credentials.ts';
@@ -214,6 +215,7 @@ export function createIdentityService(deps: IdentityServiceDeps): IdentityServic
           replica.proposer.propose(command, { idempotency: null, timeoutMs }),
         reconfigure: (change, timeoutMs) => replica.reconfigure(change, timeoutMs),
         transferLeadership: () => replica.transfer(null, transferTimeoutMs),
+        readVault: async () => (await stores.catalog.query('index.get', vaultRow)).value,
         tokenCheck: createTokenCheck({
           clock,
           refusalLog: deps.refusalLog,

@@ -91,6 +91,13 @@ const definitions = {
     unit: 'days',
     condition: "a member's certificate expires sooner than the threshold",
   },
+  'ipns-expiring': {
+    severity: 'warning',
+    forMs: minutes(10),
+    threshold: 3,
+    unit: 'days',
+    condition: "a public name's IPNS record is outdated, or expires sooner than the threshold",
+  },
   'storage-damage': {
     severity: 'critical',
     forMs: 0,

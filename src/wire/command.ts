@@ -14,6 +14,7 @@ import { cid, hex32, peerId } from './fields.ts';
 import { identityCommands } from './identity-command.ts';
 import { networkKeyCommands } from './network-key-command.ts';
 import { operationCommands } from './operation-command.ts';
+import { ruleSchema } from './pin-rule.ts';
 import { readPlainResult } from './plain-result.ts';
 
 export const indexTypes = [
@@ -42,6 +43,11 @@ const pinPut = z.looseObject({
   expiresAtMs: z.number().nullable(),
   /** Fields that were left out: a pin that is there keeps its own, a new one takes these. */
   keeps: z.array(z.enum(['name', 'min', 'max', 'labels', 'expiresAtMs'])).optional(),
+  /**
+   * The pin's rule; if absent, a pin that is there keeps its own. Releases before 0.3 would not
+   * store it, so it is sent only when no member runs one.
+   */
+  on: ruleSchema.optional(),
   /** As with `pin.rm`: the pin is there, and this brings its end forward to soon. */
   ofPins: z.int().min(0).optional(),
   expectedVersion,

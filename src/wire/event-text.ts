@@ -86,7 +86,10 @@ const titles: Readonly<Record<string, (subject: Subject) => string>> = {
     `Too few nodes can take the copies of ${plural(Number(pins), 'pin')}`,
   'copy-forgotten': droppedText,
   'plan-allocate': ({ pin, holders }) => `Copies of ${pin} go to ${holders}`,
-  'plan-reallocate': ({ pin }) => `More copies of ${pin} are made`,
+  'plan-reallocate': ({ pin, reason }) =>
+    (reason as { code?: string } | undefined)?.code === 'rebalance'
+      ? `A copy of ${pin} moves to an emptier node`
+      : `More copies of ${pin} are made`,
   'plan-trim': ({ pin, holders }) => `Only ${holders} keep ${pin}`,
   'plan-release': ({ pin }) => `Spare copies of ${pin} may be freed`,
   'plan-expire': ({ pin }) => `The pin of ${pin} has expired`,

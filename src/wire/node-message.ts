@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { chainSchema } from './authority-statement.ts';
 import { encode as encodeCbor } from './cbor.ts';
 import { statementCharactersMax } from './certificate.ts';
+import type { DaemonRequest } from './daemon-message.ts';
 import { checked, fromPeer } from './decode-checked.ts';
 import type {
   ClusterDaemon,
@@ -27,6 +28,7 @@ import type {
   SafetyAnswer,
   SafetyQuestion,
 } from './operation-message.ts';
+import type { UpkeepAnswer, UpkeepRequest } from './upkeep-message.ts';
 
 /** Versions of the node protocol that this build speaks. */
 export const nodeProtocol = { min: 2, max: 2 } as const;
@@ -131,6 +133,8 @@ export const reportSchema = z.looseObject({
     bytesFree: z.number().min(0),
     blocks: z.number().min(0),
   }),
+  /** The age of the oldest dropped copy whose blocks `usage` still counts; absent if none is. */
+  garbageForMs: z.number().min(0).optional(),
   /** Whether this node has an engine that can hold copies now. */
   holdsContent: z.boolean(),
   /**
@@ -148,6 +152,18 @@ export type Report = z.infer<typeof reportSchema>;
 
 /** The most nodes that a summary names. */
 export const unknownNodesMax = 32;
+
+export const rebalanceSchema = z.object({
+  /** `balanced`, `moving`, `waiting` or `off`. */
+  state: z.string().max(64),
+  /** With `waiting`: `pause`, `update`, `nodes`, `repairs` or `collection`. */
+  waitsFor: z.string().max(64).nullable(),
+  /** About how much is still to move. */
+  bytesLeft: z.number().min(0),
+  /** How long that takes at the pace so far; null unless copies are moving. */
+  etaMs: z.number().min(0).nullable(),
+});
+export type Rebalance = z.infer<typeof rebalanceSchema>;
 
 /** The leader's totals over all pins. */
 const summarySchema = z.object({
@@ -168,6 +184,7 @@ const summarySchema = z.object({
     )
     .max(unknownNodesMax)
     .optional(),
+  rebalance: rebalanceSchema.optional(),
 });
 export type Summary = z.infer<typeof summarySchema>;
 
@@ -229,6 +246,8 @@ export const copiesAnswerSchema = z.looseObject({
           )
           .max(1000)
           .optional(),
+        /** Why it lacks copies, if it does. Older leaders omit it. */
+        why: z.string().max(2048).optional(),
       }),
     )
     .max(1000),
@@ -290,9 +309,15 @@ export const orderSchema = z.looseObject({
     }),
     /** Read and hash every block of the DAG again. */
     z.looseObject({ type: z.literal('verify'), cid }),
+    /** Say how large these copies are. */
+    z.looseObject({ type: z.literal('measure'), cids: z.array(cid).max(1000) }),
   ]),
 });
 export type Order = z.infer<typeof orderSchema>;
+
+/** `ownBytes`: the blocks that no other copy on the node has, and that its removal would free. */
+const copySizeSchema = z.object({ bytes: z.number().min(0), ownBytes: z.number().min(0) });
+export type CopySize = Readonly<z.infer<typeof copySizeSchema>>;
 
 export const orderAnswerSchema = z.looseObject({
   executed: z.boolean(),
@@ -306,11 +331,13 @@ export const orderAnswerSchema = z.looseObject({
     .array(z.looseObject({ proof: z.string().max(128).nullable() }).nullable())
     .max(challengesMax)
     .optional(),
+  /** For `measure`: null if the copy is not complete. */
+  sizes: z.array(copySizeSchema.nullable()).max(1000).optional(),
 });
 export type OrderAnswer = z.infer<typeof orderAnswerSchema>;
 
 /** What a node answers to an order that has passed the fence. */
-export type OrderResult = Pick<OrderAnswer, 'proof' | 'blocks' | 'proofs'>;
+export type OrderResult = Pick<OrderAnswer, 'proof' | 'blocks' | 'proofs' | 'sizes'>;
 
 /** A liveness probe; request and response are empty. */
 export const probeRequest = 'health.probe';
@@ -346,6 +373,9 @@ export function encodeNodeMessage(
     | Gaps
     | GapsAnswer
     | TakersAnswer
+    | DaemonRequest
+    | UpkeepRequest
+    | UpkeepAnswer
     | Reach
     | ReachAnswer
     | DialBackAnswer

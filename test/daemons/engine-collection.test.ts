@@ -94,6 +94,17 @@ describe.each(kuboEngines)('the engine %s', (name) => {
     expect(missingOf(blocks)).toEqual(blocks);
   });
 
+  test("collects a user's kubo on request, and only with that user's consent", async () => {
+    const { engine, kubo } = store;
+    engine.setKubo({ ...linkTo(kubo.url), ownsRepo: false });
+    onTestFinished(() => engine.setKubo(linkTo(kubo.url)));
+    const kept = await add(engine, 21);
+    const removed = await garbage(22);
+    await engine.collectGarbage();
+    expect([await engine.reclaim(false), missingOf([kept, removed])]).toEqual([false, []]);
+    expect([await engine.reclaim(true), missingOf([kept, removed])]).toEqual([true, [removed]]);
+  });
+
   test('frees space beside a running add, and keeps its blocks', async () => {
     const { finish } = await pausedAdd(6);
     await collected(await garbage(7));

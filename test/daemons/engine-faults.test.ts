@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ContentEngine } from '../../src/content/api.ts';
 import { blockKey, parseCid } from '../../src/content/formats/cid-text.ts';
+import type { KuboLink } from '../../src/content/stores/kubo/kubo-link.ts';
 import { bytesOf, nobodysCid, pinHere, pinStatus, readAll } from '../conformance/content.ts';
 import { embeddedBlocks } from '../e2e/stored-blocks.ts';
 import { serve } from '../http-server.ts';
@@ -115,6 +116,19 @@ test("a pin is fetched from the IPFS network through a member's kubo; a read is 
   engine.setKubo(linkTo(kubo.url));
 });
 
+test("the blocks of a large DAG are read from a local kubo's files", async () => {
+  const cid = v1(await ipfsAdd(31, 3_000_000));
+  const proxy = await createFaultProxy(kubo.url);
+  engine.setKubo(linkTo(proxy.url));
+  expect((await pinHere(engine, cid)).blocks).toBe(13);
+  const read = proxy.asked.filter(({ path }) => path.includes('block/get'));
+  const keyOf = (text = '') => blockKey(parseCid(text, 'cid'));
+  const keys = new Set(read.map(({ path }) => keyOf(/arg=(\w+)/.exec(path)?.[1])));
+  expect(keys).toEqual(new Set([keyOf(cid)]));
+  engine.setKubo(linkTo(kubo.url));
+  await proxy.close();
+});
+
 test('kubo fetches a large DAG from its peers itself, and the proofs agree', async () => {
   const peer = await lab.kubo('peer');
   await kubo.ipfs('swarm', 'connect', `/ip4/127.0.0.1/tcp/${peer.swarm}/p2p/${peer.peerId}`);
@@ -122,7 +136,8 @@ test('kubo fetches a large DAG from its peers itself, and the proofs agree', asy
   writeFileSync(file, bytesOf(15, 1_500_000));
   const cid = v1(await peer.ipfs('add', '-Q', '-w', file));
   const proxy = await createFaultProxy(kubo.url);
-  engine.setKubo(linkTo(proxy.url, true));
+  // The files of another kubo prove nothing, although they hold the same blocks.
+  engine.setKubo({ ...linkTo(proxy.url, true), folder: peer.folder } as KuboLink);
   const status = await pinHere(engine, cid);
   expect(status.blocks).toBe(8);
   // Every block is read from kubo and hashed, and the agent writes none but the root.

@@ -74,11 +74,18 @@ export async function ipfsIn(folder: string, ...args: string[]): Promise<string>
   return (await promisify(execFile)(daemonBinary('ipfs'), args, how)).stdout.replace(/\n$/, '');
 }
 
+export interface KuboOptions {
+  /** Sections of its config that replace the usual ones. */
+  readonly config?: object;
+  readonly gatewayPort?: number;
+  readonly env?: NodeJS.ProcessEnv;
+}
+
 /** A kubo that finds nobody by itself. */
-export async function startKubo(folder: string): Promise<ForeignKubo> {
+export async function startKubo(folder: string, options: KuboOptions = {}): Promise<ForeignKubo> {
   mkdirSync(folder, { recursive: true });
   const [rpc = 0, swarm = 0] = await freePorts(2);
-  const env = { ...process.env, IPFS_PATH: folder, IPFS_TELEMETRY: 'off' };
+  const env = { ...process.env, IPFS_PATH: folder, IPFS_TELEMETRY: 'off', ...options.env };
   const ipfs = (...args: string[]) => ipfsIn(folder, ...args);
   await ipfs('init', '--profile', 'test');
   const file = join(folder, 'config');
@@ -90,7 +97,9 @@ export async function startKubo(folder: string): Promise<ForeignKubo> {
     Ipns: { DelegatedPublishers: [] },
     DNS: { Resolvers: {} },
     AutoTLS: { Enabled: false },
+    ...options.config,
   });
+  if (options.gatewayPort) config.Addresses.Gateway = loopback(options.gatewayPort);
   writeFileSync(file, JSON.stringify(config));
   const url = `http://127.0.0.1:${rpc}`;
   const answers = () => fetch(`${url}/api/v0/id`, { method: 'POST' });
@@ -112,6 +121,11 @@ export async function startKubo(folder: string): Promise<ForeignKubo> {
 
 const servicePorts = new Map<string, readonly number[]>();
 
+export interface ForeignService extends ForeignDaemon {
+  /** The port of its IPFS proxy. */
+  readonly proxy: number;
+}
+
 export interface ServiceOptions {
   readonly folder: string;
   /** Base of the API of its kubo. */
@@ -123,7 +137,7 @@ export interface ServiceOptions {
 }
 
 /** An ipfs-cluster-service of its own cluster, as its `init` makes it. A restart keeps its ports. */
-export async function startService(options: ServiceOptions): Promise<ForeignDaemon> {
+export async function startService(options: ServiceOptions): Promise<ForeignService> {
   const { folder, kubo, secret, peer } = options;
   mkdirSync(folder, { recursive: true });
   const ports = servicePorts.get(folder) ?? (await freePorts(4));
@@ -151,7 +165,7 @@ export async function startService(options: ServiceOptions): Promise<ForeignDaem
   const answers = () => fetch(`${url}/id`);
   const name = 'ipfs-cluster-service';
   const started = await start({ name, args: ['daemon'], folder, env, answers });
-  return { ...started, url, swarm, peerId: idIn(join(folder, 'identity.json')) };
+  return { ...started, url, proxy, swarm, peerId: idIn(join(folder, 'identity.json')) };
 }
 
 export interface FollowOptions {

@@ -61,7 +61,8 @@ test('the answers of an agent are as /openapi.json says', async () => {
   await at.pauseCluster();
   await until('a verified copy', async () => (await at.getPin({ cid })).verified || null, patience);
 
-  await readAll(at, 'getFollowerConfig', 'whatIf');
+  await readAll(at, 'getFollowerConfig', 'whatIf', 'getAdoption');
+  await expect(at.getAdoption()).rejects.toMatchObject({ code: 'not-found' });
   await at.getTask({ id: task });
   await at.getMember({ name });
   await at.getDrain({ name });

@@ -26,6 +26,7 @@ interface Up {
   readonly nodes: { name: string; role: string; statusUrl: string; pid: number }[];
   readonly pins: { cid: string; verified: number; min: number }[];
   readonly leader: { name: string };
+  readonly site: { name: string; url: string };
   readonly lines: string[];
 }
 
@@ -142,6 +143,9 @@ test('five agents come up; a second demo says so; SIGTERM leaves nothing behind'
   expect(up.pins).toHaveLength(2);
   for (const { verified, min } of up.pins) expect(verified).toBeGreaterThanOrEqual(min);
   expect(up.nodes.every(({ pid }) => isAlive(pid))).toBe(true);
+  expect(up.site.url).toMatch(/^http:\/\/files-\w{16}\.localhost:\d+\/$/);
+  const file = `http://127.0.0.1:${new URL(up.site.url).port}/ipns/${up.site.name}/one.txt`;
+  expect(await (await fetch(file)).text()).toBe('one');
 
   const second = await ended(launch(['demo', '--files', join(folder, 'files')]));
   expect(second.code).toBe(1);

@@ -8,6 +8,7 @@ import { isatty } from 'node:tty';
 import type { Command } from 'commander';
 import { asAgentError } from '../../base/error.ts';
 import { filecoinStopMs } from '../../daemons/timeouts.ts';
+import type { HttpServerOptions } from '../../http/server.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberEngine } from '../../node/config/engine.ts';
@@ -21,8 +22,10 @@ import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError, exitCodeOf, exitCodes } from '../exit-code.ts';
+import { gatewayTlsOf, serveGateway } from '../gateway-service.ts';
 import type { Io } from '../io.ts';
 import { serveMcp } from '../mcp-service.ts';
+import { repeated } from '../option-values.ts';
 import {
   agentArguments,
   checkServiceFlags,
@@ -155,6 +158,9 @@ function configOf(options: Options, { env }: Io): Config {
   });
 }
 
+const checkTls = ({ http, gateway }: Config): Promise<unknown> =>
+  Promise.all([loadTls(http.tls), loadTls(gatewayTlsOf(gateway))]);
+
 /** Validates the options now, so that errors appear here and not in the service's log. */
 async function installAgent(given: ServiceFlags & Options, io: Io): Promise<number> {
   const { service: _, user, ...options } = given;
@@ -166,7 +172,7 @@ async function installAgent(given: ServiceFlags & Options, io: Io): Promise<numb
       'a service would make a new cluster whenever its folder is empty: make one by `init`, then ' +
         'start its agent with --service and without --start-cluster',
     );
-  await loadTls(config.http.tls);
+  await checkTls(config);
   await checkServiceFlags('agent', given, config);
   const agent = { ...options, data, nodeId };
   await installService({ name: nodeId, user, options: agent, env: io.env }, io);
@@ -180,23 +186,35 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   // The agent's packages are only loaded by the command that needs them.
   const { createAgent } = await import('../../agent/agent.ts');
   const { createHttpServer } = await import('../../http/server.ts');
-  const check = () => loadTls(configOf(options, io).http.tls);
+  const check = () => checkTls(configOf(options, io));
   const updateHooks = process.execve ? { check, restart: update.restart } : null;
   const agent = await createAgent(config, { ...hooks, startsAgain, tls, updateHooks });
   await recordSettings(config.data, options.config, io);
   if (options.engine !== undefined) rememberEngine(config.data, config.content.engine);
-  const port = createHttpServer(agent, {
+  const onBug = (error: unknown, request: string): void => {
+    const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    io.err(`http: ${request}: ${text}\n`);
+  };
+  const gateway = await serveGateway(agent, config.gateway, io, onBug);
+  const serving: HttpServerOptions = {
     host: config.httpHost,
     port: config.httpPort,
     names: config.httpHosts,
     openProbes: config.openProbes,
     version,
-    onBug: (error, request) => {
-      const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      io.err(`http: ${request}: ${text}\n`);
-    },
-  });
+    gateway: gateway?.address,
+    gateways: config.content.gateways,
+    onBug,
+  };
+  const port = createHttpServer(agent, serving);
   const { port: number } = await port.listen();
+  const { serveClusterApi } = await import('../cluster-api-service.ts');
+  const closeClusterApi = await serveClusterApi(agent, config.clusterApi, serving).catch(
+    async (thrown: unknown) => {
+      await port.close();
+      throw thrown;
+    },
+  );
   try {
     rememberPorts(config.data, options);
   } catch (thrown) {
@@ -229,7 +247,7 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
   }, stopMsMax).unref();
   endDuties?.();
   await agent.stop(end.reason);
-  await Promise.all([port.close(), closeMcp()]);
+  await Promise.all([port.close(), closeMcp(), closeClusterApi(), gateway?.close()]);
   // What follows, such as a new epoch, has no time limit.
   clearTimeout(hangs);
   if (end.thrown) return reportError(end.thrown, io, false);
@@ -248,11 +266,14 @@ export function withAgentOptions(command: Command): Command {
     .option('--service', 'install and start a systemd service instead of running in the foreground')
     .option('--user <name>', 'with --service: the user that runs it (default: root)')
     .option('--zone <zone>', 'failure zone, used to spread copies')
+    .option('--tag <key=value>', "a tag that pins' rules can select; repeat for each", repeated)
     .option('--config <file>', 'YAML configuration file')
     .option('--data <folder>', 'data folder of this node (default: ~/.bellwether)')
     .option('--http-host <address>', 'listen address of the HTTP API (default: 127.0.0.1)')
     .option('--http-port <port>', 'port of the HTTP API (default: the last one given, or 9099)')
     .option('--mcp-port <port>', 'port of the MCP server (default: 9998, or the next free one)')
+    .option('--gateway-port <port>', 'port of the public gateway (default: there is none)')
+    .option('--gateway-domain <domain>', 'domain whose subdomains are the public sites')
     .option('--open-probes', 'serve /livez, /readyz, /leader and /metrics without a token')
     .option('--mesh-host <address>', 'listen address of the mesh (default: 0.0.0.0)')
     .option('--mesh-port <port>', 'port of the mesh (default: the last one given, or 4101)')

@@ -36,11 +36,11 @@ async function revoke({ client, args: [id = ''], print }: Context): Promise<void
 }
 
 function auditTable(entries: readonly AuditEntry[]): string {
-  const rows = entries.map(({ at, token, address, status, method, path, subjects }) => {
+  const rows = entries.map(({ at, token, address, via, status, method, path, subjects }) => {
     const more = subjects.length > 3 ? [`and ${subjects.length - 3} more`] : [];
     const request = [method, path, ...subjects.slice(0, 3), ...more].join(' ');
     const by = token.name === null ? token.id : `${token.id} (${token.name})`;
-    return [at, by, address, status, request];
+    return [at, by, via ?? address, status, request];
   });
   return tableOf(['TIME', 'TOKEN', 'FROM', 'STATUS', 'REQUEST'], rows);
 }

@@ -1,6 +1,7 @@
 /** The `add` and `get` commands, which stream files and folders to and from an agent. */
 
 import { existsSync } from 'node:fs';
+import { symlink } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -8,10 +9,15 @@ import { type Command, Option } from 'commander';
 import { plural } from '../../base/words.ts';
 import type { AddedContent, Client, Download } from '../../client/index.ts';
 import { cidReferenceOf } from '../../http/cid-reference.ts';
+import { symlinkType } from '../../http/media-type.ts';
+import { nameReferenceOf } from '../../http/names/reference.ts';
+import { symlinkTarget } from '../../http/tar-folder.ts';
+import { writeAtomically } from '../atomic-output.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import {
+  bytesOf,
   type Tree,
   type TreeFilter,
   treeOf,
@@ -20,18 +26,21 @@ import {
 } from '../local-tree.ts';
 import { keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
 import { createProgress } from '../progress.ts';
+import { ruleFieldsOf, withRuleOptions } from '../rule-options.ts';
 import { clean, sizeOf } from '../table.ts';
 import { columns, widthOf, wrapped } from '../terminal.ts';
 import {
   pinSince,
   type UploadOptions,
   upload,
+  uploadCars,
   uploadStream,
   waitForCopies,
   waitLimitMs,
   warnOfTooFewNodes,
 } from '../upload.ts';
 import { wantedText } from './pin.ts';
+import { markAsAsked } from './public.ts';
 
 const hiddenShownMax = 20;
 /** How long the answering node may take to apply the pin of an add. */
@@ -69,24 +78,72 @@ async function addLabels(client: Client, added: AddedContent, labels: Labels): P
   }
 }
 
+type Send = (how: UploadOptions) => Promise<AddedContent>;
+
 /** A null tree stands for standard input. */
 async function addOne(context: Context, path: string, tree: Tree | null): Promise<void> {
+  const { client } = context;
+  if (tree !== null) tellOf(context, path, tree);
+  const send: Send = (how) =>
+    tree
+      ? upload(client, path, tree, how)
+      : // After a refusal, an open pipe would keep the process alive.
+        uploadStream(client, process.stdin, how).finally(() => process.stdin.destroy());
+  await store(context, path, tree, send);
+}
+
+/** Files that each hold whole DAGs of their own get a pin name each. Others are one import. */
+async function addCars(context: Context, files: readonly [string, Tree][]): Promise<void> {
+  const { areSeparate, rootsInHeader } = await import('../../http/car-roots.ts');
+  const { client, options } = context;
+  const paths = files.map(([path]) => path);
+  const headers: string[][] = [];
+  for (const path of paths) headers.push(await rootsInHeader(bytesOf(path, () => undefined)));
+  let done = 0;
+  if (options.name === undefined && options.root === undefined && areSeparate(headers))
+    try {
+      for (const [path, tree] of files) {
+        await addOne(context, path, tree);
+        done += 1;
+      }
+      return;
+    } catch (thrown) {
+      // The other files may have the blocks that this one lacks.
+      if ((thrown as { code?: unknown }).code !== 'bad-request') throw thrown;
+    }
+  const rest = done === 0 ? {} : { root: headers.slice(done).flat() };
+  const bytes = files.reduce((sum, [, tree]) => sum + tree.bytes, 0);
+  const ordered = [...paths.slice(done), ...paths.slice(0, done)];
+  const send: Send = (how) => uploadCars(client, ordered, { ...how, ...rest });
+  await store(context, plural(paths.length, 'file'), { bytes, hidden: [] }, send);
+}
+
+/** Runs an upload with its progress, labels and wait, and prints the result. */
+async function store(
+  context: Context,
+  title: string,
+  tree: Pick<Tree, 'bytes' | 'hidden'> | null,
+  send: Send,
+): Promise<void> {
   const { client, io, options, print } = context;
   const limitMs = waitLimitMs(options);
-  if (tree !== null) tellOf(context, path, tree);
-  const progress = createProgress(io, path, tree?.bytes ?? null);
-  const { name, min, max, profile, car, index } = options as UploadOptions;
-  const how = { name, min, max, profile, car, index, onBytes: progress.add };
-  const sending = tree ? upload(client, path, tree, how) : uploadStream(client, process.stdin, how);
-  const added = await sending.finally(() => {
-    progress.end();
-    // After a refusal, an open pipe would keep the process alive.
-    if (tree === null) process.stdin.destroy();
-  });
+  const progress = createProgress(io, title, tree?.bytes ?? null);
+  const { name, min, max, profile, car, root, index } = options as UploadOptions;
+  const rule = ruleFieldsOf(options);
+  const how = { name, min, max, rule, profile, car, root, index, onBytes: progress.add };
+  const added = await send(how).finally(progress.end);
   // Agents of release 0.1.0 send neither `given` nor `roots`.
   const { cid, given = cid, roots = [cid] } = added;
+  if (added.renamedFrom !== undefined) {
+    const names = clean(`'${added.renamedFrom}' to '${added.name}'`);
+    io.err(
+      wrapped(`bellwether: this content was pinned already; its pin is renamed from ${names}\n`),
+    );
+  }
   if (options.label !== undefined)
     await addLabels(client, { ...added, roots }, options.label as Labels);
+  let marked = '';
+  for (const root of roots) marked += await markAsAsked(context, root);
   if (min !== undefined || limitMs > 0) await warnOfTooFewNodes(context, added.min);
   const waiting = limitMs > 0 ? roots : [];
   const [pin] = await Promise.all(
@@ -102,13 +159,16 @@ async function addOne(context: Context, path: string, tree: Tree | null): Promis
     const what = `${count}, ${sizeOf(added.bytes)}, ${copies}`;
     const line = `${given}  ${clean(added.name)}  ${what}`;
     const fits = widthOf(line) <= (columns() ?? Number.POSITIVE_INFINITY);
-    return `${fits ? line : wrapped(line.replace('  ', '\n  '))}\n${others.join('')}`;
+    return `${fits ? line : wrapped(line.replace('  ', '\n  '))}\n${others.join('')}${marked}`;
   });
 }
 
 async function add(context: Context): Promise<void> {
   const paths = context.args.map(String);
-  if (paths.length > 1 && context.options.name !== undefined)
+  const areCarFiles = context.options.car === true && paths.length > 1 && !paths.includes('-');
+  if (context.options.root !== undefined && context.options.car !== true)
+    throw new ExitError('usage', '--root names the root of a CAR, so it needs --car');
+  if (paths.length > 1 && !areCarFiles && context.options.name !== undefined)
     throw new ExitError('usage', `--name names one pin, but ${paths.length} paths make one each`);
   if (paths.indexOf('-') !== paths.lastIndexOf('-'))
     throw new ExitError('usage', '- is given twice, but standard input can be read only once');
@@ -123,6 +183,7 @@ async function add(context: Context): Promise<void> {
       throw new ExitError('usage', `${path} is a folder, but --car takes a CAR file`);
     listed.push([path, tree]);
   }
+  if (areCarFiles) return addCars(context, listed as [string, Tree][]);
   for (const [path, tree] of listed) await addOne(context, path, tree);
 }
 
@@ -151,17 +212,19 @@ async function get({
   json,
   print,
 }: Context): Promise<void> {
-  const { cid, spelling, names } = cidReferenceOf(what);
+  const named = nameReferenceOf(what);
+  const source = named ? (await client.getName({ name: named.name })).cid + named.path : what;
+  const { cid, spelling, names } = cidReferenceOf(source);
   const isCar = options.car === true;
   // A script expects the file under the CID that it gave.
   const isPerson = io.screen !== undefined && !json && options.output === undefined;
-  const own = names.at(-1) ?? (isPerson ? await fileNameOf(client, cid) : null);
+  const own = names.at(-1) ?? named?.name ?? (isPerson ? await fileNameOf(client, cid) : null);
   const name = basename(own ?? (spelling.includes('/') ? cid : spelling)) + (isCar ? '.car' : '');
   // A stored file named `-` is not standard output.
   const target = (options.output as string | undefined) ?? (name === '-' ? './-' : name);
   if (target !== '-' && existsSync(target))
     throw new ExitError('failure', `${target} already exists; give another name with --output`);
-  const { headers, body } = await download(client, what, isCar);
+  const { headers, body } = await download(client, source, isCar);
   if (target === '-') {
     await pipeline(body, process.stdout, { end: false });
     return;
@@ -179,6 +242,16 @@ async function get({
       'usage',
       `${target} names a folder, but ${what.trim()} is a file; name the file to write`,
     );
+  if (headers['content-type'] === symlinkType) {
+    progress.end();
+    const link = await symlinkTarget({ path: target, bytes: length }, () => body);
+    await writeAtomically(target, () => symlink(link, target));
+    print(
+      { path: target, folder: false, bytes: length, link },
+      () => `${target} -> ${clean(link)}\n`,
+    );
+    return;
+  }
   const writing = isFolder
     ? writeFolderWhole(target, Readable.from(body, { objectMode: false }), onBytes)
     : writeFileWhole(target, body, onBytes);
@@ -187,8 +260,7 @@ async function get({
 }
 
 export function addContentCommands(program: Command, act: Act): void {
-  program
-    .command('add')
+  withRuleOptions(program.command('add'))
     .description('store files or folders, with one pin for each path')
     .argument('<path...>', 'file or folder whose names are UTF-8, or - for standard input')
     .option('--name <name>', 'name of the pin (default: the name of the file or folder)')
@@ -208,7 +280,14 @@ export function addContentCommands(program: Command, act: Act): void {
       waitMs,
     )
     .addOption(
-      new Option('--car', 'the paths are CAR files: store their DAGs').conflicts('profile'),
+      new Option('--car', 'the paths are CAR files, or parts of one: store their DAGs').conflicts(
+        'profile',
+      ),
+    )
+    .option(
+      '--root <cid>',
+      "pin this root of the CARs, not the header's; may be repeated",
+      repeated,
     )
     .option(
       '--profile <name>',
@@ -216,6 +295,7 @@ export function addContentCommands(program: Command, act: Act): void {
         'or kubo-cidv1 (that of ipfs add --cid-version=1)',
     )
     .option('--label <key=value>', 'label the pin; repeat for each label', keyValue)
+    .option('--public', 'let the public gateway serve it')
     .option('-Q, --quiet', 'print only the CID')
     .option('--no-index', 'do not extract, embed or search its text')
     .option('--hidden', 'include names that start with a dot (default, except with a kubo profile)')
@@ -229,7 +309,7 @@ export function addContentCommands(program: Command, act: Act): void {
   program
     .command('get')
     .description('download a file or folder')
-    .argument('<cid>', 'CID, /ipfs/CID, ipfs://CID or gateway URL, optionally with a path')
+    .argument('<cid>', 'CID, @NAME, /ipfs/CID, ipfs://CID or gateway URL, optionally with a path')
     .option(
       '-o, --output <path>',
       "output path; - writes to standard output, a folder as tar (default: the file's name, " +

@@ -6,6 +6,8 @@ import { AgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { Client, ContentListing, FileEntry, FilePage, InputOf } from '../../client/index.ts';
 import { cidReferenceOf } from '../../http/cid-reference.ts';
+import { isName } from '../../http/names/reference.ts';
+import { asMissing } from '../client/failure.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { wholeNumber } from '../option-values.ts';
@@ -13,7 +15,7 @@ import { clean, sizeOf, tableOf } from '../table.ts';
 
 const pageSize = 1000;
 const largestShown = 20;
-const targetHelp = "a CID or a pin's name, optionally with a path: photos/2019";
+const targetHelp = "a CID, @NAME or a pin's name, optionally with a path: photos/2019";
 
 interface Place {
   readonly cid: string;
@@ -31,9 +33,17 @@ function cidPlaceOf(text: string): Place | null {
   }
 }
 
+/** A pin's own name may begin with `@` too, so only an existing name is replaced. */
+async function withNameResolved(client: Client, text: string): Promise<string> {
+  const [, name = '', path = ''] = /^@([^/]+)(.*)$/s.exec(text) ?? [];
+  if (!isName(name)) return text;
+  const found = await client.getName({ name }).catch(asMissing);
+  return 'cid' in found ? found.cid + path : text;
+}
+
 /** A pin's name may hold slashes, so the shortest start of the text that names a pin counts. */
 async function placeOf(client: Client, text: string): Promise<Place> {
-  const place = cidPlaceOf(text);
+  const place = cidPlaceOf(await withNameResolved(client, text));
   if (place !== null) return place;
   const parts = text.split('/');
   for (let count = 1; count <= parts.length; count++) {
@@ -54,13 +64,13 @@ const entryAt = (client: Client, { cid, path }: Place, offset: number, limit: nu
     : client.getFilePath({ cid, path, offset, limit });
 
 async function pinsIn(client: Client, order: Order, limit: number): Promise<FilePage> {
-  const page = (offset: number): Promise<FilePage> =>
-    client.listFiles({ ...order, offset, limit: Math.min(pageSize, limit - offset) });
-  const all = await page(0);
-  while (all.pins.length < Math.min(limit, all.total)) {
-    const { pins } = await page(all.pins.length);
-    if (pins.length === 0) break;
+  const page = (after: string | undefined, known: number): Promise<FilePage> =>
+    client.listFiles({ ...order, after, limit: Math.min(pageSize, limit - known) });
+  const all = await page(undefined, 0);
+  while (all.next && all.pins.length < limit) {
+    const { pins, next } = await page(all.next, all.pins.length);
     all.pins.push(...pins);
+    all.next = next;
   }
   return all;
 }

@@ -84,7 +84,7 @@ async function path({
 
 export function addGraphCommands(program: Command, act: Act): void {
   const graph = program.command('graph').description('query and export the knowledge graph');
-  const nodeHelp = 'a node: CID, CID/PATH, or a name from your own edges';
+  const nodeHelp = 'a node: CID[/path], @NAME[/path], or a name from your own edges';
   const walking = (name: string): Command =>
     graph
       .command(name)

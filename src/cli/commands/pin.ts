@@ -3,33 +3,37 @@
 import type { Command } from 'commander';
 import { plural } from '../../base/words.ts';
 import type { Client, InputOf, Pin, PinWritten } from '../../client/index.ts';
-import { cidOf, cidReferenceOf } from '../../http/cid-reference.ts';
+import { cidReferenceOf } from '../../http/cid-reference.ts';
+import { cidOrName, isNameReference } from '../../http/names/reference.ts';
+import { everywhereMax } from '../../wire/pin-rule.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
 import { progressColumns } from '../progress.ts';
-import { ageOf, asOf, clean, sizeOf, tableOf } from '../table.ts';
+import { ruleFieldsOf, withRuleOptions } from '../rule-options.ts';
+import { warnIfStale } from '../staleness.ts';
+import { ageOf, clean, sizeOf, tableOf } from '../table.ts';
 import { shortened, wrapped } from '../terminal.ts';
 import { obstacleOf, pinSince, waitForCopies, waitLimitMs, warnOfTooFewNodes } from '../upload.ts';
+import { markAsAsked } from './public.ts';
+import { addUpkeepCommands } from './upkeep.ts';
 
 const pageSize = 500;
-/** A replica older than this causes a warning; the node may have been cut off for days. */
-const staleMsMax = 5000;
 /** How long `pin add` waits for the pin's status. */
 const pinnedMsMax = 3000;
 
 const tellEveryMs = 1000;
 
-const cidHelp = 'CID, /ipfs/CID, ipfs://CID or gateway URL';
+const cidHelp = 'CID, @NAME[/path], /ipfs/CID, ipfs://CID or gateway URL';
 
 /** The CID as it was given, if that is another spelling. Release 0.1.0 does not send it. */
 const spellingOf = ({ cid, given = cid }: Pin): string | null => (given === cid ? null : given);
 
-/** The CID as it was written, which the agent keeps for listings. */
+/** The CID as it was written, which the agent keeps for listings, and its path. */
 function asGiven(text: string): string {
-  const cid = cidOf(text);
-  const { spelling } = cidReferenceOf(text.trim());
-  return /^\w+$/.test(spelling) ? spelling : cid;
+  if (isNameReference(text)) return text;
+  const { cid, spelling, names } = cidReferenceOf(text.trim());
+  return [/^\w+$/.test(spelling) ? spelling : cid, ...names].join('/');
 }
 
 /** The expiry is sent as a duration, because this machine's clock may be wrong. */
@@ -39,7 +43,7 @@ const endIn = (ms: number) => (Number.isFinite(ms) ? { expiresInMs: ms } : { exp
 type Flags = { readonly confirmMany?: true; readonly index?: true };
 
 export const wantedText = ({ min, max }: Pick<Pin, 'min' | 'max'>): string =>
-  min === max ? `${min}` : `${min} to ${max}`;
+  min === max ? `${min}` : `${min} to ${max === everywhereMax ? 'all' : max}`;
 
 /** `3 (2 to 3 wanted)`: the verified copies, or `?` while no leader knows. */
 export const copiesText = (pin: Pin): string =>
@@ -71,6 +75,8 @@ export function pinText(pin: Pin): string {
     `${pin.cid}  ${clean(pin.name)}\n` +
     (spellingOf(pin) === null ? '' : `given as ${clean(pin.given ?? '')}\n`) +
     `size ${sizeOf(pin.bytes)}, verified copies: ${copiesText(pin)}, version ${pin.version}\n` +
+    (pin.on === undefined ? '' : `only on ${clean(pin.on.join(', '))}\n`) +
+    (pin.why === undefined ? '' : `${clean(pin.why)}\n`) +
     (labels === '' ? '' : `labels ${clean(labels)}\n`) +
     (pin.expiresAt === null ? '\n' : `ends ${pin.expiresAt}\n\n`);
   const rows = pin.copies.map(({ node, status, verified, ageMs, cause }) => [
@@ -130,14 +136,6 @@ function surprisesText(pin: Pin): string {
   return (expiresAt === null ? '' : end) + (verified === 0 ? none : '');
 }
 
-/** Warns when the answering node's replica may lack recent changes. */
-function warnIfStale({ io }: Context, ages: readonly (number | null)[]): void {
-  const oldestMs = Math.max(...ages.map((ms) => ms ?? Number.POSITIVE_INFINITY));
-  if (oldestMs <= staleMsMax) return;
-  const age = asOf(Number.isFinite(oldestMs) ? oldestMs : null);
-  io.err(`bellwether: this node's copy, ${age}; newer changes may be missing\n`);
-}
-
 /** Yields the pins that match the command's filters, page by page. */
 async function* pagesOf(context: Context): AsyncGenerator<readonly Pin[]> {
   const { state, name, node, label } = context.options as InputOf<'listPins'>;
@@ -166,7 +164,7 @@ async function list(context: Context): Promise<void> {
 }
 
 async function exportPins(context: Context): Promise<void> {
-  const { pinLineOf } = await import('../pin-list.ts');
+  const { pinLineOf } = await import('../pin-lists/entry.ts');
   for await (const page of pagesOf(context)) context.io.out(page.map(pinLineOf).join(''));
 }
 
@@ -202,6 +200,12 @@ async function watchCopies(
   return waitForCopies(client, written, limitMs, tell).finally(() => io.err(erase));
 }
 
+function unpinnedText({ cid, keptFor }: PinWritten): string {
+  if (keptFor === undefined) return `unpinned ${cid}\n`;
+  const names = keptFor.map((name) => `@${name}`).join(', ');
+  return `${cid} stays pinned until it is no longer a version of ${names}\n`;
+}
+
 const withFilters = (command: Command): Command =>
   command
     .option(
@@ -214,14 +218,15 @@ const withFilters = (command: Command): Command =>
 
 export function addPinCommands(program: Command, act: Act): void {
   const pin = program.command('pin').description('manage pins and their replication');
-  pin
-    .command('add')
+  withRuleOptions(pin.command('add'))
     .description('pin a CID, or change its policy')
-    .argument('<cid>', cidHelp)
+    .argument('<cid>', `${cidHelp}, optionally with a path`)
     .option('--name <name>', 'name of the pin')
     .option('--min <copies>', 'repair below this many', wholeNumber)
     .option('--max <copies>', 'trim above this many', wholeNumber)
     .option('--index', 'make its content searchable')
+    .option('--public', 'let the public gateway serve it')
+    .option('--no-public', 'stop that')
     .option('--label <key=value>', 'replace the labels; repeat for each label', keyValue)
     .option(
       '--expire-in <duration>',
@@ -245,8 +250,16 @@ export function addPinCommands(program: Command, act: Act): void {
         const { name, min, max, label: labels, expireIn } = options;
         const end = typeof expireIn === 'number' ? endIn(expireIn) : {};
         const { confirmMany, index } = options as Flags;
-        const body = { name, min, max, labels, ...end } as InputOf<'putPin'>['body'];
+        const body = {
+          name,
+          min,
+          max,
+          labels,
+          ...end,
+          ...ruleFieldsOf(options),
+        } as InputOf<'putPin'>['body'];
         const done = await client.putPin({ cid: asGiven(cid), confirmMany, index, body });
+        const marked = await markAsAsked(context, done.cid);
         const limitMs = waitLimitMs(options);
         if (typeof min === 'number') await warnOfTooFewNodes(context, min);
         const now = await (limitMs > 0
@@ -256,7 +269,7 @@ export function addPinCommands(program: Command, act: Act): void {
           const copies =
             limitMs > 0 ? `, ${plural(now?.verified ?? 0, 'copy', 'copies')} verified` : '';
           const text = `pinned ${done.cid}, version ${done.version}${copies}\n`;
-          return wrapped(now === null ? text : text + surprisesText(now));
+          return wrapped(now === null ? text : text + surprisesText(now)) + marked;
         });
       }),
     );
@@ -269,9 +282,9 @@ export function addPinCommands(program: Command, act: Act): void {
       act(async ({ client, args, options, print }) => {
         const { confirmMany } = options as Flags;
         // A word that is no CID stops the command before anything is removed.
-        for (const cid of new Set(args.map((text) => cidOf(text ?? '')))) {
+        for (const cid of new Set(args.map((text) => cidOrName(text ?? '')))) {
           const done = await client.deletePin({ cid, confirmMany });
-          print(done, () => `unpinned ${done.cid}\n`);
+          print(done, () => unpinnedText(done));
         }
       }),
     );
@@ -281,7 +294,7 @@ export function addPinCommands(program: Command, act: Act): void {
     .description('pin all CIDs of a list; it is safe to repeat')
     .argument(
       '[file]',
-      'CIDs, or the output of ipfs pin ls, ipfs-cluster-service state export or pin export; ' +
+      'CIDs, a CSV table, or a list of kubo, ipfs-cluster, a pinning service or pin export; ' +
         '- for standard input',
     )
     .option('--from-kubo', "take the recursive pins of the kubo on the agent's machine")
@@ -298,9 +311,10 @@ export function addPinCommands(program: Command, act: Act): void {
     .action(
       act(async (context) => {
         const { client, args, print } = context;
-        const report = await client.getPin({ cid: cidOf(args[0] ?? '') });
+        const report = await client.getPin({ cid: cidOrName(args[0] ?? '') });
         warnIfStale(context, [report.staleMs]);
         print(report, () => pinText(report));
       }),
     );
+  addUpkeepCommands(program, pin, act);
 }

@@ -6,6 +6,7 @@ import type { Client, DepartedMember, Leadership, Member, Status } from '../../c
 import { isLoopbackUrl } from '../../system/loopback.ts';
 import { shortId } from '../../system/release.ts';
 import { whyNotText } from '../../wire/election-text.ts';
+import { rebalanceText } from '../../wire/rebalance-text.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { incidentsText } from '../incident-text.ts';
@@ -39,7 +40,20 @@ export const healthCells = ({
 }: Pick<MemberRow, 'state' | 'health' | 'score'>): [string | undefined, number | null] =>
   state === 'failed' || state === 'left' ? [undefined, null] : [health, score ?? null];
 
-const membersTable = (members: readonly MemberRow[], leader: string | null): string =>
+const hostsOf = ({ addresses = [] }: MemberRow): string =>
+  [...new Set(addresses.map((address) => address.split('/')[2]))].sort().join();
+
+/** A loopback address of another machine would lead to this one. */
+function urlText(member: MemberRow, { node, members }: Status): string | null | undefined {
+  const { statusUrl, name } = member;
+  const self = members.find((one) => one.name === node.name);
+  if (self === undefined || name === self.name || !isLoopbackUrl(statusUrl ?? null))
+    return statusUrl;
+  const isHere = statusUrl !== self.statusUrl && hostsOf(member) === hostsOf(self);
+  return isHere ? statusUrl : `only on ${name} itself`;
+}
+
+const membersTable = (members: readonly MemberRow[], page: Status): string =>
   tableOf(
     [
       'NAME',
@@ -58,11 +72,11 @@ const membersTable = (members: readonly MemberRow[], leader: string | null): str
       each.role,
       stateText(each),
       ...healthCells(each),
-      each.name === leader ? 'yes' : '',
+      each.name === page.election.leader?.name ? 'yes' : '',
       each.zone,
       each.release ? `${each.version}+${shortId(each.release)}` : (each.version ?? null),
       ageOf(each.lastSeenMs ?? null),
-      each.statusUrl,
+      urlText(each, page),
     ]),
     ['STATUS URL', 'LAST SEEN', 'HEALTH', 'VERSION'],
   );
@@ -110,10 +124,20 @@ function statusText(page: Status): string {
     const short = `under-replicated ${underReplicated}${checking}`;
     lines.push(['pins', `${pins}, ${short}`]);
     lines.push(['copies', `fetching ${fetching}, failed ${failed}`]);
+    const moving = replication.rebalance && rebalanceText(replication.rebalance);
+    if (moving) lines.push(['balance', moving]);
     lines.push(['store', `${sizeOf(bytesStored)}, free ${sizeOf(bytesFree)}`]);
   }
   const { engine = 'embedded' } = page.content ?? {};
   lines.push(['engine', engine]);
+  const { removalsHeld = 0, queued = 0 } = page.federation?.mirror ?? {};
+  if (engine === 'ipfs-cluster' && queued > 0)
+    lines.push(['pinset', `${plural(queued, 'pin')} not yet in ipfs-cluster`]);
+  if (removalsHeld > 0)
+    lines.push([
+      'pinset',
+      `${plural(removalsHeld, 'pin')} gone from ipfs-cluster and kept here; see adopt ipfs-cluster`,
+    ]);
   for (const { node, pins, bytes } of page.federation?.followers ?? [])
     lines.push([
       'follower',
@@ -123,7 +147,7 @@ function statusText(page: Status): string {
   if (page.publishesContent)
     lines.push(['public', `${stored} this node's kubo, which serves them to anybody`]);
   const told = fieldsText(lines, 9);
-  const members = membersTable(page.members, election.leader?.name ?? null);
+  const members = membersTable(page.members, page);
   return `${incidentsText(page.incidents)}${told}\n${members}`;
 }
 
@@ -161,11 +185,11 @@ export function addStatusCommands(program: Command, act: Act): void {
     .action(
       act(async ({ client, print }) => {
         const page = await client.getStatus();
-        const { members, departed = [], election } = page;
+        const { members, departed = [] } = page;
         const more = { departed: true, lastSeenMs: null, statusUrl: null } as const;
         const gone = departed.map((each) => ({ ...each, ...more }));
         const all = [...members, ...gone];
-        print(all, () => membersTable(all, election.leader?.name ?? null));
+        print(all, () => membersTable(all, page));
       }),
     );
   program

@@ -1199,6 +1199,15 @@ export type AgentEvent =
     };
 
 export interface Operations {
+  /** Tells a page of any origin whether this is the member with that peer id */
+  confirmNode: {
+    input: {
+      peerId: string;
+    };
+    answer: {
+      matches: boolean;
+    };
+  };
   /** The dashboard */
   getDashboard: {
     input: Record<string, never>;
@@ -1293,7 +1302,11 @@ export interface Operations {
       name: string;
       min?: number;
       max?: number;
+      on?: string | string[];
+      everywhere?: boolean;
       profile?: 'unixfs-v1-2025' | 'unixfs-v0-2015' | 'kubo-cidv1';
+      car?: boolean;
+      root?: string | string[];
       index?: boolean;
       bytes?: number;
       wait?: boolean;
@@ -1327,6 +1340,7 @@ export interface Operations {
       descending?: boolean;
       contains?: string;
       name?: string;
+      after?: string;
       offset?: number;
       limit?: number;
     };
@@ -1380,6 +1394,8 @@ export interface Operations {
         name?: string;
         min?: number;
         max?: number;
+        on?: string[];
+        everywhere?: boolean;
         labels?: {
           [k: string]: string;
         };
@@ -1408,6 +1424,8 @@ export interface Operations {
         name?: string;
         min?: number;
         max?: number;
+        on?: string[];
+        everywhere?: boolean;
         labels?: {
           [k: string]: string;
         };
@@ -1417,7 +1435,7 @@ export interface Operations {
     };
     answer: PinWritten;
   };
-  /** Unpins; nodes delete the blocks once they have applied it */
+  /** Unpins, or leaves the pin to the names that need it */
   deletePin: {
     input: {
       cid: string;
@@ -1440,6 +1458,8 @@ export interface Operations {
               name?: string;
               min?: number;
               max?: number;
+              on?: string[];
+              everywhere?: boolean;
               labels?: {
                 [k: string]: string;
               };
@@ -1452,13 +1472,172 @@ export interface Operations {
     };
     answer: PinBatchResult;
   };
+  /** Names in alphabetical order, with their current versions */
+  listNames: {
+    input: {
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+      after?: string;
+      limit?: number;
+    };
+    answer: NamePage;
+  };
+  /** A name's current version */
+  getName: {
+    input: {
+      name: string;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+    };
+    answer: FreshName;
+  };
+  /** Points a name to a CID, and pins that */
+  putName: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      expectedVersion?: number;
+      body: {
+        cid: string;
+        keep?: number;
+        public?: boolean;
+        domain?: string | null;
+      };
+    };
+    answer: NameWritten;
+  };
+  /** Removes a name, and the pins that nothing else wants */
+  deleteName: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      expectedVersion?: number;
+      confirmMany?: boolean;
+    };
+    answer: NameRemoved;
+  };
+  /** The versions that a name keeps pinned */
+  getNameHistory: {
+    input: {
+      name: string;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+    };
+    answer: NameHistory;
+  };
+  /** The paths that differ between two versions, by default the last two */
+  getNameDiff: {
+    input: {
+      name: string;
+      consistency?: 'local' | 'linearizable';
+      timeoutMs?: number;
+      from?: number;
+      to?: number;
+      limit?: number;
+    };
+    answer: NameDiff;
+  };
+  /** Stores a CAR, which may leave out the current version's blocks, as a new version */
+  addNameContent: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      expectedVersion?: number;
+      keep?: number;
+      public?: boolean;
+      domain?: string;
+      min?: number;
+      max?: number;
+      index?: boolean;
+      bytes?: number;
+      contentType?: 'application/vnd.ipld.car';
+    };
+    upload: true;
+    answer: NameWritten;
+  };
+  /** Makes a new version with the CID of version `to`, by default of the previous one */
+  rollbackName: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      expectedVersion?: number;
+      body?: {
+        to?: number;
+      } | null;
+    };
+    answer: NameWritten;
+  };
+  /** Gives a name the secret key of an existing IPNS name; masters only */
+  importNameKey: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      body: {
+        /** The file of `ipfs key export` */
+        secret: string;
+        replace?: boolean;
+      };
+    };
+    answer: NameKeyImported;
+  };
+  /** A name's secret key, as `ipfs key import` takes it; masters only */
+  exportNameKey: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+    };
+    answer: NameKey;
+  };
+  /** Keeps a name at the target of someone else's IPNS or DNSLink name */
+  followName: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+      body: {
+        source: string;
+      };
+    };
+    answer: NameFollowed;
+  };
+  /** Stops following; the name keeps its versions */
+  unfollowName: {
+    input: {
+      name: string;
+      timeoutMs?: number;
+    };
+    answer: NameFollowed;
+  };
+  /** The names and pins that the public gateway serves */
+  listPublic: {
+    input: Record<string, never>;
+    answer: PublicList;
+  };
+  /** Lets the public gateway serve a pin */
+  publishPin: {
+    input: {
+      cid: string;
+      timeoutMs?: number;
+    };
+    answer: PublicWritten;
+  };
+  /** Makes a pin private, unless it is a public name's current version */
+  unpublishPin: {
+    input: {
+      cid: string;
+      timeoutMs?: number;
+    };
+    answer: PublicWritten;
+  };
   /** IPFS gateway: content that the cluster pins */
   getGatewayContent: {
     input: {
       cid: string;
-      format?: 'raw' | 'car';
+      /** raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record */
+      format?: string;
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;
+      'car-version'?: '1';
+      'car-order'?: 'dfs' | 'unk';
       'car-dups'?: 'y' | 'n';
       filename?: string;
       download?: string;
@@ -1470,9 +1649,47 @@ export interface Operations {
     input: {
       cid: string;
       path: string;
-      format?: 'raw' | 'car';
+      /** raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record */
+      format?: string;
       'dag-scope'?: 'block' | 'entity' | 'all';
       'entity-bytes'?: string;
+      'car-version'?: '1';
+      'car-order'?: 'dfs' | 'unk';
+      'car-dups'?: 'y' | 'n';
+      filename?: string;
+      download?: string;
+    };
+    download: unknown;
+  };
+  /** IPFS gateway: the same for a browser, with a grant in place of the token */
+  viewGatewayContent: {
+    input: {
+      grant: string;
+      cid: string;
+      /** raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record */
+      format?: string;
+      'dag-scope'?: 'block' | 'entity' | 'all';
+      'entity-bytes'?: string;
+      'car-version'?: '1';
+      'car-order'?: 'dfs' | 'unk';
+      'car-dups'?: 'y' | 'n';
+      filename?: string;
+      download?: string;
+    };
+    download: unknown;
+  };
+  /** IPFS gateway: a path for a browser, with a grant in place of the token */
+  viewGatewayPath: {
+    input: {
+      grant: string;
+      cid: string;
+      path: string;
+      /** raw, car, tar, json, cbor, dag-json, dag-cbor, ipns-record */
+      format?: string;
+      'dag-scope'?: 'block' | 'entity' | 'all';
+      'entity-bytes'?: string;
+      'car-version'?: '1';
+      'car-order'?: 'dfs' | 'unk';
       'car-dups'?: 'y' | 'n';
       filename?: string;
       download?: string;
@@ -1647,6 +1864,8 @@ export interface Operations {
       operators?: boolean;
       mediaType?: string;
       label?: string[];
+      in?: string;
+      allVersions?: boolean;
       consistency?: 'local' | 'linearizable';
       timeoutMs?: number;
     };
@@ -1841,6 +2060,8 @@ export interface Operations {
         subjects: string[];
         status: number | null;
         address: string | null;
+        /** The member that has relayed the request */
+        via?: string;
       }[];
       next: number;
     };
@@ -1983,6 +2204,7 @@ export interface Operations {
           | 'lotus-behind'
           | 'follower-out-of-sync'
           | 'certificate-expiring'
+          | 'ipns-expiring'
           | 'storage-damage';
         node?: string | null;
         durationMs: number;
@@ -2035,6 +2257,58 @@ export interface Operations {
       zone?: string | string[];
     };
     answer: LossOutcome;
+  };
+  /** What a new machine with this many bytes of room would receive; changes nothing */
+  whatIfAdded: {
+    input: {
+      bytes: number;
+      zone?: string;
+      tag?: string | string[];
+    };
+    answer: ArrivalOutcome;
+  };
+  /** Pins, bytes, free space and the forecast for each node, and totals by label */
+  getUsage: {
+    input: {
+      limit?: number;
+    };
+    answer: Usage;
+  };
+  /** Has every holder read and hash its copy now; a damaged one is fetched again */
+  verifyPin: {
+    input: {
+      cid: string;
+    };
+    answer: VerifiedCopies;
+  };
+  /** Has the nodes try their failed copies again now, of one pin or of all */
+  retryPins: {
+    input: {
+      cid?: string;
+    };
+    answer: RetriedCopies;
+  };
+  /** Has a node begin to read and hash all its copies now */
+  startScrub: {
+    input: {
+      name: string;
+    };
+    answer: ScrubPass;
+  };
+  /** How far a node is with that */
+  getScrub: {
+    input: {
+      name: string;
+    };
+    answer: ScrubPass;
+  };
+  /** Deletes the blocks that no pin needs, on every node or on one */
+  collectGarbage: {
+    input: {
+      node?: string;
+      inUsersKubo?: boolean;
+    };
+    answer: CollectedGarbage;
   };
   /** Transfers leadership, after checking that the candidate can lead */
   transferLeadership: {
@@ -2218,15 +2492,20 @@ export interface Operations {
     };
     answer: ForcedEpoch;
   };
-  /** The daemons of this node, as of their last probe */
+  /** The daemons of a node, as of their last probe */
   listDaemons: {
-    input: Record<string, never>;
+    input: {
+      /** The member to ask; by default this one */
+      node?: string;
+    };
     answer: DaemonList;
   };
   /** One daemon; with `timeoutMs` after a new probe with that timeout */
   getDaemon: {
     input: {
       type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
+      /** The member to ask; by default this one */
+      node?: string;
       timeoutMs?: number;
     };
     answer: Daemon;
@@ -2235,6 +2514,8 @@ export interface Operations {
   updateDaemon: {
     input: {
       type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
+      /** The member to ask; by default this one */
+      node?: string;
       body: {
         auto_heal: boolean;
       };
@@ -2245,6 +2526,8 @@ export interface Operations {
   getDaemonLogs: {
     input: {
       type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
+      /** The member to ask; by default this one */
+      node?: string;
       lines?: number;
       after?: string;
     };
@@ -2254,6 +2537,8 @@ export interface Operations {
   startDaemon: {
     input: {
       type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
+      /** The member to ask; by default this one */
+      node?: string;
       body?: {
         force?: boolean;
         timeoutMs?: number;
@@ -2265,6 +2550,8 @@ export interface Operations {
   stopDaemon: {
     input: {
       type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
+      /** The member to ask; by default this one */
+      node?: string;
       body?: {
         force?: boolean;
         timeoutMs?: number;
@@ -2276,6 +2563,8 @@ export interface Operations {
   restartDaemon: {
     input: {
       type: 'ipfs' | 'ipfs_cluster_service' | 'ipfs_cluster_follow' | 'lotus' | 'ipfs_cluster';
+      /** The member to ask; by default this one */
+      node?: string;
       body?: {
         force?: boolean;
         timeoutMs?: number;
@@ -2454,6 +2743,79 @@ export interface Operations {
   getFollowerConfig: {
     input: Record<string, never>;
     answer: FollowerConfig;
+  };
+  /** The ipfs-cluster that is being adopted */
+  getAdoption: {
+    input: Record<string, never>;
+    answer: Adoption;
+  };
+  /** Records the peers of an ipfs-cluster, each with the member that uses its kubo */
+  adoptPeers: {
+    input: {
+      body: {
+        peers: {
+          id: string;
+          name: string;
+          kubo: string;
+          addresses: string[];
+        }[];
+        dryRun?: boolean;
+      };
+    };
+    answer: Adoption;
+  };
+  /** Takes a page of ipfs-cluster's pins with their allocations, or their changes */
+  adoptPins: {
+    input: {
+      body: {
+        nodes: {
+          [k: string]: string;
+        };
+        pins: {
+          cid: string;
+          name: string;
+          type?: string;
+          mode?: string;
+          expire_at?: string | null;
+          timestamp?: string | null;
+          origins?: string[] | null;
+          replication_factor_min: number;
+          replication_factor_max: number;
+          allocations: string[] | null;
+          metadata?: {
+            [k: string]: string;
+          } | null;
+          [k: string]: unknown;
+        }[];
+        dryRun?: boolean;
+      };
+    };
+    answer: AdoptedPins;
+  };
+  /** The CIDs that ipfs-cluster listed when it was last read */
+  listAdoptedPins: {
+    input: {
+      after?: string;
+      limit?: number;
+    };
+    answer: AdoptedCids;
+  };
+  /** Removes adopted pins that ipfs-cluster no longer lists */
+  adoptRemovals: {
+    input: {
+      body: {
+        cids: string[];
+        keep?: boolean;
+        confirmMany?: boolean;
+        dryRun?: boolean;
+      };
+    };
+    answer: AdoptedRemovals;
+  };
+  /** Has each node take over its stopped peer's kubo pins */
+  finishAdoption: {
+    input: Record<string, never>;
+    answer: Adoption;
   };
   /** This description */
   getOpenApi: {
@@ -2635,6 +2997,10 @@ export interface Member {
   dialable: boolean | null;
   notDialledBy: string[];
   incarnation: number | null;
+  /** Of the daemons that it uses, by type; null unless its report is current */
+  daemonStates: {
+    [k: string]: string;
+  } | null;
 }
 export interface DepartedMember {
   name: string;
@@ -2693,6 +3059,12 @@ export interface Replication {
     forMs: number;
     overdue: boolean;
   }[];
+  rebalance?: {
+    state: string;
+    waitsFor: string | null;
+    bytesLeft: number;
+    etaMs: number | null;
+  };
   bytesStored: number;
   bytesFree: number;
   scrub?: {
@@ -2734,6 +3106,8 @@ export interface Federation {
     detail: string | null;
     pins: number;
     queued: number;
+    /** Pins that ipfs-cluster has dropped and we keep */
+    removalsHeld?: number;
   };
   followers: {
     node: string;
@@ -2781,6 +3155,10 @@ export interface MemberDetail {
   dialable: boolean | null;
   notDialledBy: string[];
   incarnation: number | null;
+  /** Of the daemons that it uses, by type; null unless its report is current */
+  daemonStates: {
+    [k: string]: string;
+  } | null;
   /** It is down or its record is overdue, so the figures describe the past */
   stale: boolean;
   healthReasons: HealthReason[];
@@ -2885,6 +3263,8 @@ export interface AddedContent {
   version: number | null;
   index: number;
   task: string;
+  /** The name under which this content was pinned before */
+  renamedFrom?: string;
 }
 export interface ContentListing {
   cid: string;
@@ -2894,6 +3274,8 @@ export interface ContentListing {
     type: 'file' | 'directory';
     bytes: number;
     cid?: string;
+    /** A symbolic link, whose bytes are its target */
+    symlink?: boolean;
   }[];
 }
 export interface FilePage {
@@ -2904,6 +3286,8 @@ export interface FilePage {
     bytes: number | null;
     createdAt: string;
   }[];
+  /** Goes into `after`; null at the end */
+  next: string | null;
   /** The pins that match, on all pages */
   total: number;
   /** The size of one copy of them, as far as it is known */
@@ -2952,6 +3336,8 @@ export interface Pin {
   blocks: number | null;
   min: number;
   max: number;
+  /** The node names and tags that it is limited to */
+  on?: string[];
   labels: {
     [k: string]: string;
   };
@@ -2962,6 +3348,8 @@ export interface Pin {
   /** null while no leader knows */
   verified: number | null;
   checking: number | null;
+  /** Why it lacks copies, in a sentence */
+  why?: string;
   copies: Copy[];
   /** Copies on ipfs-cluster followers, which are not counted. Listings omit them */
   followerCopies?: {
@@ -2994,6 +3382,8 @@ export interface PinWritten {
   cid: string;
   version: number | null;
   index: number;
+  /** After a removal: the names that keep the pin for now */
+  keptFor?: string[];
 }
 export interface FreshPin {
   cid: string;
@@ -3004,6 +3394,8 @@ export interface FreshPin {
   blocks: number | null;
   min: number;
   max: number;
+  /** The node names and tags that it is limited to */
+  on?: string[];
   labels: {
     [k: string]: string;
   };
@@ -3014,6 +3406,8 @@ export interface FreshPin {
   /** null while no leader knows */
   verified: number | null;
   checking: number | null;
+  /** Why it lacks copies, in a sentence */
+  why?: string;
   copies: Copy[];
   /** Copies on ipfs-cluster followers, which are not counted. Listings omit them */
   followerCopies?: {
@@ -3034,9 +3428,152 @@ export interface PinBatchResult {
     action: 'pin' | 'unpin';
     ok: boolean;
     version?: number;
+    /** After a removal: the names that keep the pin for now */
+    keptFor?: string[];
     code?: string;
     detail?: string;
   }[];
+}
+export interface NamePage {
+  names: Name[];
+  /** Goes into `after`; null at the end */
+  next: string | null;
+  /** The last log entry that this node has applied */
+  appliedIndex: number;
+  /** Time since this node was known to have every entry */
+  staleMs: number | null;
+}
+export interface Name {
+  name: string;
+  cid: string;
+  /** The log index of the move to this CID */
+  version: number;
+  /** Its IPNS name, once it has been public or was given a key */
+  ipns: string | null;
+  /** Whether the public gateway serves its current version */
+  public: boolean;
+  /** A host name of its own at the public gateway */
+  domain: string | null;
+  /** At this node's public gateway, if it has one and this is public */
+  url: string | null;
+  /** The number of versions that stay pinned */
+  keep: number;
+  updatedAt: string;
+  /** The IPNS or DNSLink name that moves it */
+  follows: string | null;
+  /** Why the last check of that name failed */
+  followError: string | null;
+}
+export interface FreshName {
+  name: string;
+  cid: string;
+  /** The log index of the move to this CID */
+  version: number;
+  /** Its IPNS name, once it has been public or was given a key */
+  ipns: string | null;
+  /** Whether the public gateway serves its current version */
+  public: boolean;
+  /** A host name of its own at the public gateway */
+  domain: string | null;
+  /** At this node's public gateway, if it has one and this is public */
+  url: string | null;
+  /** The number of versions that stay pinned */
+  keep: number;
+  updatedAt: string;
+  /** The IPNS or DNSLink name that moves it */
+  follows: string | null;
+  /** Why the last check of that name failed */
+  followError: string | null;
+  /** The last log entry that this node has applied */
+  appliedIndex: number;
+  /** Time since this node was known to have every entry */
+  staleMs: number | null;
+}
+export interface NameWritten {
+  name: string;
+  cid: string;
+  /** The log index of the move to this CID */
+  version: number;
+  /** Its IPNS name, once it has been public or was given a key */
+  ipns: string | null;
+  /** Whether the public gateway serves its current version */
+  public: boolean;
+  /** A host name of its own at the public gateway */
+  domain: string | null;
+  /** At this node's public gateway, if it has one and this is public */
+  url: string | null;
+  /** The number of versions that stay pinned */
+  keep: number;
+  /** False if the name pointed to this CID already */
+  moved: boolean;
+}
+export interface NameRemoved {
+  name: string;
+  index: number;
+  unpinned: string[];
+}
+export interface NameHistory {
+  name: string;
+  keep: number;
+  versions: {
+    version: number;
+    cid: string;
+    createdAt: string;
+    /** name: it goes when no name or pinning request needs it; user: it stays */
+    pin: 'name' | 'user' | 'missing';
+  }[];
+  /** The last log entry that this node has applied */
+  appliedIndex: number;
+  /** Time since this node was known to have every entry */
+  staleMs: number | null;
+}
+export interface NameDiff {
+  name: string;
+  from: number;
+  to: number;
+  changes: {
+    path: string;
+    change: 'added' | 'changed' | 'removed';
+  }[];
+  truncated: boolean;
+}
+export interface NameKeyImported {
+  name: string;
+  ipns: string;
+}
+export interface NameKey {
+  name: string;
+  ipns: string;
+  /** In base64 */
+  secret: string;
+}
+export interface NameFollowed {
+  name: string;
+  cid: string;
+  version: number;
+  /** The IPNS or DNSLink name that moves it */
+  follows: string | null;
+}
+export interface PublicList {
+  names: {
+    name: string;
+    cid: string;
+    domain: string | null;
+    /** At this node's public gateway, if it has one and this is public */
+    url: string | null;
+  }[];
+  pins: {
+    cid: string;
+    name: string;
+    /** At this node's public gateway, if it has one and this is public */
+    url: string | null;
+  }[];
+}
+export interface PublicWritten {
+  cid: string;
+  public: boolean;
+  /** At this node's public gateway, if it has one and this is public */
+  url: string | null;
 }
 export interface PinRequestList {
   count: number;
@@ -3469,6 +4006,85 @@ export interface LossOutcome {
   pinsStayingBelowMin: number;
   bytesToCopy: number;
   notes: string[];
+}
+export interface ArrivalOutcome {
+  bytesMissing: number;
+  bytesMoved: number;
+  pins: number;
+  fill: number;
+  from: {
+    node: string;
+    bytes: number;
+  }[];
+  notes: string[];
+}
+export interface Usage {
+  nodes: NodeUsage[];
+  /** The labels with the most bytes, by the sizes that their pins record */
+  labels: {
+    key: string;
+    value: string;
+    pins: number;
+    bytes: number;
+    bytesWithCopies: number;
+  }[];
+}
+export interface NodeUsage {
+  node: string;
+  peerId: string;
+  state: string;
+  zone: string;
+  tags: {
+    [k: string]: string;
+  };
+  /** The pins that are allocated to it */
+  pins: number;
+  /** Shared blocks count once; null if it did not answer */
+  bytesStored: number | null;
+  bytesFree: number | null;
+  /** Its growth over the last week; null for a new node */
+  bytesPerDay: number | null;
+  /** At that pace; null if that is never, or not known */
+  fullInMs: number | null;
+}
+export interface VerifiedCopies {
+  cid: string;
+  nodes: {
+    node: string;
+    ok: boolean;
+    /** Why not: `damaged`, `not-found`, `timeout` or another error */
+    code?: string;
+    detail?: string;
+    blocks?: number;
+  }[];
+}
+export interface RetriedCopies {
+  nodes: {
+    node: string;
+    ok: boolean;
+    /** Why not: `damaged`, `not-found`, `timeout` or another error */
+    code?: string;
+    detail?: string;
+    copies?: number;
+  }[];
+}
+export interface ScrubPass {
+  running: boolean;
+  checked: number;
+  total: number;
+  damaged: number;
+}
+export interface CollectedGarbage {
+  nodes: {
+    node: string;
+    ok: boolean;
+    /** Why not: `damaged`, `not-found`, `timeout` or another error */
+    code?: string;
+    detail?: string;
+    blocks?: number;
+    bytes?: number;
+    leftInKubo?: boolean;
+  }[];
 }
 export interface Transfer {
   /** This node leads and acts right now */
@@ -4222,6 +4838,46 @@ export interface FollowerConfig {
       metric_type: string;
     };
   };
+}
+export interface Adoption {
+  peers: AdoptionPeer[];
+  isFinishing: boolean;
+}
+export interface AdoptionPeer {
+  id: string;
+  name: string;
+  /** The member that stores its copies in this peer's kubo */
+  node: {
+    peerId: string;
+    name: string;
+  } | null;
+  /** How far that member is with the kubo pins of the peer, once finishing has begun */
+  progress: {
+    taken: number;
+    removed: number;
+    left: number;
+    isDone: boolean;
+    obstacle: string | null;
+  } | null;
+}
+export interface AdoptedPins {
+  results: {
+    cid: string;
+    outcome: 'new' | 'changed' | 'same' | 'removed-here' | 'skipped';
+    notes: string[];
+  }[];
+}
+export interface AdoptedCids {
+  cids: string[];
+  /** Goes into `after`; null at the end */
+  next: string | null;
+}
+export interface AdoptedRemovals {
+  removed: number;
+  /** Pins that stay, because they were made here or are needed */
+  kept: number;
+  /** The removals that need no confirmation */
+  allowed: number;
 }
 export interface OpenApiDocument {
   openapi: string;

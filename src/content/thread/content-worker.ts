@@ -75,7 +75,7 @@ async function* entriesOf(reader: PartReader): AsyncGenerator<ImportEntry> {
     if (part === null) return;
     const path = present(part.path, 'the first part of an entry has its path');
     if (part.isDirectory) {
-      yield { path, content: null };
+      yield { path, content: null, link: part.link };
       continue;
     }
     if (part.last) {
@@ -171,18 +171,14 @@ async function importFrom<T>(
   }
 }
 
-async function* bytesOf(entries: AsyncIterable<ImportEntry>): AsyncGenerator<Uint8Array> {
-  for await (const { content } of entries) yield* content ?? [];
-}
-
 function handlersOf(service: ContentService): OperationHandlers {
   return {
     add: (stream, ...how) =>
       importFrom(stream, (entries, onProgress) => service.add(entries, onProgress, ...how)),
     addSmall: (...how) => service.addSmall(...how),
-    addCar: (stream, copyTo) =>
-      importFrom(stream, (entries, onProgress) =>
-        service.addCar(bytesOf(entries), onProgress, copyTo),
+    addCar: (stream, roots, ...how) =>
+      importFrom(stream, (files, onProgress) =>
+        service.addCar({ files, roots }, onProgress, ...how),
       ),
     releaseAdded: (cids) => done(() => service.releaseAdded(cids)),
     block: (where, timeoutMs) =>
@@ -213,6 +209,9 @@ function handlersOf(service: ContentService): OperationHandlers {
     pinsOf: (cids) => service.pinsOf(cids),
     abandoned: (cids) => service.abandoned(cids),
     looseRoots: (after) => service.looseRoots(after),
+    sizesOf: (cids) => service.sizesOf(cids),
+    retry: (cid) => service.retry(cid),
+    reclaim: (inUsersKubo) => service.reclaim(inUsersKubo),
     prove: (cid, blockIndex, nonce) => service.prove(cid, blockIndex, nonce),
     verify: (cid) => service.verify(cid),
     collectGarbage: (spared) => service.collectGarbage(spared),

@@ -81,7 +81,7 @@ function entriesIn(page: Uint8Array): Listing[] {
 }
 
 async function* asEntry(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddEntry> {
-  yield { path: 'car', content };
+  yield { path: '', content };
 }
 
 export function createEmbeddedEngine(
@@ -339,8 +339,10 @@ export function createEmbeddedEngine(
       onProgress(item.bytes);
       return item;
     },
-    addCar: (car, onProgress, copyTo) =>
-      send(asEntry(car), onProgress, (port) => call('addCar', [port, copyTo], [port])),
+    addCar: (car, onProgress, copyTo, base) => {
+      const { files, roots } = 'files' in car ? car : { files: asEntry(car) };
+      return send(files, onProgress, (port) => call('addCar', [port, roots, copyTo, base], [port]));
+    },
     releaseAdded,
     block: (where, { timeoutMs }) => call('block', [where, timeoutMs]),
     cat: (cid, path, { timeoutMs, span }) =>
@@ -362,6 +364,9 @@ export function createEmbeddedEngine(
     pinsOf: (cids) => call('pinsOf', [cids]),
     abandoned: (cids) => call('abandoned', [cids]),
     looseRoots: (after) => call('looseRoots', [after]),
+    sizesOf: (cids) => call('sizesOf', [cids]),
+    retry: (cid) => call('retry', [cid]),
+    reclaim: (inUsersKubo) => call('reclaim', [inUsersKubo]),
     onPinChange: (listener) => void listeners.add(listener),
     prove: (cid, blockIndex, nonce) => call('prove', [cid, blockIndex, nonce]),
     verify: (cid) => call('verify', [cid]),

@@ -21,7 +21,9 @@ const partCostBytes = 1024;
 /** A piece of one entry; `path` comes with the first, `last` with the last. */
 export interface Part {
   readonly path: string | null;
+  /** True for a link too, since neither has content. */
   readonly isDirectory: boolean;
+  readonly link?: AddEntry['link'];
   readonly bytes: Uint8Array | null;
   readonly last: boolean;
 }
@@ -179,9 +181,9 @@ export async function sendEntries(
   entries: AsyncIterable<AddEntry>,
 ): Promise<void> {
   const chunks = createChunker();
-  for await (const { path, content } of entries) {
+  for await (const { path, content, link } of entries) {
     if (content === null) {
-      await writer.write({ path, isDirectory: true, bytes: null, last: true });
+      await writer.write({ path, isDirectory: true, link, bytes: null, last: true });
       continue;
     }
     let waiting: Uint8Array | null = null;

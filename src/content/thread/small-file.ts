@@ -29,7 +29,7 @@ export async function smallFileOf(
   if (content === null || path.includes('/')) return rejoined([first.value], rest);
   const source = content[Symbol.asyncIterator]();
   const chunks: Uint8Array[] = [];
-  const whole = { path, content: rejoined(chunks, source) };
+  const whole: AddEntry = { path, content: rejoined(chunks, source) };
   let length = 0;
   for (let next = await source.next(); next.done !== true; next = await source.next()) {
     length += next.value.length;

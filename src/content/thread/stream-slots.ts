@@ -57,8 +57,8 @@ export function createStreamSlots(slots: number): InSlot {
   }
 
   async function* watchedEntries(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
-    for await (const { path, content } of watched(entries))
-      yield { path, content: content && watched(content) };
+    for await (const entry of watched(entries))
+      yield { ...entry, content: entry.content && watched(entry.content) };
   }
 
   return (entries, send) => {

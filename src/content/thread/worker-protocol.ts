@@ -8,6 +8,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { Reply, SerializedError } from '../../system/call-protocol.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
+import type { CopySize } from '../../wire/node-message.ts';
 import type {
   BackendEvent,
   BlockPlace,
@@ -29,8 +30,13 @@ import type { RefusedPeer } from '../transfer/transport.ts';
 export interface Operations {
   add(port: MessagePort, profile?: ImportProfile, copyTo?: CopyTo): StoredItem;
   addSmall(file: SmallFile, profile?: ImportProfile, copyTo?: CopyTo): StoredItem;
-  /** The CAR is the content of the only entry. */
-  addCar(port: MessagePort, copyTo?: CopyTo): StoredItem[];
+  /** Each entry is a CAR. */
+  addCar(
+    port: MessagePort,
+    roots?: readonly string[],
+    copyTo?: CopyTo,
+    base?: CidText,
+  ): StoredItem[];
   releaseAdded(cids: readonly CidText[]): null;
   block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
   cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
@@ -50,6 +56,9 @@ export interface Operations {
   pinsOf(cids: readonly CidText[]): PinStatus[];
   abandoned(cids: readonly CidText[]): CidText[];
   looseRoots(after: number): LooseRoots;
+  sizesOf(cids: readonly CidText[]): (CopySize | null)[];
+  retry(cid: CidText | null): number;
+  reclaim(inUsersKubo: boolean): boolean;
   prove(cid: CidText, blockIndex: number, nonce: string): string;
   verify(cid: CidText): { blocks: number; bytes: number };
   collectGarbage(spared: readonly CidText[]): { blocks: number; bytes: number };

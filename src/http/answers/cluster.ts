@@ -27,6 +27,10 @@ export const Member = z.object({
   dialable: flag.nullable(),
   notDialledBy: texts,
   incarnation: int.nullable(),
+  daemonStates: z
+    .record(text, text)
+    .nullable()
+    .describe('Of the daemons that it uses, by type; null unless its report is current'),
 });
 export const MemberList = z.object({ members: z.array(Member), ...freshness });
 

@@ -4,6 +4,7 @@
  * document. The compiler checks each handler's result against its schema.
  */
 
+export * from './adoption.ts';
 export * from './cluster.ts';
 export * from './compat.ts';
 export * from './content.ts';
@@ -12,6 +13,8 @@ export * from './errors.ts';
 export * from './events.ts';
 export * from './identity.ts';
 export * from './monitoring.ts';
+export * from './names.ts';
 export * from './operations.ts';
 export * from './search.ts';
 export * from './status.ts';
+export * from './stores.ts';

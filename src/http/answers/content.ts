@@ -17,13 +17,20 @@ export const AddedContent = z.object({
   version: int.nullable(),
   index: int,
   task: text,
+  renamedFrom: text.optional().describe('The name under which this content was pinned before'),
 });
 
 export const ContentListing = z.object({
   cid: text,
   path: text,
   items: z.array(
-    z.object({ path: text, type: z.enum(['file', 'directory']), bytes: int, cid: text.optional() }),
+    z.object({
+      path: text,
+      type: z.enum(['file', 'directory']),
+      bytes: int,
+      cid: text.optional(),
+      symlink: flag.optional().describe('A symbolic link, whose bytes are its target'),
+    }),
   ),
 });
 
@@ -31,6 +38,7 @@ export const FilePage = z.object({
   pins: z.array(
     z.object({ cid: text, given: text, name: text, bytes: int.nullable(), createdAt: time }),
   ),
+  next,
   total: int.describe('The pins that match, on all pages'),
   bytes: z.number().describe('The size of one copy of them, as far as it is known'),
   ...freshness,
@@ -68,6 +76,7 @@ export const Pin = z.object({
   blocks: int.nullable(),
   min: int,
   max: int,
+  on: texts.optional().describe('The node names and tags that it is limited to'),
   labels: z.record(text, text),
   expiresAt: time.nullable(),
   createdAt: time,
@@ -75,6 +84,7 @@ export const Pin = z.object({
   allocations: texts,
   verified: int.nullable().describe('null while no leader knows'),
   checking: int.nullable(),
+  why: text.optional().describe('Why it lacks copies, in a sentence'),
   copies: z.array(Copy),
   followerCopies: z
     .array(z.object({ node: text, state: text, bytes: int.nullable() }))
@@ -83,7 +93,8 @@ export const Pin = z.object({
 });
 export const FreshPin = Pin.extend(freshness);
 export const PinPage = z.object({ pins: z.array(Pin), next, ...freshness });
-export const PinWritten = z.object({ cid: text, version: int.nullable(), index: int });
+const keptFor = texts.optional().describe('After a removal: the names that keep the pin for now');
+export const PinWritten = z.object({ cid: text, version: int.nullable(), index: int, keptFor });
 
 export const PinBatchResult = z.object({
   index: int.nullable().describe('The log entry; null if no item was valid'),
@@ -93,6 +104,7 @@ export const PinBatchResult = z.object({
       action: z.enum(['pin', 'unpin']),
       ok: flag,
       version: int.optional(),
+      keptFor,
       code: text.optional(),
       detail: text.optional(),
     }),

@@ -1,6 +1,7 @@
 /** The answers of maintenance and recovery. */
 import { z } from 'zod';
 import { outcomeSchema } from '../../operations/what-if.ts';
+import { arrivalSchema } from '../../operations/what-if-add.ts';
 import { Leadership, Role } from './cluster.ts';
 import { flag, int, text, texts, time } from './parts.ts';
 
@@ -47,6 +48,7 @@ export const SafeToStop = z.object({
 });
 
 export const LossOutcome = outcomeSchema;
+export const ArrivalOutcome = arrivalSchema;
 
 export const RecoveryPlan = z.object({
   name: text,

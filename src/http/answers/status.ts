@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { engines } from '../../node/config/engine.ts';
 import { severities } from '../../wire/alert-rules.ts';
+import { rebalanceSchema } from '../../wire/node-message.ts';
 import {
   Health,
   HealthComponent,
@@ -74,6 +75,7 @@ export const Replication = z.object({
     .array(z.object({ node: text, peerId: text, cause: text, forMs: int, overdue: flag }))
     .optional()
     .describe('Storing members whose copies do not count; overdue ones are repaired like a loss'),
+  rebalance: rebalanceSchema.optional(),
   bytesStored: number,
   bytesFree: number,
   scrub: z
@@ -97,6 +99,7 @@ export const Federation = z.object({
     detail: text.nullable(),
     pins: int,
     queued: int,
+    removalsHeld: int.optional().describe('Pins that ipfs-cluster has dropped and we keep'),
   }),
   followers: z.array(z.object({ node: text, pins: int, bytes: number })),
 });

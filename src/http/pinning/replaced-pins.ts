@@ -3,16 +3,13 @@
  * It runs on the leader and keeps no state, so a restart or a new leader goes on from the rows.
  */
 import type { Agent } from '../../agent/api.ts';
-import type { LogIndex, Ms } from '../../base/brand.ts';
+import type { LogIndex } from '../../base/brand.ts';
 import { asAgentError } from '../../base/error.ts';
-import { createReconcileLoop, type ReconcileLoop } from '../../system/reconcile-loop.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { timeoutMsDefault } from '../fields.ts';
 import { pinNow } from '../pin-listing.ts';
 import { createPinningRows, putRow, type Replaced, type Row, removeRow } from './rows.ts';
 import { supersedes } from './status.ts';
-
-const periodMs: Ms = 2000;
 
 type Deps = Pick<Agent, 'query' | 'propose' | 'copiesDefault' | 'pin' | 'leader' | 'operations'>;
 
@@ -70,24 +67,4 @@ export async function releaseReplacedPins(agent: Deps): Promise<void> {
       if (!agent.leader().acting || (await agent.operations.paused()) !== null) return;
       await settle(row);
     }
-}
-
-/** `onBug` gets internal errors. Others, such as a lost leadership, pass by themselves. */
-export function createReplacedPinsLoop(
-  agent: Deps,
-  onBug: (error: unknown) => void,
-): ReconcileLoop {
-  return createReconcileLoop({
-    periodMs,
-    gatherMs: 0,
-    apartMs: periodMs,
-    run: async () => {
-      const begunMs = performance.now();
-      await releaseReplacedPins(agent);
-      return performance.now() - begunMs;
-    },
-    onFailure: (error) => {
-      if (asAgentError(error).code === 'internal') onBug(error);
-    },
-  });
 }

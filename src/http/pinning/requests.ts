@@ -94,7 +94,7 @@ export function createPinRequests(
         const commands: SimpleCommand[] = [
           putRow('request', request, 0),
           ...(cids.length === 0 ? [] : [putRow('replaced', { createdMs, cids }, 0)]),
-          ...(await rows.hold(request, cids.length < old.cids.length ? 0 : 1)),
+          ...(await rows.hold(request, cids.length < old.cids.length ? 0 : 1, cids.at(-1))),
           ...old.removal,
         ];
         return [commands, request];

@@ -1,6 +1,8 @@
 /** The routes of the IPFS Pinning Service API. All of them need the token, also on loopback. */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
+import { timeoutMsDefault } from '../fields.ts';
+import { beforeWrite, resolveToCid } from '../names/resolve.ts';
 import { pinNow } from '../pin-listing.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 import { createListing } from './listing.ts';
@@ -29,7 +31,9 @@ export function createPinningRoutes(agent: Agent): Route[] {
   const list = createListing({ requests, statusOf });
 
   async function add({ reply }: Exchange, pin: Pin, replaced?: string): Promise<PinStatus> {
-    const request = await requests.add(pin, replaced);
+    // The request keeps the CID, since clients parse that field.
+    const cid = await resolveToCid(agent, pin.cid, beforeWrite(timeoutMsDefault));
+    const request = await requests.add({ ...pin, cid }, replaced);
     hints.dial(pin.origins ?? []);
     const now = await statusOf(request);
     reply.code(202);
@@ -51,7 +55,10 @@ export function createPinningRoutes(agent: Agent): Route[] {
           schema: 'PinRequestList',
         },
       },
-      handle: ({ query }) => list(query),
+      handle: async ({ query }) => {
+        const cids = query.cid?.map((text) => resolveToCid(agent, text));
+        return list({ ...query, cid: cids && (await Promise.all(cids)) });
+      },
     }),
     route({
       operationId: 'addPinRequest',

@@ -2,9 +2,7 @@
  * The reserved index rows of the Pinning Service API, and the commands that change them.
  *
  * - Each request has a row. Its key is its creation time, newest first, which makes that unique.
- * - Each requested CID has a row that counts its holds and names the version of the pin that the
- *   first of them made. The last release removes the pin only at that version, so a pin that was
- *   made or changed in any other way stays.
+ * - Each request holds its CID (catalog/holds.ts).
  * - A request that replaced others still holds their CIDs, and lists them in a row of its own.
  *   Release 0.2.0 does not read that row, and counts these holds like those of any request.
  *
@@ -14,16 +12,17 @@
 import type { Agent } from '../../agent/api.ts';
 import type { CidText, LogIndex, Ms } from '../../base/brand.ts';
 import { withGiven } from '../../catalog/given-cid.ts';
-import { pinPut } from '../../catalog/pin-request.ts';
+import { holdForRequest, release } from '../../catalog/holds.ts';
+import { pinPut, replacing } from '../../catalog/pin-request.ts';
 import type { QueryArgs, QueryName, QueryResult } from '../../catalog/queries.ts';
 import { usersPinsIn } from '../../catalog/query-records.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
 import { privatePrefixes } from '../../wire/reserved-keys.ts';
 import { timeoutMsDefault } from '../fields.ts';
+import { holdsOf } from '../held-pins.ts';
 import type { Pin } from './schemas.ts';
 
 const index = 'content_metadata';
-const cidPrefix = `${privatePrefixes.pinning}cid/`;
 const lastMs = 99_999_999_999_999;
 
 export interface PinRequest {
@@ -54,13 +53,6 @@ export interface Row<Value> {
   readonly version: LogIndex;
 }
 
-interface Use {
-  /** The number of holds. */
-  readonly requests: number;
-  /** `same`: the pin was written with this row and has its version. 0: no request made it. */
-  readonly pinVersion: number | 'same';
-}
-
 type Consistency = 'local' | 'linearizable';
 
 export interface PinningRows {
@@ -73,7 +65,7 @@ export interface PinningRows {
   /** Yields pages, newest first. */
   pages<K extends Kind>(kind: K, consistency: Consistency): AsyncIterable<Row<Values[K]>[]>;
   /** The commands that make a pin for the request, if there is none, and count its hold. */
-  hold(request: PinRequest, added: 0 | 1): Promise<SimpleCommand[]>;
+  hold(request: PinRequest, added: 0 | 1, replaced?: CidText): Promise<SimpleCommand[]>;
   /** The commands that end one hold. With the last one the pin goes, unless `keepPin` is set. */
   release(cid: CidText, options?: { keepPin: boolean }): Promise<SimpleCommand[]>;
 }
@@ -110,23 +102,7 @@ export function createPinningRows(agent: Pick<Agent, 'query' | 'copiesDefault'>)
     return (await agent.query(name, args, { consistency, timeoutMs: timeoutMsDefault })).value;
   }
 
-  async function stateOf(cid: CidText) {
-    const key = cidPrefix + cid;
-    const row = await read('index.get', { index, key }, 'linearizable');
-    // This node has now applied every earlier write.
-    const pin = await read('pins.get', { cid }, 'local');
-    const { requests, pinVersion } = (row?.value ?? {
-      requests: 0,
-      pinVersion: 0,
-    }) as unknown as Use;
-    const place = { index, key, expectedVersion: row?.version ?? 0 } as const;
-    const write = (use: Use): SimpleCommand =>
-      use.requests === 0
-        ? { type: 'index.rm', ...place }
-        : { type: 'index.put', ...place, value: { ...use } };
-    const made = pinVersion === 'same' ? place.expectedVersion : pinVersion;
-    return { pin, requests, made, write };
-  }
+  const latest = { consistency: 'linearizable', timeoutMs: timeoutMsDefault } as const;
 
   return {
     get: (kind, createdMs, consistency = 'linearizable') =>
@@ -146,19 +122,14 @@ export function createPinningRows(agent: Pick<Agent, 'query' | 'copiesDefault'>)
         after = page.next;
       } while (after !== null);
     },
-    async hold({ cid, pin: asked }, added) {
-      const { pin, requests, made, write } = await stateOf(cid);
-      if (pin !== null) return [write({ requests: requests + added, pinVersion: made })];
-      const put = pinPut(cid, { name: asked.name }, { expectedVersion: 0 }, agent.copiesDefault);
-      return [withGiven(put, asked.cid), write({ requests: requests + added, pinVersion: 'same' })];
+    async hold({ cid, pin: asked }, added, replaced) {
+      const plain = pinPut(cid, { name: asked.name }, {}, agent.copiesDefault);
+      const put = replaced === undefined ? plain : replacing(plain, replaced);
+      return holdForRequest(await holdsOf(agent, cid, latest), withGiven(put, asked.cid), added);
     },
     async release(cid, options) {
-      const { pin, requests, made, write } = await stateOf(cid);
-      const count = write({ requests: Math.max(0, requests - 1), pinVersion: made });
-      if (options?.keepPin || requests > 1 || pin?.version !== made) return [count];
-      // With `ofPins` the leader's guard against mass removals counts it.
-      const ofPins = usersPinsIn(await read('stats', {}, 'local'));
-      return [{ type: 'pin.rm', cid, expectedVersion: made, ofPins }, count];
+      const holds = await holdsOf(agent, cid, latest);
+      return release(holds, { ...options, ofPins: usersPinsIn(await read('stats', {}, 'local')) });
     },
   };
 }

@@ -28,6 +28,7 @@ const auditEntry = z.object({
   subjects: z.array(z.string()).readonly(),
   status: z.int().nullable(),
   address: z.string().nullable(),
+  via: z.string().optional().describe('The member that has relayed the request'),
 });
 
 export function createApiTokenRoutes(agent: Agent): Route[] {

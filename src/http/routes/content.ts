@@ -2,7 +2,7 @@
  * Routes that upload and download content: a file as bytes, a folder as tar, a DAG as a CAR. Both
  * directions stream with backpressure, and a client that disconnects cancels the work.
  */
-import { PassThrough, Readable } from 'node:stream';
+import { Readable } from 'node:stream';
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
 import { AgentError, asAgentError } from '../../base/error.ts';
@@ -10,23 +10,30 @@ import type { Copies } from '../../catalog/pin-request.ts';
 import type { AddEntry, Listing } from '../../content/api.ts';
 import { importProfiles } from '../../content/formats/import-profile.ts';
 import { createPace } from '../../content/formats/pace.ts';
+import type { AddOptions } from '../../replication/add.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
+import type { SimpleCommand } from '../../wire/command.ts';
 import { sendBytes } from '../byte-range.ts';
 import { cidReferenceOf } from '../cid-reference.ts';
 import {
   appliedOf,
   checkCopies,
   cidField,
+  contentCidOf,
   idempotencyKeyOf,
   orDuration,
   pinName,
+  timeoutMsDefault,
   wholeNumber,
 } from '../fields.ts';
 import { folderArchive } from '../folder-archive.ts';
-import { carType, mediaTypeOf } from '../media-type.ts';
+import { carType, mediaTypeOf, symlinkType } from '../media-type.ts';
+import { resolveName } from '../names/resolve.ts';
+import { placementOf, ruleOf } from '../pin-placement.ts';
 import { ProblemError } from '../problem.ts';
 import { readersOf } from '../readers.ts';
+import { reading, whole } from '../request-body.ts';
 import { type Exchange, type Route, route, type Sent } from '../route.ts';
 import { pathInside, readTar } from '../tar-folder.ts';
 import { wrongField } from '../validation.ts';
@@ -47,7 +54,14 @@ const addQuery = z.strictObject({
   name: pinName,
   min: copies,
   max: copies,
+  /** Node names and tags, repeated or with commas; empty for no rule. */
+  on: z.union([z.string(), z.array(z.string())]).optional(),
+  everywhere: z.stringbool().optional(),
   profile: z.enum(importProfiles).optional(),
+  /** The tar holds CAR files, which are one import. */
+  car: z.stringbool().default(false),
+  /** For CARs: the roots to pin, in place of those in the headers. */
+  root: z.union([cidField, z.array(cidField).max(100)]).optional(),
   index: z.stringbool().default(true),
   /** Size of all that comes, for the progress; Content-Length is used where it says the same. */
   bytes: wholeNumber(0).optional(),
@@ -70,8 +84,11 @@ const getAnswers = {
 } as const;
 
 /** The name of a single file is not part of its content, so the pin may have any name. */
-async function* oneFile(content: AsyncIterable<Uint8Array>): AsyncIterable<AddEntry> {
-  yield { path: 'file', content: whole(content) };
+async function* oneFile(
+  content: AsyncIterable<Uint8Array>,
+  path = 'file',
+): AsyncIterable<AddEntry> {
+  yield { path, content: whole(content) };
 }
 
 /**
@@ -80,9 +97,10 @@ async function* oneFile(content: AsyncIterable<Uint8Array>): AsyncIterable<AddEn
  */
 async function* oneFolder(entries: AsyncIterable<AddEntry>): AsyncIterable<AddEntry> {
   let isEmpty = true;
-  for await (const { path, content } of entries) {
+  for await (const { path, content, link: own } of entries) {
     isEmpty = false;
-    yield { path: `folder/${path}`, content: content && swept(content) };
+    const link = own && { ...own, target: `folder/${own.target}` };
+    yield { path: `folder/${path}`, content: content && swept(content), link };
   }
   if (isEmpty) yield { path: 'folder', content: null };
 }
@@ -94,51 +112,53 @@ function withoutWrapper(thrown: unknown): never {
   throw new AgentError(thrown.code, thrown.message.replace(wrapped, 'path "'), { cause: thrown });
 }
 
-/** A truncated body is the client's error, not an internal one. */
-async function* whole(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
-  try {
-    yield* swept(content);
-  } catch (cause) {
-    throw new AgentError('bad-request', 'the body broke off before its end', { cause });
-  }
+function rootOf(text: string): string {
+  const cid = contentCidOf(text);
+  const { spelling } = cidReferenceOf(text);
+  return spelling.startsWith('Qm') ? spelling : cid;
 }
 
-/**
- * Passes the body on as a separate stream, and drains the request if the reader stops early. Many
- * clients send the whole body before they read the response, and then reuse the connection.
- */
-async function reading<T>(request: Readable, use: (body: Readable) => Promise<T>): Promise<T> {
-  const body = new PassThrough();
-  request.pipe(body);
-  request.once('close', () => {
-    if (!request.readableEnded) body.destroy();
-  });
-  try {
-    return await use(body);
-  } finally {
-    request.unpipe(body);
-    request.resume();
-  }
+/** The name that the commands of an add take from an existing pin, if they do. */
+async function formerNameOf(
+  agent: Agent,
+  commands: readonly SimpleCommand[],
+): Promise<string | undefined> {
+  const [put] = commands;
+  // Only new content comes with an allocation, and most adds are spared the query.
+  if (put?.type !== 'pin.put' || commands.some(({ type }) => type === 'allocation.set'))
+    return undefined;
+  const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
+  const { value: pin } = await agent.query('pins.get', { cid: put.cid }, local);
+  return pin?.name && pin.name !== put.name ? pin.name : undefined;
 }
 
 async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, reply }: Exchange) {
   const type = request.headers['content-type']?.toLowerCase() ?? '';
   const isTar = type.startsWith(tarType);
-  const isCar = type.startsWith(carType);
+  const isCar = query.car || type.startsWith(carType);
   const length = Number(request.headers['content-length']);
   const source = request.body;
   if (!(source instanceof Readable))
     throw new AgentError('bad-request', `the body is missing: send ${bodyTypes.join(' or ')}`);
-  const { name, min, max, profile } = query;
+  const { name, profile } = query;
   checkCopies('query', query);
+  const placed = await placementOf(agent, { ...query, on: ruleOf(query.on) });
   if (isCar && profile !== undefined)
     throw wrongField('query.profile', profile, 'It takes none for a CAR, whose blocks are final');
+  if (!isCar && query.root !== undefined)
+    throw wrongField('query.root', query.root, 'Only a CAR takes it');
+  const asked = [query.root ?? []].flat().map(rootOf);
   const bytesTotal = query.bytes ?? (!isTar && Number.isSafeInteger(length) ? length : null);
+  let renamedFrom: string | undefined;
+  const commit: AddOptions['commit'] = async (commands, propose) => {
+    renamedFrom = await formerNameOf(agent, commands);
+    return propose(commands);
+  };
   const options = {
+    ...(name !== undefined && { commit }),
     name,
     bytesTotal,
-    min,
-    max,
+    ...placed,
     profile,
     alongside: query.index && agent.search().isEnabled ? requestIndexing : undefined,
     idempotencyKey: idempotencyKeyOf(request),
@@ -150,7 +170,7 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     result,
   } = await reading(source, (body) =>
     isCar
-      ? agent.addCar(whole(body), options)
+      ? agent.addCar({ files: isTar ? readTar(body) : oneFile(body, ''), roots: asked }, options)
       : agent.add(isTar ? oneFolder(readTar(body)) : oneFile(body), options),
   ).catch(withoutWrapper);
   const { version, index, value } = appliedOf(result);
@@ -170,7 +190,17 @@ async function add(agent: Agent, query: z.infer<typeof addQuery>, { request, rep
     });
   }
   reply.code(201).header('location', `/v1/pins/${stored.cid}`);
-  return { given: stored.cid, ...stored, roots, name, ...policy, version, index, task };
+  return {
+    given: stored.cid,
+    ...stored,
+    roots,
+    name,
+    ...policy,
+    version,
+    index,
+    task,
+    renamedFrom,
+  };
 }
 
 /**
@@ -198,7 +228,7 @@ async function get(
   exchange: Exchange,
 ) {
   const { request, reply } = exchange;
-  const { cid, names } = cidReferenceOf(at.cid);
+  const { cid, names } = cidReferenceOf(await resolveName(agent, at.cid));
   const path = pathInside([...names, at.path].join('/'), 'path') ?? '';
   const etag = `"${cid}${path === '' ? '' : `/${encodeURI(path)}`}"`;
   if (!at.list && request.headers['if-none-match'] === etag) return reply.code(304).send();
@@ -213,7 +243,7 @@ async function get(
   guard(exchange);
   const [only] = items;
   if (items.length === 1 && only?.path === '' && only.type === 'file') {
-    const file = { etag, type: mediaTypeOf(path), size: only.bytes };
+    const file = { etag, type: only.symlink ? symlinkType : mediaTypeOf(path), size: only.bytes };
     return sendBytes(exchange, file, (span) => agent.cat(cid, path, span));
   }
   reply.header('etag', etag).header('content-type', tarType);

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { z } from 'zod';
+import type { Agent } from '../../agent/api.ts';
 import { AgentError } from '../../base/error.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 
@@ -18,7 +19,9 @@ type FileName = keyof typeof types;
 /** Nothing inline and nothing from elsewhere runs, and no text can become markup. */
 const policy = [
   "default-src 'none'",
-  ...['script', 'style', 'connect'].map((kind) => `${kind}-src 'self'`),
+  ...['script', 'style'].map((kind) => `${kind}-src 'self'`),
+  // Of other agents, the page may only ask whether they are the member that it looks for.
+  "connect-src 'self' http://*:*/ui/node/ https://*:*/ui/node/",
   // For previews; web/src/parts/preview.tsx says why these are safe.
   "img-src 'self' data:",
   "media-src 'self' blob:",
@@ -51,7 +54,21 @@ async function send(name: FileName, { request, reply }: Exchange): Promise<unkno
   return reply.header('content-encoding', 'gzip').send(await promisify(gzip)(bytes));
 }
 
-export const createDashboardRoutes = (): Route[] => [
+export const createDashboardRoutes = (agent: Pick<Agent, 'peerId'>): Route[] => [
+  route({
+    operationId: 'confirmNode',
+    method: 'GET',
+    url: '/ui/node/{peerId}',
+    summary: 'Tells a page of any origin whether this is the member with that peer id',
+    access: 'read',
+    open: true,
+    params: z.object({ peerId: z.string().max(128) }),
+    answers: { 200: { description: 'The answer', schema: z.object({ matches: z.boolean() }) } },
+    handle: ({ params }, { reply }) => {
+      reply.headers({ 'access-control-allow-origin': '*', 'cache-control': 'no-store' });
+      return { matches: params.peerId === agent.peerId() };
+    },
+  }),
   route({
     operationId: 'getDashboard',
     method: 'GET',

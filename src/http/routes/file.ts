@@ -1,7 +1,7 @@
 /** The routes for browsing: the pins in a chosen order, and one folder or file inside a pin. */
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
-import { fileOrders, offsetMax } from '../../catalog/query-files.ts';
+import { cursorSchema, fileOrders, offsetMax } from '../../catalog/query-files.ts';
 import { cidField, limit, timeoutMsDefault, wholeNumber, withFreshness } from '../fields.ts';
 import type { DescribeEntry } from '../file-entry.ts';
 import { type Route, route } from '../route.ts';
@@ -32,6 +32,7 @@ export function createFileRoutes(agent: Agent): Route[] {
         descending: z.stringbool().default(false),
         contains: name,
         name,
+        after: cursorSchema.optional(),
         offset: wholeNumber(0, offsetMax).default(0),
         limit,
       }),

@@ -8,6 +8,7 @@ import type { Agent } from '../../agent/api.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { withGiven } from '../../catalog/given-cid.ts';
+import type { Holds } from '../../catalog/holds.ts';
 import { pinPut } from '../../catalog/pin-request.ts';
 import { usersPinsIn } from '../../catalog/query-records.ts';
 import type { SimpleCommand } from '../../wire/command.ts';
@@ -17,18 +18,22 @@ import {
   checkCopies,
   cidField,
   contentCidOf,
-  idempotencyKeyOf,
+  isOutdated,
   proposeFor,
   timeoutMs,
 } from '../fields.ts';
+import { keptFor, type PinCommand, sparingNames } from '../held-pins.ts';
+import { isNameReference } from '../names/reference.ts';
+import { beforeWrite, localRead, resolveToCid } from '../names/resolve.ts';
+import { placementOf } from '../pin-placement.ts';
 import { type Exchange, type Route, route, type Sent } from '../route.ts';
 import { endOf, policy } from './pin.ts';
 
 const itemsMax = 1000;
 /** The limit on batches that one node handles at once. */
 const runningMax = 8;
-/** How often a batch is proposed if other clients remove its pins at the same time. */
-const attemptsMax = 3;
+/** How often a batch is proposed if other clients change its pins at the same time. */
+const attemptsMax = 5;
 /**
  * Batches create no pins while both counts are exceeded. The cluster then works on content that
  * nobody has, and every failed copy takes memory on its node and on the leader.
@@ -45,12 +50,13 @@ const batchQuery = z.strictObject({ timeoutMs, confirmMany: z.stringbool().defau
 
 type Body = z.infer<typeof batchBody>;
 type Query = z.infer<typeof batchQuery>;
-type PinCommand = Extract<SimpleCommand, { type: 'pin.put' | 'pin.rm' }>;
 
 interface Change {
   readonly command: PinCommand;
   /** When the pin ends, if that is now or soon. The mass-unpin guard counts these. */
   readonly endsAtMs: Ms | null;
+  /** Set for a removal or an expiry. */
+  readonly checked?: { readonly command: SimpleCommand; readonly holds: Holds };
 }
 
 interface Item {
@@ -59,11 +65,14 @@ interface Item {
   readonly change: Change | AgentError;
 }
 
-function pinChange({ cid, ...wanted }: z.infer<typeof pinItem>, agent: Agent): Change {
+async function pinChange(
+  { cid, ...wanted }: z.infer<typeof pinItem>,
+  agent: Agent,
+): Promise<Change> {
   checkCopies('body', wanted);
   const { atMs, isSoon } = endOf(wanted, agent.clusterWallMs);
-  const { name, min, max, labels } = wanted;
-  const policy = { name, min, max, labels, expiresAtMs: atMs };
+  const { name, labels } = wanted;
+  const policy = { name, ...(await placementOf(agent, wanted)), labels, expiresAtMs: atMs };
   const put = pinPut(contentCidOf(cid), policy, {}, agent.copiesDefault);
   const command = withGiven(put, cidReferenceOf(cid).spelling);
   return { command, endsAtMs: isSoon ? (atMs ?? null) : null };
@@ -74,47 +83,69 @@ const unpinChange = (cid: string): Change => ({
   endsAtMs: Date.now(),
 });
 
-function itemsOf({ pin, unpin }: Body, agent: Agent): Item[] {
+/** A bad item fails alone. Any other error fails the request. */
+function itemError(thrown: unknown): AgentError {
+  const codes = ['bad-request', 'not-found', 'conflict'];
+  if (thrown instanceof AgentError && codes.includes(thrown.code)) return thrown;
+  throw thrown;
+}
+
+type MakeChange = (cid: string) => Change | Promise<Change>;
+
+async function itemsOf({ pin, unpin }: Body, agent: Agent, query: Query): Promise<Item[]> {
   const seen = new Set<CidText>();
-  const itemOf = (given: string, action: Item['action'], make: () => Change): Item => {
+  const items: Item[] = [];
+  let how = beforeWrite(query.timeoutMs);
+  async function add(given: string, action: Item['action'], make: MakeChange) {
     try {
-      const change = make();
+      const change = await make(await resolveToCid(agent, given, how));
+      // This node has now applied every earlier write.
+      if (isNameReference(given)) how = localRead;
       const { cid } = change.command;
       if (seen.has(cid)) throw new AgentError('bad-request', `${cid} is in this batch already`);
       seen.add(cid);
-      return { cid, action, change };
+      items.push({ cid, action, change });
     } catch (thrown) {
-      if (!(thrown instanceof AgentError) || thrown.code !== 'bad-request') throw thrown;
-      return { cid: given, action, change: thrown };
+      items.push({ cid: given, action, change: itemError(thrown) });
     }
-  };
-  const pins = pin.map((one) => (typeof one === 'string' ? { cid: one } : one));
-  return [
-    ...pins.map((one) => itemOf(one.cid, 'pin', () => pinChange(one, agent))),
-    ...unpin.map((cid) => itemOf(cid, 'unpin', () => unpinChange(cid))),
-  ];
+  }
+  for (const one of pin.map((each) => (typeof each === 'string' ? { cid: each } : each)))
+    await add(one.cid, 'pin', (cid) => pinChange({ ...one, cid }, agent));
+  for (const cid of unpin) await add(cid, 'unpin', unpinChange);
+  return items;
 }
 
-/** Fails the removals of pins that do not exist, and marks the others for the guard. */
+const endsPin = ({ command }: Change): boolean =>
+  command.type === 'pin.rm' || command.expiresAtMs !== null;
+
+/**
+ * Fails the removals of pins that do not exist, spares the pins of names, and marks the other
+ * removals for the guard.
+ */
 async function withRemovalsChecked(items: Item[], agent: Agent, query: Query): Promise<Item[]> {
   const cids = items.flatMap(({ cid, change }) =>
-    change instanceof AgentError || change.endsAtMs === null ? [] : [cid],
+    change instanceof AgentError || !endsPin(change) ? [] : [cid],
   );
   if (cids.length === 0) return items;
-  const how = { consistency: 'linearizable', timeoutMs: query.timeoutMs } as const;
-  const found = (await agent.query('pins.getMany', { cids }, how)).value;
-  const stats = await agent.query('stats', {}, { ...how, consistency: 'local' });
-  const ofPins = usersPinsIn(stats.value);
-  const pins = new Map(cids.map((cid, i) => [cid, found.pins[i] ?? null]));
+  const found = await agent.query('holds.get', { cids }, beforeWrite(query.timeoutMs));
+  const ofPins = usersPinsIn((await agent.query('stats', {}, localRead)).value);
+  const holdsByCid = new Map(found.value.map((holds) => [holds.cid, holds]));
   return items.map((item) => {
     const { cid, action, change } = item;
-    if (change instanceof AgentError || change.endsAtMs === null) return item;
-    const pin = pins.get(cid) ?? null;
+    const holds = holdsByCid.get(cid);
+    if (change instanceof AgentError || holds === undefined) return item;
+    const { pin } = holds;
     if (pin === null && action === 'unpin')
       return { ...item, change: new AgentError('not-found', `no pin ${cid}`) };
-    const endsSooner = pin !== null && (pin.expiresAtMs ?? Infinity) > change.endsAtMs;
-    if (query.confirmMany || !endsSooner) return item;
-    return { ...item, change: { ...change, command: { ...change.command, ofPins } } };
+    const endsSooner =
+      pin !== null && (pin.expiresAtMs ?? Infinity) > (change.endsAtMs ?? Infinity);
+    const counted = endsSooner && !query.confirmMany ? { ofPins } : {};
+    try {
+      const command = sparingNames({ ...change.command, ...counted }, holds);
+      return { ...item, change: { ...change, checked: { command, holds } } };
+    } catch (thrown) {
+      return { ...item, change: itemError(thrown) };
+    }
   });
 }
 
@@ -140,24 +171,24 @@ const answerOf = (items: readonly Item[], index: number | null): Sent<'PinBatchR
   results: items.map(({ cid, action, change }) => {
     if (change instanceof AgentError)
       return { cid, action, ok: false, code: change.code, detail: change.message };
-    return { cid, action, ok: true, ...(action === 'pin' && index !== null && { version: index }) };
+    const kept = change.checked && keptFor(change.checked.holds);
+    const version = action === 'pin' && index !== null && { version: index };
+    return { cid, action, ok: true, ...version, ...kept };
   }),
 });
 
 async function commit(agent: Agent, body: Body, query: Query, { request }: Exchange) {
-  const asked = itemsOf(body, agent);
+  const asked = await itemsOf(body, agent, query);
   await checkBacklog(asked, agent, query);
-  // The catalog stores a refusal under the key, so another attempt would get the same answer.
-  const attempts = idempotencyKeyOf(request) === null ? attemptsMax : 1;
   for (let attempt = 1; ; attempt++) {
     const items = await withRemovalsChecked(asked, agent, query);
     const commands = items.flatMap(({ change }) =>
-      change instanceof AgentError ? [] : [change.command],
+      change instanceof AgentError ? [] : [change.checked?.command ?? change.command],
     );
     if (commands.length === 0) return answerOf(items, null);
     const batch = { type: 'batch', commands } as const;
-    const result = await proposeFor(agent, request, batch, query.timeoutMs, body);
-    if (result.ok || result.code !== 'not-found' || attempt === attempts)
+    const result = await proposeFor(agent, request, batch, query.timeoutMs, body, attempt);
+    if (!isOutdated(result) || attempt === attemptsMax)
       return answerOf(items, appliedOf(result).index);
   }
 }

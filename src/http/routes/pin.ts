@@ -10,7 +10,8 @@ import { pinPut } from '../../catalog/pin-request.ts';
 import type { PinRecord } from '../../catalog/query-pins.ts';
 import { usersPinsIn } from '../../catalog/query-records.ts';
 import { requestIndexing } from '../../search/plan/rows.ts';
-import type { Command } from '../../wire/command.ts';
+import type { Command, CommandResult, SimpleCommand } from '../../wire/command.ts';
+import { ruleSchema } from '../../wire/pin-rule.ts';
 import { cidOf, cidReferenceOf } from '../cid-reference.ts';
 import {
   after,
@@ -20,6 +21,7 @@ import {
   contentCidOf,
   expectedVersion,
   expectedVersionOf,
+  isOutdated,
   limit,
   orDuration,
   pinName,
@@ -28,7 +30,12 @@ import {
   timeoutMsDefault,
   withFreshness,
 } from '../fields.ts';
+import { holdsOf, keptFor, type PinCommand, sparingNames } from '../held-pins.ts';
+import { isNameReference } from '../names/reference.ts';
+import { beforeWrite, resolveToCid } from '../names/resolve.ts';
 import { listPins, pinFilter, pinNow } from '../pin-listing.ts';
+import { resolvePinPath } from '../pin-path.ts';
+import { placementOf } from '../pin-placement.ts';
 import { ProblemError } from '../problem.ts';
 import { type Exchange, type Route, route } from '../route.ts';
 import { wrongField } from '../validation.ts';
@@ -40,6 +47,8 @@ const soonMs: Ms = 3_600_000;
 /** Three thousand years; far beyond them there are no dates. */
 const expiresInMsMax = 1e14;
 const labelsMax = 64;
+/** How often a removal or expiry is proposed while other requests change the pin. */
+const attemptsMax = 20;
 const takesTime = 'It takes a time such as 2030-01-31T12:00:00Z, or null';
 
 const copies = z.int().min(1).max(100);
@@ -47,6 +56,10 @@ export const policy = {
   name: pinName.optional(),
   min: copies.optional(),
   max: copies.optional(),
+  /** Node names and tags (`KEY=VALUE`) that the copies are limited to; empty for any node. */
+  on: ruleSchema.optional(),
+  /** In place of `max`: a copy on every node that may hold it. */
+  everywhere: z.boolean().optional(),
   labels: z
     .record(z.string().max(63), z.string().max(255))
     .refine((labels) => Object.keys(labels).length <= labelsMax, `It takes ${labelsMax} at most`)
@@ -104,32 +117,55 @@ export function endOf({ expiresAt, expiresInMs }: PinRequestBody, clusterWallMs:
   throw wrongField('body.expiresAt', expiresAt, takes);
 }
 
+/** A request for a name is the same one after the name has moved. */
+const identityOf = (given: string, cid: string): string => (isNameReference(given) ? given : cid);
+
+type Propose = (command: SimpleCommand, attempt: number) => Promise<CommandResult>;
+
+/** Commits a removal or an expiry, unless a name needs the pin. */
+async function endPin(agent: Agent, command: PinCommand, timeout: Ms, propose: Propose) {
+  for (let attempt = 1; ; attempt++) {
+    const holds = await holdsOf(agent, command.cid, beforeWrite(timeout));
+    const result = await propose(sparingNames(command, holds), attempt);
+    if (isOutdated(result) && command.expectedVersion === null && attempt < attemptsMax) continue;
+    return { ...appliedOf(result), holds };
+  }
+}
+
 export function createPinRoutes(agent: Agent): Route[] {
   async function put(
-    text: string,
+    given: string,
     wanted: PinRequestBody,
     query: z.infer<typeof putQuery>,
     { request }: Exchange,
   ) {
+    const named = await resolveToCid(agent, given, beforeWrite(query.timeoutMs));
+    const text = await resolvePinPath(agent, named);
     const cid = contentCidOf(text);
     const expected = expectedVersionOf(request, query.expectedVersion);
     checkCopies('body', wanted);
     const { atMs, isSoon } = endOf(wanted, agent.clusterWallMs);
     const isRemoval = typeof atMs === 'number' && isSoon && !query.confirmMany;
     const counted = isRemoval ? await countedOf(agent, cid, expected, atMs) : {};
-    const { name, min, max, labels } = wanted;
-    const policy = { name, min, max, labels, expiresAtMs: atMs };
+    const { name, labels } = wanted;
+    const old = await recordOf(agent, cid);
+    const placed = await placementOf(agent, wanted, old);
+    const policy = { name, ...placed, labels, expiresAtMs: atMs };
     const put = pinPut(cid, policy, { expectedVersion: expected, ...counted }, agent.copiesDefault);
     // New labels replace the one that holds the spelling.
-    const old = labels === undefined ? null : await recordOf(agent, cid);
-    const pin = withGiven(put, old?.labels[givenLabel] ?? cidReferenceOf(text).spelling);
+    const spelling = labels === undefined ? undefined : old?.labels[givenLabel];
+    const pin = withGiven(put, spelling ?? cidReferenceOf(text).spelling);
     if (query.index) checkIndexing(agent);
-    const command: Command = query.index
-      ? { type: 'batch', commands: [pin, requestIndexing(cid)] }
-      : pin;
+    const complete = (first: SimpleCommand): Command =>
+      query.index ? { type: 'batch', commands: [first, requestIndexing(cid)] } : first;
     // The pin count changes between retries, so it is not part of the request's identity.
-    const asked = { pin: cid, wanted, expected };
-    const result = appliedOf(await proposeFor(agent, request, command, query.timeoutMs, asked));
+    const asked = { pin: identityOf(given, cid), wanted, expected };
+    const propose: Propose = (first, attempt) =>
+      proposeFor(agent, request, complete(first), query.timeoutMs, asked, attempt);
+    const result =
+      typeof atMs === 'number'
+        ? await endPin(agent, pin, query.timeoutMs, propose)
+        : appliedOf(await propose(pin, 1));
     return { cid, version: result.version, index: result.index };
   }
 
@@ -169,7 +205,7 @@ export function createPinRoutes(agent: Agent): Route[] {
         404: { description: 'Not pinned, as far as this node knows: `appliedIndex`' },
       },
       handle: async ({ params }, { reply }) => {
-        const cid = cidOf(params.cid);
+        const cid = cidOf(await resolveToCid(agent, params.cid));
         const fresh = agent.freshness();
         const pin = await pinNow(agent, cid);
         if (pin === null)
@@ -207,7 +243,7 @@ export function createPinRoutes(agent: Agent): Route[] {
       operationId: 'deletePin',
       method: 'DELETE',
       url: '/v1/pins/{cid}',
-      summary: 'Unpins; nodes delete the blocks once they have applied it',
+      summary: 'Unpins, or leaves the pin to the names that need it',
       access: 'write',
       params: cidParams,
       query: countedQuery,
@@ -218,13 +254,15 @@ export function createPinRoutes(agent: Agent): Route[] {
         409: { description: 'Another version, or `needs-confirmation`: many are gone already' },
       },
       handle: async ({ params, query }, { request }) => {
-        const cid = cidOf(params.cid);
+        const cid = cidOf(await resolveToCid(agent, params.cid, beforeWrite(query.timeoutMs)));
         const expected = expectedVersionOf(request, query.expectedVersion);
         const asked = { type: 'pin.rm', cid, expectedVersion: expected } as const;
         const counted = query.confirmMany ? {} : await countedOf(agent, cid, expected, Date.now());
-        const command: Command = { ...asked, ...counted };
-        const result = appliedOf(await proposeFor(agent, request, command, query.timeoutMs, asked));
-        return { cid, version: result.version, index: result.index };
+        const identity = { ...asked, cid: identityOf(params.cid, cid) };
+        const propose: Propose = (command, attempt) =>
+          proposeFor(agent, request, command, query.timeoutMs, identity, attempt);
+        const done = await endPin(agent, { ...asked, ...counted }, query.timeoutMs, propose);
+        return { cid, version: null, index: done.index, ...keptFor(done.holds) };
       },
     }),
   ];

@@ -17,6 +17,7 @@ export const clusterWideKeys: readonly string[] = [
   'replication.min',
   'replication.max',
   'replication.repairBytesPerSecond',
+  'replication.rebalance',
   'timing.repairGraceMs',
   'timing.voterGraceMs',
   ...ruleNames.flatMap((rule) =>

@@ -91,6 +91,7 @@ function defaults(): Record<string, unknown> {
   return {
     nodeId: nodeNameOf(hostname()),
     zone: 'default',
+    tags: {},
     httpHost: '127.0.0.1',
     httpPort: 9099,
     httpHosts: [],
@@ -112,6 +113,8 @@ function defaults(): Record<string, unknown> {
     content: {},
     index: {},
     mcp: {},
+    clusterApi: {},
+    gateway: {},
     log: {},
     alerts: {},
     history: {},
@@ -248,7 +251,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   };
   const collector = collectorIn(env);
   if (collector !== null) takeIn('tracing', 'endpoint', collector.url, collector.variable);
-  for (const section of ['index', 'mcp', 'tracing', 'update'] as const)
+  for (const section of ['index', 'mcp', 'clusterApi', 'gateway', 'tracing', 'update'] as const)
     for (const key of Object.keys(configSchema.shape[section].shape)) {
       const variable = variableOf(`${section}_${key}`);
       const text = env[variable]?.trimEnd() ?? '';
@@ -262,9 +265,20 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   }
   const source = sourceInEnv(env, (values.update as UpdateConfig).source);
   takeIn('update', 'source', source, 'BELLWETHER_UPDATE_SOURCE_*');
-  const { startDaemon, mcpPort, engine, ...named } = flags;
+  const { startDaemon, mcpPort, gatewayPort, gatewayDomain, engine, tag = [], ...named } = flags;
+  const takeTags = (terms: readonly string[], from: string): void => {
+    for (const term of terms) {
+      const [key = '', ...value] = term.split('=');
+      if (value.join('') === '') issues.push(`tags (${from}): must be KEY=VALUE; got '${term}'`);
+      else takeIn('tags', key, value.join('='), from);
+    }
+  };
+  takeTags(listOf(env.BELLWETHER_TAGS ?? ''), 'BELLWETHER_TAGS');
+  takeTags(tag as readonly string[], fromFlags);
   take({ value: named, source: {} }, fromFlags);
   takeIn('mcp', 'port', mcpPort, fromFlags);
+  takeIn('gateway', 'port', gatewayPort, fromFlags);
+  takeIn('gateway', 'domain', gatewayDomain, fromFlags);
   if (startDaemon !== undefined) {
     const types = listOf(startDaemon === true ? 'ipfs' : String(startDaemon));
     values.daemons = withManaged(values.daemons, types, issues);

@@ -12,6 +12,7 @@ import { daemonTypes } from '../../daemons/api.ts';
 import type { DaemonsConfig } from '../../daemons/options.ts';
 import { daemonIssues, daemonsSchema } from '../../daemons/options.ts';
 import { roles } from '../../wire/member.ts';
+import { tagsSchema } from '../../wire/pin-rule.ts';
 import {
   announcedAddress,
   bareHost,
@@ -21,6 +22,7 @@ import {
   peerAddress,
 } from './addresses.ts';
 import { type EngineName, engineIssues, engines } from './engine.ts';
+import { gatewaySchema } from './gateway-schema.ts';
 import {
   type AlertsConfig,
   alertsIssues,
@@ -39,6 +41,7 @@ function range(what: string, min: number, max: number) {
 
 const ms = range('a whole number', 1, 86_400_000);
 const port = range('a port', 0, 65_535);
+const optionalPort = range('a port', 1, 65_535).nullable().default(null);
 
 const timingPresets = {
   /** One machine or one network: the timing that every measured figure refers to. */
@@ -110,6 +113,8 @@ const replicationSchema = z.strictObject({
   max: copies.optional(),
   /** The rate limit for all repairs together. New pins don't count. @default 100 MiB */
   repairBytesPerSecond: z.int().min(1024).optional(),
+  /** Moves copies from fuller nodes to emptier ones. @default true */
+  rebalance: z.boolean().optional(),
 });
 
 const logSchema = z.strictObject({
@@ -127,6 +132,8 @@ export const configSchema = z.strictObject({
   }),
   /** Failure zone, used to spread copies. @default default */
   zone: z.string().min(1).max(63),
+  /** What pins' rules can select this node by, such as `disk: ssd`. @default none */
+  tags: tagsSchema,
   /** Folder for everything this node keeps. @default ~/.bellwether */
   data: z.string().min(1),
   httpHost: listenHost,
@@ -171,6 +178,9 @@ export const configSchema = z.strictObject({
   content: contentSchema,
   index: indexSchema,
   mcp: mcpSchema,
+  /** The ports for clients of ipfs-cluster's REST API and of kubo's RPC. @default off */
+  clusterApi: z.strictObject({ port: optionalPort, proxyPort: optionalPort }),
+  gateway: gatewaySchema,
   log: logSchema,
   alerts: alertsSchema,
   history: historySchema,
@@ -197,6 +207,7 @@ export interface Config
     readonly min: number;
     readonly max: number;
     readonly repairBytesPerSecond: number;
+    readonly rebalance: boolean;
   };
   readonly alerts: AlertsConfig;
   readonly log: { readonly keepEntries: number; readonly cutEntries: number };
@@ -232,6 +243,7 @@ export function completeConfig(raw: RawConfig, origins: Config['origins']): Conf
     replication: {
       ...copiesOf(raw.replication, copiesDefault),
       repairBytesPerSecond: raw.replication.repairBytesPerSecond ?? 100 * 1024 * 1024,
+      rebalance: raw.replication.rebalance ?? true,
     },
     alerts: completeAlerts(raw.alerts),
     httpHost: bareHost(raw.httpHost),
@@ -275,6 +287,9 @@ export function crossFieldIssues(config: Config, roleIsGiven: boolean): string[]
     );
   if (config.httpPort !== 0 && config.httpPort === config.meshPort)
     issues.push(`httpPort and meshPort are both ${config.httpPort}`);
+  const { port: gatewayPort } = config.gateway;
+  if (gatewayPort && [config.httpPort, config.meshPort].includes(gatewayPort))
+    issues.push(`gateway.port ${gatewayPort} is also httpPort or meshPort; it needs its own`);
   const { min, max } = config.replication;
   if (min > max) issues.push(`replication.min ${min} is above replication.max ${max}`);
   issues.push(...indexIssues(config.index), ...alertsIssues(config.alerts));

@@ -54,6 +54,7 @@ const descriptions: Readonly<Record<string, string>> = {
   'replication.min': 'Fewest copies of a new pin that names no minimum',
   'replication.max': 'Most copies of a new pin that names no maximum',
   'replication.repairBytesPerSecond': 'Rate limit for all repairs together',
+  'replication.rebalance': 'Move copies from fuller nodes to emptier ones',
   'content.engine': 'Where copies are stored',
   'content.gateways': 'Trustless gateways that pins may fetch from',
   'content.storeBytesMax': 'Most bytes of blocks on this node',
@@ -78,6 +79,16 @@ const descriptions: Readonly<Record<string, string>> = {
   'index.fileBytesMax': 'Largest file whose text is indexed',
   'mcp.enabled': 'Serve the Model Context Protocol',
   'mcp.port': 'Port of the MCP server',
+  'clusterApi.port': "Port for clients of ipfs-cluster's REST API",
+  'clusterApi.proxyPort': "Port for clients of kubo's RPC",
+  'gateway.port': 'Port of the public gateway; none turns it off',
+  'gateway.host': 'Address of the public gateway',
+  'gateway.tls': 'TLS and HTTP/2 for the public gateway',
+  'gateway.tls.certFile': 'TLS certificate of the public gateway, with its chain',
+  'gateway.tls.keyFile': 'Private key of that certificate',
+  'gateway.domain': 'Domain whose subdomains are the origins of public sites',
+  'gateway.proxies': 'Proxies whose X-Forwarded headers are believed',
+  'gateway.requestsPerVisitor': 'Requests of one visitor that run at once',
   'log.keepEntries': 'Log entries kept for lagging members',
   'log.cutEntries': 'Applied entries between log compactions',
   'alerts.receivers': 'Where this node sends alerts',
@@ -101,6 +112,7 @@ function explain(key: string): Pick<Setting, 'unit' | 'description'> {
   const unit = unitOf(key.slice(key.lastIndexOf('.') + 1));
   const rule = section === 'alerts' ? ruleNames.find((one) => one === name) : undefined;
   if (rule === undefined) {
+    if (section === 'tags') return { unit: null, description: "A tag for pins' rules" };
     const ofDaemon = section === 'daemons' ? `Option of the ${group} daemon` : '';
     return { unit, description: descriptions[key] ?? ofDaemon };
   }

@@ -13,6 +13,9 @@ const removedFree = 100;
 const shareFree = 1 / 4;
 const hourMs: Ms = 3_600_000;
 
+export const removalsAllowed = (pins: number): number =>
+  Math.max(removedFree, Math.floor(pins * shareFree));
+
 /** The field that only removals have. */
 const removalMark = Buffer.from('ofPins');
 
@@ -38,7 +41,7 @@ export function createUnpinGuard(): Objection {
     const pins = Math.max(...removals);
     if (monoMs - hour.sinceMs >= hourMs) hour = { sinceMs: monoMs, removed: 0, pins };
     hour.pins = Math.max(hour.pins, pins);
-    const left = Math.max(removedFree, Math.floor(hour.pins * shareFree)) - hour.removed;
+    const left = removalsAllowed(hour.pins) - hour.removed;
     if (removals.length <= left) {
       hour.removed += removals.length;
       return null;

@@ -9,6 +9,7 @@ import { readCar } from '../../../src/content/formats/car-file.ts';
 import { dagPbCode } from '../../../src/content/formats/cid-text.ts';
 import { linksOf } from '../../../src/content/formats/dag.ts';
 import * as contentFrames from '../../../src/content/transfer/tls/frames.ts';
+import * as daemonAnswers from '../../../src/daemons/answer-schemas.ts';
 import { decodeSnapshotHeader } from '../../../src/node/replica/snapshot-transfer.ts';
 import { createFollower } from '../../../src/node/trust/succession.ts';
 import { rowsInPackText } from '../../../src/search/packs/format.ts';
@@ -22,6 +23,7 @@ import { decodeClaims, decodeStatement, grantSchema } from '../../../src/wire/ce
 import { decodeEnvelope, decodeResult } from '../../../src/wire/command.ts';
 import { decodeChange, decodeConfiguration } from '../../../src/wire/configuration.ts';
 import { decodeMessage } from '../../../src/wire/consensus-message.ts';
+import { daemonRequestSchema } from '../../../src/wire/daemon-message.ts';
 import { fromCbor } from '../../../src/wire/decode-checked.ts';
 import * as enrolments from '../../../src/wire/enrolment.ts';
 import * as federationMessages from '../../../src/wire/federation-message.ts';
@@ -46,6 +48,7 @@ import { decodeMdns, encodeMdns, type MdnsMessage, mdnsSaltBytes } from '../../.
 import * as nodeMessages from '../../../src/wire/node-message.ts';
 import * as operationMessages from '../../../src/wire/operation-message.ts';
 import * as searchMessages from '../../../src/wire/search-message.ts';
+import { upkeepRequestSchema } from '../../../src/wire/upkeep-message.ts';
 import type { Decoders } from './decoder.ts';
 
 const { decodeNodeMessage } = nodeMessages;
@@ -58,6 +61,9 @@ const schemas = Object.entries<unknown>({
   ...federationMessages,
   ...operationMessages,
   ...searchMessages,
+  upkeepRequestSchema,
+  daemonRequestSchema,
+  ...daemonAnswers,
 }).filter((entry): entry is [string, z.ZodType] => entry[1] instanceof z.ZodType);
 
 const statements = {

@@ -3,9 +3,16 @@ import { Readable } from 'node:stream';
 import { decode as decodeCbor } from 'cborg';
 import { AgentError } from '../../../src/base/error.ts';
 import { linesOf } from '../../../src/cli/lines.ts';
-import { readPinLine } from '../../../src/cli/pin-list.ts';
+import { readPinLine } from '../../../src/cli/pin-lists/entry.ts';
+import { pinItems } from '../../../src/cli/pin-lists/items.ts';
 import { readNames } from '../../../src/content/formats/entry-path.ts';
+import { codecOf, transcode } from '../../../src/content/formats/ipld-codecs.ts';
+import { ipnsIdOf } from '../../../src/content/ipns/ipns-id.ts';
+import { readNameKey, verifyRecord } from '../../../src/content/ipns/records.ts';
+import { filesOf } from '../../../src/http/cluster-api/multipart.ts';
 import { contentCidOf } from '../../../src/http/fields.ts';
+import { negotiate } from '../../../src/http/gateway/formats.ts';
+import { parseRedirects, ruleFor } from '../../../src/http/gateway/redirects-file.ts';
 import { isTooDeep, lossOf } from '../../../src/http/json-body.ts';
 import { createHttpServer } from '../../../src/http/server.ts';
 import { readTar } from '../../../src/http/tar-folder.ts';
@@ -60,12 +67,26 @@ const contentOf = (head: Uint8Array) =>
 // The charset detector unpacks its model when it is first used, which is no cost of an input.
 decodeText(Uint8Array.of(0xff, 0x20, 0x20));
 
+/** It signed the record in the corpus. */
+const corpusKey = 'k51qzi5uqu5dghujcalhghmu22maey44gftlv5ypj5g1m2igouoeuxf3k4kycw';
+
 export const fromPeople: Decoders = {
   readContent: contentOf,
   decodeJoinToken: asText(decodeJoinToken),
   parseNetworkKey: asText(parseNetworkKey),
   parseCid: asText(contentCidOf),
   readPinLine: asText((line) => readPinLine(line, 1)),
+  readPinList: (bytes) => Readable.from(pinItems(Readable.from([bytes]))).toArray(),
+  transcodeNode: (bytes) => transcode(bytes, codecOf('dag-json'), codecOf('dag-cbor')),
+  readMultipart: async (bytes) => {
+    const files = filesOf(Readable.from([Buffer.from(bytes)]), 'multipart/form-data; boundary=b');
+    for await (const { content } of files) for await (const _ of content ?? []);
+  },
+  parseRedirects: asText((text) => ruleFor(parseRedirects(text), ['a', 'b'])),
+  negotiate: asText((accept) => negotiate({}, accept)),
+  ipnsIdOf: asText(ipnsIdOf),
+  readNameKey,
+  verifyRecord: (bytes) => verifyRecord(corpusKey, bytes),
   extractText: async (bytes) => {
     await extract(bytes, await mediaTypeOf('', bytes));
   },

@@ -23,7 +23,7 @@ const sources = readdirSync(src, { recursive: true, withFileTypes: true })
 
 /** What makes values of bytes or text. */
 const raw =
-  /\b(JSON\.parse|decodeCbor|fromCbor|fromPeer|parseYaml|privateKeyFromProtobuf|CID\.(parse|decode)|tar\.extract|CarBlockIterator\.fromIterable|createDecoder|read(Big)?U?Int\d*[BL]E|TextDecoder)\b|from '@ipld\/dag-pb'/;
+  /\b(JSON\.parse|decodeCbor|fromCbor|fromPeer|parseYaml|privateKeyFromProtobuf|CID\.(parse|decode)|tar\.extract|CarBlockIterator\.fromIterable|readBlockHead|read(Big)?U?Int\d*[BL]E|TextDecoder)\b|from '@ipld\/dag-pb'/;
 
 /** Files with such calls outside `wire`, and the decoder that goes through them. */
 const fuzzed: Readonly<Record<string, string>> = {
@@ -37,10 +37,14 @@ const fuzzed: Readonly<Record<string, string>> = {
   'node/trust/network-key-ring.ts': 'readKeyRing',
   'node/trust/succession.ts': 'followStatement',
   'catalog/dump.ts': 'restoreCatalog',
-  'cli/pin-list.ts': 'readPinLine',
-  'content/formats/car-file.ts': 'readCar',
+  'cli/pin-lists/entry.ts': 'readPinLine',
+  'cli/pin-lists/document.ts': 'readPinList',
+  'content/formats/car-sections.ts': 'readCar',
   'content/formats/cid-text.ts': 'parseCid',
+  'content/ipns/ipns-id.ts': 'ipnsIdOf',
+  'content/ipns/records.ts': 'verifyRecord',
   'content/formats/dag.ts': 'linksOf',
+  'content/formats/ipld-codecs.ts': 'transcodeNode',
   'content/transfer/tls/frames.ts': 'decodeContentFrames',
   'content/transfer/host-key.ts': 'openHostKey',
   'daemons/cluster/follow-source.ts': 'readSource',
@@ -74,7 +78,8 @@ const fuzzed: Readonly<Record<string, string>> = {
 const own: Readonly<Record<string, string>> = {
   'catalog/apply-index.ts': 'rows of this catalog',
   'catalog/member-roles.ts': 'rows of this catalog',
-  'catalog/apply-pins.ts': 'rows of this catalog',
+  'catalog/pin-labels.ts': 'rows of this catalog',
+  'catalog/query-fleet.ts': 'rows of this catalog',
   'catalog/query-federation.ts': 'rows of this catalog',
   'catalog/query-files.ts': 'rows of this catalog',
   'catalog/query-index.ts': 'rows of this catalog',
@@ -96,6 +101,7 @@ const own: Readonly<Record<string, string>> = {
   'search/native/npm-settings.ts': "the output of the user's npm, decoded under a catch",
   'system/child-server.ts': 'the input from its parent',
   'mcp/tools.ts': 'JSON that it has just written',
+  'cli/sync/file-cache.ts': 'a cache that this command wrote; a damaged one counts as empty',
   'mcp/bounded.ts': 'JSON that it has just written',
   'cli/commands/index-transfer.ts': 'only whether it is JSON; the agent reads it',
   'client/attempt.ts': 'answers of the agent that the caller chose',
@@ -105,6 +111,7 @@ const own: Readonly<Record<string, string>> = {
   'consensus/follower.ts': 'configurations and openings, each by its decoder',
   'consensus/takeover.ts': 'openings of terms, looked at when the entry came (follow.ts)',
   'content/transfer/bitswap/block-server.ts': 'names that this very module gave to bitswap',
+  'content/formats/unixfs-import.ts': 'none: it only encodes dag-pb',
   'content/formats/dag-walk.ts': 'CIDs that it has encoded itself',
   'content/stores/embedded/row-salvage.ts': 'rows that this node wrote; a damaged one is skipped',
   'content/thread/embedded-engine.ts': 'listings from a thread of this process',
@@ -114,12 +121,14 @@ const own: Readonly<Record<string, string>> = {
   'content/formats/cid-version.ts': 'a verified block that linksOf has decoded before',
   'content/pins/kubo/pin-audit.ts': "CIDs of the local kubo's pins; an error only ends the audit",
   'content/stores/kubo/kubo-api.ts': "CIDs of the local kubo's pins; an error only ends a repair",
+  'content/stores/kubo/repo-files.ts': "the local kubo's own files, parsed under a catch",
   'content/stores/kubo/kubo-holds.ts':
     "CIDs of the local kubo's pins; an error only ends a collection",
   'daemons/kubo/agent-pins.ts': "CIDs of kubo's pins, decoded under a catch",
   'content/transfer/sources/member-kubos.ts':
     "a member's CID of at most 256 bytes, decoded under a catch",
   'http/compat/backends.ts': 'facts that an adapter wrote',
+  'replication/adoption/hand-over.ts': 'CIDs of this catalog',
   'replication/plan/placement.ts': 'a hash that was computed here',
   'store/catalog-protocol.ts': 'results of a thread of this process',
   'store/hard-state.ts': 'a mark with a sum over it, of fixed length',

@@ -2,15 +2,21 @@
 import type { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
 import { openCatalog } from '../../../src/catalog/catalog.ts';
+import { pinPut } from '../../../src/catalog/pin-request.ts';
 import type { Holder } from '../../../src/catalog/placements.ts';
+import { queries } from '../../../src/catalog/queries.ts';
 import { ask } from './ask.ts';
 import { allocate, cidOf, createBench, pin } from './log-writer.ts';
 
-const counted = (db: DatabaseSync) => db.prepare('SELECT * FROM placements').all();
+const counted = (db: DatabaseSync) => db.prepare('SELECT * FROM placement_counts').all();
 const recounted = (db: DatabaseSync) =>
   db
-    .prepare('SELECT peers, copies_min, copies_max, count(*) AS pins FROM pins GROUP BY 1, 2, 3')
+    .prepare(
+      `SELECT peers, copies_min, copies_max, '[]' AS rule, count(*) AS pins, 0 AS packs
+       FROM pins GROUP BY 1, 2, 3`,
+    )
     .all();
+const tagged = (peer: string) => ({ peer, name: peer, tags: {} });
 
 /** Pin 0 has no copies, 1 to 3 are on p1 and p2, and 4 is on p2 and p3. */
 function fivePins() {
@@ -34,10 +40,10 @@ test('they follow changes, a refused batch, a restore, and the opening of an old
   other.catalog.restore([...catalog.dump()]);
   expect(counted(other.db)).toEqual(counted(db));
 
-  // Release 0.1.0 has no such table, and leaves one that it finds as it is.
-  const stale =
-    "UPDATE placements SET pins = 9; UPDATE meta SET value = '' WHERE key = 'placements'";
-  for (const sql of ['DROP TABLE placements', stale]) {
+  // Earlier releases have no such table, and leave one that they find as it is.
+  const stale = `UPDATE placement_counts SET pins = 9;
+    UPDATE meta SET value = '' WHERE key = 'placement_counts'`;
+  for (const sql of ['DROP TABLE placement_counts', stale]) {
     db.exec(sql);
     openCatalog(db);
     expect(counted(db)).toEqual(counted(other.db));
@@ -47,7 +53,7 @@ test('they follow changes, a refused batch, a restore, and the opening of an old
 test('the survey counts the pins of a lost node, and a sweep finds the emptiest first', () => {
   const { db } = fivePins();
   const holder = (peer: string, copies: Holder['copies']): Holder => {
-    return { peer, zone: 'z', copies, keepsSlot: true, takesCopies: copies !== 'lost' };
+    return { ...tagged(peer), zone: 'z', copies, takesCopies: copies !== 'lost' };
   };
   const holders = [holder('p1', 'lost'), holder('p2', 'verified'), holder('p3', 'checking')];
   expect(ask(db, 'placements.survey', { holders })).toEqual({
@@ -75,8 +81,15 @@ test('entries about pins do not wake the parts that follow other state', () => {
 test('the outlook tells pins that can be repaired from those that cannot', () => {
   const { db } = fivePins();
   const outlook = (down: string[], running: string[], takers = running) =>
-    ask(db, 'placements.outlook', { down, running, holders: running, takers });
-  const none = { affected: 0, unreadable: 0, repairable: 0, stuck: 0, tooFewNodes: 0 };
+    ask(db, 'placements.outlook', { down, running, holders: running, takers: takers.map(tagged) });
+  const none = {
+    affected: 0,
+    refillable: 0,
+    unreadable: 0,
+    repairable: 0,
+    stuck: 0,
+    tooFewNodes: 0,
+  };
   const copies = { left: 1, min: 2 };
   expect(outlook(['p1'], ['p2', 'p3'])).toEqual({ ...none, affected: 3, repairable: 3, copies });
   expect(outlook(['p1'], ['p2', 'p3'], ['p2'])).toMatchObject({ repairable: 0, stuck: 3 });
@@ -86,4 +99,30 @@ test('the outlook tells pins that can be repaired from those that cannot', () =>
     stuck: 1,
     tooFewNodes: 1,
   });
+});
+
+test('a rule is kept when the labels change, and counts as a placement of its own', () => {
+  const { db, run, catalog } = fivePins();
+  const cid = cidOf(1);
+  run(pinPut(cid, { on: ['p2', 'p1'] }));
+  run(pinPut(cid, { labels: { '$bw/on': 'forged', team: 'a' } }));
+  expect(ask(db, 'pins.get', { cid })).toMatchObject({ on: ['p1', 'p2'], labels: { team: 'a' } });
+  const running = ['p2', 'p3'];
+  const outage = { down: ['p1'], running, holders: running, takers: running.map(tagged) };
+  expect(ask(db, 'placements.outlook', outage)).toMatchObject({ repairable: 2, stuck: 1 });
+  expect(ask(db, 'placements.bound', { peer: 'p1', others: outage.takers })).toEqual({ count: 1 });
+  const other = fivePins();
+  other.catalog.restore([...catalog.dump()]);
+  expect(counted(other.db)).toEqual(counted(db));
+  run(pinPut(cid, { on: [] }));
+  expect(ask(db, 'pins.get', { cid })).not.toHaveProperty('on');
+  expect(counted(db)).toEqual(recounted(db));
+});
+
+test('a new pin replaces the one that it names, or the newest allocated one of its name', () => {
+  const { db, run } = fivePins();
+  for (const i of [0, 1, 4]) run({ ...pinPut(cidOf(i), { name: 'site' }), blocks: 9 });
+  const pins = [{ name: 'site' }, { name: 'site', replaces: cidOf(2) }, { name: 'other' }];
+  const found = queries['pins.predecessors'](db, { pins }).map((one) => one?.cid);
+  expect(found).toEqual([cidOf(4), cidOf(2), undefined]);
 });

@@ -197,10 +197,16 @@ test('no page reads a whole table', () => {
     'pins.changed': [{ above: 1 }, { above: 1, after: `2 ${cidOf(1)}` }],
     'allocations.forPeer': [{ peer: 'p' }],
     'tombstones.get': [{ cid: cidOf(1) }],
+    'clusterPins.get': [{ cids: [cidOf(1)] }],
+    'clusterPins.list': [{ after: cidOf(1), limit: 1 }],
     'index.get': [{ index: 'embeddings', key: 'a' }],
     'index.list': [{ index: 'embeddings' }, { index: 'embeddings', after: 'a' }],
     'index.keys': [{ index: 'embeddings', prefix: '$bw/vector/' }],
     'index.getMany': [{ index: 'embeddings', keys: ['a'] }],
+    'holds.get': [{ cids: [cidOf(1)] }],
+    'names.find': [{ id: 'example.org' }],
+    'public.has': [{ cid: cidOf(1) }],
+    'names.get': [{ name: 'site' }],
     'ballots.get': [{ term: 1 }],
     'tokens.refusal': [{ id: 'a', hash: 'b', peer: 'p', atMs: 1 }],
     'allocations.count': [{ peer: 'p' }],
@@ -208,16 +214,21 @@ test('no page reads a whole table', () => {
     'pins.changedCount': [{ above: 1 }],
     // It scans by design, as query-files.ts explains.
     'pins.sorted': [],
+    'pins.byLabel': [],
+    // It sorts the eight newest pins of a name.
+    'pins.predecessors': [],
     'placements.survey': [{ holders: [] }],
     'placements.outlook': [{ down: [], running: [], holders: [], takers: [] }],
     'placements.unsettled': [{ holders: [] }],
-    'placements.atRisk': [{ peer: 'p', others: [], neededMax: 1, except: [] }],
+    'placements.atRisk': [{ peer: 'p', others: [], vouching: [], except: [] }],
+    'placements.bound': [{ peer: 'p', others: [] }],
+    'placements.movable': [{ levels: [], bytesMin: 0 }],
   };
   for (const [name, query] of Object.entries(queries))
     for (const one of args[name] ?? [{}]) query(noting, one as never);
   expect(statements.size).toBeGreaterThan(12);
   const small =
-    /\b(members|placements|counters|meta|ballots|takeovers|tokens|revocations|certificates|drains|pauses|network_keys|statements|federation|federation_peers)\b/;
+    /\b(members|placement_counts|counters|meta|ballots|takeovers|tokens|revocations|certificates|drains|pauses|network_keys|statements|federation|federation_peers)\b/;
   for (const sql of statements) {
     const steps = prepare(`EXPLAIN QUERY PLAN ${sql}`).all();
     for (const { detail } of steps) {

@@ -1,6 +1,7 @@
 /** Pins in the orders of the Files page. */
 import { expect, test } from 'vitest';
 import type { QueryResult } from '../../../src/catalog/queries.ts';
+import { fileOrders } from '../../../src/catalog/query-files.ts';
 import { ask } from './ask.ts';
 import { cidOf, createBench, pin } from './log-writer.ts';
 
@@ -22,3 +23,19 @@ test('pins are sorted, filtered and paged, and the totals cover all pages', () =
     bytes: 60,
   });
 });
+
+test.each(fileOrders.flatMap((sort) => [false, true].map((descending) => ({ sort, descending }))))(
+  'a cursor leads through all pins once, with ties and unknown sizes: %j',
+  (order) => {
+    const { db, run } = createBench();
+    for (const [i, name] of ['b', 'B', '', 'a/b\nc', 'b', '10', '9'].entries())
+      run({ ...pin(cidOf(i), 1, 1), name, bytes: i < 2 ? null : i % 2 });
+    const page = (args: object) =>
+      ask(db, 'pins.sorted', { ...order, ...args }) as QueryResult<'pins.sorted'>;
+    const pages = [page({ limit: 1 })];
+    for (let after = pages[0]?.next; after && pages.length < 9; after = pages.at(-1)?.next)
+      pages.push(page({ limit: 1, after }));
+    expect(pages).toHaveLength(7);
+    expect(pages.flatMap(({ pins }) => pins)).toEqual(page({}).pins);
+  },
+);

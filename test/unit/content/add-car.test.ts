@@ -1,12 +1,13 @@
 /** A user's CAR is pinned whole or not at all. */
 import { Readable } from 'node:stream';
+import { gzipSync } from 'node:zlib';
 import { encode } from '@ipld/dag-cbor';
 import { varint } from 'multiformats';
 import { CID } from 'multiformats/cid';
 import { identity } from 'multiformats/hashes/identity';
 import { sha256 } from 'multiformats/hashes/sha2';
 import { afterAll, expect, test } from 'vitest';
-import { createEnginePlace } from './engine-fixture.ts';
+import { createEnginePlace, meet } from './engine-fixture.ts';
 
 const place = await createEnginePlace();
 afterAll(() => place.close());
@@ -15,7 +16,7 @@ const blockOf = async (code: number, bytes: Uint8Array) => ({
   cid: CID.createV1(code, await sha256.digest(bytes)),
   bytes,
 });
-type Block = Awaited<ReturnType<typeof blockOf>>;
+type Block = { cid: CID; bytes: Uint8Array };
 
 const lengthOf = (length: number) =>
   varint.encodeTo(length, new Uint8Array(varint.encodingLength(length)));
@@ -69,13 +70,44 @@ test.each([
   },
 );
 
+const placeholder = { cid: CID.parse('bafkqaaa'), bytes: new Uint8Array() };
+const parent = await blockOf(0x71, encode([leaf.cid, other.cid]));
+const parts = [carOf([], [leaf, other]), carOf([parent], [parent])];
+const { engine: taking } = await place.open('taking');
+const filesOf = (cars: Buffer[]) =>
+  Readable.from(cars.map((car, i) => ({ path: `${i}.car`, content: Readable.from([car]) })));
+
+test.each([
+  ['no root', [carOf([], [leaf, parent, other])]],
+  ['a placeholder as its root', [carOf([placeholder], [parent, leaf, other])]],
+  ['padding', [Buffer.concat([carOf([parent], [parent, leaf, other]), Buffer.alloc(200_000)])]],
+  ['parts, of which the last names the root', parts],
+  ['parts that all name the root', [carOf([parent], [parent, leaf]), carOf([parent], [other])]],
+  ['parts of version 2 in gzip', parts.map((part) => gzipSync(version2(part)))],
+  ['parts in one stream', [Buffer.concat(parts)]],
+])('an import with %s pins the root alone', async (_what, cars) => {
+  const items = await taking.addCar({ files: filesOf(cars) }, () => undefined);
+  expect(items).toMatchObject([{ cid: `${parent.cid}`, blocks: 3 }]);
+});
+
+test('given roots replace those of the header, and a bad part is named', async () => {
+  const roots = [`${leaf.cid}`];
+  const items = await taking.addCar({ files: filesOf([whole]), roots }, () => undefined);
+  expect(items.map(({ cid }) => cid)).toEqual(roots);
+  const files = filesOf([whole, whole.subarray(0, -1)]);
+  await expect(taking.addCar({ files }, () => undefined)).rejects.toThrow('CAR 1.car is refused');
+});
+
 test.each([
   ['is empty', Buffer.alloc(0), 'cut off or is no CAR'],
   ['is cut inside a block', whole.subarray(0, -2), 'cut off'],
   ['is cut between blocks', carOf([other, root], [other, root]), 'cut off or partial'],
   ['holds a wrong block', carOf([root], [root, { ...leaf, bytes: other.bytes }]), 'does not match'],
   ['lacks its root', carOf([root], [leaf]), 'lacks its root'],
-  ['names no root', carOf([], [leaf]), 'names 0 roots'],
+  ['has two possible roots', carOf([], [leaf, other]), `${leaf.cid}, ${other.cid}; add its other`],
+  ['has nothing but a header', carOf([], []), 'no root and no blocks'],
+  ['has data after its padding', Buffer.concat([whole, Buffer.of(0, 0, 1)]), 'follows its padding'],
+  ['is gzip that is cut off', gzipSync(whole).subarray(0, -3), 'gzip data is damaged or cut off'],
   ['has an unknown codec', carOf([foreign], [foreign]), 'codec 0x78'],
   ['has an invalid block', carOf([invalid], [invalid]), 'not valid dag-cbor'],
   ['claims a huge block', Buffer.concat([whole, lengthOf(2 ** 31), leaf.cid.bytes]), 'claims'],
@@ -85,4 +117,30 @@ test.each([
     message: expect.stringContaining(why),
   });
   expect([await engine.pins(), (await engine.usage()).blocks]).toEqual([[], 0]);
+});
+
+test('a CAR may leave out the blocks of its base, which are found here or fetched', async () => {
+  const holder = await place.openHere('holder');
+  const empty = await place.openHere('empty');
+  meet(holder, empty);
+  await add(whole, holder.engine);
+  const next = await blockOf(0x71, encode([root.cid, 'next']));
+  for (const { engine: own } of [empty, holder]) {
+    const car = Readable.from([carOf([next], [next])]);
+    await own.addCar(car, () => undefined, [], `${root.cid}`);
+    await own.collectGarbage();
+    expect(await own.verify(`${next.cid}`)).toMatchObject({ blocks: 3 });
+  }
+});
+
+test('plain JSON and CBOR blocks are stored and read as bytes, whatever they contain', async () => {
+  const json = await blockOf(0x0200, Buffer.from(`{"/":"${other.cid}"} no JSON`));
+  const cbor = await blockOf(0x51, encode([other.cid]));
+  const both = await blockOf(0x71, encode({ json: json.cid, cbor: cbor.cid }));
+  const { engine: own } = await place.openHere('plain');
+  expect(await add(carOf([both], [both, json, cbor]), own)).toMatchObject([{ blocks: 3 }]);
+  for (const [path, { bytes }] of Object.entries({ json, cbor })) {
+    const read = own.cat(`${both.cid}`, path, { timeoutMs: 1000 });
+    expect(Buffer.concat(await Readable.from(read).toArray())).toEqual(Buffer.from(bytes));
+  }
 });

@@ -107,7 +107,10 @@ function engineOf(
     onPinChange: (listener) => void listeners.add(listener),
     prove: service.prove,
     verify: service.verify,
+    sizesOf: service.sizesOf,
+    retry: async (cid) => service.retry(cid),
     collectGarbage: service.collectGarbage,
+    reclaim: service.reclaim,
     usage: async () => service.usage(),
   };
 }

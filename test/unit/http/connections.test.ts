@@ -6,6 +6,11 @@ import { AgentError } from '../../../src/base/error.ts';
 import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
 import { createFakeAgent, token } from './fake-agent.ts';
 
+// The tests count timers, so the server's background loops must set none.
+vi.mock('../../../src/system/reconcile-loop.ts', () => ({
+  createReconcileLoop: () => ({ start: vi.fn(), stop: vi.fn(), trigger: vi.fn() }),
+}));
+
 const opened: HttpServer[] = [];
 afterEach(async () => {
   vi.useRealTimers();
@@ -122,6 +127,29 @@ test('a body that drips is ended, a stream may take its time', async () => {
   expect([over, agent.proposals]).toEqual([false, []]);
   await opened[0]?.close();
   expect(await stream).not.toContain('incomplete');
+});
+
+test('on every route, only an upload may take longer than a minute', async () => {
+  const options = { host: '127.0.0.1', port: 0, names: [], version: '0', onBug: vi.fn() };
+  const port = createHttpServer(createFakeAgent(), options);
+  opened.push(port);
+  // No route may answer by itself.
+  const arrived = vi.fn();
+  port.server.addHook('onRequest', (_request, _reply, _done) => void arrived());
+  const { port: at } = await port.listen();
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  const asked = port.routes.map(({ method, url, streams }) => {
+    const line = `${method} ${url.replace(/\{.*?\}/g, 'x')} HTTP/1.1`;
+    return { line, streams, answer: ask(at, `${head(line, 'Content-Length: 9')}{`) };
+  });
+  while (arrived.mock.calls.length < asked.length) await new Promise(setImmediate);
+  vi.advanceTimersByTime(60_000);
+  for (const { line, streams, answer } of asked)
+    if (!streams) expect(await answer, line).toMatch(/^HTTP\/1\.1 (400|422) /);
+  await port.close();
+  const uploads = asked.filter(({ streams }) => streams);
+  for (const { line, answer } of uploads) expect(await answer, line).toBe('');
+  expect(uploads.map(({ line }) => line)).toContain('POST /v1/names/x/content HTTP/1.1');
 });
 
 test('what still comes after the answer to an upload is read for a minute, no longer', async () => {

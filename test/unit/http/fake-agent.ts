@@ -172,11 +172,17 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       events.push(event);
       for (const listener of listeners) listener(event);
     },
+    mayWriteNewFormats: async () => true,
     setMcp: () => undefined,
     monitoring: () => {
       throw new AgentError('unavailable', 'the agent has not joined');
     },
-    whatIf: () => Promise.reject(new AgentError('unavailable', 'the agent has not joined')),
+    stores: () => {
+      throw new AgentError('unavailable', 'the agent has not joined');
+    },
+    whatIf: () => {
+      throw new AgentError('unavailable', 'the agent has not joined');
+    },
     copiesDefault: { min: 2, max: 3 },
     search: () =>
       ({
@@ -253,6 +259,16 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
         const pin = pins.get((args as { cid: string }).cid);
         return answer(pin === undefined ? null : { ...pin, expiresAtMs: msOf(pin) });
       }
+      if (name === 'holds.get')
+        return answer(
+          (args as { cids: string[] }).cids.map((cid) => {
+            const pin = pins.get(cid);
+            const record = pin === undefined ? null : { ...pin, expiresAtMs: msOf(pin) };
+            return { cid, pin: record, count: 0, names: [], pinVersion: 0, rowVersion: 0 };
+          }),
+        );
+      if (name === 'names.get') return answer(null);
+      if (name === 'names.withSurplus' || name === 'names.withIpns') return answer([]);
       if (name === 'stats') return answer({ counts: { pins: pins.size } });
       const start = `${wanted.index}/${wanted.prefix ?? ''}`;
       const entries = [...index]
@@ -342,6 +358,7 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
       }),
       tokens: async () => [],
       signApiToken: async () => 'signed',
+      vault: { seal: async () => 'sealed', open: async () => null },
       setRole: async (name, role, zone) => {
         if (name === 'nobody') throw new AgentError('not-found', 'no member is called nobody');
         const changed = role !== 'worker';
@@ -395,6 +412,8 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
     tasks: () => [],
     fakeDaemons,
     scores: {},
+    peerId: () => null,
+    askDaemons: () => Promise.reject(new AgentError('unavailable', 'there is no other member')),
     daemons: fakeDaemons as unknown as Agent['daemons'],
     resources: () => ({
       cpuPercent: 12.5,

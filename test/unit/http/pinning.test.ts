@@ -146,6 +146,7 @@ test('a replacement is one step, and keeps the pin if the CID stays', async () =
   const { length } = bench.entries;
   await request({ cid: b }, second);
   expect([pinOf(a), pinOf(b)?.cid, bench.entries.length]).toEqual([made, b, length + 1]);
+  expect(pinOf(b)).toMatchObject({ replaces: a, labels: {} });
 });
 
 test('replaced pins stay until a later one is verified, whichever node leads by then', async () => {

@@ -20,20 +20,32 @@ const queries = [
 ];
 /** It takes a one-time code in place of a token. */
 const signIn = 'POST /ui/sign-in';
+/** Without a valid grant they only lead to /ipfs/. */
+const withGrant = ['GET /view/{grant}/{cid}', 'GET /view/{grant}/{cid}/{path}'];
 const contentChanges = [
   'DELETE /pinning/pins/{requestid}',
   'DELETE /v1/index/{type}/{key}',
+  'DELETE /v1/names/{name}',
+  'DELETE /v1/names/{name}/follow',
   'DELETE /v1/pins/{cid}',
+  'DELETE /v1/public/{cid}',
   'GET /v1/kubo/pins',
   'POST /pinning/pins',
   'POST /pinning/pins/{requestid}',
   'POST /v1/content',
   'POST /v1/index/{type}',
   'POST /v1/indexing/rebuild',
+  'POST /v1/names/{name}/content',
+  'POST /v1/names/{name}/rollback',
   'POST /v1/pins',
   'POST /v1/pins/batch',
+  'POST /v1/pins/retry',
+  'POST /v1/pins/{cid}/verify',
   'PUT /v1/index/{type}/{key}',
+  'PUT /v1/names/{name}',
+  'PUT /v1/names/{name}/follow',
   'PUT /v1/pins/{cid}',
+  'PUT /v1/public/{cid}',
 ];
 const adminReads = [
   'GET /v1/api-tokens',
@@ -41,6 +53,7 @@ const adminReads = [
   'GET /v1/authority',
   'GET /v1/backup',
   'GET /v1/federation/service.json',
+  'GET /v1/names/{name}/key',
   'GET /v1/network-keys',
   'GET /v1/tokens',
 ];
@@ -130,7 +143,7 @@ describe.each(['127.0.0.1', '0.0.0.0'])('listening on %s', (host) => {
   test("a revoked token reaches only the dashboard's files and its sign-in", async () => {
     const { token, id } = await create('admin');
     await tokens.revoke(id, owner, 1000);
-    const open = ['GET /', 'GET /ui/{file}', signIn];
+    const open = ['GET /', 'GET /ui/{file}', 'GET /ui/node/{peerId}', signIn, ...withGrant];
     expect(await refused(token, 401, /was revoked at/)).toEqual(
       operations.filter((one) => !open.includes(one)),
     );

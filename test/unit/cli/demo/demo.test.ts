@@ -1,5 +1,6 @@
+import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { tryText } from '../../../../src/cli/demo/demo.ts';
+import { setUpText, tryText } from '../../../../src/cli/demo/demo.ts';
 
 test('each command that it offers names its agent, whatever BELLWETHER_URL says there', () => {
   const node = (name: string, port: number) => ({
@@ -20,4 +21,13 @@ test('each command that it offers names its agent, whatever BELLWETHER_URL says 
   const commands = text.split('\n').filter((line) => line.startsWith('  '));
   expect(commands).toHaveLength(7);
   for (const command of commands) expect(command).toMatch(/ --url http:\/\/127\.0\.0\.1:9\d+/);
+});
+
+test("the walk-through's line sets its variables in a shell, whatever the folder's name", () => {
+  const viewer = { data: "/tmp/ann's $HOME", statusUrl: 'http://127.0.0.1:9101', pid: () => 7 };
+  const [, line] = setUpText({ viewer, leader: { ...viewer, pid: () => 42 } }).split('\n');
+  const script = `${line}; echo "$BELLWETHER_URL|$BELLWETHER_DATA|$LEADER_PID"`;
+  expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(
+    "http://127.0.0.1:9101|/tmp/ann's $HOME|42\n",
+  );
 });

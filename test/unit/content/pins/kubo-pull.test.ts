@@ -27,6 +27,7 @@ async function startPull() {
   const kubo = {
     link: () => ({ state: 'up', hasPeers: true }),
     addPin: () => pin.promise,
+    files: async () => null,
     block: async (cid: CID) => {
       const bytes = stored.get(`${cid}`) ?? null;
       if (bytes === null) missed.resolve();

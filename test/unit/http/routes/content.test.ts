@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
-import { gzipSync } from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import tar from 'tar-stream';
 import { describe, expect, test } from 'vitest';
 import type { Agent } from '../../../../src/agent/api.ts';
@@ -99,7 +99,6 @@ describe('reading an archive', () => {
     ['a way out', [{ name: '../evil', text: 'x' }], "'../evil'"],
     ['an absolute name', [{ name: '/etc/passwd', text: 'x' }], "'/etc/passwd'"],
     ['a link', [{ name: 'link', type: 'symlink' as const }], 'symlink'],
-    ['a hard link', [{ name: 'b', type: 'link' as const }], '--hard-dereference'],
     ['a long name', [{ name: 'é'.repeat(128) }], '255 bytes a name'],
   ])('%s is refused', async (_, entries, named) => {
     const source = Readable.from([await archive(entries)]);
@@ -124,7 +123,9 @@ describe('reading an archive', () => {
     inPax[inPax.indexOf('ë') + 1] = 0x5f;
     for (const [bytes, why] of [
       [inPax, /'Zo\ufffd_' has a name that is no UTF-8/],
-      [gzipSync(named), /^the body is gzip/],
+      [gzipSync(named).subarray(0, 30), /^the gzip data is damaged or cut off/],
+      [zstdCompressSync(named), /^the input is zstd/],
+      [Buffer.alloc(0), /^the tar archive is empty/],
       [Buffer.concat(parts), /'holes' is a sparse file.*--no-read-sparse \(bsdtar/],
       [old, /'holes' is a special or sparse file/],
       [named, /'Zo\ufffd' has a name that is no UTF-8/],

@@ -15,7 +15,11 @@ function setUp() {
   const pinned = new Set([c]);
   vi.spyOn(agent, 'query').mockImplementation(async (name, args) => {
     const { cids = [] } = args as { cids?: string[] };
-    const pins = cids.map((cid) => (pinned.has(cid) ? { cid, expiresAtMs: null } : null));
+    const pins = cids.map((cid) =>
+      pinned.has(cid) ? { cid, version: 1, expiresAtMs: null } : null,
+    );
+    const holds = cids.map((cid, at) => ({ cid, pin: pins[at], names: [] }));
+    if (name === 'holds.get') return { value: holds, appliedIndex: 1, staleMs: 0 };
     const value = name === 'stats' ? { counts: { pins: 7 } } : { pins };
     return { value, appliedIndex: 1, staleMs: 0 };
   });
@@ -72,7 +76,7 @@ test('a pin that another client removes meanwhile fails alone', async () => {
   const { post, propose, pinned } = setUp();
   propose.mockImplementationOnce(async () => {
     pinned.clear();
-    return { ok: false, index: 8, code: 'not-found', detail: 'no pin' };
+    return { ok: false, index: 8, code: 'conflict', detail: 'does not exist', version: 0 };
   });
   const { results } = (await post({ pin: [a], unpin: [c] })).json();
   expect(results).toMatchObject([{ ok: true }, { ok: false, code: 'not-found' }]);

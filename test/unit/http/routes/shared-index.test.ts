@@ -193,7 +193,7 @@ describe('pins', () => {
 
   test('a removal tells the leader of how many, unless it is confirmed or removes nothing', async () => {
     const { agent, call } = setUp();
-    const asked = { type: 'pin.rm', cid, expectedVersion: null };
+    const asked = { type: 'pin.rm', cid, expectedVersion: 1 };
     const path = `/v1/pins/${cid}`;
     await call('PUT', path);
     await call('DELETE', `${path}?expectedVersion=7`);
@@ -205,7 +205,7 @@ describe('pins', () => {
     expect((await call('DELETE', path)).statusCode).toBe(200);
     expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, ofPins: 1 });
     expect((await call('DELETE', path)).statusCode).toBe(404);
-    expect(agent.proposals.at(-1)?.command).toEqual(asked);
+    expect(agent.proposals.at(-1)?.command).toEqual({ ...asked, expectedVersion: 0 });
     await call('PUT', path);
     expect((await call('DELETE', `${path}?confirmMany=true`)).statusCode).toBe(200);
     expect(agent.proposals.at(-1)?.command).toEqual(asked);

@@ -272,3 +272,21 @@ describe('addresses as people type them', () => {
     expect(load({ role: 'worker' }, env).tracing.endpoint).toBe(endpoint);
   });
 });
+
+test('the public gateway is off unless it gets a port of its own', () => {
+  const flags = { role: 'master', data: dir };
+  expect(load(flags).gateway.port).toBeNull();
+  const env = { BELLWETHER_GATEWAY_PROXIES: '10.0.0.0/8,::1' };
+  const { gateway } = load({ ...flags, gatewayPort: '8080', gatewayDomain: 'localhost' }, env);
+  expect(gateway).toMatchObject({
+    port: 8080,
+    domain: 'localhost',
+    proxies: ['10.0.0.0/8', '::1'],
+  });
+  for (const [yaml, issue] of Object.entries({
+    'port: 9099': 'needs its own',
+    'domain: https://example.org': 'without a scheme',
+    'proxies: [10.0.0.0/33]': 'or a network',
+  }))
+    expect(issuesOf(() => load(flags, {}, `gateway:\n  ${yaml}\n`))).toContain(issue);
+});
