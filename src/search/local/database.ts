@@ -11,9 +11,12 @@ import { statement } from '../../catalog/query.ts';
 import { holds } from '../plan/query.ts';
 
 /** Raise it with any change of the schema, or of what is derived from a row. */
-const format = 3;
-/** The terms come from plan/words.ts, and FTS5 only splits them at spaces. */
-const terms = "words, word_parts, content='', contentless_delete=1, tokenize='ascii'";
+const format = 4;
+/**
+ * The terms come from plan/words.ts, and FTS5 only splits them at spaces. Not `contentless_delete`:
+ * with it, deleted rows stay in BM25's totals, so scores would depend on a node's history.
+ */
+const terms = "words, word_parts, content='', tokenize='ascii'";
 
 /**
  * `sources` lists the rows and pins that have been read. Its id is the id in all other tables. Its
@@ -31,7 +34,7 @@ CREATE TABLE parts (id INTEGER PRIMARY KEY, cid TEXT NOT NULL, path TEXT NOT NUL
   is_plain INTEGER) STRICT;
 CREATE INDEX parts_of_root ON parts (cid) WHERE path = '' AND media_type IS NOT NULL;
 CREATE INDEX parts_of_file ON parts (cid, path);
-CREATE TABLE bodies (id INTEGER PRIMARY KEY, body TEXT NOT NULL) STRICT;
+CREATE TABLE bodies (id INTEGER PRIMARY KEY, terms_in TEXT NOT NULL, body TEXT NOT NULL) STRICT;
 CREATE VIRTUAL TABLE names USING fts5 (${terms});
 CREATE VIRTUAL TABLE texts USING fts5 (${terms});
 CREATE VIRTUAL TABLE vocabulary USING fts5vocab (texts, row);
@@ -102,7 +105,8 @@ function isCurrent(db: DatabaseSync, origin: string): boolean {
 }
 
 export function openIndexDatabase(location: IndexLocation, catalogPath: string): DatabaseSync {
-  const origin = `${format} ${location.epoch}`;
+  // A deletion must compute the same terms as the insertion, and they depend on Unicode's tables.
+  const origin = `${format} ${process.versions.unicode} ${location.epoch}`;
   let db = connect(location.dir);
   if (!isCurrent(db, origin)) {
     db.close();

@@ -15,10 +15,10 @@ type Value = Readonly<Record<string, unknown>>;
 /** The `type` of a source that is a pin. */
 export const pinType = 'pins';
 
-/** The tables that a source of each type has rows in, besides `vectors`. */
+/** The tables that a source of each type has rows in, besides those of vectors and words. */
 const tablesOf: Readonly<Record<string, readonly string[]>> = {
-  [pinType]: ['parts', 'bodies', 'names'],
-  content_metadata: ['parts', 'bodies', 'names', 'texts'],
+  [pinType]: ['parts'],
+  content_metadata: ['parts'],
   embeddings: ['parts', 'unusable'],
   knowledge_graph: ['edges'],
 };
@@ -36,7 +36,7 @@ export interface Derive {
 }
 
 export function createDerive(db: DatabaseSync, spaces: VectorSpaces, hasFiles: boolean): Derive {
-  // Not `run`: it returns the last rowid, which after a deletion from FTS5 is no safe integer.
+  // Not `run`: it returns the last rowid, which after a write to FTS5 may be no safe integer.
   const get = (sql: string, ...args: SQLInputValue[]) => statement(db, sql).get(...args);
 
   function addPart(id: number, cid: string, { path = '', mediaType = null, isPlain }: Value): void {
@@ -47,9 +47,20 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces, hasFiles: b
 
   function addWords(table: 'names' | 'texts', id: number, text: string): void {
     if (text === '') return;
-    const { words, parts } = indexedTermsOf(text);
-    get('INSERT INTO bodies VALUES (?, ?)', id, text);
+    // The terms are those of the text as stored, which is what their deletion reads.
+    const stored = get('INSERT INTO bodies VALUES (?, ?, ?) RETURNING body', id, table, text);
+    const { words, parts } = indexedTermsOf(String(stored?.body));
     get(`INSERT INTO ${table} (rowid, words, word_parts) VALUES (?, ?, ?)`, id, words, parts);
+  }
+
+  function removeWords(id: number): void {
+    const stored = get('DELETE FROM bodies WHERE id = ? RETURNING terms_in, body', id);
+    if (stored === undefined) return;
+    const table = String(stored.terms_in);
+    const { words, parts } = indexedTermsOf(String(stored.body));
+    const sql = `INSERT INTO ${table} (${table}, rowid, words, word_parts)
+      VALUES ('delete', ?, ?, ?)`;
+    get(sql, id, words, parts);
   }
 
   function addPin(id: number, cid: string, { name, labels }: Value): void {
@@ -100,6 +111,7 @@ export function createDerive(db: DatabaseSync, spaces: VectorSpaces, hasFiles: b
 
   function remove(type: string, id: number): void {
     if (type === 'embeddings') spaces.remove(id);
+    removeWords(id);
     for (const table of ['sources', ...(tablesOf[type] ?? [])])
       get(`DELETE FROM ${table} WHERE rowid = ?`, id);
   }

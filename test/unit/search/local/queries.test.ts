@@ -170,3 +170,16 @@ test('a frequent word of a query finds its files whenever they belong among the 
   expect(await found('otter seal', 1)).toEqual(['dense']);
   expect(await found('narwhal seal', 1)).toEqual(['dense']);
 });
+
+test('scores do not depend on what was indexed before', async () => {
+  const { write, files } = setUp();
+  const scores = async () =>
+    (await files('tusks walrus', { mode: 'text' })).hits.map(({ score }) => score);
+  const others = (text: string) =>
+    [1, 2, 3].flatMap((at) => file(cid, at, `${at}.txt`, 'text/plain', text));
+  await write(...walrus, ...others('It has fins.'));
+  const before = await scores();
+  await write(...others('Other tusks, a NUL \0 and half a pair \ud800 in a longer text.'));
+  await write(...others('It has fins.'));
+  expect([before.length, await scores()]).toEqual([1, before]);
+});
