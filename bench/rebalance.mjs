@@ -42,14 +42,15 @@ async function startSeeded(cluster, count) {
   const pages = [];
   for (const { url } of cluster.nodes) {
     const page = () => getJson(`${url}/status`);
-    pages.push(await until('an engine', async () => ((await page())?.replication ? page() : null)));
+    const withEngine = async () => ((await page())?.replication ? page() : null);
+    pages.push(await until('an engine', withEngine, patient));
   }
   await setRebalance(cluster, false);
   const { commitIndex } = (await cluster.status(names[0])).log;
-  for (const name of names)
-    await until('the setting', async () =>
-      (await cluster.status(name))?.log.appliedIndex >= commitIndex ? true : null,
-    );
+  for (const name of names) {
+    const hasApplied = async () => (await cluster.status(name))?.log.appliedIndex >= commitIndex;
+    await until('the setting', async () => (await hasApplied()) || null, patient);
+  }
   await Promise.all(names.map((name) => cluster.signal(name, 'SIGKILL')));
   const peers = pages.slice(0, 3).map(({ node }) => node.peerId);
   seedPins(cluster.nodes, peers, count);
