@@ -28,7 +28,7 @@ function table(headings: readonly string[], rows: readonly (readonly string[])[]
 }
 
 const help = new Command().createHelp();
-const optionRow = (option: Option): string[] => [
+const optionRow = (option: Option): Row => [
   `\`${option.flags}\``,
   `${option.mandatory ? 'required: ' : ''}${help.optionDescription(option)}`,
 ];
@@ -42,26 +42,49 @@ const leavesOf = (command: Command): Command[] =>
 
 const connects = ({ options }: Command): boolean => options.some(({ long }) => long === '--url');
 
-function section(command: Command): string {
+type Row = readonly [term: string, meaning: string];
+
+/** The arguments and options of a command, without the connection options. */
+function rowsOf(command: Command): Row[] {
   const isOwn = ({ flags }: Option): boolean =>
     !connects(command) || !connectionOptions.some((common) => common.flags === flags);
-  const rows = [
+  return [
     ...command.registeredArguments
       .filter(({ description }) => description !== '')
-      .map((argument) => [`\`${argument.name()}\``, argument.description]),
+      .map((argument): Row => [`\`${argument.name()}\``, argument.description]),
     ...command.options.filter(isOwn).map(optionRow),
   ];
+}
+
+const item = ([term, meaning]: Row): string => `- ${term}: ${meaning}`;
+
+/** An option that an earlier command has explained in the same words is only named. */
+function entry(command: Command, explained: Set<string>): string {
+  const rows = rowsOf(command);
+  const repeated = rows.filter((row) => explained.has(item(row)));
+  const items = rows.filter((row) => !repeated.includes(row)).map(item);
+  for (const one of items) explained.add(one);
+  const flags = repeated.flatMap(([term]) => term.match(/--[\w-]+/) ?? []);
+  if (flags.length > 0) items.push(`- as above: ${flags.map((flag) => `\`${flag}\``).join(', ')}`);
+  const usage = `${nameOf(command)} ${command.usage().replace('[options]', '').trim()}`.trim();
   const text = command.description().replace(/^./, (first) => first.toUpperCase());
-  return [
-    `### ${nameOf(command)}`,
-    `\`bellwether ${nameOf(command)} ${command.usage()}\``,
-    `${text}.${command.alias() ? ` Also \`${command.alias()}\`.` : ''}`,
-    ...(rows.length > 0 ? [table(['argument', 'meaning'], rows)] : []),
-  ].join('\n\n');
+  const alias = command.alias() ? ` Also \`${command.alias()}\`.` : '';
+  return [`### \`${usage}\``, `${text}.${alias}`, items.join('\n')].join('\n\n').trim();
+}
+
+/** The commands under the headings of `--help`. */
+function groupsOf(program: Command): string[] {
+  const explained = new Set<string>();
+  const groups = Map.groupBy(program.commands, (command) => command.helpGroup());
+  return [...groups].flatMap(([heading, commands]) => [
+    `## ${heading.replace(':', '')}`,
+    ...commands.flatMap(leavesOf).map((command) => entry(command, explained)),
+  ]);
 }
 
 export function cliDocs(): string {
-  const commands = leavesOf(createProgram(processIo, () => undefined));
+  const program = createProgram(processIo, () => undefined);
+  const commands = leavesOf(program);
   const offline = commands.filter((one) => !connects(one)).map((one) => `\`${nameOf(one)}\``);
   const exits = Object.entries(exitMeanings).map(([name, meaning]) => [
     String(exitCodes[name as ExitName]),
@@ -77,16 +100,15 @@ export function cliDocs(): string {
     'Help, tables and progress fit the terminal, or `$COLUMNS`. A table that is too wide leaves out minor columns, and moves long cells below their row. ' +
       'In a pipe, lines are never broken unless `$COLUMNS` is set. `$NO_COLOR` turns colour off, and `q` ends `top` and `--watch`.',
     'An agent whose standard error is a terminal logs sentences. Anywhere else it logs JSON lines.',
-    '`completion` completes commands, options and file names, and asks the agent for the names of members and settings.',
     '## Connection options',
     `All commands take these, except ${offline.join(', ')}.`,
     table(['option', 'meaning'], connectionOptions.map(optionRow)),
-    'The token is taken from `--token`, `--token-file`, `--data` or `$BELLWETHER_TOKEN`, in this order. ' +
-      'Without these, a call to this machine uses the token in `$BELLWETHER_DATA` or `~/.bellwether`.',
+    'See also [how commands find the token](access.md#how-commands-find-the-token) and [how to write durations](configuration.md#values).',
     '## Exit codes',
     table(['code', 'name', 'meaning'], exits),
-    '## Commands',
-    ...commands.map(section),
+    'A command waits as long as its work takes, unless the agent ignores a probe for 10 s. ' +
+      'If the leader is lost during a write, `pin` and `index` retry it safely. Other commands exit with code 7: check before you repeat them.',
+    ...groupsOf(program),
   ];
   return `${parts.join('\n\n')}\n`;
 }
