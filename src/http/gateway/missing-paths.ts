@@ -2,6 +2,7 @@
 import { unescape as percentDecoded } from 'node:querystring';
 import { errorText } from '../../base/error.ts';
 import { sizeOf } from '../../content/formats/file-bytes.ts';
+import { savedText } from '../../system/saved-text.ts';
 import { collected, started } from '../byte-range.ts';
 import { ProblemError } from '../problem.ts';
 import { bytesOf, fileAt, sendFile, typeOf } from './file-responses.ts';
@@ -17,9 +18,10 @@ async function rulesOf(root: Found): Promise<Rule[]> {
   if (file === null) return [];
   if (sizeOf(file) > redirectsBytesMax)
     throw brokenSite(`_redirects has more than ${redirectsBytesMax} bytes`);
-  const text = (await collected(bytesOf(root, file))).toString();
+  const bytes = await collected(bytesOf(root, file));
   try {
-    return parseRedirects(text);
+    // A comment in another encoding does no harm.
+    return parseRedirects(savedText(bytes) ?? bytes.toString());
   } catch (thrown) {
     throw brokenSite(errorText(thrown));
   }

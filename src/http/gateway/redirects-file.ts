@@ -15,7 +15,9 @@ export interface Rule {
 function ruleOf(line: string, number: number): Rule {
   const refuse = (why: string): AgentError =>
     new AgentError('bad-request', `_redirects, line ${number}: ${why}`);
-  const [from = '', to, status = '301', ...more] = line.split(/\s+/);
+  const [from = '', to, written = '301', ...more] = line.split(/\s+/);
+  // Netlify's `!` lets a rule hide a file. Here a file always wins, as the spec demands.
+  const status = written.replace(/!$/, '');
   if (to === undefined || more.length > 0) throw refuse('a rule is FROM TO [STATUS]');
   if (!/^\/[^*]*\*?$/.test(from)) throw refuse('FROM begins with /, and has * only at its end');
   if (!statuses.has(status)) throw refuse(`STATUS is one of ${[...statuses].join(', ')}`);
@@ -30,9 +32,9 @@ function ruleOf(line: string, number: number): Rule {
 /** Throws `bad-request` with the first wrong line. */
 export function parseRedirects(text: string): Rule[] {
   return text
-    .split('\n')
-    .map((line) => line.trim())
-    .flatMap((line, at) => (line === '' || line.startsWith('#') ? [] : ruleOf(line, at + 1)));
+    .split(/\r\n?|\n/)
+    .map((line) => line.replace(/(^|\s)#.*/s, '').trim())
+    .flatMap((line, at) => (line === '' ? [] : ruleOf(line, at + 1)));
 }
 
 /** The values of the placeholders, escaped for a URL; null if the path does not match. */

@@ -99,11 +99,27 @@ test('_redirects answers the paths that a site lacks, on its own origin only', a
   expect(await statusOf(`/ipfs/${root}/app/users/7`)).toBe(404);
 });
 
+const twoRules = '/a /b\n/old /new#top 302\n';
+test.each([
+  ['a forced status', Buffer.from(twoRules.replace('302', '302!'))],
+  ['comments after the rules', Buffer.from(twoRules.replaceAll('\n', '\t# a b c\n'))],
+  ['a comment in Latin-1', Buffer.from(`# Grüße\n${twoRules}`, 'latin1')],
+  ['a byte order mark and CRLF', Buffer.from(`\ufeff${twoRules.replaceAll('\n', '\r\n')}`)],
+  ['CR alone', Buffer.from(twoRules.replaceAll('\n', '\r'))],
+  ['UTF-16LE', Buffer.from(`\ufeff${twoRules}`, 'utf16le')],
+  ['UTF-16BE', Buffer.from(`\ufeff${twoRules}`, 'utf16le').swap16()],
+])('_redirects may have %s', async (_what, bytes) => {
+  const { put, publish, visit } = gatewayOf();
+  await publish('site', await put(0x70, folderBytes({ _redirects: await put(0x55, bytes) })));
+  const { statusCode, headers } = await visit('site.example.org/old');
+  expect([statusCode, headers.location]).toEqual([302, '/new#top']);
+});
+
 test.each([
   ['/a', 'FROM TO'],
   ['a /b', 'begins with /'],
   ['/a/*/b /c', 'only at its end'],
-  ['/a /b 301!', 'STATUS'],
+  ['/a /b 305', 'STATUS'],
   ['/a https://example.net 200', 'for a redirect a URL'],
   ['/a javascript:alert(1)', 'for a redirect a URL'],
   ['/:a/:a /b', 'twice'],
