@@ -55,8 +55,15 @@ async function entriesOf(archive: Buffer): Promise<unknown[]> {
   return entries.sort();
 }
 
+interface Asked {
+  readonly target: string;
+  readonly headers: Headers;
+  readonly method: string;
+  readonly isLenient: boolean;
+}
+
 /** What must be equal in an answer. */
-async function answerOf(port: number, target: string, headers: Headers, method: string) {
+async function answerOf(port: number, { target, headers, method, isLenient }: Asked) {
   const at = target.indexOf('/');
   const host = target.slice(0, at) || '127.0.0.1';
   const how = { host: '127.0.0.1', port, path: target.slice(at), method };
@@ -76,6 +83,9 @@ async function answerOf(port: number, target: string, headers: Headers, method: 
   // The tag of a CAR is opaque, and kubo gives short streams a length.
   if (/car|tar/.test(type)) kept['content-length'] = undefined;
   if (type.includes('.car')) kept.etag = got.etag?.slice(0, 2);
+  // The HTTP port names a CAR after its root, and kubo after its path.
+  const isOwnName = type.includes('.car') && !target.includes('filename=') && isLenient;
+  if (isOwnName) kept['content-disposition'] = got['content-disposition']?.replace(/".*/, '');
   const isArchive = type.includes('x-tar') && method === 'GET';
   return { status, ...kept, body: isArchive ? await entriesOf(body) : body.toString('base64') };
 }
@@ -156,9 +166,15 @@ const paths: (string | [path: string, headers: Headers])[] = [
 ];
 
 async function compare(port: number, target: string, headers: Headers = {}, method = 'GET') {
-  const wanted = await answerOf(kuboPort, target, headers, method);
+  const asked = { target, headers, method, isLenient: port !== publicPort };
+  let wanted = await answerOf(kuboPort, asked);
+  // Where `Accept` makes kubo refuse or show a page, the HTTP port answers as if it named no more.
+  if (asked.isLenient && headers.accept !== undefined && !('body' in wanted)) {
+    const plain = headers.accept.includes('.car') ? accept('vnd.ipld.car') : {};
+    wanted = await answerOf(kuboPort, { ...asked, headers: plain });
+  }
   const what = `${method} ${target} ${JSON.stringify(headers)}`;
-  expect.soft(await answerOf(port, target, headers, method), what).toEqual(wanted);
+  expect.soft(await answerOf(port, asked), what).toEqual(wanted);
 }
 
 test('the public gateway answers paths as kubo does', async () => {

@@ -7,7 +7,7 @@ import { carStream } from '../../content/formats/scoped-car.ts';
 import { sendBytes, started } from '../byte-range.ts';
 import { ProblemError } from '../problem.ts';
 import { wrongField } from '../validation.ts';
-import { carOptionsOf, type Format, formatTypes } from './formats.ts';
+import { carOptionsOf, type Format, formatTypes, isStoredAs } from './formats.ts';
 import { documentPage } from './pages.ts';
 import {
   type Found,
@@ -44,14 +44,14 @@ export async function sendDocument(found: Found): Promise<unknown> {
     const text = `${titleOf(found)} is a value inside a block; a path ends at a link`;
     throw new ProblemError('bad-request', text, { status: 501 });
   }
-  if (format === codec || `dag-${format}` === codec) return sendBlock(found, format ?? codec);
   if (format !== null) {
+    if (isStoredAs(target.code, format)) return sendBlock(found, format);
     const text = `${target} is ${codec}, and is not converted to ${format}; use format=raw`;
     throw new ProblemError('bad-request', text, { status: format.startsWith('dag-') ? 406 : 400 });
   }
   const hasLinks = target.code === dagCborCode || target.code === dagJsonCode;
   const isBrowser = request.headers.accept?.includes('text/html') && query.download !== 'true';
-  if (!hasLinks || !isBrowser) return sendBlock(found, codec);
+  if (!hasLinks || !isBrowser || found.mount.isLenient) return sendBlock(found, codec);
   const render = async (): Promise<string> =>
     documentPage(titleOf(found), dagJsonTextOf(target, await blocks.load(target)));
   return redirectToSlash(found) ?? sendPage(found, `"DagIndex-${target}"`, render);
@@ -71,17 +71,19 @@ async function entityBytes(found: Found): Promise<[first: number, last: number] 
 }
 
 export async function sendCar(found: Found): Promise<unknown> {
-  const { request, reply, query, start, names } = found;
+  const { request, reply, query, start, names, target, mount } = found;
   const { 'car-dups': dups = 'n', 'car-order': order = 'dfs' } = carOptionsOf(query, found);
   const bytes = await entityBytes(found);
   const scope = bytes === null ? query['dag-scope'] : 'entity';
-  const variant = [urlPathOf(`${start}`, names), 'car', scope, ...(bytes ?? []), order, dups];
+  const variant = [urlPathOf(`/ipfs/${start}`, names), 'car', scope, ...(bytes ?? []), dups];
+  if (order !== 'dfs') variant.push(order);
   return unlessCached(found, `W/"${variant.join('.')}"`, async () => {
     found.reader.reserve(scope === 'block' ? smallBytes : Infinity);
     const wanted = { scope, bytes, hasDuplicates: dups === 'y' };
     const car = carStream(found.blocks.load, found, wanted, found.reader.share);
     const body = request.method === 'HEAD' ? undefined : await started(car);
-    nameAs(found, 'attachment', `${[start, ...names.slice(-1)].join('_')}.car`);
+    const name = mount.isLenient ? target : [start, ...names.slice(-1)].join('_');
+    nameAs(found, 'attachment', `${name}.car`);
     reply.header('accept-ranges', 'none');
     return reply.type(`${formatTypes.car}; version=1; order=${order}; dups=${dups}`).send(body);
   });

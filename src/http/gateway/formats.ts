@@ -1,5 +1,6 @@
 /** Chooses the format of a gateway response from `?format=` and `Accept`. */
 import { z } from 'zod';
+import { codecNames, dagPbCode, rawCode } from '../../content/formats/cid-text.ts';
 import { carType, rawType } from '../media-type.ts';
 import { wrongField } from '../validation.ts';
 
@@ -45,12 +46,36 @@ export interface Negotiated {
   readonly options: Readonly<Record<string, string>>;
 }
 
+const formatOf = (range: string): Format | undefined =>
+  formats.find((one) => formatTypes[one] === range.split(';')[0]?.trim().toLowerCase());
+
+export const isUnixfs = (code: number): boolean => code === dagPbCode || code === rawCode;
+
+/** Whether a block with this codec has the format as it is stored. */
+export const isStoredAs = (code: number, format: Format): boolean =>
+  [format, `dag-${format}`].includes(codecNames.get(code) ?? '');
+
+/**
+ * Reduces `Accept` to what a block with this codec can be served as. A block or a CAR goes before
+ * all other types, and a CAR keeps only the parameters that are served.
+ */
+export function servableAccept(code: number, accept = ''): string {
+  const ranges = accept.split(',');
+  const verifiable = ranges.filter((range) => ['raw', 'car'].includes(formatOf(range) ?? ''));
+  const unserved = /;(?!\s*(version=1|order=(dfs|unk)|dups=[yn])\s*(;|$))[^;]*/g;
+  if (verifiable.length > 0)
+    return verifiable.map((range) => range.replaceAll('"', '').replace(unserved, '')).join();
+  const fits = (format: Format): boolean =>
+    isUnixfs(code) ? ['tar', 'json', 'cbor'].includes(format) : isStoredAs(code, format);
+  return ranges.filter((range) => fits(formatOf(range) ?? 'raw')).join();
+}
+
 /** The query wins over the header, in which the first known type counts. Throws `bad-request`. */
 export function negotiate(query: Pick<GatewayQuery, 'format'>, accept = ''): Negotiated {
   const named = formats.find((format) => format === query.format);
   for (const range of accept.split(',')) {
     const [type = '', ...parameters] = range.split(';').map((part) => part.trim());
-    const format = formats.find((one) => formatTypes[one] === type.toLowerCase());
+    const format = formatOf(type);
     if (format === undefined && named === undefined && /^application\/vnd\.ip(ld|fs)/i.test(type))
       throw wrongField('Accept', type, `It takes ${Object.values(formatTypes).join(', ')}`);
     if (format === undefined || format !== (named ?? format)) continue;

@@ -5,7 +5,7 @@
 import { LRUCache } from 'lru-cache';
 import { CID } from 'multiformats/cid';
 import { AgentError } from '../../base/error.ts';
-import { dagPbCode, inlineBytes, parseCid, rawCode } from '../../content/formats/cid-text.ts';
+import { inlineBytes, parseCid } from '../../content/formats/cid-text.ts';
 import { inlineBytesMax } from '../../content/formats/dag.ts';
 import { type PathWalk, readError, walkPath } from '../../content/formats/resolve-path.ts';
 import { cidReferenceOf } from '../cid-reference.ts';
@@ -15,7 +15,7 @@ import { pathInside } from '../tar-folder.ts';
 import { wrongField } from '../validation.ts';
 import { sendBlock, sendCar, sendDocument } from './block-responses.ts';
 import { entryOf, sendFile, sendFolder, sendTar } from './file-responses.ts';
-import { type Negotiated, negotiate } from './formats.ts';
+import { isUnixfs, type Negotiated, negotiate, servableAccept } from './formats.ts';
 import { sendByRule } from './missing-paths.ts';
 import type { Blocks, OpenBlocks } from './pinned-blocks.ts';
 import { type Found, type GatewayRequest, partsOf, urlPathOf } from './response.ts';
@@ -63,8 +63,7 @@ async function send(found: Found): Promise<unknown> {
   if (format === 'tar') return sendTar(found);
   if (format === 'ipns-record')
     throw new AgentError('bad-request', 'only /ipns/KEY without a path has an IPNS record');
-  const isUnixfs = target.code === dagPbCode || target.code === rawCode;
-  if (!isUnixfs || format?.startsWith('dag-')) return sendDocument(found);
+  if (!isUnixfs(target.code) || format?.startsWith('dag-')) return sendDocument(found);
   const entry = await entryOf(found, target);
   if (entry.type === 'directory') return sendFolder(found, entry);
   return sendFile(found, entry, found.names.at(-1) ?? '');
@@ -91,7 +90,8 @@ export function createGateway(open: OpenBlocks, admit: AdmitReader): Gateway {
   return async (asked) => {
     const { request, reply, start, names, mount } = asked;
     reply.header('x-content-type-options', 'nosniff').header('vary', 'Accept');
-    const negotiated = negotiate(asked.query, request.headers.accept);
+    const { accept } = request.headers;
+    const negotiated = negotiate(asked.query, mount.isLenient ? '' : accept);
     // Such a worker would control the pages of all other CIDs.
     const isAboveRoot = names.length === 0 && !partsOf(asked).path.endsWith('/');
     if (request.headers['service-worker'] === 'script' && isAboveRoot)
@@ -112,8 +112,11 @@ export function createGateway(open: OpenBlocks, admit: AdmitReader): Gateway {
 
     function sendFound(walked: PathWalk): Promise<unknown> {
       reply.header('x-ipfs-roots', walked.roots.join());
-      setContentLocation(asked, negotiated);
-      return send({ ...opened, ...walked });
+      const chosen = mount.isLenient
+        ? negotiate(asked.query, servableAccept(walked.target.code, accept))
+        : negotiated;
+      setContentLocation(asked, chosen);
+      return send({ ...opened, ...walked, ...chosen });
     }
 
     try {

@@ -61,6 +61,7 @@ export function createPrivateGateway(agent: Agent): (asked: PrivateRequest) => P
       prefix: grant === undefined ? contentPath : `/view/${grant}/${start}`,
       cacheControl: immutable,
       pageCacheControl: 'private, max-age=604800',
+      isLenient: true,
     };
     return serve({ request, reply, query, start, names: namesOf(asked.path), mount });
   };

@@ -15,6 +15,11 @@ export interface Mount {
   readonly cacheControl: string;
   /** That of generated pages, which a later release may write differently. */
   readonly pageCacheControl: string;
+  /**
+   * Set on the HTTP port, whose clients rely on the answers of release 0.2: `Accept` is never
+   * refused, a browser gets a document's block, and a CAR is named after its root.
+   */
+  readonly isLenient: boolean;
 }
 
 export interface GatewayRequest extends Exchange {

@@ -124,7 +124,8 @@ export function createSites(
       reply.header('content-security-policy', "sandbox; default-src 'none'");
     else if (!hasOwnOrigin) reply.header('content-security-policy', sandbox);
     const contentPath = record === null ? `/ipfs/${start}` : `/ipns/${id}`;
-    const mount: Mount = { contentPath, prefix: hasOwnOrigin ? '' : contentPath, ...caching };
+    const prefix = hasOwnOrigin ? '' : contentPath;
+    const mount: Mount = { contentPath, prefix, isLenient: false, ...caching };
     return serve({ request, reply, query, start, names: namesOf(decodedPath(path)), mount });
   }
 

@@ -3,7 +3,8 @@ import { Readable } from 'node:stream';
 import { CarReader } from '@ipld/car/reader';
 import { importer } from 'ipfs-unixfs-importer';
 import { fixedSize } from 'ipfs-unixfs-importer/chunker';
-import type { CID } from 'multiformats/cid';
+import { CID } from 'multiformats/cid';
+import { sha256 } from 'multiformats/hashes/sha2';
 import { expect, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { cidText } from '../../../src/content/formats/cid-text.ts';
@@ -133,6 +134,36 @@ test('a CAR holds the path, then the blocks of its scope', async () => {
     'format=car&entity-bytes=9:1',
   ])
     expect((await get(`${root}?${query}`)).statusCode).toBe(400);
+});
+
+test.each([
+  'application/json',
+  'application/json, text/plain, */*',
+  'application/vnd.ipld.other',
+  'application/vnd.ipld.dag-json',
+  'application/vnd.ipfs.ipns-record',
+  'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8',
+])('Accept: %s gets a file and a dag-cbor block as they are', async (accept) => {
+  const { root, blocks, pinned, get } = await setUp();
+  const block = Buffer.from('a1616101', 'hex');
+  const cid = `${CID.createV1(0x71, await sha256.digest(block))}`;
+  blocks.set(cid, block);
+  pinned.add(cid);
+  const { statusCode, headers, rawPayload } = await get(cid, { accept });
+  expect([statusCode, rawPayload]).toEqual([200, block]);
+  expect(headers['content-type']).toBe('application/vnd.ipld.dag-cbor');
+  expect((await get(`${root}/site/app.js`, { accept })).body).toBe('run()');
+  expect((await get(`${cid}?format=dag-json`, { accept })).statusCode).toBe(406);
+});
+
+test('a CAR has the tag and the file name of release 0.2, whatever else Accept names', async () => {
+  const { root, cids, get } = await setUp();
+  const accept = 'application/json, application/vnd.ipld.car; version=2; dups=y';
+  expect((await get(`${root}/page`, { accept })).headers).toMatchObject({
+    'content-type': 'application/vnd.ipld.car; version=1; order=dfs; dups=y',
+    'content-disposition': expect.stringContaining(`filename="${cids.get('page')}.car"`),
+    etag: `W/"/ipfs/${root}/page.car.all.y"`,
+  });
 });
 
 test('only pins and the blocks that they were seen to link to are fetched', async () => {
