@@ -206,6 +206,15 @@ export function createAdding(deps: AddingDeps): Adding {
     return { roots, result };
   }
 
+  /** The client may have several addresses, or a load balancer's. */
+  function nameFullNode(cause: unknown): never {
+    if (!(cause instanceof AgentError) || cause.code !== 'disk-full') throw cause;
+    const advice = 'make room there, or send it to another node';
+    throw new AgentError('disk-full', `${deps.node} is full: ${cause.message}; ${advice}`, {
+      cause,
+    });
+  }
+
   async function run(
     options: AddOptions,
     store: (
@@ -235,7 +244,8 @@ export function createAdding(deps: AddingDeps): Adding {
           const begunMs = performance.now();
           const copies = copiesOf(options, deps.copiesDefault ?? copiesDefault);
           const placement = await deps.place({ ...copies, on, name, bytesTotal });
-          const items = await store(seen, task.progress, deps.hostsOf(placement.others));
+          const copyTo = deps.hostsOf(placement.others);
+          const items = await store(seen, task.progress, copyTo).catch(nameFullNode);
           const { isNew: _, ...item } = present(items[0], 'the root of an add');
           return {
             task: task.id,

@@ -14,7 +14,8 @@ const exitByReason: Readonly<Partial<Record<FailureReason, ExitName>>> = {
 };
 
 function adviceOn({ reason, code, message, url }: ClientError): string {
-  if (reason === 'unreachable') return '; start one or give another --url';
+  if (reason === 'unreachable')
+    return "; start it with 'bellwether agent', or give another node's --url";
   if (reason === 'certificate') return '; --ca-file names the CAs to trust';
   // Only the node's own token is in a file.
   if (code !== 'unauthorized' || url === null || /the (API|admin) token /.test(message)) return '';

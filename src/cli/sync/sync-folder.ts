@@ -134,9 +134,13 @@ async function send(context: Context, dag: LocalDag, { name, old, bytes }: Targe
   );
 }
 
-function explainConflict(thrown: unknown): never {
-  if (!(thrown instanceof ClientError) || thrown.problem?.currentVersion === undefined)
-    throw thrown;
+function explainFailure(thrown: unknown): never {
+  if (!(thrown instanceof ClientError)) throw thrown;
+  if (thrown.reason === 'broken') {
+    const advice = "sync again when the agent runs, or with another node's --url; that is safe";
+    throw new AgentError(thrown.code, `${thrown.message}; ${advice}`, { cause: thrown });
+  }
+  if (thrown.problem?.currentVersion === undefined) throw thrown;
   const text = `another change came first, so this sync changed nothing: ${thrown.message}`;
   throw new ExitError('conflict', text, { cause: thrown });
 }
@@ -159,7 +163,7 @@ export async function syncFolder(context: Context, listing: Listing, name: strin
   const dag = await hashFolder(context, listing);
   if (files === 0 && old !== null && old.cid !== `${dag.root}`)
     await confirmEmpty(context, listing.folder, name);
-  const sent = await send(context, dag, { name, old, bytes }).catch(explainConflict);
+  const sent = await send(context, dag, { name, old, bytes }).catch(explainFailure);
   const limitMs = waitLimitMs(context.options);
   const pin =
     limitMs > 0

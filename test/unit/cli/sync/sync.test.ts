@@ -18,12 +18,12 @@ afterAll(() => place.close());
 const { engine } = await place.openHere('sync');
 const mebibyte = 1024 * 1024;
 
-async function setUp() {
+async function setUp(storing = engine) {
   const node = nodeOf();
   const { agent } = node;
   const { home, write, run } = scratchHome();
   const adding = createAdding({
-    engine,
+    engine: storing,
     tasks: createTasks(() => 0),
     node: 'me',
     wallMs: () => 0,
@@ -133,4 +133,22 @@ test('it sends everything if the last version is lost', async () => {
   agent.block = () => Promise.reject(new AgentError('unavailable', 'nobody has it'));
   const { changes, bytesSent } = await sync();
   expect([changes, bytesSent > 10_000]).toEqual([null, true]);
+});
+
+test('a full disk is reported with its node', async () => {
+  const addCar = () => Promise.reject(new AgentError('disk-full', '9 bytes do not fit'));
+  const { folder, write, cli } = await setUp({ ...engine, addCar });
+  write('site/a.txt');
+  expect((await cli('sync', folder, 'site')).err).toContain('me is full: 9 bytes do not fit; make');
+});
+
+test('an agent that ends during a sync, or before it, is reported with what to do', async () => {
+  const { agent, port, folder, write, cli } = await setUp();
+  write('site/a.txt');
+  agent.addCar = () => new Promise(() => port.server.server.closeAllConnections());
+  expect((await cli('sync', folder, 'site')).err).toContain('sync again when the agent runs');
+  await port.close();
+  const advice = { code: 8, err: expect.stringContaining("start it with 'bellwether agent'") };
+  expect(await cli('sync', folder, 'site')).toMatchObject(advice);
+  expect(await cli('name', 'ls')).toMatchObject(advice);
 });
