@@ -3,6 +3,7 @@ import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { z } from 'zod';
 import type { Agent } from '../../agent/api.ts';
+import type { Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { belongsToHolders, type Holds } from '../../catalog/holds.ts';
 import type { NameRecord, NameSettings } from '../../catalog/names.ts';
@@ -35,7 +36,7 @@ import {
   versionOf,
 } from './changes.ts';
 import { nameField } from './reference.ts';
-import { localRead, noName, type Reading } from './resolve.ts';
+import { beforeWrite, localRead, noName, type Reading } from './resolve.ts';
 
 const params = z.object({ name: nameField });
 const readQuery = z.strictObject({ consistency, timeoutMs });
@@ -87,6 +88,14 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
     return { record, fresh };
   }
 
+  /**
+   * A follower learns the result of a change before it applies it, and its gateway would serve the
+   * old state meanwhile. The change is committed also if this read fails.
+   */
+  async function applyHere(name: string, timeout: Ms): Promise<void> {
+    await agent.query('names.get', { name }, beforeWrite(timeout)).catch(() => undefined);
+  }
+
   async function move(
     { request, reply }: Exchange,
     query: z.infer<typeof writeQuery>,
@@ -101,6 +110,7 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
       timeoutMs: query.timeoutMs,
       request: key === null ? null : hash('sha256', identity, 'base64url').slice(0, 22),
     });
+    await applyHere(wanted.name, query.timeoutMs);
     reply.header('etag', `"${done.version}"`);
     return written(wanted.name, done);
   }
@@ -244,6 +254,7 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
         const done = await reading(source, (body) =>
           addVersion(agent, change, upload, whole(body)),
         );
+        await applyHere(name, timeoutMs);
         return written(name, done);
       },
     }),
@@ -275,10 +286,12 @@ export function createNameRoutes(agent: Agent, address: PublicAddress | null): R
         404: absent,
         409: { description: 'Another version, or `needs-confirmation`: many pins are gone' },
       },
-      handle: ({ params: { name }, query }, { request }) => {
+      handle: async ({ params: { name }, query }, { request }) => {
         const expected = expectedVersionOf(request, query.expectedVersion);
         const change = { name, expectedVersion: expected, timeoutMs: query.timeoutMs };
-        return removeName(agent, change, query.confirmMany);
+        const removed = await removeName(agent, change, query.confirmMany);
+        await applyHere(name, query.timeoutMs);
+        return removed;
       },
     }),
   ];
