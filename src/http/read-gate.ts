@@ -5,7 +5,6 @@
  */
 import { AgentError } from '../base/error.ts';
 
-const readsPerIteration = 2;
 /** Twice the server's connection limit; only pipelining gets beyond it. */
 const waitingMax = 8192;
 
@@ -14,7 +13,7 @@ type Start = (refusal?: AgentError) => void;
 /** Calls `start` now or later, in order of arrival; with an error if too many wait. */
 export type ReadGate = (start: Start) => void;
 
-export function createReadGate(): ReadGate {
+export function createReadGate(readsPerIteration = 2): ReadGate {
   const waiting: Start[] = [];
   let started = 0;
 

@@ -1,7 +1,8 @@
 /**
  * Admits the requests that read content. They share one budget, because every download holds a few
  * blocks in buffers for as long as its client likes. A request beyond the budget is refused at once
- * with 503, unless a download that has stalled can be ended in its place.
+ * with 503, unless a download can be ended in its place: one that has stalled, or one of a client
+ * that has more than its share.
  */
 import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
@@ -18,6 +19,8 @@ export interface ReadBudget {
   readonly bytesMax: number;
   /** Responses above 1 MiB leave the rest to small ones. */
   readonly largeBytesMax: number;
+  /** Tells clients apart, so that they get equal shares. Without it the first ones keep all. */
+  readonly clientOf?: (exchange: Exchange) => string;
 }
 
 const apiBudget: ReadBudget = {
@@ -31,6 +34,8 @@ const listedEntryBytes = 512;
 /** So one listing of any size fits, and a second one as large does not. */
 const listingBytesMax = 64 * mebibyte;
 const stalledMs: Ms = 30_000;
+/** Every response ends with it, and a stack trace for each would be costly. */
+const gone = new AgentError('stopped', 'the client has left');
 
 export interface Reader {
   /** Aborted when the response has ended or the client has left. */
@@ -45,6 +50,7 @@ export type AdmitReader = (exchange: Exchange) => Reader;
 
 interface Admitted {
   readonly response: ServerResponse;
+  readonly client: string;
   bytes: number;
   movedMs: Ms;
   release(): void;
@@ -54,29 +60,58 @@ interface Admitted {
 const isBlocked = (response: ServerResponse & { readonly stream?: Writable }): boolean =>
   (response.stream ?? response).writableNeedDrain;
 
+/** What a reader takes of a limit. */
+type Use = (reader: Admitted) => number;
+
+/**
+ * The reader that gives way to `client`: the least recently active one of the client that uses
+ * most. That client must be left with at least as much as this one will have, or two would take
+ * turns at ending each other's downloads.
+ */
+function overShare(readers: ReadonlySet<Admitted>, use: Use, client: string, wanted: number) {
+  const used = new Map<string, number>();
+  for (const reader of readers)
+    used.set(reader.client, (used.get(reader.client) ?? 0) + use(reader));
+  const totalOf = (reader: Admitted): number => used.get(reader.client) ?? 0;
+  const fair = (used.get(client) ?? 0) + wanted;
+  return [...readers]
+    .filter((reader) => use(reader) > 0 && totalOf(reader) - use(reader) >= fair)
+    .sort((a, b) => totalOf(b) - totalOf(a) || a.movedMs - b.movedMs)[0];
+}
+
 export function createReaders(
   nowMs: () => Ms = () => performance.now(),
-  { readersMax, bytesMax, largeBytesMax }: ReadBudget = apiBudget,
+  { readersMax, bytesMax, largeBytesMax, clientOf }: ReadBudget = apiBudget,
 ): AdmitReader {
   const memory = createReadMemory();
   const admitted = new Set<Admitted>();
   let usedBytes = 0;
 
-  function makeRoom(fits: () => boolean): void {
+  function makeRoom(fits: () => boolean, inTheWay: () => Admitted | undefined): void {
     for (const { response, movedMs, release } of admitted) {
       if (fits()) return;
       if (!isBlocked(response) || nowMs() - movedMs < stalledMs) continue;
       response.destroy();
       release();
     }
-    if (!fits()) throw new AgentError('overloaded', 'too many downloads are running; try later');
+    while (!fits()) {
+      const reader = inTheWay();
+      if (!reader) throw new AgentError('overloaded', 'too many downloads are running; try later');
+      reader.response.destroy();
+      reader.release();
+    }
   }
 
-  return ({ request, reply: { raw: response } }) => {
+  return (exchange) => {
+    const { request } = exchange;
     const { socket } = request.raw;
-    const gone = new AgentError('stopped', 'the client has left');
+    const response = exchange.reply.raw;
     if (socket.destroyed) throw gone;
-    makeRoom(() => admitted.size < readersMax);
+    const client = clientOf?.(exchange) ?? '';
+    makeRoom(
+      () => admitted.size < readersMax,
+      () => overShare(admitted, () => 1, client, 1),
+    );
     const ended = new AbortController();
     const share = memory.share();
     const release = (): void => {
@@ -86,7 +121,7 @@ export function createReaders(
       share.close();
       ended.abort(gone);
     };
-    const own: Admitted = { response, bytes: 0, movedMs: nowMs(), release };
+    const own: Admitted = { response, client, bytes: 0, movedMs: nowMs(), release };
     admitted.add(own);
     // A pipelined response that waits for its turn is not told when the connection closes.
     socket.once('close', release);
@@ -103,7 +138,10 @@ export function createReaders(
         const bytes =
           Math.min(bodyBytes, streamBytesMax) +
           Math.min(listedEntries * listedEntryBytes, listingBytesMax);
-        makeRoom(() => usedBytes + bytes <= (bytes > mebibyte ? largeBytesMax : bytesMax));
+        makeRoom(
+          () => usedBytes + bytes <= (bytes > mebibyte ? largeBytesMax : bytesMax),
+          () => overShare(admitted, (reader) => reader.bytes, client, bytes),
+        );
         usedBytes += bytes;
         own.bytes += bytes;
         own.movedMs = nowMs();

@@ -10,10 +10,10 @@ import type { Agent, Fresh } from '../../agent/api.ts';
 import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError } from '../../base/error.ts';
 import { cidText, inlineBytes } from '../../content/formats/cid-text.ts';
-import { createPace } from '../../content/formats/pace.ts';
 import { type OpenBlocks, pinCidCharactersMax } from '../gateway/pinned-blocks.ts';
 import { localRead } from '../names/resolve.ts';
 import { createBlockIndex } from './block-index.ts';
+import { createBlockPace } from './block-pace.ts';
 import { createCatalogCache } from './catalog-cache.ts';
 
 const indexWaitMs: Ms = 5000;
@@ -42,6 +42,7 @@ export function createPublicBlocks(agent: Deps): PublicBlocks {
   const fetchBlock = async (cid: CID, root: CidText): Promise<Uint8Array> =>
     inlineBytes(cid) ?? agent.block({ cid: cidText(cid), root });
   const index = createBlockIndex(fetchBlock);
+  const pace = createBlockPace();
   let listing: Promise<unknown> | null = null;
   let listed = { appliedIndex: -1, atMs: 0 };
   let isClosed = false;
@@ -104,11 +105,12 @@ export function createPublicBlocks(agent: Deps): PublicBlocks {
     open: async (start, signal) => {
       // Anybody can write an identity CID with any links, so each of those needs a root of its own.
       const root = inlineBytes(start) === null ? await mustHaveRoot(start) : null;
-      const pace = createPace(signal);
       return {
         load: async (cid) => {
-          await pace();
-          return inlineBytes(cid) ?? loadBelow(root ?? (await mustHaveRoot(cid)), cid);
+          signal.throwIfAborted();
+          const block =
+            inlineBytes(cid) ?? (await loadBelow(root ?? (await mustHaveRoot(cid)), cid));
+          return pace(block);
         },
         rememberLinks: () => undefined,
       };

@@ -14,19 +14,24 @@ import type { GatewayConfig } from '../../node/config/gateway-schema.ts';
 import { createGateway } from '../gateway/gateway.ts';
 import { ProblemError, problemAnswer, problemOf } from '../problem.ts';
 import { createReadGate } from '../read-gate.ts';
-import { createReaders } from '../readers.ts';
+import { createReaders, type ReadBudget } from '../readers.ts';
 import type { Exchange } from '../route.ts';
 import { followCertificate, listenHostOf, tlsOptions } from '../tls.ts';
 import { createPublicBlocks } from './public-blocks.ts';
 import { createRouting } from './routing.ts';
 import { createSites } from './sites.ts';
-import { createTurns, limitConnections } from './visitors.ts';
+import { createTurns, limitConnections, visitorOf } from './visitors.ts';
 
 const connectionsMax = 2048;
 const streamsPerConnectionMax = 128;
 const requestMsMax: Ms = 20_000;
 const idleMsMax: Ms = 75_000;
-const budget = { readersMax: 1024, bytesMax: 320 * 1024 * 1024, largeBytesMax: 256 * 1024 * 1024 };
+const budget: ReadBudget = {
+  readersMax: 1024,
+  bytesMax: 320 * 1024 * 1024,
+  largeBytesMax: 256 * 1024 * 1024,
+  clientOf: ({ request }) => visitorOf(request.ip ?? ''),
+};
 
 const methods = 'GET, HEAD, OPTIONS';
 const cors = {

@@ -4,15 +4,15 @@ import { createServer, get, type IncomingMessage, type ServerResponse } from 'no
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
-import { createReaders, type Reader } from '../../../src/http/readers.ts';
+import { createReaders, type ReadBudget, type Reader } from '../../../src/http/readers.ts';
 import type { Exchange } from '../../../src/http/route.ts';
 import { writeTar } from '../../../src/http/tar-folder.ts';
 
 const large = 2 ** 30;
 
-async function serve() {
+async function serve(budget?: ReadBudget) {
   const clock = { nowMs: 0 };
-  const admit = createReaders(() => clock.nowMs);
+  const admit = createReaders(() => clock.nowMs, budget);
   const admitted: { reader: Reader; response: ServerResponse }[] = [];
   const server = createServer((request, response) => {
     try {
@@ -65,6 +65,19 @@ test('a download that has stalled gives way to a new one', async () => {
   clock.nowMs += 30_000;
   expect(await countAdmitted(2, large)).toBe(1);
   expect(admitted.flatMap(({ response }, at) => (response.destroyed ? at : []))).toEqual([5]);
+});
+
+test.each([
+  ['bytes', { readersMax: 100, largeBytesMax: 24 * 2 ** 20 }],
+  ['readers', { readersMax: 6, largeBytesMax: Infinity }],
+])('clients get equal shares of the %s', async (_limit, limits) => {
+  let client = 'a';
+  const budget = { ...limits, bytesMax: Infinity, clientOf: () => client };
+  const { admitted, countAdmitted } = await serve(budget);
+  const counts: number[] = [];
+  for (client of ['a', 'b', 'c', 'a', 'b']) counts.push(await countAdmitted(8, large));
+  expect(counts).toEqual([6, 3, 2, 0, 0]);
+  expect(admitted.filter(({ reader }) => !reader.signal.aborted)).toHaveLength(6);
 });
 
 test('an archive of folders is not built ahead of its reader', async () => {

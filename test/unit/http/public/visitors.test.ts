@@ -4,6 +4,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { createBlockPace } from '../../../../src/http/public/block-pace.ts';
 import { createTurns, visitorOf } from '../../../../src/http/public/visitors.ts';
 import { useGateways } from './gateway.ts';
 
@@ -76,4 +77,15 @@ test("a visitor's 129th connection is closed", async () => {
   await Promise.race(sockets.map((socket) => once(socket, 'close')));
   expect(sockets.filter(({ closed }) => closed)).toHaveLength(1);
   for (const socket of sockets) socket.destroy();
+});
+
+test('a turn of the loop hands out two large blocks, and a small one does not wait', async () => {
+  const pace = createBlockPace();
+  const sizes: number[] = [];
+  for (const size of [1e6, 1e6, 1e6, 1e6, 1e6, 10])
+    void pace(new Uint8Array(size)).then(({ length }) => sizes.push(length));
+  await Promise.resolve();
+  expect(sizes).toEqual([1e6, 1e6, 10]);
+  await nextTurn();
+  expect(sizes).toHaveLength(5);
 });
