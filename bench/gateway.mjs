@@ -98,6 +98,8 @@ export async function run({ rounds, seconds, say }) {
     return { rows, rounds, ok, profileText };
   } finally {
     await kubo?.end();
+    // Only an agent that is not killed writes its profile.
+    if (process.env.NODE_OPTIONS) await cluster.signal('master-1', 'SIGTERM');
     await cluster.stop();
   }
 }

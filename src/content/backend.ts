@@ -126,7 +126,7 @@ export async function openBackend(deps: BackendDeps, options: EmbeddedOptions) {
     /** While the store is down, reads fetch their blocks from other members. */
     forReads: (sound: VerifiedBlocks): VerifiedBlocks => ({
       ...sound,
-      read: (key) => (inKubo === null ? sound.read(key) : sound.read(key).catch(() => null)),
+      read: inKubo === null ? sound.read : (key) => sound.read(key).catch(() => null),
     }),
     exchanges: (members: BlockExchange, requests: BlockRequests) => sources.open(members, requests),
     onRequest: sources.onRequest,

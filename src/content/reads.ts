@@ -8,6 +8,7 @@ import type { CID } from 'multiformats/cid';
 import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, asAgentError } from '../base/error.ts';
 import { withDeadline } from '../system/deadline.ts';
+import type { Allocate } from '../system/lent-buffers.ts';
 import { createSemaphore, type Semaphore } from '../system/semaphore.ts';
 import type { BlockPlace, ListedFile, Span } from './api.ts';
 import { type BlockLoader, carOf } from './formats/car-file.ts';
@@ -69,6 +70,8 @@ export interface ReadDeps extends SharedByReads {
 export interface ReadOptions {
   readonly timeoutMs: Ms;
   readonly signal: AbortSignal;
+  /** Gives the buffers for stored blocks. The read keeps no reference to them. */
+  readonly allocate?: Allocate;
 }
 
 /** Loads the blocks of one read, from here or from a provider. */
@@ -108,7 +111,7 @@ export function createLoader(
   return async function load(cid: CID): Promise<Uint8Array> {
     await pace();
     const key = blockKey(cid);
-    const here = inlineBytes(cid) ?? (await sound.read(key));
+    const here = inlineBytes(cid) ?? (await sound.read(key, options.allocate));
     if (here !== null) return here;
     const known = nodes.get(key);
     if (known !== undefined) return known;
@@ -132,7 +135,7 @@ export async function readBlock(
   const key = blockKey(cid);
   // A root here that the cluster does not pin is about to be unpinned.
   const isInner = deps.table.refers(key) && deps.table.find(cidText(cid)) === null;
-  const bytes = isInner ? await deps.sound.read(key) : null;
+  const bytes = isInner ? await deps.sound.read(key, options.allocate) : null;
   if (bytes === null) throw new AgentError('not-found', `no pin here has block ${where.cid}`);
   return bytes;
 }

@@ -2,9 +2,13 @@
  * Sends a file's bytes. One byte range (RFC 9110) is served as a partial response. An invalid
  * range, several ranges or a failed `If-Range` get the whole file.
  */
+import { once } from 'node:events';
+import type { OutgoingHttpHeaders } from 'node:http';
 import { Readable } from 'node:stream';
+import type { FastifyReply } from 'fastify';
 import type { Span } from '../content/api.ts';
 import { swept } from '../system/buffer-sweeper.ts';
+import { giveBack, isLent } from '../system/lent-buffers.ts';
 import { ProblemError } from './problem.ts';
 import type { Exchange } from './route.ts';
 
@@ -55,25 +59,70 @@ export async function collected(source: AsyncIterable<Uint8Array>): Promise<Buff
   return Buffer.concat(chunks);
 }
 
+type Send = (reply: FastifyReply) => unknown;
+
+/** Begins to read a long body, and returns the function that sends it. */
+export type OpenBody = (source: AsyncIterable<Uint8Array>) => Promise<Send>;
+
+const inOnePiece: OpenBody = async (source) => {
+  const bytes = await collected(source);
+  return (reply) => reply.send(bytes);
+};
+
+const piped: OpenBody = async (source) => {
+  const bytes = await started(source);
+  return (reply) => reply.send(bytes);
+};
+
+/**
+ * For a source that yields each block once. Unlike a pipe, it learns when the socket is done with a
+ * block, and gives its buffer back then. `closed` is aborted when the response closes.
+ */
+export const givingBack =
+  (closed: AbortSignal): OpenBody =>
+  async (source) => {
+    const blocks = swept(source, isLent);
+    let next = await blocks.next();
+    return async (reply) => {
+      const { raw: response } = reply.hijack();
+      try {
+        response.writeHead(reply.statusCode, reply.getHeaders() as OutgoingHttpHeaders);
+        for (; next.done !== true; next = await blocks.next()) {
+          const block = next.value;
+          const hasRoom = response.write(block, (error) => {
+            if (!error && !closed.aborted) giveBack(block);
+          });
+          if (!hasRoom) await once(response, 'drain', { signal: closed });
+        }
+        response.end();
+      } catch {
+        // The status is sent, so only a cut tells the client that the body is incomplete.
+        response.destroy();
+        await blocks.return(undefined);
+      }
+    };
+  };
+
 /** Answers with the file, or with the part of it that the request names. */
 export async function sendBytes(
   exchange: Exchange,
   { etag, type, size }: { readonly etag: string; readonly type: string; readonly size: number },
   read: (span?: Span) => AsyncIterable<Uint8Array>,
+  openLong: OpenBody = piped,
 ): Promise<unknown> {
   const { request, reply } = exchange;
   const span = spanOf(exchange, etag, size);
   // For HEAD, do not open a stream: it would be read to its end, perhaps from other nodes.
-  const open = (span?.length ?? size) <= sliceBytes ? collected : started;
-  const source = request.method === 'HEAD' ? undefined : await open(read(span));
+  const open = (span?.length ?? size) <= sliceBytes ? inOnePiece : openLong;
+  const send = request.method === 'HEAD' ? () => reply.send() : await open(read(span));
   if (span)
     reply
       .code(206)
       .header('content-range', `bytes ${span.offset}-${span.offset + span.length - 1}/${size}`);
-  return reply
+  reply
     .header('etag', etag)
     .header('accept-ranges', 'bytes')
     .header('content-length', String(span?.length ?? size))
-    .header('content-type', type)
-    .send(source);
+    .header('content-type', type);
+  return send(reply);
 }

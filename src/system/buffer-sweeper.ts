@@ -12,9 +12,12 @@ let collect: ((how: { type: 'minor' }) => void) | undefined;
 let bytes = 0;
 
 /** Passes the chunks on, and collects this thread's young garbage after every few megabytes. */
-export async function* swept(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+export async function* swept(
+  source: AsyncIterable<Uint8Array>,
+  isReused?: (chunk: Uint8Array) => boolean,
+): AsyncGenerator<Uint8Array> {
   for await (const chunk of source) {
-    bytes += chunk.length;
+    if (!isReused?.(chunk)) bytes += chunk.length;
     yield chunk;
     if (bytes < sweepBytes) continue;
     bytes = 0;

@@ -3,15 +3,24 @@ import { exporter, type UnixFSEntry } from 'ipfs-unixfs-exporter';
 import { CID } from 'multiformats/cid';
 import { AgentError, asAgentError } from '../../base/error.ts';
 import type { BlockLoader } from './car-file.ts';
-import { asBytes } from './cid-text.ts';
+import { asBytes, inlineBytes, rawCode } from './cid-text.ts';
 import { walkKey } from './dag-walk.ts';
 import { childOf, sourceOf } from './folder-entries.ts';
 
 /** A decoded block: a file, a folder, raw bytes or an object. */
 export type Entry = UnixFSEntry;
 
-export const loadEntry = (cid: CID, load: BlockLoader): Promise<Entry> =>
-  exporter(asBytes(cid), sourceOf(asBytes(cid) === cid ? load : () => load(cid)));
+export async function loadEntry(given: CID, load: BlockLoader): Promise<Entry> {
+  const cid = asBytes(given);
+  if (cid.code !== rawCode || inlineBytes(cid) !== null) return exporter(cid, sourceOf(load));
+  // The exporter would copy the block.
+  const node = await load(given);
+  async function* content(): AsyncGenerator<Uint8Array> {
+    yield node;
+  }
+  const name = `${cid}`;
+  return { type: 'raw', cid, name, path: name, size: BigInt(node.length), node, content };
+}
 
 /** Maps the exporter's errors to error codes by name. */
 export function readError(thrown: unknown, shown: string): AgentError {

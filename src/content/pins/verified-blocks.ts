@@ -9,6 +9,7 @@
  * - An error unrelated to the block, such as too many open files, is thrown and changes nothing.
  */
 import { AgentError } from '../../base/error.ts';
+import type { Allocate } from '../../system/lent-buffers.ts';
 import type { PinStatus } from '../api.ts';
 import { type BlockKey, matchesKey } from '../formats/cid-text.ts';
 import type { BlockStore } from '../stores/block-store.ts';
@@ -21,7 +22,7 @@ export interface VerifiedBlocks {
   /** Returns the block's bytes or a description of its defect. A proven defect forgets it. */
   inspect(key: BlockKey): Promise<Uint8Array | string>;
   /** For callers that can fetch elsewhere: returns null if the block is missing or unusable. */
-  read(key: BlockKey): Promise<Uint8Array | null>;
+  read(key: BlockKey, allocate?: Allocate): Promise<Uint8Array | null>;
   /**
    * Stores a block; one that is here already is written anew if it can't be used. Throws `damaged`
    * if such a repair can't be read back.
@@ -69,10 +70,10 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
   const bad = new Set<BlockKey>();
   let damageCount = 0;
 
-  async function see(key: BlockKey): Promise<Uint8Array | Defect> {
+  async function see(key: BlockKey, allocate?: Allocate): Promise<Uint8Array | Defect> {
     if (!store.has(key)) return { why: 'is missing', isProved: true };
     try {
-      const bytes = await store.get(key);
+      const bytes = await store.get(key, allocate);
       if (await matchesKey(key, bytes)) return bytes;
       return { why: 'does not match its hash', isProved: true };
     } catch (thrown) {
@@ -108,10 +109,10 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
     return seen.why;
   }
 
-  async function inspect(key: BlockKey): Promise<Uint8Array | string> {
+  async function inspect(key: BlockKey, allocate?: Allocate): Promise<Uint8Array | string> {
     // A block that is still being written comes from memory, which proves nothing about the disk.
     const mayClear = bad.has(key) && !store.isWriting(key);
-    const seen = await see(key);
+    const seen = await see(key, allocate);
     if (seen instanceof Uint8Array) {
       if (mayClear && bad.delete(key)) deps.onRepair?.(`block ${key} was read back intact`);
       return seen;
@@ -130,8 +131,8 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
     }
   }
 
-  async function read(key: BlockKey): Promise<Uint8Array | null> {
-    const seen = store.has(key) || table.refers(key) ? await inspect(key) : null;
+  async function read(key: BlockKey, allocate?: Allocate): Promise<Uint8Array | null> {
+    const seen = store.has(key) || table.refers(key) ? await inspect(key, allocate) : null;
     return typeof seen === 'string' ? null : seen;
   }
 

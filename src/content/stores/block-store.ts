@@ -6,6 +6,7 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { AgentError, systemCode } from '../../base/error.ts';
+import type { Allocate } from '../../system/lent-buffers.ts';
 import type { BlockKey } from '../formats/cid-text.ts';
 import type { ContentDb } from './content-db.ts';
 import { createDiskQuota, type DiskQuotaDeps, type DiskQuotaOptions } from './disk-quota.ts';
@@ -18,7 +19,7 @@ const freshBlocksMax = 1024;
 export interface BlockStore {
   has(key: BlockKey): boolean;
   bytesOf(key: BlockKey): number | null;
-  get(key: BlockKey): Promise<Uint8Array>;
+  get(key: BlockKey, allocate?: Allocate): Promise<Uint8Array>;
   /** Throws `disk-full` with numbers; a failed write fails the holder's flush as well. */
   put(holder: number, key: BlockKey, bytes: Uint8Array): Promise<void>;
   /** Protects a stored block from garbage collection. */
@@ -100,12 +101,12 @@ export function createBlockStore(
     return row === undefined || row.bytes < 0 ? null : row.bytes;
   }
 
-  async function get(key: BlockKey): Promise<Uint8Array> {
+  async function get(key: BlockKey, allocate?: Allocate): Promise<Uint8Array> {
     const waiting = fresh.get(key);
     if (waiting?.data) return waiting.data;
     const bytes = bytesOf(key);
     if (bytes === null) throw new AgentError('not-found', `block ${key} is not here`);
-    return deps.files.read(key, bytes);
+    return deps.files.read(key, bytes, allocate);
   }
 
   function hold(holder: number, key: BlockKey): void {

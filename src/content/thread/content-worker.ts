@@ -10,6 +10,7 @@ import { AgentError } from '../../base/error.ts';
 import { swept } from '../../system/buffer-sweeper.ts';
 import { type Reply, type Send, serializeError } from '../../system/call-protocol.ts';
 import { createCallServer } from '../../system/call-server.ts';
+import { type Allocate, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
 import type { PinStatus } from '../api.ts';
 import { type ContentService, openContentService } from '../content-service.ts';
 import type { ImportEntry } from '../formats/unixfs-import.ts';
@@ -171,6 +172,23 @@ async function importFrom<T>(
   }
 }
 
+const spares = createSpares();
+
+/** Reads a block. A large one is in a buffer that nothing else here refers to. */
+async function ownBlock(read: (allocate: Allocate) => Promise<Uint8Array>): Promise<Uint8Array> {
+  const taken = new Set<ArrayBufferLike>();
+  const block = await read((bytes) => {
+    const buffer = spares.take(bytes);
+    taken.add(buffer);
+    return buffer;
+  });
+  if (block.length < lentBytesMin || taken.has(block.buffer)) return block;
+  // It was fetched, or a pending disk write still needs it.
+  const copy = new Uint8Array(spares.take(block.length));
+  copy.set(block);
+  return copy;
+}
+
 function handlersOf(service: ContentService): OperationHandlers {
   return {
     add: (stream, ...how) =>
@@ -181,8 +199,15 @@ function handlersOf(service: ContentService): OperationHandlers {
         service.addCar({ files, roots }, onProgress, ...how),
       ),
     releaseAdded: (cids) => done(() => service.releaseAdded(cids)),
-    block: (where, timeoutMs) =>
-      service.block(where, { timeoutMs, signal: new AbortController().signal }),
+    async block(where, timeoutMs) {
+      const { signal } = this;
+      const block = await ownBlock((allocate) =>
+        service.block(where, { timeoutMs, signal, allocate }),
+      );
+      if (block.length >= lentBytesMin) this.transfer.push(block.buffer as ArrayBuffer);
+      return block;
+    },
+    reuse: (buffer) => done(() => spares.put(buffer)),
     cat: (where, timeoutMs, stream) =>
       sendBytes(stream, (signal) => service.cat(where, { timeoutMs, signal })),
     catEach: (files, timeoutMs, stream) =>
@@ -239,7 +264,8 @@ async function run(): Promise<void> {
       },
       workerData as EmbeddedOptions,
     );
-    const send: Send<Reply> = (replies) => post({ type: 'replies', replies });
+    const send: Send<Reply> = (replies, transfer) =>
+      port.postMessage({ type: 'replies', replies } satisfies FromWorker, transfer);
     port.on('message', createCallServer(handlersOf(service), { send, batches: true }));
     post({ type: 'ready', provider: service.provider() });
   } catch (thrown) {

@@ -15,6 +15,7 @@ import type { CidText, Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
 import { deserializeError } from '../../system/call-protocol.ts';
 import { type Caller, createCaller } from '../../system/caller.ts';
+import { lend, lentBytesMin } from '../../system/lent-buffers.ts';
 import type {
   AddEntry,
   BackendEvent,
@@ -25,7 +26,7 @@ import type {
   Provider,
   StoredItem,
 } from '../api.ts';
-import { cidText, parseCid } from '../formats/cid-text.ts';
+import { cidText, parseCid, rawCode } from '../formats/cid-text.ts';
 import type { KuboLink } from '../stores/kubo/kubo-link.ts';
 import type { EmbeddedOptions } from '../stores/options.ts';
 import type { RefusedPeer } from '../transfer/transport.ts';
@@ -344,7 +345,14 @@ export function createEmbeddedEngine(
       return send(files, onProgress, (port) => call('addCar', [port, roots, copyTo, base], [port]));
     },
     releaseAdded,
-    block: (where, { timeoutMs }) => call('block', [where, timeoutMs]),
+    block: async (where, { timeoutMs }) => {
+      const block = await call('block', [where, timeoutMs]);
+      const buffer = block.buffer as ArrayBuffer;
+      // What is decoded from another codec, such as a link, goes on referring to the buffer.
+      if (block.length >= lentBytesMin && parseCid(where.cid, 'cid').code === rawCode)
+        lend(buffer, () => void call('reuse', [buffer], [buffer]).catch(() => undefined));
+      return block;
+    },
     cat: (cid, path, { timeoutMs, span }) =>
       received((port) => call('cat', [{ cid, path, span }, timeoutMs, port], [port])),
     catEach: (files, { timeoutMs }) =>

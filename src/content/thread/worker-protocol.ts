@@ -7,6 +7,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { CidText, Ms } from '../../base/brand.ts';
 import type { Reply, SerializedError } from '../../system/call-protocol.ts';
+import type { CallContext } from '../../system/call-server.ts';
 import type { NetworkKeys } from '../../wire/network-key.ts';
 import type { CopySize } from '../../wire/node-message.ts';
 import type {
@@ -38,7 +39,10 @@ export interface Operations {
     base?: CidText,
   ): StoredItem[];
   releaseAdded(cids: readonly CidText[]): null;
+  /** A block of `lentBytesMin` or more has a buffer of its own. */
   block(where: BlockPlace, timeoutMs: Ms): Uint8Array;
+  /** Takes such a buffer back. */
+  reuse(buffer: ArrayBuffer): null;
   cat(where: FilePart, timeoutMs: Ms, port: MessagePort): null;
   /** Each part is one file. */
   catEach(files: readonly ListedFile[], timeoutMs: Ms, port: MessagePort): null;
@@ -69,6 +73,7 @@ export interface Operations {
 /** The handlers in the content thread. */
 export type OperationHandlers = {
   [K in keyof Operations]: (
+    this: CallContext,
     ...args: Parameters<Operations[K]>
   ) => ReturnType<Operations[K]> | Promise<ReturnType<Operations[K]>>;
 };

@@ -5,7 +5,7 @@ import type { Span } from '../../content/api.ts';
 import { fileBytes, sizeOf } from '../../content/formats/file-bytes.ts';
 import { childrenOf, type Directory, sourceOf } from '../../content/formats/folder-entries.ts';
 import { type Entry, loadEntry } from '../../content/formats/resolve-path.ts';
-import { collected, sendBytes, started } from '../byte-range.ts';
+import { collected, givingBack, sendBytes, started } from '../byte-range.ts';
 import { fileTypeOf, headBytes } from './file-type.ts';
 import { formatTypes } from './formats.ts';
 import { folderPage } from './pages.ts';
@@ -44,7 +44,7 @@ export function sendFile(found: Found, file: Entry, name: string): Promise<unkno
     const type = link === null ? await typeOf(found, file, filename || name) : 'inode/symlink';
     if (filename || download === 'true') nameAs(found, 'inline', name || `${file.cid}`);
     const read = link === null ? (span?: Span) => bytesOf(found, file, span) : linkBytes;
-    return sendBytes(found, { etag, type, size }, read);
+    return sendBytes(found, { etag, type, size }, read, givingBack(found.reader.signal));
   });
 }
 

@@ -21,6 +21,7 @@ import { type FileHandle, open, opendir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { AgentError, systemCode } from '../../../base/error.ts';
+import type { Allocate } from '../../../system/lent-buffers.ts';
 import type { Semaphore } from '../../../system/semaphore.ts';
 import type { BlockKey } from '../../formats/cid-text.ts';
 import { createDirectWrites } from './direct-writes.ts';
@@ -35,8 +36,8 @@ const smallBytesMax = 16 * 1024;
 export interface BlockFiles {
   /** The block is durable only after `sync`. */
   write(key: BlockKey, bytes: Uint8Array): Promise<void>;
-  /** The bytes; throws `not-found` when there is no such block. */
-  read(key: BlockKey, bytes: number): Promise<Uint8Array>;
+  /** The bytes; throws `not-found` when there is no such block. It may use `allocate`. */
+  read(key: BlockKey, bytes: number, allocate?: Allocate): Promise<Uint8Array>;
   remove(key: BlockKey): Promise<void>;
   /** Size of a block that is there already, or null. It is durable after `sync`. */
   found(key: BlockKey): number | null;
@@ -46,11 +47,15 @@ export interface BlockFiles {
   keys(): AsyncIterable<BlockKey>;
 }
 
-async function readWhole(handle: FileHandle, bytes: number): Promise<Uint8Array> {
+async function readWhole(
+  handle: FileHandle,
+  bytes: number,
+  allocate?: Allocate,
+): Promise<Uint8Array> {
   // Read one extra byte to detect a file that is longer than expected.
-  const buffer = Buffer.allocUnsafeSlow(bytes + 1);
+  const buffer = allocate ? Buffer.from(allocate(bytes + 1)) : Buffer.allocUnsafeSlow(bytes + 1);
   let filled = 0;
-  while (filled < buffer.length) {
+  while (filled < bytes) {
     const { bytesRead } = await handle.read(buffer, filled, buffer.length - filled, filled);
     if (bytesRead === 0) break;
     filled += bytesRead;
@@ -130,12 +135,12 @@ export function createBlockFiles(deps: { lanes: Semaphore }, options: { dir: str
     });
   }
 
-  async function read(key: BlockKey, bytes: number): Promise<Uint8Array> {
+  async function read(key: BlockKey, bytes: number, allocate?: Allocate): Promise<Uint8Array> {
     try {
       if (bytes <= smallBytesMax) return readSmall(fileOf(key), bytes);
       return await deps.lanes.run(async () => {
         const handle = await open(fileOf(key), 'r');
-        return readWhole(handle, bytes).finally(() => handle.close());
+        return readWhole(handle, bytes, allocate).finally(() => handle.close());
       });
     } catch (thrown) {
       if (systemCode(thrown) !== 'ENOENT') throw thrown;

@@ -64,8 +64,8 @@ export function createLocalBlocks(rows: BlockRows, dir: string): LocalBlocks {
   return {
     write: (key, bytes) =>
       writesRows && bytes.length <= rowBytesMax ? rows.write(key, bytes) : writeFile(key, bytes),
-    read: async (key, bytes) =>
-      (bytes <= rowBytesMax ? rows.read(key) : null) ?? files.read(key, bytes),
+    read: async (key, bytes, allocate) =>
+      (bytes <= rowBytesMax ? rows.read(key) : null) ?? files.read(key, bytes, allocate),
     remove,
     found: (key) => rows.sizeOf(key) ?? files.found(key),
     sync: async () => {
