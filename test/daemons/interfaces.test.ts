@@ -95,6 +95,7 @@ afterAll(async () => {
 test.each([
   ['unixfs-v0-2015', []],
   ['kubo-cidv1', ['--cid-version=1']],
+  ['kubo-raw-leaves', ['--raw-leaves']],
 ])(
   'the profile %s gives the CID of ipfs add, also for a sharded folder',
   async (profile, flags) => {

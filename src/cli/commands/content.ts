@@ -8,6 +8,7 @@ import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
 import { plural } from '../../base/words.ts';
 import type { AddedContent, Client, Download } from '../../client/index.ts';
+import { importProfileDefault } from '../../content/formats/import-profile.ts';
 import { cidReferenceOf } from '../../http/cid-reference.ts';
 import { symlinkType } from '../../http/media-type.ts';
 import { nameReferenceOf } from '../../http/names/reference.ts';
@@ -48,7 +49,7 @@ const appliedMsMax = 10_000;
 
 /** Whether the profile is one that is to give the CID that kubo gives. */
 const isLikeKubo = ({ profile }: UploadOptions): boolean =>
-  profile === 'unixfs-v0-2015' || profile === 'kubo-cidv1';
+  profile !== undefined && profile !== importProfileDefault;
 
 /** Names what the user may not expect to be left out, or to be stored. */
 function tellOf({ io, options }: Context, path: string, { skipped, hidden }: Tree): void {
@@ -291,8 +292,8 @@ export function addContentCommands(program: Command, act: Act): void {
     )
     .option(
       '--profile <name>',
-      'unixfs-v1-2025 (default), unixfs-v0-2015 (the CID of ipfs add) ' +
-        'or kubo-cidv1 (that of ipfs add --cid-version=1)',
+      'unixfs-v1-2025 (default), unixfs-v0-2015 (the CID of ipfs add), ' +
+        'kubo-cidv1 (with --cid-version=1) or kubo-raw-leaves (with --raw-leaves)',
     )
     .option('--label <key=value>', 'label the pin; repeat for each label', keyValue)
     .option('--public', 'let the public gateway serve it')

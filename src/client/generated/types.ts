@@ -1304,7 +1304,7 @@ export interface Operations {
       max?: number;
       on?: string | string[];
       everywhere?: boolean;
-      profile?: 'unixfs-v1-2025' | 'unixfs-v0-2015' | 'kubo-cidv1';
+      profile?: 'unixfs-v1-2025' | 'unixfs-v0-2015' | 'kubo-cidv1' | 'kubo-raw-leaves';
       car?: boolean;
       root?: string | string[];
       index?: boolean;

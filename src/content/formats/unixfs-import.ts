@@ -98,6 +98,7 @@ const profileOptions: Readonly<Record<ImportProfile, ImporterOptions>> = {
   'unixfs-v1-2025': { profile: 'unixfs-v1-2025' },
   'unixfs-v0-2015': { profile: 'unixfs-v0-2015' },
   'kubo-cidv1': { profile: 'unixfs-v0-2015', cidVersion: 1, rawLeaves: true },
+  'kubo-raw-leaves': { profile: 'unixfs-v0-2015', rawLeaves: true },
 };
 
 /** Stores up to `filesAtOnceMax` files concurrently and yields each as it completes. */
@@ -155,7 +156,7 @@ async function importSymlink(
   const text = Buffer.from(target);
   const length = varint.encodeTo(text.length, new Uint8Array(varint.encodingLength(text.length)));
   const bytes = encodePb({ Data: Buffer.concat([Buffer.of(8, 4, 0x12), length, text]), Links: [] });
-  const version = profile === 'unixfs-v0-2015' ? 0 : 1;
+  const version = profile === 'unixfs-v0-2015' || profile === 'kubo-raw-leaves' ? 0 : 1;
   const cid = CID.create(version, dagPbCode, await sha256.digest(bytes));
   const size = BigInt(bytes.length);
   await put(cid, bytes);
