@@ -29,7 +29,7 @@ beforeAll(async () => {
   writeFileSync(at('site', 'nothing'), '');
   writeFileSync(at('site', '.hidden'), 'left out');
   symlinkSync('nothing', at('site', 'link'));
-  for (const name of ['a', 'b', 'c']) writeFileSync(at(name), `file ${name}`);
+  for (const name of ['a', 'b', 'c', 'd']) writeFileSync(at(name), `file ${name}`);
   kubo = await startKubo(at('kubo'));
   service = await startService({ folder: at('service'), kubo: kubo.url });
   cluster = await createCluster({
@@ -55,6 +55,12 @@ ctl add --name first --metadata team=web --wait a
 site=$(ctl add -r -Q --name site --rmin 1 --rmax 1 site); echo $site
 ctl add -r --cid-version 1 --hidden --no-stream site
 ctl --enc=json add -w a b | jq -c '[.name, .cid, .size]'
+ctl add -r -w c site/deep b a; ipfs add -w b a
+ctl add -r --raw-leaves site; ctl add --raw-leaves site/deep/large.bin; ipfs add -q --raw-leaves b
+peer=$(ctl --enc=json id | jq -r .id); placed=$(ctl add -Q --wait --rmin 1 --rmax 1 --allocations $peer d)
+ctl pin ls $placed; ctl pin add --wait -r 1 --allocations $peer --name placed $placed
+ctl pin add --rmin 3 --rmax 2 $placed; echo $?
+ctl pin add --no-status -r 1 --metadata note=$(seq -s, 200) $placed > /dev/null; ctl --enc=json pin ls $placed | jq -c .
 ctl pin add --wait --name deep --expire-in 100h /ipfs/$site/deep
 deep=$(ipfs ls $site | awk '/deep/ {print $1}'); echo $deep
 ctl pin ls | sort
@@ -62,7 +68,7 @@ ctl --enc=json pin ls $site | jq -c 'del(.shard_size)'
 ctl pin update --wait $site $(ipfs add -Q b) && ctl pin ls | sort
 ctl status $site
 ctl status --filter error
-ctl recover $site
+ctl recover $site; ctl recover --local $site; ctl recover
 ctl pin rm --wait $deep
 ctl pin ls $deep; echo $?
 ctl pin rm $deep; echo $?
@@ -83,6 +89,7 @@ block=$(ipfs block put a); ipfs block get $block
 node=$(echo '{"n":[1,2.5],"to":{"/":"'$block'"}}' | ipfs dag put); echo $node
 ipfs dag get $node; ipfs dag get $node/n/1; ipfs dag get $node/to; ipfs dag get $site
 ipfs pin ls | sort
+ctl --enc=json ipfs gc | jq -c '.peer_map[] | [.peer, .error]'; ctl ipfs gc --local | grep -c CIDs:
 `;
 
 /** Returns the output of each step, without peer ids, node names and times. */
@@ -102,9 +109,9 @@ async function runScript(rest: number, rpc: number, token: string): Promise<stri
   };
   const how = { cwd: folder, env, reject: false, stdin: 'ignore', timeout: 100_000 } as const;
   const { stdout, stderr } = await execa('bash', ['-c', text], how);
-  // Two steps of each program fail on purpose. ipfs-cluster-ctl prints its errors as output.
+  // Some steps fail on purpose. ipfs-cluster-ctl prints its errors as output.
   expect(stderr.match(/error.*/gi), stderr).toHaveLength(2);
-  expect(stdout.match(/An error occurred|Incorrect Usage/g), stdout).toHaveLength(2);
+  expect(stdout.match(/An error occurred|Incorrect Usage/g), stdout).toHaveLength(3);
   return stdout
     .replace(/12D3Koo\w+/g, 'PEER')
     .replace(/^ +> \S+ +: /gm, 'NODE: ')

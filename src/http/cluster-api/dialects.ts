@@ -1,8 +1,10 @@
 /** ipfs-cluster's REST API and kubo's RPC, as dialects of our HTTP server. */
 import type { Agent } from '../../agent/api.ts';
 import type { Dialect } from '../dialect.ts';
+import { factorsReversed } from './rest-json.ts';
 import { createPeerRoutes } from './rest-peers.ts';
 import { createPinRoutes } from './rest-pins.ts';
+import { createGcRoute } from './rest-upkeep.ts';
 import { createRpcBlockRoutes } from './rpc-blocks.ts';
 import { rpcPrefix } from './rpc-command.ts';
 import { createRpcPinRoutes } from './rpc-pins.ts';
@@ -10,11 +12,14 @@ import { createRpcReadRoutes } from './rpc-reads.ts';
 
 export const restDialect = (agent: Agent, version: string): Dialect => ({
   setting: 'clusterApi.port',
-  routes: [...createPeerRoutes(agent, version), ...createPinRoutes(agent)],
-  errorOf: ({ status, detail }) => ({ status, body: { code: status, message: detail } }),
+  routes: [...createPeerRoutes(agent, version), ...createPinRoutes(agent), createGcRoute(agent)],
+  errorOf: ({ status, detail }) => {
+    const code = detail === factorsReversed ? 500 : status;
+    return { status: code, body: { code, message: detail } };
+  },
   unknown: (request) =>
     `Bellwether's ipfs-cluster API has no ${request}; it has id, version, peers ls, add, ` +
-    'pin add|rm|ls|update, status, recover and health',
+    'pin add|rm|ls|update, status, recover, health and ipfs gc',
 });
 
 export function rpcDialect(agent: Agent, version: string): Dialect {

@@ -100,10 +100,11 @@ export async function unpin(agent: Agent, text: string, exchange: Exchange): Pro
 }
 
 /** The policy that `pin update` gives to the new pin. */
-export const policyOf = ({ name, min, max, labels, expiresAtMs }: Pin): PinRequestBody => ({
+export const policyOf = ({ name, min, max, on, labels, expiresAtMs }: Pin): PinRequestBody => ({
   name,
   min,
   max,
+  on: on && [...on],
   labels,
   expiresAt: expiresAtMs === null ? null : new Date(expiresAtMs).toISOString(),
 });

@@ -3,17 +3,30 @@ import type { MemberRow } from '../../agent/status-document.ts';
 import { AgentError } from '../../base/error.ts';
 import { parseDuration } from '../../base/units.ts';
 import { type Copies, copiesOf } from '../../catalog/pin-request.ts';
+import * as labelling from '../../replication/adoption/metadata-labels.ts';
 import type { ShownPin } from '../pin-listing.ts';
 import type { OptionRules, Options } from './options.ts';
 import type { Pin, PinRequestBody } from './pinset.ts';
 
 const everywhere = -1;
 /** Our highest maximum stands for "every peer". */
-const copiesMax = 100;
+export const copiesMax = 100;
 const never = '0001-01-01T00:00:00Z';
 
+/** ipfs-cluster's own words. It sends them with status 500. */
+export const factorsReversed = 'cluster.replication_factor_min is larger than max';
+
 export const pinRules: OptionRules = {
-  known: ['name', 'replication*', 'expire-at', 'expire-in', 'meta-*', 'origins', 'shard-size'],
+  known: [
+    'name',
+    'replication*',
+    'expire-at',
+    'expire-in',
+    'meta-*',
+    'origins',
+    'shard-size',
+    'user-allocations',
+  ],
   fixed: { mode: ['recursive'] },
 };
 
@@ -27,11 +40,23 @@ export function expiryOf(options: Options): Pick<PinRequestBody, 'expiresAt' | '
   throw new AgentError('bad-request', `expire-in takes a duration such as 36h, not ${duration}`);
 }
 
+function labelsIn(options: Options): Record<string, string> {
+  const { labels, lost } = labelling.labelsOf(options.prefixed('meta-'));
+  if (lost[0] === undefined) return labels;
+  const { labelsMax, keyCharactersMax, valueCharactersMax } = labelling;
+  throw new AgentError(
+    'bad-request',
+    `the metadata ${lost[0].slice(0, 80)} does not fit: a pin has ${labelsMax} labels, with keys ` +
+      `of ${keyCharactersMax} characters, and a value takes one for each ${valueCharactersMax}`,
+  );
+}
+
 /** As in ipfs-cluster, the request replaces every field of an existing pin. */
 export function policyIn(options: Options, usual: Copies): PinRequestBody {
   const both = options.integer('replication');
   const min = both ?? options.integer('replication-min');
   const max = both ?? options.integer('replication-max');
+  if (min && max && min > max) throw new AgentError('bad-request', factorsReversed);
   const isEverywhere = max === everywhere || (min === everywhere && !max);
   const asked = {
     min: min === everywhere ? undefined : min || undefined,
@@ -41,16 +66,19 @@ export function policyIn(options: Options, usual: Copies): PinRequestBody {
   return {
     name: options.text('name') ?? '',
     ...copiesOf(asked, usual),
-    labels: options.prefixed('meta-'),
+    labels: labelsIn(options),
     ...(Object.keys(expiry).length === 0 ? { expiresAt: null } : expiry),
   };
 }
 
 const metadataOf = ({ labels }: Pick<Pin, 'labels'>) =>
-  Object.keys(labels).length === 0 ? null : labels;
+  Object.keys(labels).length === 0 ? null : labelling.metadataIn(labels);
+
+const isOnEveryPeer = ({ max, on }: Pick<Pin, 'max' | 'on'>): boolean =>
+  max === copiesMax && on === undefined;
 
 export function pinJson(pin: Pin) {
-  const isEverywhere = pin.max === copiesMax;
+  const isEverywhere = isOnEveryPeer(pin);
   return {
     replication_factor_min: isEverywhere ? everywhere : pin.min,
     replication_factor_max: isEverywhere ? everywhere : pin.max,
@@ -122,7 +150,7 @@ export function statusJson(cid: string, pin: ShownPin | null, peers: readonly Me
   return {
     cid,
     name: pin?.name ?? '',
-    allocations: pin === null || pin.max === copiesMax ? [] : pin.allocations,
+    allocations: pin === null || isOnEveryPeer(pin) ? [] : pin.allocations,
     origins: [],
     created: pin?.createdAt ?? never,
     metadata: pin && metadataOf(pin),

@@ -7,17 +7,19 @@ import { dagPbCode, parseCid } from '../../content/formats/cid-text.ts';
 import { sizeOf } from '../../content/formats/file-bytes.ts';
 import { loadEntry } from '../../content/formats/resolve-path.ts';
 import { cidOf } from '../cid-reference.ts';
-import { checkCopies } from '../fields.ts';
 import { listPins, pinNow, type ShownPin } from '../pin-listing.ts';
 import { blockLoader } from '../pin-path.ts';
+import { placementOf } from '../pin-placement.ts';
 import { createProviderHints } from '../pinning/provider-hints.ts';
 import type { Exchange, Route } from '../route.ts';
 import { endOf } from '../routes/pin.ts';
 import { command } from './command.ts';
 import { type OptionRules, type Options, off, unsupported } from './options.ts';
 import * as pinset from './pinset.ts';
-import { expiryOf, pinJson, pinRules, policyIn, statesIn, statusJson } from './rest-json.ts';
+import { allocationsIn, placedPolicyIn } from './rest-allocations.ts';
+import { expiryOf, pinJson, pinRules, statesIn, statusJson } from './rest-json.ts';
 import { peersOf } from './rest-peers.ts';
+import { retry } from './rest-upkeep.ts';
 import { enclosed, joined, jsonHeaders, mapped, sendLines, sendPieces } from './streams.ts';
 import { addCars, addedIn, addFiles, addRules, type UploadPolicy } from './uploads.ts';
 
@@ -35,12 +37,12 @@ const statusRules: OptionRules = { known: ['local', 'filter', 'cids'] };
 
 const paramsOf = ({ request }: Exchange) => request.params as { cid: string; '*'?: string };
 
-function uploadPolicyOf(agent: Agent, options: Options): UploadPolicy | null {
+async function uploadPolicyOf(agent: Agent, options: Options): Promise<UploadPolicy | null> {
   if (options.flag('no-pin')) return null;
-  const policy = pinset.checkedPolicy(policyIn(options, agent.copiesDefault));
-  checkCopies('query', policy);
-  const { name = '', min, max, labels } = policy;
-  return { name, min, max, labels, expiresAtMs: endOf(policy, agent.clusterWallMs).atMs };
+  const policy = pinset.checkedPolicy(await placedPolicyIn(agent, options, null));
+  const { name = '', labels } = policy;
+  const expiresAtMs = endOf(policy, agent.clusterWallMs).atMs;
+  return { name, ...(await placementOf(agent, policy)), labels, expiresAtMs };
 }
 
 /** `size` is that of the file, if the root is one. */
@@ -55,7 +57,7 @@ async function carOutput(agent: Agent, name: string, root: string) {
 }
 
 async function* added(agent: Agent, options: Options, exchange: Exchange): AsyncGenerator<object> {
-  const policy = uploadPolicyOf(agent, options);
+  const policy = await uploadPolicyOf(agent, options);
   if (options.text('format') === 'car') {
     if (options.flag('wrap-with-directory')) throw unsupported('wrapping a CAR');
     const { name, roots } = await addCars(agent, exchange, policy);
@@ -110,7 +112,7 @@ export function createPinRoutes(agent: Agent): Route[] {
     const expiry = expiryOf(options);
     const policy =
       old === null
-        ? policyIn(options, agent.copiesDefault)
+        ? await placedPolicyIn(agent, options, await pinset.findPin(agent, text))
         : {
             ...pinset.policyOf(old),
             name: options.text('name') ?? old.name,
@@ -118,12 +120,29 @@ export function createPinRoutes(agent: Agent): Route[] {
           };
     const made = await pinset.pin(agent, text, policy, exchange);
     hints.dial(options.text('origins')?.split(',', originsMax) ?? []);
-    return { ...pinJson(made), pin_update: old?.given ?? null };
+    return {
+      ...pinJson(made),
+      shard_size: options.integer('shard-size') ?? 0,
+      user_allocations: allocationsIn(options) ?? null,
+      pin_update: old?.given ?? null,
+    };
   }
 
   async function status(options: Options, exchange: Exchange) {
     await pinset.catchUp(agent);
     return statusOf(agent, paramsOf(exchange).cid, await shownPeers(agent, options));
+  }
+
+  async function recover(options: Options, exchange: Exchange) {
+    const found = await pinset.findPin(agent, paramsOf(exchange).cid);
+    if (found !== null) await retry(agent, found.cid, options, exchange);
+    return status(options, exchange);
+  }
+
+  /** Lists the failed copies first, because a retry changes their state. */
+  async function* recovered(options: Options, exchange: Exchange): AsyncGenerator<object> {
+    yield* statuses(agent, options, 'error');
+    await retry(agent, null, options, exchange);
   }
 
   function pinned(options: Options, { reply }: Exchange) {
@@ -162,10 +181,9 @@ export function createPinRoutes(agent: Agent): Route[] {
       sendLines(reply, statuses(agent, options), noContent),
     ),
     command('GET', '/pins/{cid}', 'read', [statusRules], status),
-    // Nodes retry failed copies by themselves, so these show what is being retried.
-    command('POST', '/pins/{cid}/recover', 'write', [statusRules], status),
-    command('POST', '/pins/recover', 'write', [statusRules], (options, { reply }) =>
-      sendLines(reply, statuses(agent, options, 'error'), noContent),
+    command('POST', '/pins/{cid}/recover', 'write', [statusRules], recover),
+    command('POST', '/pins/recover', 'write', [statusRules], (options, exchange) =>
+      sendLines(exchange.reply, recovered(options, exchange), noContent),
     ),
   ];
 }

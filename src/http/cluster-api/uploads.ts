@@ -25,7 +25,7 @@ import { temporaryPin } from './pinset.ts';
 /** The fields of the pins that an upload makes. */
 export type UploadPolicy = Pick<
   AddOptions,
-  'name' | 'min' | 'max' | 'labels' | 'expiresAtMs' | 'keepsExisting'
+  'name' | 'min' | 'max' | 'on' | 'labels' | 'expiresAtMs' | 'keepsExisting'
 >;
 
 /** The options of `add` that kubo and ipfs-cluster share. */
@@ -39,9 +39,9 @@ const rootsMax = 10_000;
 function profileOf(options: Options): ImportProfile {
   const version = options.integer('cid-version') ?? 0;
   const hasRawLeaves = options.flag('raw-leaves', version === 1);
-  if (version === 0 && !hasRawLeaves) return 'unixfs-v0-2015';
+  if (version === 0) return hasRawLeaves ? 'kubo-raw-leaves' : 'unixfs-v0-2015';
   if (version === 1 && hasRawLeaves) return 'kubo-cidv1';
-  const instead = 'version 0 has no raw leaves here, and version 1 has them';
+  const instead = 'it takes version 0, or version 1 with raw leaves';
   throw unsupported(`cid-version=${version} with raw-leaves=${hasRawLeaves}`, instead);
 }
 
@@ -83,6 +83,8 @@ export interface AddedRoot {
   readonly cid: CID;
   /** The paths of its folders as the client named them, its own included. */
   readonly folders: ReadonlySet<string>;
+  /** The position of each path below it in the upload. */
+  readonly positions: ReadonlyMap<string, number>;
 }
 
 const topOf = (path: string): string => path.split('/', 1).join();
@@ -100,7 +102,11 @@ export function addFiles(
     const roots: AddedRoot[] = [];
     let next = await files.next();
 
-    async function* entriesOf(top: string, folders: Set<string>): AsyncGenerator<AddEntry> {
+    async function* entriesOf(
+      top: string,
+      folders: Set<string>,
+      positions: Map<string, number>,
+    ): AsyncGenerator<AddEntry> {
       let isFirst = true;
       for (; next.done !== true; next = await files.next()) {
         const entry = next.value;
@@ -110,7 +116,10 @@ export function addFiles(
         const isFolder = entry.content === null && entry.link === undefined;
         if (wraps && path === '') throw unsupported('wrapping an entry that has no name');
         if (isFolder) folders.add(path);
-        for (const { index } of path.matchAll(/\//g)) folders.add(path.slice(0, index));
+        const parents = [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index));
+        for (const parent of parents) folders.add(parent);
+        for (const each of [...parents, path])
+          if (!positions.has(each)) positions.set(each, positions.size);
         yield { ...entry, path: wraps ? `root/${path}` : `root${path.slice(top.length)}` };
       }
     }
@@ -122,19 +131,21 @@ export function addFiles(
       if (roots.length === rootsMax)
         throw new AgentError('too-large', `over ${rootsMax} top-level entries; wrap them`);
       const folders = new Set(wraps ? [''] : []);
-      const { item, result } = await agent.add(entriesOf(name, folders), how);
+      const positions = new Map<string, number>();
+      const { item, result } = await agent.add(entriesOf(name, folders, positions), how);
       appliedOf(result);
       const cid = parseCid(item.cid, 'cid');
-      roots.push({ name, cid: item.given === undefined ? cid : cid.toV0(), folders });
+      roots.push({ name, cid: item.given === undefined ? cid : cid.toV0(), folders, positions });
       noteSubjects(exchange.request, [item.cid]);
     }
     return roots;
   });
 }
 
-/** Lists an upload as kubo does: its files by path, then its folders, each after its content. */
+/** Lists an upload as kubo does: the files as they came, then the folders by name, inner first. */
 export async function* addedIn(agent: Agent, root: AddedRoot): AsyncGenerator<Added> {
   const load = blockLoader(agent, root.cid);
+  const positionOf = ({ name }: Added): number => root.positions.get(name) ?? 0;
 
   async function* below(at: Added, wantsFolders: boolean): AsyncGenerator<Added> {
     const isFolder = root.folders.has(at.name);
@@ -146,7 +157,8 @@ export async function* addedIn(agent: Agent, root: AddedRoot): AsyncGenerator<Ad
         if (!wantsFolders || root.folders.has(path))
           children.push({ name: path, cid, size: present(bytes, 'the size in a new link') });
       }
-      children.sort((a, b) => (a.name < b.name ? -1 : 1));
+      if (wantsFolders) children.sort((a, b) => (a.name < b.name ? -1 : 1));
+      else children.sort((a, b) => positionOf(a) - positionOf(b));
       for (const child of children) yield* below(child, wantsFolders);
     }
     if (isFolder === wantsFolders) yield at;

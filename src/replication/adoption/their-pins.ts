@@ -7,6 +7,7 @@ import { givenLabel } from '../../catalog/given-cid.ts';
 import { type Copies, copiesOf, type PinPolicy } from '../../catalog/pin-request.ts';
 import { cidText, pinnableCid, rawCode } from '../../content/formats/cid-text.ts';
 import { type ClusterAllocation, isOurs, markName } from '../../daemons/cluster/rest.ts';
+import { labelsOf, metadataIn, piecesOf } from './metadata-labels.ts';
 
 export type TheirPin = ClusterAllocation;
 
@@ -17,10 +18,6 @@ export const copiesMax = 100;
 export const directLabel = 'ipfs-cluster.direct';
 
 const nameCharactersMax = 512;
-const keyCharactersMax = 63;
-const valueCharactersMax = 255;
-/** Two of our 64 labels are left for the CID. */
-const labelsMax = 62;
 
 export const isSharded = ({ type }: TheirPin): boolean => type === 'meta-pin';
 /** A shard, or the list of a file's shards. */
@@ -71,43 +68,11 @@ const sorted = (record: Readonly<Record<string, string>>): [string, string][] =>
 export const metadataOf = ({ metadata }: TheirPin): Record<string, string> =>
   Object.fromEntries(sorted(metadata ?? {}).filter(([key]) => key !== markName));
 
-/** Cuts a text into pieces of at most `length` code units, never inside a character. */
-function piecesOf(text: string, length: number): string[] {
-  const pieces = [''];
-  for (const character of text) {
-    const last = pieces.pop() ?? '';
-    pieces.push(
-      ...(last.length + character.length > length ? [last, character] : [last + character]),
-    );
-  }
-  return pieces;
-}
-
-/** A long value continues in the labels `KEY+1`, `KEY+2` and so on. `lost` names the others. */
-function labelsOf(pin: TheirPin): { labels: Record<string, string>; lost: string[] } {
-  const metadata = metadataOf(pin);
-  const labels: [string, string][] = [];
-  const lost: string[] = [];
-  for (const [key, value] of Object.entries(metadata)) {
-    const own = piecesOf(value, valueCharactersMax).map((piece, i): [string, string] => [
-      i === 0 ? key : `${key}+${i}`,
-      piece,
-    ]);
-    const fits = own.every(
-      ([name], i) => name.length <= keyCharactersMax && (i === 0 || !Object.hasOwn(metadata, name)),
-    );
-    const isReserved = key === givenLabel || key === '__proto__';
-    if (fits && !isReserved && labels.length + own.length <= labelsMax) labels.push(...own);
-    else lost.push(key);
-  }
-  return { labels: Object.fromEntries(labels), lost };
-}
-
 const nameOf = ({ name }: TheirPin): string => piecesOf(name, nameCharactersMax)[0] ?? '';
 
 /** `notes` say what does not arrive as it is. */
 export function policyOf(pin: TheirPin, usual: Copies): { policy: PinPolicy; notes: string[] } {
-  const { labels, lost } = labelsOf(pin);
+  const { labels, lost } = labelsOf(metadataOf(pin));
   const factor = (given: number): number | undefined =>
     given > 0 ? Math.min(given, copiesMax) : undefined;
   const isEverywhere = pin.replication_factor_max === everywhere;
@@ -125,20 +90,13 @@ export function policyOf(pin: TheirPin, usual: Copies): { policy: PinPolicy; not
   return { policy, notes };
 }
 
-/** The reverse of `labelsOf`. It keeps what they have and our labels could not hold. */
+/** Our labels as their metadata. It keeps what they have and our labels could not hold. */
 function metadataFor(labels: PinPolicy['labels'], theirs: TheirPin): Record<string, string> {
-  const own = new Map(Object.entries(labels));
+  const own = new Map(Object.entries(metadataIn(labels)));
   own.delete(givenLabel);
   own.delete(directLabel);
   const old = metadataOf(theirs);
-  for (const [key, value] of Object.entries(old)) {
-    if (value.length <= valueCharactersMax || !own.has(key)) continue;
-    for (let i = 1; own.has(`${key}+${i}`); i++) {
-      own.set(key, `${own.get(key)}${own.get(`${key}+${i}`)}`);
-      own.delete(`${key}+${i}`);
-    }
-  }
-  for (const key of labelsOf(theirs).lost) if (!own.has(key)) own.set(key, old[key] ?? '');
+  for (const key of labelsOf(old).lost) if (!own.has(key)) own.set(key, old[key] ?? '');
   return Object.fromEntries(own);
 }
 

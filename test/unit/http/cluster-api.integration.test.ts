@@ -5,8 +5,12 @@ import { buffer } from 'node:stream/consumers';
 import { Cluster } from '@nftstorage/ipfs-cluster';
 import { create } from 'kubo-rpc-client';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { pinPut } from '../../../src/catalog/pin-request.ts';
+import { cidOf } from '../../../src/http/cid-reference.ts';
 import { restDialect, rpcDialect } from '../../../src/http/cluster-api/dialects.ts';
 import { createHttpServer } from '../../../src/http/server.ts';
+import { policyOf } from '../../../src/replication/plan/rule-request.ts';
+import { stateRow } from '../../../src/wire/adoption-rows.ts';
 import type { Role } from '../../../src/wire/member.ts';
 import { createEnginePlace } from '../content/engine-fixture.ts';
 import { useEngine } from './engine-agent.ts';
@@ -25,6 +29,16 @@ const textOf = async (bytes: AsyncIterable<Uint8Array>) => String(await buffer(b
 async function setUp(role: Role = 'master') {
   const agent = createFakeAgent(role);
   useEngine(agent, engine);
+  const members = [{ name: 'master-1', peerId: 'peer-1', role, tags: { disk: 'ssd' } }];
+  /** What the node's store was asked to do. */
+  const asked: object[] = [];
+  const stores: Record<keyof ReturnType<typeof agent.stores>, unknown> = {
+    taggedMembers: async () => members,
+    placeRule: async (request: object) =>
+      policyOf(request, { members, current: agent.copiesDefault }),
+    upkeep: async (_to: string, request: object) => void asked.push(request),
+  };
+  Object.assign(agent, { stores: () => stores });
   const onBug = (bug: unknown): never => expect.fail(String(bug));
   const options = { host: '127.0.0.1', port: 0, names: [], version: '9.9.9', onBug };
   const [rest = '', rpc = ''] = await Promise.all(
@@ -36,7 +50,7 @@ async function setUp(role: Role = 'master') {
   );
   const ipfs = create({ url: rpc, headers });
   const pinned = async () => (await all(ipfs.pin.ls())).map(({ cid }) => `${cid}`);
-  return { agent, rest, rpc, ipfs, pinned, cluster: new Cluster(rest, { headers }) };
+  return { agent, asked, rest, rpc, ipfs, pinned, cluster: new Cluster(rest, { headers }) };
 }
 
 async function post(url: string, init: RequestInit = {}) {
@@ -58,6 +72,49 @@ test('a client of ipfs-cluster adds, changes, reads and removes a pin', async ()
   await cluster.unpin(rawHello);
   await expect(cluster.unpin(rawHello)).rejects.toThrow('404');
   expect(await cluster.version()).toBe('1.1.6+bellwether.9.9.9');
+});
+
+test('long metadata come back whole', async () => {
+  const { cluster, agent } = await setUp();
+  const metadata = { note: `${'x'.repeat(254)}🙂${'y'.repeat(300)}`, a: '1', 'a+1': '2' };
+  await cluster.pin(rawHello, { metadata });
+  expect(Object.keys((await agent.pin(rawHello)).labels)).toContain('note+2');
+  expect((await cluster.allocation(rawHello)).metadata).toEqual(metadata);
+});
+
+test('allocations are a rule, which a pin without them removes unless it has tags', async () => {
+  const { rest, agent } = await setUp();
+  const how = { idempotency: null, timeoutMs: 1000 };
+  const value = { peers: [{ id: 'adopted', node: 'peer-1' }], isFinishing: true };
+  await agent.propose({ type: 'index.put', ...stateRow, value, expectedVersion: null }, how);
+  const pinWith = async (query: string) => {
+    expect(await post(`${rest}/pins/${rawHello}?${query}`)).toMatchObject({ status: 200 });
+    const { on, max } = await agent.pin(rawHello);
+    return [on, max];
+  };
+  expect(await pinWith('user-allocations=peer-1')).toEqual([['master-1'], 1]);
+  expect(await pinWith('name=plain')).toEqual([undefined, 3]);
+  expect(await pinWith('user-allocations=peer-1&replication=-1')).toEqual([undefined, 100]);
+  expect(await pinWith('user-allocations=adopted')).toEqual([['master-1'], 1]);
+  await agent.propose(pinPut(rawHello, { on: ['disk=ssd'] }), how);
+  expect(await pinWith('replication=1')).toEqual([['disk=ssd'], 1]);
+  const { body } = await post(`${rest}/add?user-allocations=peer-1`, { body: form() });
+  expect((await agent.pin(cidOf((body as { cid: string }).cid))).on).toEqual(['master-1']);
+});
+
+test('recover and ipfs gc reach the stores', async () => {
+  const { rest, asked, cluster } = await setUp();
+  await cluster.pin(rawHello);
+  await post(`${rest}/pins/${hello}/recover`);
+  await post(`${rest}/pins/${rawHello}/recover?local=true`);
+  await fetch(`${rest}/pins/recover`, { method: 'POST', headers });
+  const row = { peer: 'peer-1', peername: 'master-1', keys: [] };
+  expect((await post(`${rest}/ipfs/gc`)).body).toEqual({ peer_map: { 'peer-1': row } });
+  expect(asked).toEqual([
+    { type: 'retry', cid: rawHello },
+    { type: 'retry', cid: null },
+    { type: 'collect', inUsersKubo: true },
+  ]);
 });
 
 test('a client of kubo adds, reads, pins by path and updates', async () => {
@@ -114,7 +171,7 @@ test.each([
   ['add?nocopy=true', 'nocopy=true is not supported'],
   ['add?only-hash=true', 'only-hash=true is not supported'],
   ['add?to-files=/a', 'to-files=/a is not supported'],
-  ['add?raw-leaves=true', 'cid-version=0 with raw-leaves=true'],
+  ['add?cid-version=1&raw-leaves=false', 'cid-version=1 with raw-leaves=false'],
   ['add?pin=maybe', 'pin takes true or false'],
   ['dag/put', 'the float 1.0'],
   [`pin/add?arg=${hello}&recursive=false`, 'recursive=false is not supported'],
@@ -129,9 +186,10 @@ test.each([
 test.each([
   ['add?shard=true', 'shard=true'],
   ['add?layout=trickle', 'layout=trickle'],
-  ['add?replication-min=3&replication-max=2', 'at most max'],
+  ['add?user-allocations=nobody', 'nobody is no peer'],
+  ['add?user-allocations=peer-1&replication=2', 'allows only master-1'],
   ['add?expire-at=2001-01-01T00:00:00Z', 'a time to come'],
-  [`add?meta-a=${'x'.repeat(256)}`, 'labels.a'],
+  [`add?meta-${'k'.repeat(64)}=v`, 'kkk does not fit'],
   [`pins/${hello}?mode=direct`, 'mode=direct'],
 ])("%s is refused by name in ipfs-cluster's format", async (path, why) => {
   const { rest } = await setUp();
