@@ -126,7 +126,7 @@ export interface Agent {
   /** The daemons on this machine; its views come from memory. */
   readonly daemons: Pick<
     DaemonServices,
-    'views' | 'one' | 'follows' | 'followTemplate' | 'kuboIdOf'
+    'views' | 'one' | 'follows' | 'followTemplate' | 'kuboIdOf' | 'adoptedPeerAt'
   >;
   /** The daemons of any member. Throws `unavailable` before the agent has joined. */
   readonly askDaemons: AskDaemons;

@@ -67,6 +67,8 @@ export interface DaemonServices extends Daemons {
   followerCopies(pin: { cid: CidText; bytes: number | null }): Promise<FollowerCopy[]>;
   /** The peer id of the kubo in which a member stores its copies, or null. */
   kuboIdOf(member: string): Promise<string | null>;
+  /** Where another member's adopted peer still listens; null if it does not, or nobody answers. */
+  adoptedPeerAt(member: string): Promise<string | null>;
   /** The cluster that this node's follower follows, and the URL of its configuration. */
   follows(): { readonly clusterName: string; readonly url: string };
   /** The configuration for followers. Throws `unavailable` before there is a federation. */
@@ -180,6 +182,7 @@ export function createDaemonServices(deps: DaemonServicesDeps): DaemonServices {
     },
     followerCopies: followers.of,
     kuboIdOf: peering.kuboIdOf,
+    adoptedPeerAt: handOver.adoptedPeerAt,
     stop: async (how) => {
       await Promise.all([
         mirror.stop(),

@@ -1,7 +1,8 @@
 /** An operator's own ipfs-cluster peers: adopted and retired, or kept with one shared pinset. */
+import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -12,7 +13,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { runProgram } from '../../src/cli/program.ts';
 import { cidOf } from '../../src/http/cid-reference.ts';
 import type { ShownPin } from '../../src/http/pin-listing.ts';
-import { createCluster } from '../e2e/cluster.ts';
+import type { Rebalance } from '../../src/wire/node-message.ts';
+import { createCluster, getJson } from '../e2e/cluster.ts';
+import { nodeBinary } from '../e2e/program.ts';
 import { type ForeignService, startKubo, startService } from './foreign-daemons.ts';
 
 const poll = <T>(ask: () => Promise<T>) => expect.poll(ask, { timeout: 60_000, interval: 500 });
@@ -61,11 +64,16 @@ async function startSite(names: readonly string[], engine: 'kubo' | 'ipfs-cluste
   });
   onTestFinished(cluster.stop);
 
+  const [name = ''] = names;
+  const envOf = () => ({
+    BELLWETHER_URL: cluster.node(name).url,
+    BELLWETHER_TOKEN: cluster.token(name),
+  });
+
   async function cli(...words: string[]) {
-    const [first = ''] = names;
     const said = { out: '', err: '' };
     const code = await runProgram(words, {
-      env: { BELLWETHER_URL: cluster.node(first).url, BELLWETHER_TOKEN: cluster.token(first) },
+      env: envOf(),
       watched: false,
       out: (text) => void Object.assign(said, { out: said.out + text }),
       err: (text) => void Object.assign(said, { err: said.err + text }),
@@ -89,6 +97,14 @@ async function startSite(names: readonly string[], engine: 'kubo' | 'ipfs-cluste
     cluster,
     url,
     cli,
+    envOf,
+    rebalance: async () => {
+      type Page = { replication: { rebalance?: Rebalance } | null };
+      return (await getJson<Page>(`${cluster.node(name).url}/status`))?.replication?.rebalance;
+    },
+    /** The recursive pins of each kubo, with their names. */
+    kuboPins: () =>
+      Promise.all(kubos.map((kubo) => kubo.ipfs('pin', 'ls', '--type=recursive', '--names'))),
     add,
     theirs,
     ours,
@@ -110,8 +126,12 @@ test('three peers with 300 mixed pins move in without copying a block', async ()
     'replication=-1',
   ];
   const cids: string[] = [];
-  while (cids.length < 296)
+  while (cids.length < 288)
     cids.push(...(await Promise.all(kinds.map((kind) => add(`${kind}&name=n${cids.length}`)))));
+  // These make the first node much fuller than the others.
+  const heavy: string[] = [];
+  while (heavy.length < 8)
+    heavy.push(await add(`replication=1&user-allocations=${peers[0]?.peerId}`, randomBytes(2e5)));
   const large = await add('replication=2&cid-version=1', randomBytes(600_000));
   const sharded = await add(
     'replication=2&name=big&shard=true&shard-size=600000',
@@ -136,6 +156,7 @@ test('three peers with 300 mixed pins move in without copying a block', async ()
 
   site.cluster.startAll();
   await site.cluster.voters(3);
+  const steadyAtMs = performance.now() + 45_000;
   await poll(async () => (await cli('adopt', 'ipfs-cluster', url, '--dry-run')).out).not.toContain(
     'without a node',
   );
@@ -150,6 +171,12 @@ test('three peers with 300 mixed pins move in without copying a block', async ()
       expect(holders.get(cid), cid).toEqual(
         allocations.length ? allocations.map(nodeOf).sort() : names,
       );
+  // Without the adoption, moves would begin once the nodes have been up for 30 s.
+  const waiting = { state: 'waiting', waitsFor: 'adoption' };
+  await poll(site.rebalance).toMatchObject(waiting);
+  await poll(async () => performance.now()).toBeGreaterThan(steadyAtMs);
+  expect(await site.rebalance()).toMatchObject(waiting);
+  expect((await cli('status')).out).toMatch(/once\s+adopt\s+ipfs-cluster\s+--finish/);
   // The agents add a few blocks of their own, such as the folder that claims a kubo.
   const content = new Set(before.flat());
   const after = (await blocks()).map((own) => own.filter((cid) => content.has(cid)));
@@ -158,13 +185,32 @@ test('three peers with 300 mixed pins move in without copying a block', async ()
   const [gone = '', kept = ''] = cids;
   await site.post(gone, 'DELETE');
   expect((await cli('adopt', 'ipfs-cluster', url)).out).toContain('removed 1');
-  expect((await cli('adopt', 'ipfs-cluster', '--finish')).err).toContain('stop these');
+  const { err } = await cli('adopt', 'ipfs-cluster', '--finish');
+  for (const { swarm } of peers) expect(err).toContain(`(127.0.0.1:${swarm})`);
   await Promise.all(peers.map((peer) => peer.end()));
+
+  // The command and an agent are killed while that agent takes its peer's pins.
+  const words = [site.cluster.program, 'adopt', 'ipfs-cluster', '--finish'];
+  const command = spawn(nodeBinary(), words, { env: site.envOf(), stdio: 'ignore' });
+  onTestFinished(() => void command.kill('SIGKILL'));
+  const unnamed = async (): Promise<number> => {
+    const path = `${kubos[1]?.url}/api/v0/pin/ls?type=recursive&names=true&stream=true`;
+    const pins = await linesAt<{ Name?: string }>(path, { method: 'POST' });
+    return pins.filter(({ Name }) => !Name).length;
+  };
+  const toTake = await unnamed();
+  await expect.poll(unnamed, { timeout: 60_000, interval: 20 }).toBeLessThan(toTake - 10);
+  command.kill('SIGKILL');
+  await site.cluster.signal('master-2', 'SIGKILL');
+  expect(await unnamed()).toBeGreaterThan(10);
+  await kubos[1]?.ipfs('repo', 'gc');
+  const survivors = new Set((await blocks())[1]?.map((cid) => cid.slice(8)));
+  const held = [...holders].filter(([cid, on]) => cid !== gone && on.includes('master-2'));
+  expect(held.filter(([cid]) => !survivors.has(cidOf(cid).slice(8)))).toEqual([]);
+  site.cluster.start('master-2');
   expect(await cli('adopt', 'ipfs-cluster', '--finish')).toMatchObject({ code: 0 });
-  expect(await site.ours('--state', 'pinned')).toHaveLength(299);
-  const lists = await Promise.all(
-    kubos.map((kubo) => kubo.ipfs('pin', 'ls', '--type=recursive', '--names')),
-  );
+  await poll(() => site.ours('--state', 'pinned')).toHaveLength(299);
+  const lists = await site.kuboPins();
   const others = lists
     .flatMap((list) => list.split('\n'))
     .filter((line) => !/bellwether:|^baguqea|^QmUNLL/.test(line));
@@ -178,6 +224,68 @@ test('three peers with 300 mixed pins move in without copying a block', async ()
     return [large, sharded, named].map((cid) => all.includes(cidOf(cid).slice(8)));
   };
   await expect.poll(left, { timeout: 120_000, interval: 3000 }).toEqual([false, false, true]);
+  const moved = async () => (await site.kuboPins()).slice(1).join();
+  await expect.poll(moved, { timeout: 120_000, interval: 2000 }).toMatch(RegExp(heavy.join('|')));
+});
+
+test('with the engine ipfs-cluster, rules and rebalancing move the pins in the kubos', async () => {
+  const names = ['master-1', 'master-2', 'worker-1'];
+  const site = await startSite(names, 'ipfs-cluster');
+  const { cli, cluster, peers } = site;
+  cluster.startAll();
+  await cluster.voters(3);
+  async function run(...words: string[]): Promise<string> {
+    const { code, out, err } = await cli(...words);
+    expect(code, err).toBe(0);
+    return out.trim();
+  }
+  function addOn(node: string): Promise<string> {
+    const file = join(cluster.dir, randomBytes(4).toString('hex'));
+    writeFileSync(file, randomBytes(200_000));
+    return run('add', '-Q', '--no-index', '--on', node, file);
+  }
+  /** For each CID: the nodes whose kubos pin it, and those whose peers it is allocated to. */
+  async function placesOf(cids: readonly string[]) {
+    const [lists, theirs] = await Promise.all([site.kuboPins(), site.theirs()]);
+    return cids.map((cid) => {
+      const allocations = theirs.find((pin) => pin.cid === cid)?.allocations ?? [];
+      return {
+        pinned: names.filter((_name, i) => lists[i]?.includes(cid)),
+        allocated: names.filter((_name, i) => allocations.includes(peers[i]?.peerId ?? '')),
+      };
+    });
+  }
+  const on = (...nodes: string[]) => ({ pinned: nodes, allocated: nodes });
+  /** The nodes whose kubos have the block after a collection. */
+  async function storing(cid: string): Promise<string[]> {
+    await cli('gc', '--yes');
+    const lists = await Promise.all(site.kubos.map((kubo) => kubo.ipfs('refs', 'local')));
+    return names.filter((_name, i) => lists[i]?.includes(cid));
+  }
+
+  const ruled = await addOn('master-2');
+  await poll(() => placesOf([ruled])).toEqual([on('master-2')]);
+  await run('pin', 'add', ruled, '--on', 'worker-1');
+  await poll(() => placesOf([ruled])).toEqual([on('worker-1')]);
+  await poll(() => storing(ruled)).toEqual(['worker-1']);
+  await run('pin', 'add', ruled, '--on', 'master-2', '--on', 'worker-1', '--everywhere');
+  await poll(() => placesOf([ruled])).toEqual([on('master-2', 'worker-1')]);
+
+  const cids: string[] = [];
+  while (cids.length < 10) cids.push(await addOn('master-1'));
+  await poll(() => placesOf(cids)).toEqual(cids.map(() => on('master-1')));
+  for (const cid of cids) await run('pin', 'add', cid, '--anywhere');
+  const isSpread = async (): Promise<boolean> => {
+    const places = await placesOf(cids);
+    const isSettled = places.every(
+      ({ pinned, allocated }) => pinned.length === 1 && pinned.join() === allocated.join(),
+    );
+    return isSettled && new Set(places.flatMap(({ pinned }) => pinned)).size === names.length;
+  };
+  await expect.poll(isSpread, { timeout: 120_000, interval: 1000 }).toBe(true);
+  // The factors that the mirror writes during a move must not come back as a user's change.
+  for (const cid of cids) await poll(() => site.our(cid)).toMatchObject({ max: 1, verified: 1 });
+  expect(await placesOf([ruled])).toEqual([on('master-2', 'worker-1')]);
 });
 
 test('with the engine ipfs-cluster both sides have one pinset', async () => {

@@ -1,7 +1,7 @@
 /** `adopt ipfs-cluster --finish`: checks the copies, and has the nodes take the kubo pins. */
 import { setTimeout as wait } from 'node:timers/promises';
 import { plural } from '../../base/words.ts';
-import type { Adoption, Client } from '../../client/index.ts';
+import type { Adoption, Client, Pin } from '../../client/index.ts';
 import type { Context } from '../command.ts';
 import { copiesText } from '../commands/pin.ts';
 import { ExitError } from '../exit-code.ts';
@@ -12,6 +12,14 @@ import { adoptedCids, listText, removeAll } from './adopt.ts';
 const pollMs = 500;
 const stalledMsDefault = 120_000;
 
+/** The copies of a pin, and the errors of those that failed, such as a full disk. */
+function lackOf(pin: Pin): string {
+  const errors = pin.copies.flatMap(({ node, status }) =>
+    status?.lastError ? `${node}: ${status.lastError}` : [],
+  );
+  return [`verified copies: ${copiesText(pin)}`, ...errors].join('; ');
+}
+
 /** A pin for every peer cannot have more copies than there are nodes, whatever its minimum. */
 async function unverifiedIn(client: Client, adopted: ReadonlySet<string>, nodes: number) {
   const found: { cid: string; reason: string }[] = [];
@@ -19,7 +27,7 @@ async function unverifiedIn(client: Client, adopted: ReadonlySet<string>, nodes:
     const page = await client.listPins({ after, limit: 500 });
     for (const pin of page.pins)
       if (adopted.has(pin.cid) && !hasCopies({ ...pin, min: Math.min(pin.min, nodes) }))
-        found.push({ cid: pin.given, reason: `verified copies: ${copiesText(pin)}` });
+        found.push({ cid: pin.given, reason: lackOf(pin) });
     after = page.next ?? undefined;
   }
   return found;

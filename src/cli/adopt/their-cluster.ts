@@ -111,6 +111,13 @@ export async function readCluster(address: string, authFile?: string): Promise<T
     const listed = await withDeadline(silentMsMax, 'its peers', (signal) =>
       listPeers(client, signal),
     );
+    // Its pinset may be our own, and its peers name no kubo.
+    if (listed.some(({ version }) => version.includes('+bellwether.')))
+      throw new ExitError(
+        'usage',
+        `${base} is the clusterApi.port of a Bellwether node, not an ipfs-cluster peer. Give a ` +
+          "peer's REST API; between Bellwether clusters, use pin export and pin import",
+      );
     await withDeadline(silentMsMax, 'its pinset', (signal, onPart) =>
       eachAllocation(client, { signal, onPart }, (pin) => all.push(compact(pin))),
     );
@@ -124,6 +131,7 @@ export async function readCluster(address: string, authFile?: string): Promise<T
     }));
     return { peers, ...sorted(all) };
   } catch (cause) {
+    if (cause instanceof ExitError) throw cause;
     const isRefused = cause instanceof AgentError && cause.code === 'unauthorized';
     const hint = isRefused
       ? 'give its credentials with --auth-file'

@@ -1,5 +1,6 @@
 /** The `adopt` command, which moves the pins of an ipfs-cluster here. */
 import { type Command, Option } from 'commander';
+import { withCause } from '../adopt/interruption.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { durationMs } from '../option-values.ts';
@@ -36,8 +37,12 @@ export function addAdoptCommand(program: Command, act: Act): void {
         const [url] = context.args;
         if ((url === undefined) !== (context.options.finish === true))
           throw new ExitError('usage', "give one of: a peer's URL, or --finish");
-        if (url === undefined) await (await import('../adopt/finish.ts')).finish(context);
-        else await (await import('../adopt/adopt.ts')).adopt(context, url);
+        try {
+          if (url === undefined) await (await import('../adopt/finish.ts')).finish(context);
+          else await (await import('../adopt/adopt.ts')).adopt(context, url);
+        } catch (thrown) {
+          throw await withCause(context.client, thrown);
+        }
       }),
     );
 }

@@ -248,6 +248,7 @@ export async function isPinnedEverywhere(client: DaemonClient, of: string, signa
 const peerSchema = z.looseObject({
   id: peerId,
   peername: z.string().max(256).default(''),
+  version: text.default(''),
   addresses: z.array(text).max(1000).nullish(),
   ipfs: z.looseObject({ id: z.string().max(128).nullish() }).nullish(),
 });

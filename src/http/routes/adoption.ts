@@ -92,7 +92,7 @@ async function matchPeers(agent: Agent, peers: readonly TheirPeer[], isDryRun: b
       'conflict',
       'another ipfs-cluster is being adopted, with none of these peers; finish that one first',
     );
-  const { members } = await agent.status();
+  const { members, content } = await agent.status();
   const storing = members.filter(({ role }) => role === 'master' || role === 'worker');
   const ids = await Promise.all(storing.map((member) => agent.daemons.kuboIdOf(member.peerId)));
   const byId = new Map<string, TheirPeer & { node?: string | null }>(
@@ -106,7 +106,9 @@ async function matchPeers(agent: Agent, peers: readonly TheirPeer[], isDryRun: b
     return { ...peer, node: (storing[ids.indexOf(peer.kubo)] ?? known)?.peerId ?? null };
   });
   const state = { peers: matched, isFinishing: false };
-  return shown(agent, state, isDryRun ? -1 : await putState(agent, state, old?.version ?? 0));
+  // With one pinset no hand-over follows, and a recorded adoption would stop rebalancing for good.
+  const isRecorded = !isDryRun && content.engine !== 'ipfs-cluster';
+  return shown(agent, state, isRecorded ? await putState(agent, state, old?.version ?? 0) : -1);
 }
 
 /** Reads the pins, and commits what `decide` makes of them. */
@@ -164,7 +166,18 @@ async function followRemovals(agent: Agent, body: z.infer<typeof removalsBody>) 
 async function existingState(agent: Agent) {
   const state = await stateOf(agent);
   if (state !== null) return state;
-  throw new AgentError('not-found', 'nothing is adopted yet; run adopt ipfs-cluster URL first');
+  const isShared = (await agent.status()).content.engine === 'ipfs-cluster';
+  const restart = isShared ? 'restart the agents with the engine kubo, and ' : '';
+  const text = `nothing is adopted yet; ${restart}run adopt ipfs-cluster URL first`;
+  throw new AgentError('not-found', text);
+}
+
+/** Only its own node can reach a peer that listens on loopback or behind a firewall. */
+async function addressOf(agent: Agent, peer: AdoptionState['peers'][number], self: string) {
+  const isLocal = peer.node === self;
+  const seen = (await listeningAt(peer, isLocal)) ?? null;
+  if (seen !== null || isLocal || peer.node === null) return seen;
+  return agent.daemons.adoptedPeerAt(peer.node);
 }
 
 async function finish(agent: Agent) {
@@ -175,8 +188,8 @@ async function finish(agent: Agent) {
     throw new AgentError('conflict', 'restart the agents with the engine kubo first');
   const running = await Promise.all(
     state.peers.map(async (peer) => {
-      const address = await listeningAt(peer, peer.node === self.peerId);
-      return address === undefined ? [] : `${peer.name || peer.id} (${address})`;
+      const address = await addressOf(agent, peer, self.peerId);
+      return address === null ? [] : `${peer.name || peer.id} (${address})`;
     }),
   );
   const names = running.flat().join(', ');

@@ -22,8 +22,13 @@ const roundMs: Ms = 3000;
 const proposeMsMax: Ms = 10_000;
 const pageSize = 500;
 const pinsAtOnce = 4;
+const askMsMax: Ms = 5000;
+/** The answer is the address at which the node's adopted peer listens, or `stopped`. */
+const request = 'adopted-peer';
+const stopped = 'stopped';
+const addressBytesMax = 300;
 
-type HandOverNode = Pick<Node, 'self' | 'stores' | 'replica'>;
+type HandOverNode = Pick<Node, 'self' | 'stores' | 'replica' | 'peers' | 'mesh'>;
 type Result = 'taken' | 'removed' | 'left' | 'waiting';
 
 export interface HandOverDeps {
@@ -108,6 +113,21 @@ export function createHandOver(deps: HandOverDeps) {
     }
   }
 
+  async function ownPeerAddress(node: HandOverNode): Promise<Uint8Array> {
+    const row = (await node.stores.catalog.query('index.get', stateRow)).value;
+    const state = row?.value as AdoptionState | undefined;
+    const peer = state?.peers.find((each) => each.node === node.self);
+    return Buffer.from((peer && (await listeningAt(peer, true))) ?? stopped);
+  }
+
+  async function adoptedPeerAt(member: PeerId): Promise<string | null> {
+    const how = { timeoutMs: askMsMax };
+    const asking = deps.node()?.mesh.request(member, request, Uint8Array.of(0), how);
+    const answer = await asking?.catch(() => undefined);
+    const text = answer ? Buffer.from(answer).toString('utf8', 0, addressBytesMax) : stopped;
+    return text === stopped ? null : text;
+  }
+
   async function round(node: HandOverNode): Promise<void> {
     const { catalog } = node.stores;
     const found = (await catalog.query('index.get', stateRow)).value;
@@ -171,8 +191,12 @@ export function createHandOver(deps: HandOverDeps) {
 
   return {
     start: (): void => {
-      if (deps.engine !== 'embedded') rounds.start();
+      const node = deps.node();
+      if (node === null || deps.engine === 'embedded') return;
+      node.peers.serve(request, 'member', () => ownPeerAddress(node));
+      rounds.start();
     },
+    adoptedPeerAt,
     stop: (): Promise<void> => {
       aborter.abort();
       return rounds.stop();

@@ -66,7 +66,8 @@ export interface Round {
 /** Their pin as it is to be, and the allocation to give it; null to leave the one that it has. */
 function goalOf(pin: PinRecord, wanted: Wanted, theirs: TheirPin, record: FederationRecord) {
   const have = [...(theirs.allocations ?? [])].sort();
-  const isEverywhere = pin.max === copiesMax || wanted.peers.length === 0;
+  // Their factor -1 would put a pin with a rule on peers outside it.
+  const isEverywhere = (pin.max === copiesMax && pin.on === undefined) || wanted.peers.length === 0;
   if (isEverywhere)
     return { shown: withPolicy(theirs, pin, { min: everywhere, max: everywhere }), move: null };
   // A peer without an agent keeps its copy, since we can't verify what would replace it.

@@ -8,6 +8,7 @@ import { create } from 'multiformats/hashes/digest';
 import { expect, onTestFinished, test } from 'vitest';
 import { AgentError } from '../../../src/base/error.ts';
 import { cidOf } from '../../../src/http/cid-reference.ts';
+import { versionsOf } from '../../../src/http/cluster-api/command.ts';
 import { useCatalog } from '../http/engine-agent.ts';
 import { commandLine } from './command-line.ts';
 
@@ -31,10 +32,13 @@ async function setUp(pins: object[]) {
   const line = await commandLine();
   const catalog = useCatalog(line.agent);
   Object.assign(line.agent.daemons, { kuboIdOf: async () => 'kubo-1' });
-  const theirs = { pins, isCut: false, peer: 'theirs-1' };
+  const theirs = { pins, isCut: false, peer: 'theirs-1', version: '1.1.6' };
   const server = createServer(({ url }, response) => {
+    const { version } = theirs;
     const addresses = [`/ip4/127.0.0.1/tcp/${port}/p2p/theirs1`];
-    const peers = [{ id: theirs.peer, peername: 'one', addresses, ipfs: { id: 'kubo-1' } }];
+    const peers = [
+      { id: theirs.peer, peername: 'one', version, addresses, ipfs: { id: 'kubo-1' } },
+    ];
     const items = url === '/peers' ? peers : theirs.pins;
     response.write(items.map((item) => `${JSON.stringify(item)}\n`).join(''));
     if (theirs.isCut && url !== '/peers') response.addTrailers({ 'X-Stream-Error': 'it broke' });
@@ -138,7 +142,7 @@ test('after a failure between two pages, the command continues', async () => {
   let left = 2;
   agent.propose = (...how) =>
     left-- === 0 ? Promise.reject(new AgentError('stopped', 'killed')) : propose(...how);
-  expect((await adopt()).code).not.toBe(0);
+  expect(await adopt()).toMatchObject({ code: 9, err: expect.stringContaining('Repeat the') });
   const again = await adopt();
   expect([again.code, again.new + again.same, again.same > 0]).toEqual([0, 310, true]);
 });
@@ -150,6 +154,29 @@ test('--finish needs an adoption, verified copies and stopped peers', async () =
   await adopt();
   expect((await finish()).err).toContain('stop these ipfs-cluster peers: one (127.0.0.1:');
   const { pins } = await agent.pins(null, 1);
-  agent.pins = async () => ({ pins: pins.map((pin) => ({ ...pin, verified: 0 })), next: null });
-  expect(await finish()).toMatchObject({ code: 9, err: expect.stringContaining(qm(1)) });
+  const copies = [{ node: 'm1', status: { lastError: "kubo's disk is full" } }] as never;
+  const lacking = pins.map((pin) => ({ ...pin, verified: 0, copies }));
+  agent.pins = async () => ({ pins: lacking, next: null });
+  const err = expect.stringMatching(`${qm(1)}: .*; m1: kubo's disk is full`);
+  expect(await finish()).toMatchObject({ code: 9, err });
+});
+
+test("a Bellwether node's own port is refused", async () => {
+  const { adopt, theirs, bench } = await setUp([pinOf(1)]);
+  const before = bench.log.index();
+  theirs.version = versionsOf('0.3.0').cluster;
+  expect(await adopt()).toMatchObject({ code: 2, err: expect.stringContaining('clusterApi.port') });
+  expect(bench.log.index()).toBe(before);
+});
+
+test('with the engine ipfs-cluster, no adoption is left for rebalancing to wait for', async () => {
+  const { adopt, agent, run } = await setUp([pinOf(1)]);
+  const status = await agent.status();
+  agent.status = async () => ({
+    ...status,
+    content: { ...status.content, engine: 'ipfs-cluster' },
+  });
+  expect(await adopt()).toMatchObject({ code: 0, new: 1 });
+  const { err } = await run(['adopt', 'ipfs-cluster', '--finish']);
+  expect(err).toContain('nothing is adopted yet; restart the agents with the engine kubo');
 });

@@ -65,7 +65,12 @@ test("only the peer's pins are taken, and none while it alone protects a wanted 
   const endpoint = { url: await serveKubo(pins), authorization: null, tls: null };
   const query = async (name: 'stats', args: never) => ({ value: queries[name](bench.db, args) });
   const proposer = { propose: async (command: Command) => bench.run(command) };
-  const node = { self: 'a', stores: { catalog: { query } }, replica: { proposer } };
+  const node = {
+    self: 'a',
+    stores: { catalog: { query } },
+    replica: { proposer },
+    peers: { serve: () => undefined },
+  };
   const handOver = createHandOver({
     engine: 'kubo',
     node: () => node as unknown as Node,
