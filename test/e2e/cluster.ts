@@ -103,6 +103,8 @@ export interface ClusterOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** What else stands in a node's configuration. */
   readonly configOf?: (name: string) => Readonly<Record<string, unknown>>;
+  /** @default debug */
+  readonly logLevel?: string;
   /** Another program for a node; asked at each start. */
   readonly programOf?: (name: string) => string | undefined;
 }
@@ -120,7 +122,7 @@ interface Process extends ClusterNode {
 
 function makeNode(
   cluster: { dir: string; first: number; config: string; meshHost: string; seedHost: string },
-  spec: { name: string; http: number; mesh: number; starts: boolean },
+  spec: { name: string; http: number; mesh: number; starts: boolean; logLevel: string },
 ): Process {
   const { name, http, mesh, starts } = spec;
   const role = name.replace(/-\d+$/, '');
@@ -151,7 +153,7 @@ function makeNode(
       '--mesh-port',
       String(mesh),
       '--log-level',
-      'debug',
+      spec.logLevel,
       '--start-cluster',
       ...(starts ? [] : ['--peers', `${cluster.seedHost}:${cluster.first}`]),
     ],
@@ -170,11 +172,11 @@ export async function createCluster(options: ClusterOptions): Promise<Cluster> {
   };
   const ports = await freePorts(options.names.length * 2);
   const first = ports[1] ?? 0;
-  const { meshHost = '127.0.0.1' } = options;
+  const { meshHost = '127.0.0.1', logLevel = 'debug' } = options;
   const processes = options.names.map((name, i) =>
     makeNode(
       { dir, first, config: configFor(name), meshHost, seedHost: options.seedHost ?? meshHost },
-      { name, http: ports[i * 2] ?? 0, mesh: ports[i * 2 + 1] ?? 0, starts: i === 0 },
+      { name, http: ports[i * 2] ?? 0, mesh: ports[i * 2 + 1] ?? 0, starts: i === 0, logLevel },
     ),
   );
 
