@@ -1,14 +1,20 @@
 /** The options of `add` and `pin add` that choose a pin's nodes. */
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { listOf } from '../node/config/as-typed.ts';
 import { repeated } from './option-values.ts';
+
+/** An empty term, as from an unset shell variable, would remove the rule. */
+function ruleTerms(text: string, earlier?: string[]): string[] {
+  if (listOf(text).length > 0) return repeated(text, earlier);
+  throw new InvalidArgumentError('It takes a node or a tag; --anywhere removes a rule.');
+}
 
 export const withRuleOptions = (command: Command): Command =>
   command
     .option(
       '--on <node|key=value>',
       'only on this node, or on nodes with this tag; repeat for each',
-      repeated,
+      ruleTerms,
     )
     .addOption(new Option('--anywhere', "remove the pin's rule").conflicts('on'))
     .addOption(

@@ -242,7 +242,7 @@ test('with the engine ipfs-cluster, rules and rebalancing move the pins in the k
   function addOn(node: string): Promise<string> {
     const file = join(cluster.dir, randomBytes(4).toString('hex'));
     writeFileSync(file, randomBytes(200_000));
-    return run('add', '-Q', '--no-index', '--on', node, file);
+    return run('add', '-Q', '--no-index', '--on', node, '--min', '1', file);
   }
   /** For each CID: the nodes whose kubos pin it, and those whose peers it is allocated to. */
   async function placesOf(cids: readonly string[]) {

@@ -61,7 +61,9 @@ test('copies follow a rule, and one that cannot be met is refused with the reaso
   await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-2', 'worker-1']);
   const refused = await cli('pin', 'add', cid, '--on', 'disk=hdd');
   expect(refused).toMatchObject({ exit: 2, err: expect.stringContaining('allows only master-1') });
-  expect(await cli('pin', 'add', cid, '--on', 'master-1')).toMatchObject({ exit: 0 });
+  for (const on of ['master-1', ''])
+    expect(await cli('pin', 'add', cid, '--on', on)).toMatchObject({ exit: 2 });
+  expect(await cli('pin', 'add', cid, '--on', 'master-1', '--min', '1')).toMatchObject({ exit: 0 });
   await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-1']);
   expect((await json('usage')).labels).toMatchObject([{ key: 'team', pins: 1, bytes: 1000 }]);
   await cli('pin', 'add', cid, '--anywhere', '--everywhere');

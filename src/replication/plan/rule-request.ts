@@ -58,9 +58,9 @@ export function policyOf(request: RuleRequest, { members, current }: RuleContext
   for (const term of on ?? []) checkTerm(term, members);
   const named = new Set(on?.filter((term) => !isTag(term))).size;
   let max = everywhere ? everywhereMax : request.max;
-  // Every named node gets a copy, unless `max` says otherwise.
+  // Every named node gets a copy, unless `max` says otherwise. A rule never lowers `min`.
   if (max === undefined && named > 0)
-    max = Math.max(min ?? 0, on?.some(isTag) ? Math.max(named, current.max) : named);
+    max = Math.max(min ?? current.min, on?.some(isTag) ? Math.max(named, current.max) : named);
   const rule = on ?? current.on ?? [];
   const matching = members.filter((node) => isStoring(node.role) && matches(rule, node));
   const needed = copiesOf({ min, max }, current).min;

@@ -71,7 +71,7 @@ describe('a request', () => {
     policyOf(request, { members, current: { min: 2, max: 3, on } });
 
   test.each<[RuleRequest, number | undefined]>([
-    [{ on: ['a'] }, 1],
+    [{ on: ['a'], min: 1 }, 1],
     [{ on: ['a', 'b', 'c', 'd'] }, 4],
     [{ on: ['a', 'b'], max: 1 }, 1],
     [{ on: ['d', 'disk=ssd'] }, 3],
@@ -86,6 +86,7 @@ describe('a request', () => {
     [{ on: ['w'] }, 'w is a witness and holds no copies'],
     [{ on: ['disk=tape'] }, 'the tags are disk=hdd, disk=ssd, rack=1, rack=2'],
     [{ on: ['disk=hdd'] }, 'needs 2 copies, but its rule (disk=hdd) allows only c'],
+    [{ on: ['a'] }, 'needs 2 copies, but its rule (a) allows only a'],
     [{ on: ['a'], min: 2 }, 'allow more nodes, or set min to 1'],
     [{ on: ['disk=hdd', 'rack=2'] }, 'no node matches all of disk=hdd, rack=2'],
     [{ everywhere: true, max: 2 }, 'give one of them'],
