@@ -12,7 +12,7 @@ import type { HttpServerOptions } from '../../http/server.ts';
 import { loadTls } from '../../node/access/tls-files.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
 import { rememberEngine } from '../../node/config/engine.ts';
-import { rememberPorts } from '../../node/config/remembered-ports.ts';
+import { rememberFlags } from '../../node/config/remembered-flags.ts';
 import type { DiskRecovery } from '../../node/replica/disk-recovery.ts';
 import type { EpochOrder } from '../../operations/recovery/recovery.ts';
 import { trialVariable } from '../../operations/update/state.ts';
@@ -216,9 +216,9 @@ export async function runAgent(options: Options, io: Io): Promise<number> {
     },
   );
   try {
-    rememberPorts(config.data, options);
+    rememberFlags(config.data, options);
   } catch (thrown) {
-    io.err(`bellwether: the ports are not remembered: ${asAgentError(thrown).message}\n`);
+    io.err(`bellwether: ports and tags are not remembered: ${asAgentError(thrown).message}\n`);
   }
   const url = statusUrlOf(config.httpHost, number, networkInterfaces(), tls ? 'https' : 'http');
   const named = tls ? certifiedUrlOf(url, tls.leaf, config.httpHosts) : url;

@@ -8,7 +8,7 @@ import { dirname } from 'node:path';
 import type { Command } from 'commander';
 import { AgentError } from '../../base/error.ts';
 import { type Config, loadConfig } from '../../node/config/config.ts';
-import { rememberPorts } from '../../node/config/remembered-ports.ts';
+import { rememberFlags } from '../../node/config/remembered-flags.ts';
 import { decodeJoinToken } from '../../wire/join-token.ts';
 import type { Run } from '../command.ts';
 import { reportError } from '../connection.ts';
@@ -164,7 +164,7 @@ export async function joinAndStart(
     return exitCodes.ok;
   }
   if (start) return runAgent(agent, io);
-  rememberPorts(data, rest);
+  rememberFlags(data, rest);
   if (!json) io.out(howToStart(data));
   return exitCodes.ok;
 }

@@ -27,7 +27,7 @@ import {
 import { withEngine } from './engine.ts';
 import { masked } from './masked.ts';
 import { collectorIn } from './otel-variables.ts';
-import { rememberedPorts } from './remembered-ports.ts';
+import { rememberedPorts, rememberedTags } from './remembered-flags.ts';
 import {
   type Config,
   completeConfig,
@@ -265,7 +265,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   }
   const source = sourceInEnv(env, (values.update as UpdateConfig).source);
   takeIn('update', 'source', source, 'BELLWETHER_UPDATE_SOURCE_*');
-  const { startDaemon, mcpPort, gatewayPort, gatewayDomain, engine, tag = [], ...named } = flags;
+  const { startDaemon, mcpPort, gatewayPort, gatewayDomain, engine, tag, ...named } = flags;
   const takeTags = (terms: readonly string[], from: string): void => {
     for (const term of terms) {
       const [key = '', ...value] = term.split('=');
@@ -274,7 +274,7 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
     }
   };
   takeTags(listOf(env.BELLWETHER_TAGS ?? ''), 'BELLWETHER_TAGS');
-  takeTags(tag as readonly string[], fromFlags);
+  takeTags(listOf(String(tag ?? '')), fromFlags);
   take({ value: named, source: {} }, fromFlags);
   takeIn('mcp', 'port', mcpPort, fromFlags);
   takeIn('gateway', 'port', gatewayPort, fromFlags);
@@ -293,6 +293,8 @@ function merge({ file, env, flags, certified }: ConfigSources): Merged {
   const unset = Object.entries(lastPorts).filter(([field]) => !origin.has(field));
   take({ value: Object.fromEntries(unset), source: {} }, fromFlags);
   if (origins['mcp.port'] === undefined) takeIn('mcp', 'port', lastMcpPort, fromFlags);
+  const hasTags = tag !== undefined || Object.keys(values.tags ?? {}).length > 0;
+  if (!hasTags) takeTags(rememberedTags(values.data), fromFlags);
   const granted = certified?.(values.data) ?? null;
   for (const [field, value] of Object.entries(granted ?? certifiedDefaults(values.data)))
     if (!origin.has(field)) values[field] = value;

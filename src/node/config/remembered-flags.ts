@@ -1,15 +1,17 @@
 /**
- * The ports that a command line gave, kept in the data folder, so that a start without those flags
- * does not move the node. Any other source of a port takes precedence.
+ * The ports and tags that a command line gave, kept in the data folder, so that a start without
+ * those flags moves neither the node nor its copies. Any other source takes precedence.
  */
 import { join } from 'node:path';
 import { writeDurablySync } from '../../system/durable-file.ts';
 import { readStored } from '../../system/stored-file.ts';
+import { listOf } from './as-typed.ts';
 
 const flags = ['httpPort', 'meshPort', 'mcpPort'] as const;
 type Ports = Partial<Record<(typeof flags)[number], number>>;
 
-const fileIn = (data: string): string => join(data, 'ports');
+const portsFileIn = (data: string): string => join(data, 'ports');
+const tagsFileIn = (data: string): string => join(data, 'tags');
 
 /** Port 0 asks for any free port, so it is not one to keep. */
 function portsOf(given: Readonly<Record<string, unknown>>): Ports {
@@ -20,11 +22,11 @@ function portsOf(given: Readonly<Record<string, unknown>>): Ports {
 
 /** The file has one `NAME PORT` a line. Other lines are ignored. */
 export function rememberedPorts(data: string): Ports {
-  const lines = readStored(fileIn(data))?.split('\n') ?? [];
+  const lines = readStored(portsFileIn(data))?.split('\n') ?? [];
   return portsOf(Object.fromEntries(lines.map((line) => line.trim().split(' '))));
 }
 
-export function rememberPorts(data: string, options: Readonly<Record<string, unknown>>): void {
+function rememberPorts(data: string, options: Readonly<Record<string, unknown>>): void {
   const before = rememberedPorts(data);
   const now = portsOf(
     Object.fromEntries(flags.map((flag) => [flag, options[flag] ?? before[flag]])),
@@ -32,5 +34,16 @@ export function rememberPorts(data: string, options: Readonly<Record<string, unk
   // A start on a full disk must not fail for a write that changes nothing.
   if (flags.every((flag) => now[flag] === before[flag])) return;
   const lines = Object.entries(now).map(([flag, port]) => `${flag} ${port}\n`);
-  writeDurablySync(fileIn(data), lines.join(''));
+  writeDurablySync(portsFileIn(data), lines.join(''));
+}
+
+/** The file has `KEY=VALUE` terms with commas between them. */
+export const rememberedTags = (data: string): string[] =>
+  listOf(readStored(tagsFileIn(data)) ?? '');
+
+export function rememberFlags(data: string, options: Readonly<Record<string, unknown>>): void {
+  rememberPorts(data, options);
+  if (options.tag === undefined) return;
+  const tags = listOf(String(options.tag)).join();
+  if (tags !== rememberedTags(data).join()) writeDurablySync(tagsFileIn(data), `${tags}\n`);
 }

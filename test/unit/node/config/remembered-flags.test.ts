@@ -1,0 +1,34 @@
+/** Ports and tags that were given as flags apply until another source gives one. */
+import { expect, test } from 'vitest';
+import { checkConfig } from '../../../../src/node/config/config.ts';
+import { rememberFlags } from '../../../../src/node/config/remembered-flags.ts';
+import { scratchHome } from '../../cli/command-line.ts';
+
+test('tags stay until others are given, and an empty flag forgets them', () => {
+  const { home: data } = scratchHome();
+  const tags = (flags = {}, env = {}) =>
+    checkConfig({ file: null, env, flags: { data, ...flags } }).tags;
+  rememberFlags(data, { tag: ['disk=ssd', 'rack=a'] });
+  rememberFlags(data, {});
+  expect(tags()).toEqual({ disk: 'ssd', rack: 'a' });
+  expect(tags({}, { BELLWETHER_TAGS: 'rack=b' })).toEqual({ rack: 'b' });
+  // A service's unit has all tags in one flag.
+  expect(tags({ tag: ['a=1,b=2'] })).toEqual({ a: '1', b: '2' });
+  expect(tags({ tag: [''] })).toEqual({});
+  rememberFlags(data, { tag: [''] });
+  expect(tags()).toEqual({});
+});
+
+test('ports come after flags and variables, and port 0 forgets one', () => {
+  const { home: data } = scratchHome();
+  const ports = (flags = {}, env = {}) => {
+    const { httpPort, meshPort, mcp } = checkConfig({ file: null, env, flags: { data, ...flags } });
+    return [httpPort, meshPort, mcp.port];
+  };
+  rememberFlags(data, { httpPort: '9100', meshPort: '4200' });
+  rememberFlags(data, { mcpPort: '9000' });
+  expect(ports()).toEqual([9100, 4200, 9000]);
+  expect(ports({ httpPort: '1' }, { BELLWETHER_MESH_PORT: '2' })).toEqual([1, 2, 9000]);
+  rememberFlags(data, { httpPort: '0' });
+  expect(ports()).toEqual([9099, 4200, 9000]);
+});
