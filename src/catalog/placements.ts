@@ -69,6 +69,14 @@ export function isUnsettled(placement: Placement, holders: Holders): boolean {
   return false;
 }
 
+/** Whether a copy is outside the pin's rule, and too few nodes match the rule for it to go. */
+export function isStuckOutside({ peers, min, on }: Placement, holders: Holders): boolean {
+  if (on === undefined) return false;
+  const standing = [...holders.values()].filter(({ copies }) => copies !== 'lost');
+  const isOutside = standing.some((holder) => peers.includes(holder.peer) && !matches(on, holder));
+  return isOutside && standing.filter((holder) => matches(on, holder)).length < min;
+}
+
 export interface Site extends Tagged {
   readonly peer: PeerId;
   readonly zone: string;

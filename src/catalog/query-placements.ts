@@ -8,6 +8,7 @@ import {
   expectedStateOf,
   holderSchema,
   holdersOf,
+  isStuckOutside,
   isUnsettled,
   type Placement,
   standingOf,
@@ -35,7 +36,7 @@ export function* placementsOf(
 }
 
 /**
- * Numbers of pins, as their placements and the holders' states let one expect. The first four are
+ * Numbers of pins, as their placements and the holders' states let one expect. The first five are
  * shown to users, and leave out the pins of packs.
  */
 export interface Survey {
@@ -43,6 +44,7 @@ export interface Survey {
   short: number;
   checking: number;
   aboveMax: number;
+  outsideRule: number;
   unsettled: number;
   /** The fewest standing copies of any unsettled pin that is below its minimum, or null. */
   leastStanding: number | null;
@@ -52,7 +54,7 @@ export const placementsSurvey = defineQuery(
   z.object({ holders: z.array(holderSchema) }),
   (db, args): Survey => {
     const holders = holdersOf(args.holders);
-    const counts = { pins: 0, short: 0, checking: 0, aboveMax: 0, unsettled: 0 };
+    const counts = { pins: 0, short: 0, checking: 0, aboveMax: 0, outsideRule: 0, unsettled: 0 };
     let leastStanding: number | null = null;
     for (const placement of placementsOf(db)) {
       const { peers, min, max } = placement;
@@ -62,6 +64,7 @@ export const placementsSurvey = defineQuery(
       if (state !== 'placed') counts[state] += pins;
       if (peers.length > max) counts.aboveMax += pins;
       if (!isUnsettled(placement, holders)) continue;
+      if (isStuckOutside(placement, holders)) counts.outsideRule += pins;
       counts.unsettled += placement.pins;
       const standing = standingOf(placement, holders);
       if (standing < min) leastStanding = Math.min(standing, leastStanding ?? standing);
@@ -126,11 +129,18 @@ export const allocationsCount = defineQuery(z.object({ peer: z.string() }), (db,
   return { count: Number(statement(db, sql).get(peer)?.total ?? 0) };
 });
 
-/** The copies that a pin needs on other nodes: its minimum, as far as they match its rule. */
-export const neededAmong = (
+/**
+ * The copies that a pin needs on other nodes: its minimum, as far as there are nodes for them. For a
+ * restart only the nodes within its rule count, or none of those could ever restart.
+ */
+export function neededAmong(
   { min, on }: Pick<Placement, 'min' | 'on'>,
   others: readonly Tagged[],
-): number => Math.max(1, Math.min(min, others.filter((node) => matches(on, node)).length));
+  isDraining: boolean,
+): number {
+  const usable = isDraining ? others : others.filter((node) => matches(on, node));
+  return Math.max(1, Math.min(min, usable.length));
+}
 
 /** How many pins of `peer`, apart from `except`, have too few allocated copies on `vouching`. */
 export const placementsAtRisk = defineQuery(
@@ -140,12 +150,13 @@ export const placementsAtRisk = defineQuery(
     others: z.array(taggedSchema),
     vouching: z.array(z.string()),
     except: z.array(z.string()),
+    isDraining: z.boolean().default(false),
   }),
-  (db, { peer, others, vouching, except }) => {
+  (db, { peer, others, vouching, except, isDraining }) => {
     const isAtRisk = (placement: Placement): boolean =>
       placement.peers.includes(peer) &&
       placement.peers.filter((one) => vouching.includes(one)).length <
-        neededAmong(placement, others);
+        neededAmong(placement, others, isDraining);
     let count = 0;
     for (const placement of placementsOf(db)) if (isAtRisk(placement)) count += placement.pins;
     const one = statement(db, `SELECT ${placementColumns} FROM pins WHERE cid = ?`);
@@ -164,7 +175,8 @@ export const placementsBound = defineQuery(
     let count = 0;
     for (const { peers, min, on, pins, packs } of placementsOf(db)) {
       if (on === undefined || !peers.includes(peer)) continue;
-      if (others.filter((node) => matches(on, node)).length < min) count += pins - packs;
+      const matching = others.filter((node) => matches(on, node)).length;
+      if (matching < Math.min(min, others.length)) count += pins - packs;
     }
     return { count };
   },
@@ -185,7 +197,7 @@ export const placementsOutlook = defineQuery(
     const running = new Set(args.running);
     const holders = new Set(args.holders);
     const short = { unreadable: 0, repairable: 0, stuck: 0, tooFewNodes: 0 };
-    const counts = { affected: 0, refillable: 0, ...short };
+    const counts = { affected: 0, refillable: 0, bound: 0, ...short };
     const shapes = new Map<string, { left: number; min: number }>();
     for (const { peers, min, max, on, pins: all, packs } of placementsOf(db)) {
       // As in the survey, whose counts these are compared with.
@@ -196,6 +208,7 @@ export const placementsOutlook = defineQuery(
       const left = among(holders);
       const spare = args.takers.filter((one) => !peers.includes(one.peer) && matches(on, one));
       const canReachMin = left + spare.length >= min;
+      if (!canReachMin && on !== undefined && among(running) > 0) counts.bound += pins;
       if (among(down) === 0) {
         if (!canReachMin) counts.tooFewNodes += pins;
         continue;

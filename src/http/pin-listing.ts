@@ -1,9 +1,11 @@
 /** Reads pins as the API shows them: one by its CID, or a filtered page. */
 import { z } from 'zod';
 import type { Agent } from '../agent/api.ts';
+import type { PeerId } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
 import { showGiven } from '../catalog/given-cid.ts';
 import type { PinReport } from '../replication/pin-reports.ts';
+import { matches as isAllowed, type Tagged } from '../wire/pin-rule.ts';
 import { isPackPin } from '../wire/reserved-keys.ts';
 
 export type ShownPin = PinReport & { readonly given: string };
@@ -12,6 +14,7 @@ export type ShownPin = PinReport & { readonly given: string };
 const pinStates = [
   'pinned',
   'under-replicated',
+  'outside-rule',
   'queued',
   'fetching',
   'failed',
@@ -34,7 +37,12 @@ type PinFilter = z.infer<typeof pinFilter>;
 const scannedPagesMax = 20;
 const scannedPageSize = 500;
 
-function hasState({ verified, min, copies }: ShownPin, state: PinFilter['state']): boolean {
+type Members = readonly (Tagged & { readonly peerId: PeerId })[];
+
+function hasState(pin: ShownPin, state: PinFilter['state'], members: Members): boolean {
+  const { verified, min, copies, on, allocations } = pin;
+  if (state === 'outside-rule')
+    return members.some((member) => allocations.includes(member.peerId) && !isAllowed(on, member));
   if (state === 'pinned') return verified !== null && verified >= min;
   if (state === 'under-replicated') return verified !== null && verified < min;
   return copies.some(({ status }) => (status?.state ?? 'queued') === state);
@@ -46,24 +54,29 @@ function hasLabel({ labels }: ShownPin, label: string): boolean {
   );
 }
 
-const matches = (pin: ShownPin, { state, name, label = [], node }: PinFilter): boolean =>
+const matches = (
+  pin: ShownPin,
+  { state, name, label = [], node }: PinFilter,
+  members: Members,
+): boolean =>
   !isPackPin(pin) &&
-  (state === undefined || hasState(pin, state)) &&
+  (state === undefined || hasState(pin, state, members)) &&
   (name === undefined || pin.name.toLowerCase().includes(name.toLowerCase())) &&
   [label].flat().every((each) => hasLabel(pin, each)) &&
   (node === undefined || pin.copies.some((copy) => copy.node === node || copy.peerId === node));
 
 /** A filtered page may be short or empty although `next` is not null. */
 export async function listPins(
-  agent: Pick<Agent, 'pins'>,
+  agent: Pick<Agent, 'pins' | 'stores'>,
   { after, limit, ...filter }: PinFilter & { after?: string | undefined; limit: number },
 ): Promise<{ pins: ShownPin[]; next: string | null }> {
   let size = Object.keys(filter).length === 0 ? limit : scannedPageSize;
+  const members = filter.state === 'outside-rule' ? await agent.stores().taggedMembers() : [];
   const pins: ShownPin[] = [];
   let next = after ?? null;
   for (let pages = 0; pages < scannedPagesMax; pages++) {
     const page = await agent.pins(next, size);
-    pins.push(...page.pins.map(showGiven).filter((pin) => matches(pin, filter)));
+    pins.push(...page.pins.map(showGiven).filter((pin) => matches(pin, filter, members)));
     next = pins.length > limit ? (pins[limit - 1]?.cid ?? null) : page.next;
     if (next === null || pins.length >= limit) break;
     // The page had pins of packs. Larger ones reach the end of a long run of them.

@@ -130,6 +130,7 @@ export interface ReplicationSummary {
   /** Pins that are neither verified nor known to be short; null except on the leader. */
   readonly checking: number | null;
   readonly overReplicated: number;
+  readonly outsideRule?: number | undefined;
   readonly fetching: number;
   readonly failed: number;
   readonly unknown?: readonly UnknownNode[];

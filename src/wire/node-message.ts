@@ -156,7 +156,7 @@ export const unknownNodesMax = 32;
 export const rebalanceSchema = z.object({
   /** `balanced`, `moving`, `waiting` or `off`. */
   state: z.string().max(64),
-  /** With `waiting`: `pause`, `update`, `nodes`, `repairs` or `collection`. */
+  /** With `waiting`: `pause`, `update`, `adoption`, `nodes`, `retry`, `repairs` or `collection`. */
   waitsFor: z.string().max(64).nullable(),
   /** About how much is still to move. */
   bytesLeft: z.number().min(0),
@@ -170,6 +170,8 @@ const summarySchema = z.object({
   pins: z.int().min(0),
   underReplicated: z.int().min(0),
   overReplicated: z.int().min(0),
+  /** Pins that keep a copy outside their rule, because too few nodes match it. Absent if none. */
+  outsideRule: z.int().min(0).optional(),
   fetching: z.int().min(0),
   failed: z.int().min(0),
   /** Storing members whose copies are all unknown; `overdue` once they count as lost. */

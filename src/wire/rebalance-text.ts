@@ -7,13 +7,16 @@ const obstacles: Readonly<Record<string, string>> = {
   update: 'the update has ended',
   adoption: 'adopt ipfs-cluster --finish has ended',
   nodes: 'every node has been up for 30 s',
+  retry: 'failed moves are tried again',
   repairs: 'the repairs are done',
 };
 
-/** null if nothing is to move. */
+/** null if nothing is known to be left to move. */
 export function rebalanceText({ state, waitsFor, bytesLeft, etaMs }: Rebalance): string | null {
   const left = `about ${sizeOf(bytesLeft)} to move`;
   if (state === 'moving') return etaMs === null ? left : `${left}, ${spanOf(etaMs)} to go`;
   const until = obstacles[waitsFor ?? ''] ?? 'freed space is collected';
-  return state === 'waiting' ? `${left}, once ${until}` : null;
+  if (state !== 'waiting') return null;
+  if (bytesLeft > 0) return `${left}, once ${until}`;
+  return waitsFor === 'retry' ? `goes on once ${until}` : null;
 }

@@ -210,7 +210,8 @@ const withFilters = (command: Command): Command =>
   command
     .option(
       '--state <state>',
-      'pinned, under-replicated, or with a copy that is queued, fetching, failed or unavailable',
+      'pinned, under-replicated, or with a copy that is outside-rule, queued, fetching, failed or ' +
+        'unavailable',
     )
     .option('--name <text>', 'whose name contains this text, in any case')
     .option('--label <key[=value]>', 'with this label; repeat for each label', repeated)

@@ -69,6 +69,7 @@ export const Replication = z.object({
   underReplicated: int,
   checking: int.nullable(),
   overReplicated: int,
+  outsideRule: int.optional().describe('Pins whose rule too few nodes match; absent if none'),
   fetching: int,
   failed: int,
   unknown: z

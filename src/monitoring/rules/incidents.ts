@@ -57,6 +57,8 @@ export interface CopyOutlook {
   readonly copies: { readonly left: number; readonly min: number } | null;
   /** Pins that are not affected, and ask for more copies than there are members to take them. */
   readonly tooFewNodes: number;
+  /** Those of `stuck` and `tooFewNodes` that have a rule. */
+  readonly bound: number;
 }
 
 export interface Situation {
@@ -72,6 +74,7 @@ export interface Situation {
   /** The leader's counts; null while no leader reports. */
   readonly replication: {
     readonly underReplicated: number;
+    readonly outsideRule?: number | undefined;
     readonly fetching: number;
     readonly unknown?: readonly UnknownCopies[];
   } | null;
@@ -237,6 +240,8 @@ function repairClause(situation: Situation, names: readonly string[]): string {
   return `repair starts within ${spanOf(waitMs, Math.ceil)}`;
 }
 
+const withinRules = ({ bound }: CopyOutlook): string => (bound > 0 ? ' within the rule' : '');
+
 function copySentences(situation: Situation, down: Members): Sentences {
   const { outlook, replication } = situation;
   if (outlook === null || outlook.affected === 0) return [];
@@ -252,7 +257,7 @@ function copySentences(situation: Situation, down: Members): Sentences {
     return [`${pinsHave(affected)} fewer copies${rest}${refill}.`];
   }
   const lack = copies ? `${copies.left} of ${plural(copies.min, 'copy', 'copies')}` : null;
-  const noNode = 'too few other nodes can take a copy';
+  const noNode = `too few other nodes can take a copy${withinRules(outlook)}`;
   const mixed = `${repair}, but for ${stuck} of them ${noNode}`;
   const next = stuck === 0 ? repair : repairable === 0 ? noNode : mixed;
   const others = `${plural(refillable, 'other pin has', 'other pins have')} fewer copies`;
@@ -370,11 +375,21 @@ function pinsShort(situation: Situation): Incident[] {
   const text = textOf([
     `${pinsHave(count)} fewer copies than the minimum.`,
     tooFewNodes > 0 &&
-      `Too few nodes can take a copy${which}: add a machine, or lower the minimum.`,
+      `Too few nodes can take a copy${withinRules(outlook)}${which}: add a machine, ` +
+        `${outlook.bound > 0 ? 'change the rule, ' : ''}or lower the minimum.`,
     isCopying && 'Copies are being fetched.',
     `Run ${run('pin ls --state under-replicated')} to see which.`,
   ]);
   return [{ code: 'under-replicated', severity: 'warning', nodes: [], forMs, text }];
+}
+
+function rulesUnmet({ replication }: Situation): Incident[] {
+  if (!replication?.outsideRule) return [];
+  const text =
+    `${pinsHave(replication.outsideRule)} a copy outside the rule, because too few nodes match ` +
+    `it. Tag or add a machine, or change the rule. Run ${run('pin ls --state outside-rule')} to ` +
+    'see which.';
+  return [{ code: 'outside-rule', severity: 'warning', nodes: [], forMs: null, text }];
 }
 
 function memberAlarms({ members, strays, self, degradedReason }: Situation): Incident[] {
@@ -444,6 +459,7 @@ export function incidentsOf(situation: Situation): Incident[] {
     ...daemonsDown(situation),
     ...ofStores,
     ...pinsShort(situation),
+    ...rulesUnmet(situation),
     ...otherAlerts(situation, ofStores),
     ...maintenance(situation),
   ];

@@ -9,8 +9,11 @@ import { waitingPeersOf } from './surplus.ts';
 
 /** Repairs count as running for this long after one was planned, since more usually follow. */
 const lullMs: Ms = 5000;
-/** After a failed move, its node is given no copies for this long. */
+/** A move may fail because a node restarted, so all moves wait this long and then try again. */
+const retryMs: Ms = 30_000;
+/** If moves to the same node fail again, the others go on without it for this long. */
 const shunnedMs: Ms = 600_000;
+const failedPinsMax = 10_000;
 const repairReasons: ReadonlySet<string> = new Set(['below-min', 'below-max', 'rule', 'zone']);
 
 export interface CopiesUnderWay {
@@ -19,9 +22,12 @@ export interface CopiesUnderWay {
   /** A round has begun or put off a repair. */
   noteRepair(): void;
   noteMove(cid: CidText, bytes: number): void;
-  noteFailedMove(to: PeerId): void;
+  noteFailedMove(cid: CidText, to: PeerId): void;
   isRepairing(): boolean;
-  isShunned(peer: PeerId): boolean;
+  /** What follows from the recent failed moves to this node; null if nothing does. */
+  penaltyOf(peer: PeerId): 'retry' | 'shunned' | null;
+  /** Whether exactly one move of the pin has failed under this leader. */
+  hasFailedOnce(cid: CidText): boolean;
   /** The moves whose old copy has not been dropped yet. */
   moves(): { readonly count: number; readonly bytes: number };
   /** When the last of them ended, or the tracking began. */
@@ -31,7 +37,8 @@ export interface CopiesUnderWay {
 export function createCopiesUnderWay(nowMs: () => Ms): CopiesUnderWay {
   const repairs = new Set<CidText>();
   const moves = new Map<CidText, number>();
-  const failedMs = new Map<PeerId, Ms>();
+  const failedNodes = new Map<PeerId, { readonly atMs: Ms; readonly isRepeated: boolean }>();
+  const failedPins = new Map<CidText, number>();
   let repairedMs: Ms = -Infinity;
   let movedMs: Ms | null = null;
 
@@ -50,6 +57,23 @@ export function createCopiesUnderWay(nowMs: () => Ms): CopiesUnderWay {
     else if (!moves.has(cid)) moves.set(cid, pin.bytes ?? 0);
   }
 
+  function noteFailedMove(cid: CidText, to: PeerId): void {
+    if (failedPins.size >= failedPinsMax) failedPins.clear();
+    failedPins.set(cid, (failedPins.get(cid) ?? 0) + 1);
+    const last = failedNodes.get(to);
+    const agoMs = nowMs() - (last?.atMs ?? -Infinity);
+    // Moves that fail together count as one failure.
+    const isRepeated = agoMs < retryMs ? last?.isRepeated === true : agoMs < 2 * shunnedMs;
+    failedNodes.set(to, { atMs: nowMs(), isRepeated });
+  }
+
+  function penaltyOf(peer: PeerId): ReturnType<CopiesUnderWay['penaltyOf']> {
+    const last = failedNodes.get(peer);
+    if (last === undefined) return null;
+    if (nowMs() - last.atMs >= (last.isRepeated ? shunnedMs : retryMs)) return null;
+    return last.isRepeated ? 'shunned' : 'retry';
+  }
+
   return {
     note,
     forget: (cid) => {
@@ -60,9 +84,10 @@ export function createCopiesUnderWay(nowMs: () => Ms): CopiesUnderWay {
       repairedMs = nowMs();
     },
     noteMove: (cid, bytes) => void moves.set(cid, bytes),
-    noteFailedMove: (to) => void failedMs.set(to, nowMs()),
+    noteFailedMove,
     isRepairing: () => repairs.size > 0 || nowMs() - repairedMs < lullMs,
-    isShunned: (peer) => nowMs() - (failedMs.get(peer) ?? -Infinity) < shunnedMs,
+    penaltyOf,
+    hasFailedOnce: (cid) => failedPins.get(cid) === 1,
     moves: () => ({ count: moves.size, bytes: [...moves.values()].reduce((a, b) => a + b, 0) }),
     movedMs: () => {
       movedMs ??= nowMs();

@@ -82,6 +82,7 @@ export function createLeader(view: LeaderView, options: LeaderOptions): Leader {
       return 0;
     }
     const { plannedMs, isBurst } = yield* reconciler.round();
+    rebalancer.noteNodes();
     if (reconciler.isBusy()) rounds.trigger();
     // Most of a round is spent waiting for the catalog's thread.
     return Math.max(plannedMs / 4, isBurst ? burstWorkMs : 0);

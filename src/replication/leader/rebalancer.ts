@@ -37,7 +37,15 @@ const largePins = 2000;
 const windowSeconds = 30;
 const failureText = 'copies were not rebalanced';
 
-type Obstacle = 'off' | 'pause' | 'update' | 'adoption' | 'nodes' | 'repairs' | 'collection';
+type Obstacle =
+  | 'off'
+  | 'pause'
+  | 'update'
+  | 'adoption'
+  | 'nodes'
+  | 'retry'
+  | 'repairs'
+  | 'collection';
 
 export interface RebalancerDeps {
   readonly underWay: CopiesUnderWay;
@@ -49,6 +57,8 @@ export interface RebalancerDeps {
 
 export interface Rebalancer {
   start(): void;
+  /** Notes the nodes for `progress`, which must not read them: their health depends on it. */
+  noteNodes(): void;
   /** Absent until the nodes' usage is known. */
   progress(): Rebalance | undefined;
 }
@@ -61,15 +71,22 @@ interface Pass {
   bytes: number;
 }
 
+/** What a look has found. `nodes` are those whose usage it has read. */
+interface Finding {
+  readonly nodes: string;
+  readonly bytesLeft: number;
+  readonly obstacle: Obstacle | null;
+}
+
 export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): Rebalancer {
   const { runtime, query, observed, limits } = context;
   const { underWay, budget } = deps;
   let pass: Pass | null = null;
-  /** What the last look has found; null before the first. */
-  let found: { readonly bytesLeft: number; readonly obstacle: Obstacle | null } | null = null;
+  let found: Finding | null = null;
   /** After a pass without a move, the same nodes are left alone until this time. */
   let rest = { nodes: '', untilMs: -Infinity };
   let isAdopting = false;
+  let noted: readonly NodeView[] = [];
 
   /** The members that hold copies, apart from those that are being replaced. */
   function participants(): NodeView[] {
@@ -79,8 +96,10 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     );
   }
 
+  const isShunned = (peer: PeerId): boolean => underWay.penaltyOf(peer) === 'shunned';
+
   const textOf = (nodes: readonly NodeView[]): string =>
-    JSON.stringify(nodes.map(({ peer, zone, tags }) => [peer, zone, tags]));
+    JSON.stringify(nodes.map(({ peer, zone, tags }) => [peer, zone, tags, isShunned(peer)]));
 
   const isVouching = ({ state, claim }: NodeView): boolean =>
     state === 'alive' && claim.type === 'vouching';
@@ -97,6 +116,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     if (isAdopting) return 'adoption';
     const isSteady = (node: NodeView): boolean => isVouching(node) && node.steadyForMs >= steadyMs;
     if (!context.mayAct() || !nodes.every(isSteady)) return 'nodes';
+    if (nodes.some(({ peer }) => underWay.penaltyOf(peer) === 'retry')) return 'retry';
     return underWay.isRepairing() ? 'repairs' : null;
   }
 
@@ -213,7 +233,7 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
       while (underWay.moves().count > 0 && isValid(current)) yield* runtime.sleep(pollMs);
       const restMs = Math.max(passMsMax, (runtime.nowMs() - current.begunMs) / idleShare);
       if (isWhole && current.bytes === 0) rest = { nodes, untilMs: runtime.nowMs() + restMs };
-      if (isWhole) found = { bytesLeft: 0, obstacle: null };
+      if (isWhole) found = { nodes, bytesLeft: 0, obstacle: null };
     } finally {
       pass = null;
     }
@@ -222,8 +242,8 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   function* balanceOf(nodes: readonly NodeView[]): Procedure<Balance | null> {
     const cluster = context.cluster();
     const takes = (node: NodeView): boolean =>
-      takesCopies(node, cluster) && node.health !== 'unhealthy' && !underWay.isShunned(node.peer);
-    const input = { nodes, takes, term: context.term };
+      takesCopies(node, cluster) && node.health !== 'unhealthy' && !isShunned(node.peer);
+    const input = { nodes, takes, term: context.term, mayRetry: underWay.hasFailedOnce };
     // Without the number of copies, nodes are uneven sooner. So an even cluster needs no query.
     if (!createBalance({ ...input, copies: Infinity }).isUneven()) return null;
     const counts = yield* query('allocations.counts', {});
@@ -239,16 +259,19 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
   function* look(): Procedure {
     yield* readAdoption();
     const nodes = participants();
+    noted = nodes;
     const text = textOf(nodes);
     const waits = deps.hasSwept() ? null : 'repairs';
     const obstacle = obstacleOf(nodes) ?? waits ?? (isCollected(nodes) ? null : 'collection');
     const isResting = text === rest.nodes && runtime.nowMs() < rest.untilMs;
-    if (obstacle === 'off' || isResting) found = { bytesLeft: 0, obstacle };
+    if (obstacle === 'off') found = { nodes: '', bytesLeft: 0, obstacle: null };
+    else if (isResting) found = { nodes: text, bytesLeft: 0, obstacle };
     // Until the old copies are collected, the nodes look more uneven than they are.
     else if (found !== null && !isCollected(nodes)) found = { ...found, obstacle };
     else {
-      const balance = yield* balanceOf(nodes.filter(isVouching));
-      found = { bytesLeft: balance?.bytesLeft() ?? 0, obstacle };
+      const known = nodes.filter(isVouching);
+      const balance = yield* balanceOf(known);
+      found = { nodes: textOf(known), bytesLeft: balance?.bytesLeft() ?? 0, obstacle };
       if (balance !== null && obstacle === null) yield* runPass(balance, text);
     }
   }
@@ -263,22 +286,41 @@ export function createRebalancer(context: LeaderContext, deps: RebalancerDeps): 
     }
   }
 
+  /** Why the nodes may be uneven while no pass runs; null if they are known to be even. */
+  function waitsFor(last: Finding): Obstacle | null {
+    if (last.bytesLeft > 0) return last.obstacle ?? 'collection';
+    if (noted.some(({ peer }) => underWay.penaltyOf(peer) !== null)) return 'retry';
+    if (!noted.every(isVouching)) return 'nodes';
+    return textOf(noted) === last.nodes ? null : (last.obstacle ?? 'nodes');
+  }
+
+  /** By the pace so far. That includes the budget's burst, which the rest does not get. */
+  function etaMsOf({ balance, begunMs, bytes }: Pass, flyingBytes: number): Ms {
+    const bytesPerMs = context.repairBytesPerSecond() / 1000;
+    const doneBytes = bytes - flyingBytes;
+    const pace = doneBytes > 0 ? doneBytes / (runtime.nowMs() - begunMs + 1) : bytesPerMs;
+    const unfundedBytes = balance.bytesLeft() - budget.available(runtime.nowMs());
+    const pacedMs = (balance.bytesLeft() + flyingBytes) / pace;
+    return Math.round(Math.max(pacedMs, unfundedBytes / bytesPerMs));
+  }
+
   function progress(): Rebalance | undefined {
     if (found === null) return undefined;
     const flying = underWay.moves();
     const bytesLeft = Math.round((pass?.balance.bytesLeft() ?? found.bytesLeft) + flying.bytes);
     const idle = { waitsFor: null, bytesLeft, etaMs: null };
-    if (found.obstacle === 'off') return { ...idle, state: 'off' };
-    if (pass === null && found.bytesLeft > 0)
-      return { ...idle, state: 'waiting', waitsFor: found.obstacle ?? 'collection' };
-    if (pass === null) return { ...idle, state: flying.count > 0 ? 'moving' : 'balanced' };
-    const doneBytes = pass.bytes - flying.bytes;
-    const etaMs =
-      doneBytes > 0
-        ? (bytesLeft * (runtime.nowMs() - pass.begunMs)) / doneBytes
-        : (1000 * bytesLeft) / context.repairBytesPerSecond();
-    return { ...idle, state: 'moving', etaMs: Math.round(etaMs) };
+    if (!context.rebalances()) return { ...idle, state: 'off' };
+    if (pass !== null) return { ...idle, state: 'moving', etaMs: etaMsOf(pass, flying.bytes) };
+    const obstacle = waitsFor(found);
+    if (obstacle !== null) return { ...idle, state: 'waiting', waitsFor: obstacle };
+    return { ...idle, state: flying.count > 0 ? 'moving' : 'balanced' };
   }
 
-  return { start: () => runtime.spawn(failureText, loop()), progress };
+  return {
+    start: () => runtime.spawn(failureText, loop()),
+    noteNodes: () => {
+      noted = participants();
+    },
+    progress,
+  };
 }

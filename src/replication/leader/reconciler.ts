@@ -194,7 +194,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       if (change.type === 'reallocate') budget.spend(change.bytes, cluster.nowMs);
       const pin = change.reason.code === 'move-failed' ? examined.get(change.cid)?.pin : undefined;
       const move = pin && moveOf(pin);
-      if (move) underWay.noteFailedMove(move.to);
+      if (move) underWay.noteFailedMove(change.cid, move.to);
     }
     if (made.deferred.length > 0 || made.actions.some(({ type }) => type === 'reallocate'))
       underWay.noteRepair();
@@ -225,6 +225,7 @@ export function createReconciler(context: LeaderContext, deps: ReconcilerDeps): 
       pins: survey.pins,
       underReplicated: short,
       overReplicated: survey.aboveMax,
+      ...(survey.outsideRule > 0 && { outsideRule: survey.outsideRule }),
       fetching: totals.reduce((sum, { fetching }) => sum + fetching, 0),
       failed: totals.reduce((sum, { failed }) => sum + failed, 0),
       unknown: unknownNodesOf(cluster),

@@ -5,7 +5,7 @@
  * Invariant: every move lowers the sum of stored² / capacity over the nodes. That sum is least when
  * the fills are equal, so no sequence of moves returns to an earlier state.
  */
-import type { PeerId, Term } from '../../base/brand.ts';
+import type { CidText, PeerId, Term } from '../../base/brand.ts';
 import { mayMove } from '../../catalog/placements.ts';
 import { flowsBetween, type Level } from '../../catalog/query-movable.ts';
 import type { CopySize } from '../../wire/node-message.ts';
@@ -58,12 +58,14 @@ export interface BalanceInput {
   /** The number of allocated copies. */
   readonly copies: number;
   readonly term: Term;
+  /** Whether the pin may move although its last move failed in this term. */
+  readonly mayRetry?: (cid: CidText) => boolean;
 }
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 const fillOf = ({ stored, capacity }: Tank): number => stored / capacity;
 
-export function createBalance({ nodes, takes, copies, term }: BalanceInput): Balance {
+export function createBalance({ nodes, takes, copies, term, mayRetry }: BalanceInput): Balance {
   const all = nodes.map((node): Tank => {
     const capacity = Math.max(1, node.bytesStored + (node.bytesFree ?? 0));
     return { node, capacity, takes: takes(node), stored: node.bytesStored };
@@ -104,7 +106,7 @@ export function createBalance({ nodes, takes, copies, term }: BalanceInput): Bal
   function routesOf({ pin, verified }: PinCopies, levels: readonly Level[]): Move[] {
     const holders = levels.filter(({ peer }) => verified.includes(peer));
     const isResting = holders.length === pin.max && pin.allocation.peers.length === pin.max;
-    if (!isResting || hasFailedMove(pin, term)) return [];
+    if (!isResting || (hasFailedMove(pin, term) && !mayRetry?.(pin.cid))) return [];
     return holders.flatMap((from) =>
       levels
         .filter((to) => flowsBetween(from, to) && mayMove(pin.on, holders, { from, to }))

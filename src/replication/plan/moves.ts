@@ -19,6 +19,6 @@ export function moveOf({ allocation, max }: PinRecord): Move | null {
   return allocation.peers.length > max ? { from, to } : null;
 }
 
-/** After a failed move the pin is left alone for the rest of the term. */
+/** Whether the pin's last change undid a move in this term. */
 export const hasFailedMove = ({ allocation }: PinRecord, term: Term): boolean =>
   allocation.reason === 'move-failed' && allocation.term === term;

@@ -61,6 +61,7 @@ test('the survey counts the pins of a lost node, and a sweep finds the emptiest 
     short: 4,
     checking: 1,
     aboveMax: 0,
+    outsideRule: 0,
     unsettled: 4,
     leastStanding: 0,
   });
@@ -89,6 +90,7 @@ test('the outlook tells pins that can be repaired from those that cannot', () =>
     repairable: 0,
     stuck: 0,
     tooFewNodes: 0,
+    bound: 0,
   };
   const copies = { left: 1, min: 2 };
   expect(outlook(['p1'], ['p2', 'p3'])).toEqual({ ...none, affected: 3, repairable: 3, copies });
@@ -109,7 +111,14 @@ test('a rule is kept when the labels change, and counts as a placement of its ow
   expect(ask(db, 'pins.get', { cid })).toMatchObject({ on: ['p1', 'p2'], labels: { team: 'a' } });
   const running = ['p2', 'p3'];
   const outage = { down: ['p1'], running, holders: running, takers: running.map(tagged) };
-  expect(ask(db, 'placements.outlook', outage)).toMatchObject({ repairable: 2, stuck: 1 });
+  expect(ask(db, 'placements.outlook', outage)).toMatchObject({
+    repairable: 2,
+    stuck: 1,
+    bound: 1,
+  });
+  const stop = { peer: 'p1', others: outage.takers, vouching: running, except: [] };
+  expect(ask(db, 'placements.atRisk', stop)).toEqual({ count: 2 });
+  expect(ask(db, 'placements.atRisk', { ...stop, isDraining: true })).toEqual({ count: 3 });
   expect(ask(db, 'placements.bound', { peer: 'p1', others: outage.takers })).toEqual({ count: 1 });
   const other = fivePins();
   other.catalog.restore([...catalog.dump()]);

@@ -16,6 +16,7 @@ const noPins = {
   repairable: 0,
   stuck: 0,
   tooFewNodes: 0,
+  bound: 0,
 };
 const outlook = (counts: Partial<CopyOutlook>): CopyOutlook => ({
   ...noPins,
@@ -170,6 +171,16 @@ test('pins that lack copies are told unless they are new, and at once if nodes a
   expect(textsOf({}, { replication, alerts: since(20_000) })[0]).toMatch(/^1 pin has fewer/);
   const cramped = { replication, alerts: since(0), outlook: outlook({ tooFewNodes: 1 }) };
   expect(textsOf({}, cramped)[0]).toContain('add a machine, or lower the minimum');
+});
+
+test('a rule that too few nodes match is named as the cause', () => {
+  const replication = { underReplicated: 1, fetching: 0 };
+  expect(textsOf({}, { replication, outlook: outlook({ tooFewNodes: 1, bound: 1 }) })[0]).toContain(
+    'within the rule: add a machine, change the rule, or lower the minimum',
+  );
+  expect(textsOf({}, { replication: { underReplicated: 0, fetching: 0, outsideRule: 2 } })).toEqual(
+    [expect.stringMatching(/^2 pins have a copy outside the rule.*--state outside-rule/)],
+  );
 });
 
 test('a store that is down is told, and one that only starts is not', () => {

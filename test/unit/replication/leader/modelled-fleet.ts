@@ -25,6 +25,7 @@ export function startFleet(
     held: new Set<string>(),
     strays: new Set<string>(),
     fetching: new Set<string>(),
+    failed: new Set<string>(),
     garbage: [] as { atMs: number; bytes: number }[],
     stored: 0,
   }));
@@ -32,13 +33,18 @@ export function startFleet(
   const left = new Set<string>();
   /** Pins whose new copies never finish. */
   const slow = new Set<string>();
+  /** Nodes that cannot store new copies. */
+  const broken = new Set<string>();
   let applied = 0;
 
   function follow(cid: string, peers: readonly string[], isMove: boolean): void {
     for (const disk of disks) {
       const isWanted = peers.includes(disk.name);
+      if (!isWanted) disk.failed.delete(cid);
       if (!isWanted && disk.held.has(cid)) disk.strays.add(cid);
       if (!isWanted || disk.strays.delete(cid) || disk.held.has(cid)) continue;
+      if (broken.has(disk.name)) disk.failed.add(cid);
+      if (disk.failed.has(cid)) continue;
       if (slow.has(cid)) disk.fetching.add(cid);
       disk.held.add(cid);
       disk.stored += sizes.get(cid) ?? 0;
@@ -70,6 +76,7 @@ export function startFleet(
       const listed = [
         ...[...disk.strays].map((cid) => pinStatus(cid, 'pinned')),
         ...[...disk.fetching].map((cid) => pinStatus(cid, 'fetching')),
+        ...[...disk.failed].map((cid) => pinStatus(cid, 'failed')),
       ];
       if (listed.length + node.listed.length > 0) node.listed = listed;
       node.sizeOf = (cid) => {
@@ -97,5 +104,5 @@ export function startFleet(
 
   for (const { cid, allocation } of pins) follow(cid, allocation.peers, false);
   const stored = () => Object.fromEntries(disks.map(({ name, stored }) => [name, stored]));
-  return { ...leader, run, rest, progress, tally, stored, slow };
+  return { ...leader, run, rest, progress, tally, stored, slow, broken };
 }

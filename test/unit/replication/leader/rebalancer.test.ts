@@ -71,6 +71,34 @@ test.each([
   },
 );
 
+test('the nodes are not called balanced before their usage has been read', () => {
+  const fleet = startFleet(four, pinsOn(['a', 'b', 'c'], 40));
+  fleet.settings.rebalance = false;
+  fleet.run(60);
+  fleet.settings.rebalance = true;
+  expect(fleet.progress()).toMatchObject({ state: 'waiting', waitsFor: 'nodes' });
+});
+
+test('moves that fail for a moment are tried again, with the same pins', () => {
+  const pins = pinsOn(['a', 'b', 'c'], 40, { bytes: 1000 });
+  const fleet = startFleet(four, pins);
+  fleet.broken.add('d');
+  fleet.run(55);
+  expect(fleet.progress()).toMatchObject({ state: 'waiting', waitsFor: 'retry' });
+  fleet.broken.clear();
+  fleet.run(120);
+  expect(fleet.stored()).toEqual({ a: 30_000, b: 30_000, c: 30_000, d: 30_000 });
+});
+
+test('the others go on without a node whose moves keep failing', () => {
+  const pins = pinsOn(['a', 'b'], 300);
+  const fleet = startFleet(four, pins);
+  fleet.broken.add('d');
+  fleet.run(300);
+  expect(Number(fleet.stored().c) / total(pins)).toBeGreaterThan(0.55);
+  expect(fleet.progress()).toMatchObject({ state: 'waiting', waitsFor: 'retry' });
+});
+
 test('no move begins while a repair is being fetched', () => {
   const short = pinRecord('short', ['a'], { min: 2, max: 2 });
   const fleet = startFleet(four, [...pinsOn(['a', 'b', 'c'], 40), short]);
