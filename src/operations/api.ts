@@ -52,6 +52,8 @@ export interface SafeToStop {
   /** After a request for the stop reservation: whether this node has it. A non-voter needs none. */
   readonly reserved?: boolean;
   readonly reasons: readonly Reason[];
+  /** Pins that are below their minimum during the stop, since their rules allow no other node. */
+  readonly pinsBound?: number;
 }
 
 export interface DrainState {
@@ -66,6 +68,8 @@ export interface DrainState {
   readonly leads: boolean;
   /** null if no leader acts, or the leader has no full report from the node yet. */
   readonly pinsAtRisk: number | null;
+  /** Its pins whose rules match too few other nodes. Absent if there are none. */
+  readonly pinsBound?: number;
   /** null: no leader acts. */
   readonly allocated: number | null;
 }

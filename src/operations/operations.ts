@@ -20,7 +20,7 @@ import { createElectionAccounts } from './election-history.ts';
 import { createForget } from './forget.ts';
 import { createLeave, createOwnRemoval } from './leave.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
-import { createSafety, reasonsAgainst } from './safe-to-stop.ts';
+import { createSafety, reasonsAgainstLeaving, verdictOn } from './safe-to-stop.ts';
 import { createStopReservation } from './stop-reservation.ts';
 import { createSwitchover } from './switchover.ts';
 
@@ -110,7 +110,7 @@ export function createOperations(
     const { name: known, peer } = memberNamed(name);
     const { drains } = await maintenanceState.read();
     const drain = drains.find((one) => one.peer === peer) ?? null;
-    const { acting, leads, reasons, pinsAtRisk, allocated } = await safety.ask(
+    const { acting, leads, reasons, pinsAtRisk, pinsBound, allocated } = await safety.ask(
       peer,
       undefined,
       drainWaitMs,
@@ -123,6 +123,7 @@ export function createOperations(
       draining: drain !== null,
       leads,
       pinsAtRisk: reported ? pinsAtRisk : null,
+      ...(pinsBound !== undefined && { pinsBound }),
       allocated: acting ? allocated : null,
       drained: drain !== null && reported && !leads && pinsAtRisk === 0 && !isRehashing,
       owner: drain?.owner ?? null,
@@ -199,11 +200,11 @@ export function createOperations(
     const reserveForMs = votes && own.length === 0 ? reserveMs : null;
     const found =
       reserveForMs === null
-        ? await reasonsAgainst(safety, self)
-        : await ownReservation.take(reserveForMs, () => reasonsAgainst(safety, self, reserveForMs));
-    const reasons = [...own, ...found];
+        ? await verdictOn(safety, self)
+        : await ownReservation.take(reserveForMs, () => verdictOn(safety, self, reserveForMs));
+    const reasons = [...own, ...found.reasons];
     const safe = reasons.length === 0;
-    return { safe, reserved: safe && reserveForMs !== null, reasons };
+    return { safe, reserved: safe && reserveForMs !== null, ...found, reasons };
   }
 
   return {
@@ -232,10 +233,10 @@ export function createOperations(
     }),
     leave: createLeave({
       isGone: () => leadership.denied() || isOut(self),
-      reasons: async () => (await safeToStop(null)).reasons,
+      reasons: async () => reasonsAgainstLeaving(await safeToStop(null)),
       custody: node.custody,
       remove: createOwnRemoval(node, {
-        reasons: (peer) => reasonsAgainst(safety, peer),
+        reasons: async (peer) => reasonsAgainstLeaving(await verdictOn(safety, peer)),
         isOut,
         giveUpLeadership,
         remove: (peer, by) => remove(peer, 'left', by),

@@ -11,11 +11,12 @@ import type { StopReservationRow } from '../catalog/query-operations.ts';
 import { quorumWithout } from '../consensus/voter-liveness.ts';
 import type { Node } from '../node/node.ts';
 import type { StopImpact } from '../replication/leader/api.ts';
-import { atRisk, whyUnsafe } from '../replication/plan/safety.ts';
+import { atRisk, boundText, whyUnsafe } from '../replication/plan/safety.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Command, CommandResult } from '../wire/command.ts';
 import { decodeNodeMessage, encodeNodeMessage } from '../wire/node-message.ts';
 import { type SafetyAnswer, safetyAnswerSchema, safetySchema } from '../wire/operation-message.ts';
+import type { SafeToStop } from './api.ts';
 
 const askTimeoutMs: Ms = 2000;
 /** The leader waits this long for copies that are being made or re-hashed. */
@@ -89,7 +90,7 @@ export function createSafety(deps: SafetyDeps): Safety {
   async function answer(peer: PeerId, waitMs: Ms): Promise<SafetyAnswer> {
     const reservedBy = async () => taken(reservationClock.inForce(await deps.reservation()), peer);
     const impact = await holding(peer, (await reservedBy()) === null ? waitMs : 0);
-    const { held, allocated, moreAtRisk = 0 } = impact;
+    const { held, allocated, moreAtRisk = 0, bound } = impact;
     const reserved = await reservedBy();
     const status = replica.status();
     const { term } = status;
@@ -106,6 +107,7 @@ export function createSafety(deps: SafetyDeps): Safety {
         detail: detail.slice(0, 512),
       })),
       pinsAtRisk: atRisk(held ?? []).length + moreAtRisk,
+      ...(bound !== undefined && { pinsBound: bound }),
     };
   }
 
@@ -157,21 +159,26 @@ export function createSafety(deps: SafetyDeps): Safety {
   };
 }
 
+export type Verdict = Pick<SafeToStop, 'reasons' | 'pinsBound'>;
+
+const against = (code: string, detail: string): Verdict => ({ reasons: [{ code, detail }] });
+
 /** Why a member should not stop, for `/safe-to-stop`. Any failure to find out is a reason too. */
-export async function reasonsAgainst(
-  safety: Safety,
-  peer: PeerId,
-  reserveMs?: Ms,
-): Promise<readonly { code: string; detail: string }[]> {
+export async function verdictOn(safety: Safety, peer: PeerId, reserveMs?: Ms): Promise<Verdict> {
   try {
-    const { acting, reasons, reserved = false } = await safety.ask(peer, reserveMs);
-    if (!acting) return [{ code: 'no-leader', detail: 'no leader acts now' }];
-    if (reasons.length > 0 || reserveMs === undefined || reserved) return reasons;
-    return [
-      { code: 'not-reserved', detail: 'the leader runs a version without stop reservations' },
-    ];
+    const { acting, reasons, pinsBound, reserved = false } = await safety.ask(peer, reserveMs);
+    if (!acting) return against('no-leader', 'no leader acts now');
+    if (reasons.length === 0 && reserveMs !== undefined && !reserved)
+      return against('not-reserved', 'the leader runs a version without stop reservations');
+    return { reasons, ...(pinsBound !== undefined && { pinsBound }) };
   } catch (thrown) {
     const { code, message } = asAgentError(thrown);
-    return [{ code: 'leader-unreachable', detail: `${code}: ${message}` }];
+    return against('leader-unreachable', `${code}: ${message}`);
   }
+}
+
+/** A pin may be below its minimum for a restart, but not for good. */
+export function reasonsAgainstLeaving({ reasons, pinsBound }: Verdict): Verdict['reasons'] {
+  if (reasons.length > 0 || pinsBound === undefined) return reasons;
+  return against('pins', boundText(pinsBound)).reasons;
 }

@@ -9,6 +9,7 @@ import { AgentError, asAgentError } from '../base/error.ts';
 import type { StopReservationRow } from '../catalog/query-operations.ts';
 import { createMutex } from '../system/mutex.ts';
 import type { Reason } from './api.ts';
+import type { Verdict } from './safe-to-stop.ts';
 
 export interface StopReservationDeps {
   readonly self: PeerId;
@@ -24,8 +25,8 @@ export interface StopReservationDeps {
 }
 
 export interface StopReservation {
-  /** Requests the reservation through `ask`. Returns the reasons why this node may not stop. */
-  take(forMs: Ms, ask: () => Promise<readonly Reason[]>): Promise<readonly Reason[]>;
+  /** Requests the reservation through `ask`. */
+  take(forMs: Ms, ask: () => Promise<Verdict>): Promise<Verdict>;
   giveBack(): Promise<void>;
   /** The catalog shows a reservation for this node. Releases it if no caller relies on it. */
   seen(): void;
@@ -75,9 +76,9 @@ export function createStopReservation(deps: StopReservationDeps): StopReservatio
       asking += 1;
       try {
         const early = await settle();
-        const reasons = early.length > 0 ? early : await ask();
-        if (reasons.length === 0) keptUntilMs = Math.max(keptUntilMs, nowMs() + forMs);
-        return reasons;
+        const verdict = early.length > 0 ? { reasons: early } : await ask();
+        if (verdict.reasons.length === 0) keptUntilMs = Math.max(keptUntilMs, nowMs() + forMs);
+        return verdict;
       } finally {
         asking -= 1;
       }

@@ -66,6 +66,12 @@ test('copies follow a rule, and one that cannot be met is refused with the reaso
   expect(await cli('pin', 'add', cid, '--on', 'master-1', '--min', '1')).toMatchObject({ exit: 0 });
   await expect.poll(() => keepersOf(cid), deadline).toEqual(['master-1']);
   expect((await json('usage')).labels).toMatchObject([{ key: 'team', pins: 1, bytes: 1000 }]);
+  await cli('pin', 'add', cid, '--on', 'master-1', '--on', 'master-2', '--min', '2');
+  await expect.poll(async () => (await cli('safe-to-stop')).out, deadline).toContain('of 1 pin');
+  expect(await cli('leave')).toMatchObject({ exit: 4, err: expect.stringContaining('rules') });
+  const drained = await cli('drain', 'master-2', '--wait');
+  expect(drained).toMatchObject({ exit: 9, err: expect.stringContaining('rules') });
+  await cli('undrain', 'master-2');
   await cli('pin', 'add', cid, '--anywhere', '--everywhere');
   await expect.poll(() => holdersOf(cid), deadline).toEqual(names);
 });
@@ -106,4 +112,5 @@ test("a spare takes a dead node's copy although the minimum is met", async () =>
   expect((await json('pin', 'status', bound)).why).toBe(
     'It has 1 of 2 copies: worker-1 is down; no other node matches disk=ssd.',
   );
+  expect((await cli('gc')).out).not.toContain('12D3Koo');
 });

@@ -15,6 +15,7 @@ import {
   type Pause,
   type SafeToStop,
 } from '../../client/index.ts';
+import { boundText } from '../../replication/plan/safety.ts';
 import { firstAnswering } from '../client/connect.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
@@ -82,8 +83,13 @@ function drainText(state: Drain): string {
       ? 'how many pins rely on it is not known'
       : `${plural(pinsAtRisk, 'pin relies', 'pins rely')} on it`;
   const placed = allocated === null ? '' : `, ${allocated} are allocated`;
-  return `${name} is draining: ${lead}${relying}${placed}\n`;
+  const rules = state.pinsBound ? `; ${boundText(state.pinsBound)}: change them` : '';
+  return `${name} is draining: ${lead}${relying}${placed}${rules}\n`;
 }
+
+/** Whether only pins are left that no waiting can move. */
+const isBlockedByRules = ({ pinsAtRisk, pinsBound = 0 }: Drain): boolean =>
+  pinsBound > 0 && pinsAtRisk === pinsBound;
 
 function pauseText({ by, reason, until }: Pause): string {
   const why = reason === '' ? '' : ` (${reason})`;
@@ -91,7 +97,7 @@ function pauseText({ by, reason, until }: Pause): string {
   return `${by} paused the cluster${why}: nothing is copied until somebody resumes${end}`;
 }
 
-/** Polls until the node is drained, the time is over, or a pause blocks the drain. */
+/** Polls until the node is drained, the time is over, or a pause or a rule blocks it. */
 async function untilDrained(client: Client, begun: Drain, limitMs: number): Promise<Drain> {
   const { name } = begun;
   type ProgressReport = { readonly state: Drain; readonly pause: Pause | null };
@@ -106,14 +112,16 @@ async function untilDrained(client: Client, begun: Drain, limitMs: number): Prom
         ...(await client.getPause()),
       };
     },
-    done: (seen) => seen.state.drained || !seen.state.draining || seen.pause !== null,
+    done: ({ state: now, pause: paused }) =>
+      now.drained || !now.draining || paused !== null || isBlockedByRules(now),
     limitMs,
   });
   if (state.drained) return state;
   if (!state.draining) throw new ExitError('conflict', `${name} is not draining any more`);
   if (pause !== null)
     throw new ExitError('not now', `${pauseText(pause)}\n${drainText(state).trimEnd()}`);
-  throw new ExitError('not now', `not in time: ${drainText(state).trimEnd()}`);
+  const late = isBlockedByRules(state) ? '' : 'not in time: ';
+  throw new ExitError('not now', `${late}${drainText(state).trimEnd()}`);
 }
 
 async function drain({ client, args: [given], options, print }: Context): Promise<void> {
@@ -203,7 +211,24 @@ async function safeToStop({ client: agents, options, print }: Context): Promise<
     );
   const turn = `, and nobody else for ${body.forMs / 1000} s or until it is back`;
   const isReserved = reserve !== undefined && answer.reserved !== false;
-  print(answer, () => `this node may stop${isReserved ? turn : ''}\n`);
+  const short = answer.pinsBound
+    ? `Start it again soon: ${boundText(answer.pinsBound)} to keep the minimum meanwhile.\n`
+    : '';
+  print(answer, () => wrapped(`this node may stop${isReserved ? turn : ''}\n${short}`));
+}
+
+async function forget({ client, args: [name = ''], options, print }: Context): Promise<void> {
+  // The count only adds a warning, and an agent of release 0.1.0 does not have the route.
+  const loss = await client.whatIf({ lose: [name] }).catch(() => null);
+  const done = await client.forgetMember({ name, owner: ownerOf(), force: options.force === true });
+  const lost = loss?.pinsLost
+    ? `${plural(loss.pinsLost, 'pin has', 'pins have')} no copy on a running node. Keep the data ` +
+      `folder of ${name} until you have added them again.\n`
+    : '';
+  const more =
+    'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +
+    `also, on a master: \`${programText()} revoke ${done.peerId}\``;
+  print(done, () => wrapped(`${name} is forgotten\n${lost}${more}\n`));
 }
 
 function addMemberCommands(program: Command, act: Act): void {
@@ -240,16 +265,7 @@ function addMemberCommands(program: Command, act: Act): void {
     .description('remove a member that is permanently gone (if it is untrusted, use revoke)')
     .argument('<name>', 'the member')
     .option('--force', 'remove it even if it is alive or holds the last CA key')
-    .action(
-      act(async ({ client, args: [name = ''], options, print }) => {
-        const force = options.force === true;
-        const done = await client.forgetMember({ name, owner: ownerOf(), force });
-        const more =
-          'Its certificate still counts for up to 90 days. If the machine may be in other hands, ' +
-          `also, on a master: \`${programText()} revoke ${done.peerId}\``;
-        print(done, () => wrapped(`${name} is forgotten\n${more}\n`));
-      }),
-    );
+    .action(act(forget));
 }
 
 export function addOperationCommands(program: Command, act: Act): void {

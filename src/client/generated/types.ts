@@ -1375,7 +1375,14 @@ export interface Operations {
     input: {
       after?: string;
       limit?: number;
-      state?: 'pinned' | 'under-replicated' | 'queued' | 'fetching' | 'failed' | 'unavailable';
+      state?:
+        | 'pinned'
+        | 'under-replicated'
+        | 'outside-rule'
+        | 'queued'
+        | 'fetching'
+        | 'failed'
+        | 'unavailable';
       name?: string;
       label?: string | string[];
       node?: string;
@@ -3049,6 +3056,8 @@ export interface Replication {
   underReplicated: number;
   checking: number | null;
   overReplicated: number;
+  /** Pins whose rule too few nodes match; absent if none */
+  outsideRule?: number;
   fetching: number;
   failed: number;
   /** Storing members whose copies do not count; overdue ones are repaired like a loss */
@@ -4149,6 +4158,8 @@ export interface Drain {
   reason: string | null;
   since: string | null;
   pinsAtRisk: number | null;
+  /** Its pins whose rules match too few other nodes */
+  pinsBound?: number;
   allocated: number | null;
 }
 export interface Done {
@@ -4170,6 +4181,8 @@ export interface SafeToStop {
     code: string;
     detail: string;
   }[];
+  /** Its pins whose rules match too few other nodes */
+  pinsBound?: number;
 }
 export interface RecoveryPlan {
   name: string;

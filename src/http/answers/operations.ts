@@ -25,6 +25,8 @@ export const Transfer = Leadership.extend({
   candidates: z.array(Candidate),
 });
 
+const pinsBound = int.optional().describe('Its pins whose rules match too few other nodes');
+
 export const Drain = z.object({
   name: text,
   peerId: text,
@@ -35,6 +37,7 @@ export const Drain = z.object({
   reason: text.nullable(),
   since: time.nullable(),
   pinsAtRisk: int.nullable(),
+  pinsBound,
   allocated: int.nullable(),
 });
 
@@ -45,6 +48,7 @@ export const SafeToStop = z.object({
   safe: flag,
   reserved: flag.optional(),
   reasons: z.array(z.object({ code: text, detail: text })),
+  pinsBound,
 });
 
 export const LossOutcome = outcomeSchema;

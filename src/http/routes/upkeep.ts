@@ -44,7 +44,7 @@ export function createUpkeepRoutes(agent: Agent): Route[] {
         return { node, ok: true, ...(await agent.stores().upkeep(peerId, request)) };
       } catch (thrown) {
         const { code, message } = asAgentError(thrown);
-        return { node, ok: false, code, detail: message };
+        return { node, ok: false, code, detail: message.replaceAll(peerId, node) };
       }
     };
     return Promise.all(members.sort((a, b) => (a.name < b.name ? -1 : 1)).map(ask));

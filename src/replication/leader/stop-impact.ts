@@ -167,7 +167,7 @@ function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Proce
   });
   const without = { peer: own.peer, others: members };
   const { count: bound } = yield* query('placements.bound', without);
-  const rest = { ...without, vouching: others, except: cids };
+  const rest = { ...without, vouching: others, except: cids, isDraining: own.draining };
   const moreAtRisk =
     own.claim.type === 'listing' ? 0 : (yield* query('placements.atRisk', rest)).count;
   // The rest runs in one step, so a node that stopped meanwhile is not included.
@@ -178,7 +178,7 @@ function* assess(context: LeaderContext, asked: Question, proofs: Proofs): Proce
     .filter((pin) => mayHold(pin, own, cluster))
     .map((pin) => ({
       pin,
-      min: neededAmong(pin, members),
+      min: neededAmong(pin, members, own.draining),
       others: staying
         .map((node) => ({ peer: node.peer, state: copyStateOf(pin, node, cluster) }))
         .filter(({ state }) => state.type !== 'absent'),

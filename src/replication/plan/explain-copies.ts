@@ -25,7 +25,7 @@ const unknownTexts: Readonly<Record<UnknownCause, string>> = {
 };
 
 function copyText({ node, state }: Copy, { nowMs, graceMs }: Cluster): string {
-  if (node === null) return 'is no longer a member';
+  if (node === null) return 'has left the cluster';
   if (node.draining) return 'is being drained';
   if (state.type === 'incomplete') {
     const { status } = state;
@@ -57,7 +57,7 @@ function exclusionText({ code, bytesNeeded = 0 }: Exclusion): string | undefined
 /** The nodes with the same text share a clause. */
 function clausesOf(texts: readonly (readonly [PeerId, string])[], cluster: Cluster): string[] {
   return [...Map.groupBy(texts, ([, text]) => text)].map(([text, own]) => {
-    const names = own.map(([peer]) => cluster.nodes.get(peer)?.name ?? peer);
+    const names = own.map(([peer]) => cluster.nodes.get(peer)?.name ?? 'a holder');
     return `${names.length > 1 ? 'each of ' : ''}${listOf(names.sort())} ${text}`;
   });
 }
@@ -91,6 +91,7 @@ export function explainCopies(states: PinCopies, cluster: Cluster, paused: boole
     clauses.push(...spareClauses(states, cluster, paused));
   const others = states.verified.length - verified;
   const where = others > 0 ? ` within its rule, and ${others} outside` : '';
-  const has = `It has ${verified} of ${plural(wanted, 'copy', 'copies')}${where}`;
+  const apart = within.some(({ node }) => node?.draining) ? ' on nodes in service' : '';
+  const has = `It has ${verified} of ${plural(wanted, 'copy', 'copies')}${apart}${where}`;
   return `${has}: ${clauses.slice(0, clausesMax).join('; ')}.`;
 }

@@ -55,6 +55,9 @@ const namedMax = 5;
 export const atRisk = (held: readonly HeldPin[]): HeldPin[] =>
   held.filter(({ min, verifiedElsewhere }) => verifiedElsewhere < min);
 
+export const boundText = (pins: number): string =>
+  `the rules of ${plural(pins, 'pin')} match too few other nodes`;
+
 export function whyUnsafe(input: SafetyInput): SafetyReason[] {
   const { peer, voters, outgoing, sound, held } = input;
   if (!input.isMember) return [{ code: 'not-a-member', detail: 'it is not a member' }];
@@ -83,9 +86,7 @@ export function whyUnsafe(input: SafetyInput): SafetyReason[] {
     const named = risky.slice(0, namedMax).map(({ cid }) => cid);
     if (count > named.length) named.push('...');
     const pins = count === 1 ? '1 pin' : `${count} pins`;
-    const rules = input.bound
-      ? `; the rules of ${plural(input.bound, 'pin')} match too few other nodes`
-      : '';
+    const rules = input.bound ? `; ${boundText(input.bound)}` : '';
     reasons.push({
       code: 'pins',
       detail: `${pins} would fall below the minimum: ${named.join(', ')}${rules}`,

@@ -4,7 +4,8 @@ import { AgentError } from '../../../src/base/error.ts';
 import type { StopReservationRow } from '../../../src/catalog/query-operations.ts';
 import { createStopReservation } from '../../../src/operations/stop-reservation.ts';
 
-const no = [{ code: 'quorum', detail: 'no' }];
+const no = { reasons: [{ code: 'quorum', detail: 'no' }] };
+const yes = { reasons: [] };
 
 function bench() {
   const state = {
@@ -29,7 +30,7 @@ function bench() {
   });
   const granted = (version: number) => async () => {
     state.reservation = { peer: 'me', version, forMs: 5000 };
-    return [];
+    return yes;
   };
   const settled = () => new Promise((resolve) => setImmediate(resolve));
   return { state, own, granted, settled };
@@ -46,7 +47,7 @@ test('a turn of an earlier run is over once this node runs again', async () => {
 
 test('whoever was told yes keeps the turn for its time, whatever is asked later', async () => {
   const { state, own, granted, settled } = bench();
-  expect(await own.take(5000, granted(7))).toEqual([]);
+  expect(await own.take(5000, granted(7))).toEqual(yes);
   expect(await own.take(5000, async () => no)).toEqual(no);
   state.nowMs += 4999;
   own.seen();
@@ -76,10 +77,12 @@ test('no new turn is asked for before the end of a release is known', async () =
   state.reservation = { peer: 'me', version: 7, forMs: 5000 };
   state.answers = false;
   await expect(own.giveBack()).rejects.toMatchObject({ code: 'outcome-unknown' });
-  expect(await own.take(5000, granted(9))).toMatchObject([{ code: 'leader-unreachable' }]);
+  expect(await own.take(5000, granted(9))).toMatchObject({
+    reasons: [{ code: 'leader-unreachable' }],
+  });
   expect(state.reservation).toMatchObject({ version: 7 });
   state.answers = true;
-  expect(await own.take(5000, granted(9))).toEqual([]);
+  expect(await own.take(5000, granted(9))).toEqual(yes);
   expect(state.released).toEqual([7, 7, 7]);
   expect(state.reservation).toMatchObject({ version: 9 });
   await own.giveBack();
