@@ -89,19 +89,22 @@ export async function run({ count: given, rounds, say }) {
     browser = await chromium.launch({ executablePath });
     const page = await browser.newPage();
     const after = encodeURIComponent(await lastCursor(node, count));
+    const lastPage = `files?cid=${folder}&offset=${Math.max(0, count - 500)}`;
     const places = [
       ['pins by name', 'files', 'tbody tr'],
       ['pins by size', 'files?sort=size&descending=true', 'tbody tr'],
       ['pins by date', 'files?sort=date&descending=true', 'tbody tr'],
       ['the last page of pins by name', `files?after=${after}`, 'tbody tr'],
       [`a folder of ${count} entries`, `files?cid=${folder}`, 'tbody tr'],
-      ['its last page', `files?cid=${folder}&offset=${Math.max(0, count - 500)}`, 'tbody tr'],
+      // The agent remembers where the pages start that it has passed, so only one round is a jump.
+      ['a first jump to its last page', lastPage, 'tbody tr', 1],
+      ['its last page, after the earlier ones', lastPage, 'tbody tr'],
       ['the preview of a file of 10 GB', `files?cid=${file}`, '.preview pre'],
     ];
     const rows = [];
-    for (const [what, place, shown] of places) {
+    for (const [what, place, shown, repeats = Number(rounds)] of places) {
       const times = [];
-      for (let round = 0; round < Number(rounds); round++) {
+      for (let round = 0; round < repeats; round++) {
         await page.goto(`${node.statusUrl}/#/alerts`);
         await page.getByRole('region', { name: 'Silences' }).waitFor();
         const open = async () => {

@@ -3,11 +3,12 @@
  * folder's own entries. It reads only the blocks of that page, however large the tree is.
  */
 import { buffer } from 'node:stream/consumers';
+import { LRUCache } from 'lru-cache';
 import type { CID } from 'multiformats/cid';
 import type { Agent } from '../agent/api.ts';
 import { cidText, parseCid, rawCode } from '../content/formats/cid-text.ts';
 import { fileBytes, sizeOf } from '../content/formats/file-bytes.ts';
-import { childrenOf, type Directory, sourceOf } from '../content/formats/folder-entries.ts';
+import { childrenAfter, type Directory, sourceOf } from '../content/formats/folder-entries.ts';
 import { type Entry, loadEntry, readError, resolvePath } from '../content/formats/resolve-path.ts';
 import { cidReferenceOf } from './cid-reference.ts';
 import { timeoutMsDefault } from './fields.ts';
@@ -21,6 +22,8 @@ import { pathInside } from './tar-folder.ts';
 const loadsAtOnce = 8;
 /** The blocks that are loaded at once, at the most that a usual one takes. */
 const reservedBytes = 1024 * 1024;
+/** For this many folders it is remembered where their pages start. */
+const foldersMax = 64;
 
 type FolderEntry = Sent<'FolderEntry'>;
 
@@ -51,20 +54,27 @@ async function childEntry(
   };
 }
 
-async function pageOf(folder: Directory, blocks: Blocks, { offset, limit }: Page) {
+async function pageOf(
+  folder: Directory,
+  blocks: Blocks,
+  { offset, limit }: Page,
+  starts: number[],
+) {
   const children: Parameters<typeof childEntry>[0][] = [];
-  let seen = 0;
-  for await (const child of childrenOf(folder, sourceOf(blocks.load))) {
-    seen += 1;
-    if (seen > offset + limit) break;
-    if (seen > offset) children.push(child);
+  let next: number | null = null;
+  for await (const child of childrenAfter(folder, sourceOf(blocks.load), offset, starts)) {
+    if (children.length === limit) {
+      next = offset + limit;
+      break;
+    }
+    children.push(child);
   }
   const entries: FolderEntry[] = [];
   while (children.length > 0) {
     const group = children.splice(0, loadsAtOnce);
     entries.push(...(await Promise.all(group.map((child) => childEntry(child, blocks)))));
   }
-  return { entries, next: seen > offset + limit ? offset + limit : null };
+  return { entries, next };
 }
 
 export type DescribeEntry = (
@@ -74,6 +84,7 @@ export type DescribeEntry = (
 
 export function createEntryReader(agent: Agent): DescribeEntry {
   const open = createPinnedBlocks(agent);
+  const starts = new LRUCache<string, number[]>({ max: foldersMax, memoMethod: () => [] });
   const local = { consistency: 'local', timeoutMs: timeoutMsDefault } as const;
   return async (asked, exchange) => {
     const { cid, names: inCid } = cidReferenceOf(await resolveName(agent, asked.cid));
@@ -92,7 +103,8 @@ export function createEntryReader(agent: Agent): DescribeEntry {
       const name = names.at(-1) ?? pinName ?? '';
       const plain = { bytes: null, mediaType: null, entries: [], next: null };
       const found = { name, cid: cidText(target), type, path, pinName, ...plain };
-      if (entry.type === 'directory') return { ...found, ...(await pageOf(entry, blocks, asked)) };
+      if (entry.type === 'directory')
+        return { ...found, ...(await pageOf(entry, blocks, asked, starts.memo(found.cid))) };
       if (type !== 'file') return found;
       const head = () => buffer(fileBytes(entry, { start: 0, end: headBytes }, load, reader.share));
       return { ...found, bytes: sizeOf(entry), mediaType: await fileTypeOf(name, head) };

@@ -65,6 +65,7 @@ async function* shardedChildren(
   source: Source,
   seen: Set<WalkKey>,
   depth: number,
+  onLink?: () => void,
 ): AsyncGenerator<Child> {
   const refuse = (why: string): AgentError =>
     new AgentError('bad-request', `block ${shard.cid} is not a valid shard of a folder: ${why}`);
@@ -78,6 +79,7 @@ async function* shardedChildren(
   const inner = shard.node.Links.filter(({ Name = '' }) => Name.length <= length).reverse();
   const loading: Promise<UnixFSEntry>[] = [];
   for (const { Hash: cid, Name = '', Tsize: bytes } of shard.node.Links) {
+    onLink?.();
     if (Name.length > length) {
       yield { name: Name.slice(length), cid, bytes };
       continue;
@@ -95,6 +97,39 @@ export async function* childrenOf(directory: Directory, source: Source): AsyncIt
   yield* isSharded(directory)
     ? shardedChildren(directory, source, new Set(), 0)
     : await flatChildren(directory, source);
+}
+
+/**
+ * The entries after the first `offset`. `starts` holds how many entries precede each link of a
+ * sharded folder's root, as far as earlier calls got. The shards before the offset are not read again.
+ */
+export async function* childrenAfter(
+  directory: Directory,
+  source: Source,
+  offset: number,
+  starts: number[],
+): AsyncIterable<Child> {
+  if (!isSharded(directory)) {
+    yield* (await flatChildren(directory, source)).slice(offset);
+    return;
+  }
+  let link = Math.max(
+    0,
+    starts.findLastIndex((start) => start <= offset),
+  );
+  let passed = starts[link] ?? 0;
+  const rest = {
+    ...directory,
+    node: { ...directory.node, Links: directory.node.Links.slice(link) },
+  };
+  const onLink = (): void => {
+    starts[link] = passed;
+    link += 1;
+  };
+  for await (const child of shardedChildren(rest, source, new Set(), 0, onLink)) {
+    passed += 1;
+    if (passed > offset) yield child;
+  }
 }
 
 /** Of two sharded folders, leaves the part of the first that differs. Others stay as they are. */
