@@ -5,6 +5,28 @@ import { type ComponentChildren, h, type VNode } from 'preact';
 const all = (tokens: readonly Token[]): ComponentChildren[] =>
   tokens.map((token) => elementOf(token as MarkedToken));
 
+const entities: Readonly<Record<string, string>> = {
+  '&amp;': '&',
+  '&lt;': '<',
+  '&gt;': '>',
+  '&quot;': '"',
+  '&apos;': "'",
+  '&nbsp;': '\u00a0',
+  '&copy;': '©',
+  '&reg;': '®',
+  '&trade;': '™',
+  '&middot;': '·',
+  '&ndash;': '–',
+  '&mdash;': '—',
+  '&hellip;': '…',
+  '&larr;': '←',
+  '&rarr;': '→',
+};
+
+/** The page's policy forbids the browser's HTML parser, so only the usual entities are known. */
+const unescaped = (text: string): string =>
+  text.replace(/&[a-z]+;/g, (entity) => entities[entity] ?? entity);
+
 function elementOf(token: MarkedToken): ComponentChildren {
   switch (token.type) {
     case 'heading':
@@ -25,7 +47,13 @@ function elementOf(token: MarkedToken): ComponentChildren {
     case 'codespan':
       return <code>{token.text}</code>;
     case 'list':
-      return h(token.ordered ? 'ol' : 'ul', null, all(token.items));
+      return token.ordered ? (
+        <ol start={Number(token.start)}>{all(token.items)}</ol>
+      ) : (
+        <ul>{all(token.items)}</ul>
+      );
+    case 'checkbox':
+      return token.checked ? '☑ ' : '☐ ';
     case 'list_item':
       return <li>{all(token.tokens)}</li>;
     case 'table': {
@@ -44,7 +72,7 @@ function elementOf(token: MarkedToken): ComponentChildren {
     case 'image':
       return `[${token.text || 'image'}]`;
     case 'text':
-      return token.tokens ? all(token.tokens) : token.text;
+      return token.tokens ? all(token.tokens) : unescaped(token.text);
     case 'escape':
       return token.text;
     case 'space':
@@ -55,6 +83,30 @@ function elementOf(token: MarkedToken): ComponentChildren {
   }
 }
 
-export const Markdown = ({ text }: { text: string }): VNode => (
-  <div class="markdown">{all(lexer(text))}</div>
-);
+/** Deeper nesting would overflow the stack while the page renders. */
+const depthMax = 100;
+
+function depthOf(tokens: readonly Token[]): number {
+  const below = (token: Token): number => {
+    if (token.type === 'list') return depthOf(token.items);
+    if (token.type === 'table')
+      return depthOf([...token.header, ...token.rows.flat()].flatMap((cell) => cell.tokens));
+    return 'tokens' in token ? depthOf(token.tokens ?? []) : 0;
+  };
+  return 1 + tokens.reduce((depth, token) => Math.max(depth, below(token)), 0);
+}
+
+/** null if it is nested too deeply, also for the lexer. */
+function tokensOf(text: string): Token[] | null {
+  try {
+    const tokens = lexer(text);
+    return depthOf(tokens) > depthMax ? null : tokens;
+  } catch {
+    return null;
+  }
+}
+
+export function Markdown({ text }: { text: string }): VNode {
+  const tokens = tokensOf(text);
+  return tokens === null ? <pre>{text}</pre> : <div class="markdown">{all(tokens)}</div>;
+}

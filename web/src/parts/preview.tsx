@@ -4,18 +4,22 @@
  * URLs, and a blob has a type that this file fixes.
  */
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { FileEntry } from '../../../src/client/generated/types.ts';
 import { request, urlOf } from '../api.ts';
 import { size } from '../format.ts';
+import { charsetOf, decode, isText, legacyCharsets } from './charset.ts';
 import { Empty } from './layout.tsx';
 import { Markdown } from './markdown.tsx';
 
 const textBytesMax = 200_000;
 const imageBytesMax = 25e6;
 const blobBytesMax = 200e6;
-/** The frame's sandbox stops scripts, forms and redirects. This stops all other requests. */
-const noRequests = `<!doctype html><meta http-equiv="Content-Security-Policy" content="default-src 'none'">`;
+/**
+ * The frame's sandbox stops scripts, forms, redirects and new windows. This stops all other
+ * requests, and keeps a click on a link from emptying the frame.
+ */
+const noRequests = `<!doctype html><meta http-equiv="Content-Security-Policy" content="default-src 'none'"><base target="_blank">`;
 
 export const urlBelow = (route: string, cid: string, path: string, query = {}): string =>
   urlOf(['v1', route, cid, ...path.split('/').filter(Boolean)], query);
@@ -45,45 +49,84 @@ async function blobUrlOf(source: Source, type: string): Promise<string> {
   return url;
 }
 
-async function textPreview({ url, signal, file }: Source, type: string): Promise<VNode> {
-  const isCut = (file.bytes ?? 0) > textBytesMax;
-  const headers: Record<string, string> = isCut ? { range: `bytes=0-${textBytesMax - 1}` } : {};
-  const text = await (await request(url, { signal, headers })).text();
-  const note = isCut && <Empty>Only the first {size(textBytesMax)} are shown.</Empty>;
-  if (type !== 'text/html')
-    return (
-      <>
-        {note}
-        {type === 'text/markdown' ? <Markdown text={text} /> : <pre>{text}</pre>}
-      </>
-    );
-  const page = await dataUrlOf(new Blob([noRequests, text], { type: 'text/html;charset=utf-8' }));
+const NoPreview = ({ why }: { why: string }): VNode => <Empty>No preview: {why}.</Empty>;
+
+interface TextProps {
+  readonly bytes: Uint8Array;
+  readonly type: string;
+  readonly file: FileEntry;
+}
+
+function formatted(text: string, { type, file }: TextProps): VNode {
+  if (type === 'text/markdown') return <Markdown text={text} />;
+  if (type !== 'text/html') return <pre>{text}</pre>;
+  const page = `data:text/html;charset=utf-8,${encodeURIComponent(noRequests + text)}`;
   return (
     <>
-      {note || <Empty>Shown without its scripts, styles and images.</Empty>}
+      <Empty>Shown without its scripts, styles and images.</Empty>
       <iframe sandbox="" src={page} title={file.name} />
     </>
   );
 }
 
+function Text(props: TextProps): VNode {
+  const { bytes, file } = props;
+  const known = useMemo(() => charsetOf(bytes), [bytes]);
+  const [chosen, setChosen] = useState<string>(legacyCharsets[0]);
+  return (
+    <>
+      {(file.bytes ?? 0) > bytes.length && (
+        <Empty>Only the first {size(textBytesMax)} are shown.</Empty>
+      )}
+      {known === null && (
+        <label class="buttons">
+          It is not UTF-8. Read it as
+          <select value={chosen} onChange={({ currentTarget }) => setChosen(currentTarget.value)}>
+            {legacyCharsets.map((charset) => (
+              <option key={charset}>{charset}</option>
+            ))}
+          </select>
+        </label>
+      )}
+      {formatted(decode(bytes, known ?? chosen), props)}
+    </>
+  );
+}
+
+/** The bytes decide, because many kinds of text have a media type of their own, or none. */
+async function textPreview({ url, signal, file }: Source, type: string): Promise<VNode> {
+  const isCut = (file.bytes ?? 0) > textBytesMax;
+  const headers: Record<string, string> = isCut ? { range: `bytes=0-${textBytesMax - 1}` } : {};
+  const bytes = new Uint8Array(await (await request(url, { signal, headers })).arrayBuffer());
+  if (!type.startsWith('text/') && !isText(bytes))
+    throw new Error('it is not text, an image, a PDF, video or audio');
+  return <Text {...{ bytes, type, file }} />;
+}
+
+function Media({ src, type, name }: { src: string; type: string; name: string }): VNode {
+  const [hasFailed, setFailed] = useState(false);
+  const onError = (): void => setFailed(true);
+  if (hasFailed) return <NoPreview why="this browser cannot read its format, or it is damaged" />;
+  if (type.startsWith('image/')) return <img src={src} alt={name} onError={onError} />;
+  const Player = type.startsWith('audio/') ? 'audio' : 'video';
+  return <Player src={src} controls preload="metadata" aria-label={name} onError={onError} />;
+}
+
 async function previewOf(source: Source): Promise<VNode> {
   const { url, signal, file } = source;
   const [type = ''] = (file.mediaType ?? '').split(';');
+  if (file.type === 'symlink') throw new Error('it is a symbolic link');
+  if (file.type !== 'file') throw new Error('it is IPLD data, not a file');
+  if (file.bytes === 0) return <Empty>The file is empty.</Empty>;
+  const media = (src: string): VNode => <Media src={src} type={type} name={file.name} />;
   if (type.startsWith('image/'))
-    return (
-      <img src={await dataUrlOf(await wholeOf(source, type, imageBytesMax))} alt={file.name} />
-    );
+    return media(await dataUrlOf(await wholeOf(source, type, imageBytesMax)));
   if (type === 'application/pdf')
     return <iframe src={await blobUrlOf(source, 'application/pdf')} title={file.name} />;
-  if (/^(video|audio)\//.test(type)) {
-    // Where reading needs no token, the player streams a file of any size.
-    const isOpen = (await fetch(url, { method: 'HEAD', signal })).ok;
-    const src = isOpen ? url : await blobUrlOf(source, 'application/octet-stream');
-    // biome-ignore lint/a11y/useMediaCaption: a stored file brings no captions
-    return <video src={src} controls preload="metadata" aria-label={file.name} />;
-  }
-  if (/^text\/|[/+](json|xml|yaml|toml|sql|x-sh)$/.test(type)) return textPreview(source, type);
-  throw new Error(`its type is ${type || file.type}`);
+  if (!/^(video|audio)\//.test(type)) return textPreview(source, type);
+  // Where reading needs no token, the player streams a file of any size.
+  const isOpen = (await fetch(url, { method: 'HEAD', signal })).ok;
+  return media(isOpen ? url : await blobUrlOf(source, 'application/octet-stream'));
 }
 
 export function Preview({ cid, file }: { cid: string; file: FileEntry }): VNode {
@@ -92,7 +135,7 @@ export function Preview({ cid, file }: { cid: string; file: FileEntry }): VNode 
   useEffect(() => {
     const ended = new AbortController();
     void previewOf({ url, signal: ended.signal, file })
-      .catch(({ message }: Error) => <Empty>No preview: {message}.</Empty>)
+      .catch(({ message }: Error) => <NoPreview why={message} />)
       .then((view) => ended.signal.aborted || setShown({ url, view }));
     return () => ended.abort();
   }, [url]);
