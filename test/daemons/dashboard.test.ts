@@ -257,6 +257,7 @@ test('a lost connection shows the age of the data, offers a running node, and re
     .map(({ url }) => `${url}/#/events`);
   for (const link of await offered.all())
     expect(running).toContain(await link.getAttribute('href'));
+  expect(await page.getByRole('button', { name: 'Only problems' }).isDisabled()).toBe(true);
   await checkLooks(page, 'lost');
   cluster.start(here);
   await page.getByText('No current data').waitFor({ state: 'detached' });

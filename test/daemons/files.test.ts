@@ -38,6 +38,12 @@ beforeAll(async () => {
     'picture.svg': `<svg xmlns="http://www.w3.org/2000/svg" width="90" height="90">${script}<image href="${probe}"/><circle cx="45" cy="45" r="40"/></svg>`,
     'notes/read me.md': `# Tides\n\n- the **moon** pulls\n\n${script}\n\n![x](${probe}) [link](javascript:alert(1))`,
     'notes/long.txt': 'a line\n'.repeat(300_000),
+    'notes/odd/wide.txt': Buffer.from('\ufeffGrüße', 'utf16le'),
+    'notes/odd/legacy': Buffer.from('Café', 'latin1'),
+    'notes/odd/deep.md': `${'>'.repeat(20_000)} far down`,
+    'notes/odd/damaged.png': 'not a picture',
+    'notes/odd/archive.zip': 'PK\x03\x04\0\0',
+    'notes/odd/100% #1?.txt': '',
     'sound.wav': wave(),
     'paper.pdf': await browser.page.setContent('<h1>A paper</h1>').then(() => browser.page.pdf()),
     ...Object.fromEntries(Array.from({ length: 501 }, (_, i) => [`many/${i}.bin`, ''])),
@@ -65,9 +71,9 @@ test('ls, cat and du take names and paths', async () => {
     cli('ls', 'nothing'),
   ]);
   expect(pins.out).toMatch(/\nstuff +2\.1\d MB .*\nsound\.wav +8\.04 kB /);
-  expect(folder.out).toMatch(/\nlong\.txt +2\.10 MB +bafy.*\nread me\.md /);
+  expect(folder.out).toMatch(/\nlong\.txt +2\.10 MB +bafy.*\nodd\/ .*\nread me\.md /);
   expect(text.out).toMatch(/^# Tides/);
-  expect(usage.out).toMatch(/^ 2\.10 MB {2}notes\/\n 2\.1\d MB {2}in 6 entries\n$/);
+  expect(usage.out).toMatch(/^ 2\.12 MB {2}notes\/\n 2\.1\d MB {2}in 6 entries\n$/);
   expect([wrong.exit, missing.exit]).toEqual([2, 3]);
 });
 
@@ -99,7 +105,7 @@ test('previews show hostile files, which run nothing and request nothing', async
   await page.frameLocator('iframe').getByRole('heading', { name: 'A page' }).waitFor();
   await follow('stuff');
   await follow('sound.wav');
-  await inPage('document.querySelector("video")?.duration').toBe(1);
+  await inPage('document.querySelector("audio")?.duration').toBe(1);
   await follow('stuff');
   await follow('paper.pdf');
   await page.locator('iframe[src^="blob:"]').waitFor();
@@ -111,6 +117,27 @@ test('previews show hostile files, which run nothing and request nothing', async
   expect(escapes).toEqual([]);
 });
 
+test('a preview reads other charsets, or says why there is none', async () => {
+  const { page } = browser;
+  await page.goto(`${url}/#/files`);
+  for (const name of ['stuff', 'notes/', 'odd/']) await follow(name);
+  for (const [name, shown] of Object.entries({
+    'wide.txt': 'Grüße',
+    legacy: 'Café',
+    'deep.md': 'far down',
+    'damaged.png': 'this browser cannot read its format',
+    'archive.zip': 'it is not text',
+    '100% #1?.txt': 'The file is empty',
+  })) {
+    await follow(name);
+    await page.locator('.preview').getByText(shown).waitFor();
+    await follow('odd');
+  }
+  await follow('legacy');
+  await page.getByLabel('Read it as').selectOption('windows-1251');
+  await page.getByText('Cafй').waitFor();
+});
+
 test('a large folder comes in pages, and selected pins are removed', async () => {
   const { page } = browser;
   await page.goto(`${url}/#/files`);
@@ -118,11 +145,32 @@ test('a large folder comes in pages, and selected pins are removed', async () =>
   await follow('many/');
   await follow('Next page');
   await expect.poll(() => page.locator('tbody tr').count(), { timeout: 30_000 }).toBe(1);
+  await page.getByText('Entries 501 to 501').waitFor();
+  await page.getByLabel('Open an entry').fill('none');
+  await page.keyboard.press('Enter');
+  await page.getByText('stuff/many/none does not exist').waitFor();
+  await follow('many');
+  await page.getByLabel('Open an entry').fill('250.bin');
+  await page.keyboard.press('Enter');
+  await page.getByRole('heading', { name: '250.bin' }).waitFor();
   await follow('Files');
-  await page.getByLabel('Select sound.wav').check();
+  await page.getByRole('button', { name: 'Select these 2' }).click();
+  await page.getByLabel('Select stuff').uncheck();
   await page.getByRole('button', { name: 'Remove 1' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click();
   await page.getByLabel('Token', { exact: true }).fill(cluster.token('master-1'));
   await page.keyboard.press('Enter');
   await page.getByRole('heading', { name: /^1 pin,/ }).waitFor();
+});
+
+test('an upload of several files that breaks off says how far it got', async () => {
+  const { page } = browser;
+  await page.route('**/v1/content?name=b', (route) => route.abort());
+  const files = ['a', 'b', 'c'].map((name) => ({
+    name,
+    mimeType: 'text/plain',
+    buffer: Buffer.from(name),
+  }));
+  await page.locator('input[type=file]').setInputFiles(files);
+  await page.getByText('The first 1 of 3 are done').waitFor();
 });

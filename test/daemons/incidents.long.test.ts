@@ -56,17 +56,17 @@ async function expectEverywhere(text: string, node: string): Promise<void> {
   }
 }
 
-/** Checks every page in this state of the cluster. */
-async function checkAllPages(title: string): Promise<void> {
+/** Checks every page in this state of the cluster, with `node` on those that show one. */
+async function checkAllPages(title: string, node = 'worker-1'): Promise<void> {
   const [{ cid }] = JSON.parse((await cli('pin', 'ls', '--json')).out);
   const plain = 'overview nodes files content daemons alerts events cluster settings'.split(' ');
   const places = {
     ...Object.fromEntries(plain.map((name) => [name, name])),
-    node: 'nodes?name=worker-1',
+    node: `nodes?name=${node}`,
     pin: `content?cid=${cid}`,
     file: `files?cid=${cid}`,
     search: 'search?q=report',
-    'daemons-there': 'daemons?node=worker-1',
+    'daemons-there': `daemons?node=${node}`,
   };
   for (const [name, place] of Object.entries(places)) {
     await visit(place);
@@ -117,6 +117,9 @@ test('a healthy cluster has no incident', async () => {
   await visit('overview');
   await browser.page.evaluate(`sessionStorage['bellwether-token'] = '${cluster.token(here)}'`);
   await checkAllPages('healthy');
+  await visit('nodes?name=worker-1');
+  await browser.page.getByText('worker-1 does not lead').waitFor();
+  expect(await browser.page.getByRole('main').textContent()).not.toContain('has no vote');
 });
 
 test('a crash loop on another machine', async () => {
@@ -143,7 +146,11 @@ test('a dead node, whose copies are repaired when the grace time has passed', as
   const shown = await browser.page.getByRole('main').textContent();
   expect(shown).toContain(`${dead} does not lead: it is down`);
   expect(shown).not.toMatch(/Nothing lowers|Make leader|Free disk/);
-  await checkAllPages('dead');
+  await checkAllPages('dead', dead);
+  await visit('content');
+  await browser.page.getByText(`${dead} (down)`).waitFor();
+  await visit(`content?cid=${pin.cid}`);
+  await browser.page.getByRole('row', { name: `${dead} node is down – –` }).waitFor();
   expect((await cli('health', dead)).out).toMatch(/failed; it last reported .* not known\n$/);
   expect((await cli('why-not', dead)).out).toContain('it is down');
   expect((await cli('events', '-n', '200')).out).toContain(`${dead} has joined as a worker`);

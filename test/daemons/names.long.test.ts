@@ -62,6 +62,7 @@ test('a name shows its versions and their changes, is published, and rolls back'
   await follow('Open');
   await follow('a b.txt');
   await sees('the second edition');
+  await sees('current version');
   const link = await main()
     .getByRole('link', { name: /^http:.*a%20b/ })
     .getAttribute('href');
@@ -93,7 +94,7 @@ test('a pin is published and named, and a wrong name is asked for again', async 
   const field = browser.page.getByRole('dialog').getByLabel('Name');
   await field.fill('My Note');
   await confirm('Save');
-  await browser.page.getByRole('dialog').getByText('Refused').waitFor();
+  await browser.page.getByRole('dialog').getByText('Refused: name: got').waitFor();
   await expect.poll(() => field.inputValue()).toBe('My Note');
   await checkLooks(browser.page, 'refused');
   await field.fill('note');

@@ -68,6 +68,21 @@ async function hasToken(refusal: string | null): Promise<boolean> {
   return fields !== null;
 }
 
+/** Changes the items one after another. A failure says how far it got. */
+export async function eachOf<T>(
+  items: readonly T[],
+  change: (item: T) => Promise<void>,
+): Promise<void> {
+  for (const [done, item] of items.entries())
+    await change(item).catch((thrown: Error) => {
+      if (done === 0) throw thrown;
+      const message = `${thrown.message}. The first ${done} of ${items.length} are done.`;
+      throw thrown instanceof ApiError
+        ? new ApiError(thrown.status, thrown.code, message)
+        : new Error(message);
+    });
+}
+
 /** `change` resolves with the text that reports its success. Wrong input is asked for again. */
 export async function act(
   question: Question | null,

@@ -40,7 +40,9 @@ export function errorOf(status: number, body: string): ApiError {
   if (status === 0) return new ApiError(0, 'unavailable', 'the agent does not answer');
   try {
     const problem = JSON.parse(body) as { code: string; detail: string; requiredScope?: string };
-    return new ApiError(status, problem.requiredScope ? 'scope' : problem.code, problem.detail);
+    // A form has fields, and its user does not know which part of the request carried one.
+    const detail = problem.detail.replace(/(?<=^|; )(?:body|path|query)\.(?=[\w.]+: got )/g, '');
+    return new ApiError(status, problem.requiredScope ? 'scope' : problem.code, detail);
   } catch {
     return new ApiError(status, 'unavailable', `HTTP ${status}`);
   }

@@ -54,10 +54,21 @@ function incidentsFor(status: StatusPage, { title, params }: Place): StatusPage[
   });
 }
 
+function useIsLost({ data, error, atMs }: Live<StatusPage>): boolean {
+  const isSilent = useNow() - atMs > silenceMsMax && !document.hidden;
+  return error !== null || (data !== null && isSilent);
+}
+
+/** Without current data, the page loses its colours and its controls are disabled. */
+const Current = (props: { live: Live<StatusPage>; children: VNode }): VNode => (
+  <fieldset class="stack page" role="presentation" disabled={useIsLost(props.live)}>
+    {props.children}
+  </fieldset>
+);
+
 function Notices({ live, route }: { live: Live<StatusPage>; route: Place }): VNode {
   const { data, error, atMs } = live;
-  const isSilent = useNow() - atMs > silenceMsMax && !document.hidden;
-  const isLost = error !== null || (data !== null && isSilent);
+  const isLost = useIsLost(live);
   return (
     <div role="alert" class="stack">
       {isLost && (
@@ -115,7 +126,8 @@ function App(): VNode {
   const Page = pages.get(title) ?? Overview;
   const alarms = firing(alerts.data).length;
   const heading = useRef<HTMLHeadingElement>(null);
-  const place = `${page} ${page === 'content' ? '' : params.name} ${params.cid} ${params.path}`;
+  const { name, cid, path, after, offset } = params;
+  const place = [page, page === 'content' ? '' : name, cid, path, after, offset].join();
   useEffect(() => {
     document.title = [alarms > 0 ? `(${alarms}) ${title}` : title, status?.node.name, 'Bellwether']
       .filter(Boolean)
@@ -172,7 +184,11 @@ function App(): VNode {
         ) : (
           <Notices live={live} route={{ title, params }} />
         )}
-        {status && <Page status={status} alerts={alerts} params={params} />}
+        {status && (
+          <Current live={live}>
+            <Page status={status} alerts={alerts} params={params} />
+          </Current>
+        )}
         {live.data === null && live.error === null && <Empty>Loading…</Empty>}
       </main>
       <Overlays />

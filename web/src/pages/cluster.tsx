@@ -1,6 +1,7 @@
 /** What an operator does to the cluster as a whole: add a machine, pause, tokens, the audit log. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import type { JoinTokenList } from '../../../src/client/generated/types.ts';
 import type { ApiToken, AuditEntry } from '../../../src/node/access/api.ts';
 import { act, keepToken, tokenFields } from '../actions.tsx';
 import { get, send, storedToken, urlOf } from '../api.ts';
@@ -36,10 +37,10 @@ interface Invitation {
 }
 
 function Arrival({ status, made }: Props & { made: Invitation }): VNode {
-  type Tokens = { tokens: readonly { id: string; usedBy: string | null }[] };
-  const usedBy = useLive<Tokens>('v1/tokens', 1000).data?.tokens.find(
-    ({ id }) => id === made.id,
-  )?.usedBy;
+  const { tokens = [] } = useLive<JoinTokenList>('v1/tokens', 1000).data ?? {};
+  const { usedBy, state } = tokens.find(({ id }) => id === made.id) ?? {};
+  if (state === 'expired')
+    return <p class="notice warn">The command expired unused. Make another.</p>;
   const member = status.members.find(({ name, peerId }) => name === usedBy || peerId === usedBy);
   if (member?.state === 'alive')
     return (
@@ -199,6 +200,12 @@ async function loadAudit(known: Audit | null): Promise<Audit> {
   }
 }
 
+function outcomeOf({ status }: AuditEntry): VNode | string {
+  if (typeof status !== 'number') return unknown;
+  if (status < 400) return <Badge tone="good">done</Badge>;
+  return <Badge tone="warn">{`${status < 500 ? 'refused' : 'failed'} (${status})`}</Badge>;
+}
+
 const AuditLog = ({ status }: Props): VNode => (
   <Card title={`The last changes through ${status.node.name}`}>
     <Loaded live={usePolled('audit', 3000, loadAudit)}>
@@ -209,9 +216,10 @@ const AuditLog = ({ status }: Props): VNode => (
           empty="Nothing has been changed through this node."
           columns={{
             Time: ({ at }) => moment(at),
-            By: ({ token, via }) => `${token.name ?? token.id}${via ? ` via ${via}` : ''}`,
+            By: ({ token, via }) =>
+              `${token.name ?? token.id.replace(/^node:(.*)/, "$1's own token")}${via ? ` via ${via}` : ''}`,
             Request: ({ method, path }) => <code>{`${method} ${path}`}</code>,
-            Status: (entry) => entry.status ?? unknown,
+            Outcome: outcomeOf,
           }}
         />
       )}

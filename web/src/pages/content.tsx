@@ -7,7 +7,7 @@ import { usePolled } from '../live.ts';
 import { Card, Loaded, Table } from '../parts/layout.tsx';
 import { Upload } from '../parts/upload.tsx';
 import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
-import { type PageProps, whyNoChanges } from './page.ts';
+import { namesDown, type PageProps, whyNoChanges } from './page.ts';
 import { Copies, Labels, PinDetail } from './pin-detail.tsx';
 
 const pageSize = 50;
@@ -48,6 +48,7 @@ export const Choice = (props: {
 
 function Pins({ status, params }: PageProps): VNode {
   const { name, label, state, node, after } = params;
+  const down = namesDown(status);
   const filter = { name, label, state, node };
   const isFiltered = Object.values(filter).some(Boolean);
   const key = JSON.stringify([filter, after]);
@@ -98,7 +99,10 @@ function Pins({ status, params }: PageProps): VNode {
                 CID: ({ given }) => <code title={given}>{shortCid(given)}</code>,
                 Size: ({ bytes }) => size(bytes),
                 Copies: (pin) => <Copies pin={pin} />,
-                Nodes: ({ copies }) => copies.map((copy) => copy.node).join(', '),
+                Nodes: ({ copies }) =>
+                  copies
+                    .map((copy) => (down.includes(copy.node) ? `${copy.node} (down)` : copy.node))
+                    .join(', '),
                 Labels: (pin) => <Labels pin={pin} />,
               }}
             />
@@ -116,11 +120,11 @@ function Pins({ status, params }: PageProps): VNode {
 }
 
 export function Content(props: PageProps): VNode {
-  const blocked = whyNoChanges(props.status);
-  if (props.params.cid !== undefined) return <PinDetail cid={props.params.cid} blocked={blocked} />;
+  const { status, params } = props;
+  if (params.cid !== undefined) return <PinDetail cid={params.cid} status={status} />;
   return (
     <>
-      <Upload blocked={blocked} />
+      <Upload blocked={whyNoChanges(status)} />
       <Pins {...props} />
     </>
   );

@@ -51,8 +51,8 @@ const factsOf: Readonly<Record<string, (found: Found) => Record<string, Componen
   }),
 };
 
-function toneOf({ mode, state, desired, finding }: DaemonView): Tone {
-  if (mode === 'off' || desired === 'stopped') return 'plain';
+function toneOf({ state, desired, finding }: DaemonView): Tone {
+  if (desired === 'stopped') return 'plain';
   if (state === 'running') return finding?.problems.length ? 'warn' : 'good';
   return state === 'starting' ? 'warn' : 'bad';
 }
@@ -118,15 +118,7 @@ function control({ daemon, node }: Target, action: 'start' | 'stop' | 'restart')
 function Daemon({ daemon, node, blocked }: Target & { blocked: string | null }): VNode {
   const { title, type, mode, state, finding, ports, lastFailure, checkError } = daemon;
   const [showsLog, setShowsLog] = useState(false);
-  const badge = <Badge tone={toneOf(daemon)}>{mode === 'off' ? 'off' : words(state)}</Badge>;
-  if (mode === 'off')
-    return (
-      <Card title={title} aside={badge}>
-        <Empty>
-          To use it, set <code>daemons.{type}.mode</code> to managed or external.
-        </Empty>
-      </Card>
-    );
+  const badge = <Badge tone={toneOf(daemon)}>{words(state)}</Badge>;
   const isReachable = state === 'running' && finding !== null && checkError === null;
   const button = (action: 'start' | 'stop' | 'restart', label: string): VNode => (
     <button
@@ -176,6 +168,24 @@ function Daemon({ daemon, node, blocked }: Target & { blocked: string | null }):
   );
 }
 
+function Unused({ daemons }: { daemons: readonly DaemonView[] }): VNode | null {
+  if (daemons.length === 0) return null;
+  return (
+    <Card title="Not in use">
+      <Empty>
+        To use one, set its mode to managed or external in that machine's configuration.
+      </Empty>
+      <ul class="plain-list">
+        {daemons.map(({ title, type }) => (
+          <li key={type}>
+            {title} <code class="muted whole">daemons.{type}.mode</code>
+          </li>
+        ))}
+      </ul>
+    </Card>
+  );
+}
+
 export function Daemons({ status, params }: PageProps): VNode {
   const { name: self, role } = status.node;
   const name = params.node || self;
@@ -212,11 +222,14 @@ export function Daemons({ status, params }: PageProps): VNode {
       ) : (
         <Loaded live={live}>
           {({ daemons }) => (
-            <div class="columns loose">
-              {daemons.map((daemon) => (
-                <Daemon key={`${name} ${daemon.type}`} {...{ daemon, node, blocked }} />
-              ))}
-            </div>
+            <>
+              {daemons
+                .filter(({ mode }) => mode !== 'off')
+                .map((daemon) => (
+                  <Daemon key={`${name} ${daemon.type}`} {...{ daemon, node, blocked }} />
+                ))}
+              <Unused daemons={daemons.filter(({ mode }) => mode === 'off')} />
+            </>
           )}
         </Loaded>
       )}

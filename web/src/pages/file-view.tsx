@@ -1,14 +1,19 @@
 /** One place inside a pin: a folder's entries or a file's preview, below its breadcrumbs. */
 import type { VNode } from 'preact';
-import type { FileEntry, PublicList, PublicWritten } from '../../../src/client/generated/types.ts';
-import { send, urlOf } from '../api.ts';
+import type {
+  FileEntry,
+  NameHistory,
+  PublicList,
+  PublicWritten,
+} from '../../../src/client/generated/types.ts';
+import { ApiError, send, urlOf } from '../api.ts';
 import { count, shortCid, size } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Download } from '../parts/download.tsx';
 import { Blocked, Card, Empty, Loaded, Table } from '../parts/layout.tsx';
 import { Preview, urlBelow } from '../parts/preview.tsx';
 import { PublicLink, PublishButton } from '../parts/publishing.tsx';
-import { linkTo, type Params } from '../route.ts';
+import { goTo, linkTo, onSubmit, type Params } from '../route.ts';
 import { giveName } from './names.tsx';
 
 const pageSize = 500;
@@ -54,7 +59,8 @@ function Pages(props: { params: Params; size: number; hasNext: boolean }): VNode
 
 function Folder({ folder, params }: { folder: FileEntry; params: Params }): VNode {
   const { cid, sort, descending } = params;
-  const isWhole = folder.next === null && !Number(params.offset);
+  const offset = Number(params.offset) || 0;
+  const isWhole = folder.next === null && offset === 0;
   type Row = FileEntry['entries'][number];
   const compare = (a: Row, b: Row): number =>
     sort === 'size'
@@ -67,24 +73,40 @@ function Folder({ folder, params }: { folder: FileEntry; params: Params }): VNod
       )
     : folder.entries;
   const pathOf = (name: string): string => (folder.path === '' ? name : `${folder.path}/${name}`);
+  const placeOf = (name: string): Params => ({ cid, name: params.name, path: pathOf(name) });
   return (
     <>
-      <div class="buttons">
-        {isWhole ? (
+      {isWhole && rows.length > 1 && (
+        <div class="buttons">
           <Orders params={params} of={['name', 'size']} />
-        ) : (
-          <Empty>
-            It has more than {count(pageSize)} entries, which come in their stored order.
-          </Empty>
-        )}
-      </div>
+        </div>
+      )}
+      {!isWhole && (
+        <>
+          <form
+            class="filters"
+            onSubmit={onSubmit(({ entry = '' }) => goTo('files', placeOf(entry)))}
+          >
+            <label class="wide">
+              Open an entry by its exact name <input name="entry" required />
+            </label>
+            <button type="submit">Open</button>
+          </form>
+          {rows.length > 0 && (
+            <Empty>
+              Entries {count(offset + 1)} to {count(offset + rows.length)}, in their stored order.
+            </Empty>
+          )}
+        </>
+      )}
       <Table
+        isCompact
         rows={rows}
         keyOf={({ name }) => name}
-        empty="The folder is empty."
+        empty={isWhole ? 'The folder is empty.' : 'The folder has no more entries.'}
         columns={{
           Name: ({ name, type }) => (
-            <a href={linkTo('files', { cid, name: params.name, path: pathOf(name) })}>
+            <a class="file-name" href={linkTo('files', placeOf(name))}>
               {name}
               {type === 'directory' && '/'}
             </a>
@@ -96,6 +118,17 @@ function Folder({ folder, params }: { folder: FileEntry; params: Params }): VNod
       <Pages params={params} size={pageSize} hasNext={folder.next !== null} />
     </>
   );
+}
+
+/** A pin that was reached through a name goes by its version. */
+function useRootTitle({ cid = '', name }: Params): string {
+  const pinName = useLive<FileEntry>(urlBelow('files', cid, '', { limit: 1 }), againMs).data
+    ?.pinName;
+  const url = name === undefined ? null : urlOf(['v1', 'names', name, 'history']);
+  const versions = useLive<NameHistory>(url, againMs).data?.versions ?? [];
+  const at = versions.findIndex((version) => version.cid === cid);
+  if (at < 0) return pinName || shortCid(cid);
+  return at === 0 ? 'current version' : `version ${versions[at]?.version}`;
 }
 
 function Breadcrumbs({ params, root }: { params: Params; root: string }): VNode {
@@ -113,6 +146,7 @@ function Breadcrumbs({ params, root }: { params: Params; root: string }): VNode 
         <span key={names.slice(0, at).join('/')}>
           <a
             href={linkTo('files', { cid, name: params.name, path: names.slice(0, at).join('/') })}
+            class="file-name"
             aria-current={at === names.length ? 'page' : undefined}
           >
             {name}
@@ -137,6 +171,15 @@ export function FileView({ params, blocked }: { params: Params; blocked: string 
     againMs,
   );
   const published = useLive<PublicList>('v1/public', againMs).data;
+  const root = useRootTitle(params);
+  // The agent names a path by its pin's CID.
+  const error =
+    live.error &&
+    new ApiError(
+      live.error.status,
+      live.error.code,
+      live.error.message.replace(`${cid}/`, `${root}/`),
+    );
   const link = published && publicLinkOf(published, cid, path);
   const buttons = ({ name, pinName, cid: target }: FileEntry): VNode => (
     <>
@@ -159,11 +202,8 @@ export function FileView({ params, blocked }: { params: Params; blocked: string 
   );
   return (
     <>
-      <Breadcrumbs
-        params={params}
-        root={(params.name === undefined && live.data?.pinName) || shortCid(cid)}
-      />
-      <Loaded live={live}>
+      <Breadcrumbs params={params} root={root} />
+      <Loaded live={{ ...live, error }}>
         {(entry) => (
           <Card title={entry.name || shortCid(entry.cid)} aside={buttons(entry)}>
             <p class="muted">

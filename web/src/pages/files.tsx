@@ -3,7 +3,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { listOf } from '../../../src/base/words.ts';
 import type { FilePage } from '../../../src/client/generated/types.ts';
-import { act } from '../actions.tsx';
+import { act, eachOf } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
 import { moment, plural, shortCid, size } from '../format.ts';
 import { useLive } from '../live.ts';
@@ -48,7 +48,8 @@ const remove = (pins: readonly Pin[]): Promise<void> =>
       body: (
         <p>
           Every node deletes its copies of{' '}
-          {listOf(pins.map((pin) => pin.name || shortCid(pin.cid)))}. This cannot be undone.
+          {listOf(pins.map((pin) => pin.name || shortCid(pin.cid)))}, except for the versions of a
+          name. This cannot be undone.
         </p>
       ),
       confirm: 'Remove',
@@ -56,12 +57,13 @@ const remove = (pins: readonly Pin[]): Promise<void> =>
     },
     async () => {
       let kept = 0;
-      for (const { cid } of pins) {
+      await eachOf(pins, async ({ cid }) => {
         const answer = await send<{ keptFor?: string[] }>('DELETE', urlOf(['v1', 'pins', cid]));
         if (answer.keptFor?.length) kept += 1;
-      }
-      const removed = `Removed ${plural(pins.length - kept, 'pin')}.`;
-      return kept === 0 ? removed : `${removed} Names keep ${plural(kept, 'pin')} as versions.`;
+      });
+      const removed = kept === pins.length ? '' : `Removed ${plural(pins.length - kept, 'pin')}.`;
+      const stays = kept === 1 ? 'stays as a version of a name' : 'stay as versions of names';
+      return kept === 0 ? removed : `${removed} ${plural(kept, 'pin')} ${stays}.`;
     },
   );
 
@@ -75,8 +77,15 @@ function Pins({ params, blocked }: { params: Params; blocked: string | null }): 
   const toggle = (cid: string): void =>
     setTicked(ticked.includes(cid) ? ticked.filter((one) => one !== cid) : [...ticked, cid]);
   const title = live.data ? `${plural(live.data.total, 'pin')}, ${size(live.data.bytes)}` : 'Pins';
+  const all = live.data?.pins.map(({ cid }) => cid) ?? [];
+  const hasAll = chosen.length === all.length;
   const buttons = (
     <>
+      {all.length > 1 && (
+        <button type="button" onClick={() => setTicked(hasAll ? [] : all)}>
+          {hasAll ? 'Select none' : `Select these ${all.length}`}
+        </button>
+      )}
       {chosen.length > 0 && (
         <button type="button" disabled={blocked !== null} onClick={() => remove(chosen)}>
           Remove {chosen.length}
@@ -95,12 +104,15 @@ function Pins({ params, blocked }: { params: Params; blocked: string | null }): 
         checked={ticked.includes(pin.cid)}
         onChange={() => toggle(pin.cid)}
       />
-      <a href={linkTo('files', { cid: pin.cid })}>{pin.name || '(no name)'}</a>
+      <a class="file-name" href={linkTo('files', { cid: pin.cid })}>
+        {pin.name || '(no name)'}
+      </a>
     </span>
   );
   return (
     <Card title={title} aside={buttons}>
       <form
+        key={contains ?? ''}
         class="filters"
         onSubmit={onSubmit((fields) => goTo('files', { sort, descending, ...fields }))}
       >
@@ -116,6 +128,7 @@ function Pins({ params, blocked }: { params: Params; blocked: string | null }): 
         {({ pins, next }) => (
           <>
             <Table
+              isCompact
               rows={pins}
               keyOf={({ cid }) => cid}
               empty={contains ? 'No name matches.' : 'No files yet.'}

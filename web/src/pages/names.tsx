@@ -70,6 +70,7 @@ export function Names({ params }: { params: Params }): VNode | null {
   return (
     <Card title={plural(names.length, 'name')} aside={more}>
       <Table
+        isCompact
         rows={showsAll ? names : names.slice(0, namesShown)}
         keyOf={({ name }) => name}
         columns={{
@@ -131,6 +132,7 @@ function Changes({ name, to }: { name: string; to: string }): VNode {
         {({ changes, truncated }) => (
           <>
             <Table
+              isCompact
               rows={changes}
               keyOf={({ path }) => path}
               empty="Nothing differs."

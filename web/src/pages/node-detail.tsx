@@ -4,9 +4,10 @@ import { useState } from 'preact/hooks';
 import type { MemberDetail, MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { DrainState } from '../../../src/operations/api.ts';
+import { daemonTitle } from '../../../src/wire/daemon-text.ts';
 import { act } from '../actions.tsx';
 import { send, urlOf } from '../api.ts';
-import { count, duration, plural, size, words } from '../format.ts';
+import { count, duration, plural, size } from '../format.ts';
 import { useLive } from '../live.ts';
 import { Chart } from '../parts/chart.tsx';
 import { Badge, Card, Empty, Facts, Loaded, Meter } from '../parts/layout.tsx';
@@ -95,7 +96,7 @@ function Actions({ member, leads }: { member: MemberRow; leads: boolean }): VNod
 function Health({ detail }: { detail: MemberDetail }): VNode {
   const { score, components, healthReasons, healthAgeMs, resources } = detail;
   const meters = components.map((one) => [
-    words(one.name),
+    daemonTitle(one.name),
     <Meter key={one.name} percent={one.score} text={String(one.score)} />,
   ]);
   if (detail.stale)
@@ -116,7 +117,7 @@ function Health({ detail }: { detail: MemberDetail }): VNode {
         <ul class="plain-list">
           {healthReasons.map(({ component, code, deduction, detail: text }) => (
             <li key={`${component} ${code}`}>
-              <Badge tone="warn">−{deduction}</Badge> {text}
+              <Badge tone="warn">−{deduction}</Badge> {daemonTitle(component)}: {text}
             </li>
           ))}
         </ul>
@@ -166,7 +167,7 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
   const [spanMs, setSpan] = useState(hourMs);
   if (member === undefined) return <Empty>No member is called “{name}”.</Empty>;
   const blocked = whyNoChanges(status);
-  const chart = { node: name, spanMs, max: 100, format: percent, isPast: member.state !== 'alive' };
+  const chart = { node: name, spanMs, max: 100, format: percent };
   const spanButtons = Object.entries(spans).map(([label, ms]) => (
     <button key={label} type="button" aria-pressed={ms === spanMs} onClick={() => setSpan(ms)}>
       {label}
@@ -177,18 +178,21 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
       <Card
         title={name}
         aside={
-          blocked !== null ? (
-            <span class="muted">No actions: {blocked}.</span>
-          ) : (
-            <>
-              <Actions member={member} leads={status.election.leader?.name === name} />
-              {isDown(member) && (
-                <button type="button" onClick={() => forget(name)}>
-                  Forget
-                </button>
-              )}
-            </>
-          )
+          <>
+            <a href={linkTo('content', { node: name })}>Its pins</a>
+            {blocked !== null ? (
+              <span class="muted">No actions: {blocked}.</span>
+            ) : (
+              <>
+                <Actions member={member} leads={status.election.leader?.name === name} />
+                {isDown(member) && (
+                  <button type="button" onClick={() => forget(name)}>
+                    Forget
+                  </button>
+                )}
+              </>
+            )}
+          </>
         }
       >
         <WhyNot status={status} member={member} />
@@ -207,7 +211,6 @@ export function NodeDetail({ status, name }: { status: StatusPage; name: string 
             Version: member.version,
             Daemons: <DaemonStates member={member} />,
             Dashboard: name === status.node.name ? 'this one' : <DashboardLink member={member} />,
-            Pins: <a href={linkTo('content', { node: name })}>Copies on this node</a>,
           }}
         />
       </Card>

@@ -3,16 +3,23 @@ import type { VNode } from 'preact';
 import type { StatusPage } from '../../../src/agent/status-document.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import { alertText, notableEvents } from '../../../src/wire/event-text.ts';
-import { count, plural, size, unknown } from '../format.ts';
+import { count, plural, size } from '../format.ts';
 import { Chart } from '../parts/chart.tsx';
 import { ClusterMap } from '../parts/cluster-map.tsx';
 import { severityTone } from '../parts/incidents.tsx';
 import { Badge, Card, Empty, Loaded, Stat } from '../parts/layout.tsx';
 import { Timeline, useEvents } from '../parts/timeline.tsx';
 import { linkTo } from '../route.ts';
-import { firing, type PageProps } from './page.ts';
+import { firing, namesDown, type PageProps } from './page.ts';
 
 const dayMs = 86_400_000;
+
+function membersNote({ counts, members }: StatusPage): string {
+  const down = members.filter(isDown).length;
+  const unwell = counts.total - counts.healthy - down;
+  const parts = [down > 0 && `${count(down)} down`, unwell > 0 && `${count(unwell)} not healthy`];
+  return parts.filter(Boolean).join(', ') || 'all healthy';
+}
 
 function Figures({ status }: { status: StatusPage }): VNode {
   const { election, counts, replication, indexing } = status;
@@ -21,7 +28,7 @@ function Figures({ status }: { status: StatusPage }): VNode {
   const hasQuorum = status.degradedReason !== 'no-quorum';
   const short = replication?.underReplicated ?? 0;
   const checking = replication?.checking ?? 0;
-  const pinsNote = checking > 0 ? `${count(checking)} being checked` : 'all have their copies';
+  const pinsNote = checking > 0 ? `${count(checking)} being checked` : 'all have enough copies';
   return (
     <dl class="stats">
       <Stat
@@ -43,11 +50,7 @@ function Figures({ status }: { status: StatusPage }): VNode {
       <Stat
         label="Members"
         value={count(counts.total)}
-        note={
-          counts.healthy === counts.total
-            ? 'all healthy'
-            : `${counts.total - counts.healthy} not healthy`
-        }
+        note={membersNote(status)}
         tone={counts.healthy === counts.total ? 'good' : 'warn'}
       />
       <Stat
@@ -57,7 +60,7 @@ function Figures({ status }: { status: StatusPage }): VNode {
           replication === null
             ? 'no leader reports'
             : short > 0
-              ? `${count(short)} below the minimum of copies`
+              ? `${count(short)} short of copies`
               : pinsNote
         }
         tone={replication === null || short > 0 ? 'warn' : checking > 0 ? 'plain' : 'good'}
@@ -65,7 +68,7 @@ function Figures({ status }: { status: StatusPage }): VNode {
       <Stat
         label="Stored here"
         value={size(replication?.bytesStored)}
-        note={replication ? `${size(replication.bytesFree)} free` : unknown}
+        note={replication ? `${size(replication.bytesFree)} free` : 'no leader reports'}
       />
       <Stat
         label="Files indexed"
@@ -84,7 +87,7 @@ function Figures({ status }: { status: StatusPage }): VNode {
 export function Overview({ status, alerts }: PageProps): VNode {
   const events = useEvents(200);
   // The other alerts of a member that is down rest on its last report.
-  const down = status.members.filter(isDown).map(({ name }) => name);
+  const down = namesDown(status);
   const current = firing(alerts.data).filter(
     ({ rule, node }) => rule === 'member-failed' || !down.includes(node ?? ''),
   );
@@ -141,7 +144,7 @@ export function Overview({ status, alerts }: PageProps): VNode {
             format={(bytes) => size(Math.round(bytes))}
           />
           <Chart
-            title="Health score"
+            title={`Health score of ${status.node.name}`}
             metric="health_score"
             spanMs={dayMs}
             max={100}

@@ -1,5 +1,6 @@
 /** What every page is given. */
 import type { StatusPage } from '../../../src/agent/status-document.ts';
+import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import type { Live } from '../live.ts';
 import type { Params } from '../route.ts';
 
@@ -40,6 +41,9 @@ export interface PageProps {
 /** The alerts that fire and are not silenced. */
 export const firing = (alerts: Alerts | null): readonly Alert[] =>
   alerts?.alerts.filter(({ state, silenced }) => state === 'firing' && !silenced) ?? [];
+
+export const namesDown = ({ members }: StatusPage): string[] =>
+  members.filter(isDown).map(({ name }) => name);
 
 /** Why this node takes no changes now, or null. An election ends too soon to count. */
 export function whyNoChanges({ degradedReason: reason, node }: StatusPage): string | null {

@@ -1,6 +1,7 @@
 /** One pin: its policy, each copy with its progress, and the changes that can be made to it. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import type { StatusPage } from '../../../src/agent/status-document.ts';
 import { listOf } from '../../../src/base/words.ts';
 import type { ShownPin } from '../../../src/http/pin-listing.ts';
 import { everywhereMax } from '../../../src/wire/pin-rule.ts';
@@ -11,12 +12,14 @@ import { useLive } from '../live.ts';
 import { Download } from '../parts/download.tsx';
 import { Badge, Blocked, Card, Facts, Loaded, Meter, Table } from '../parts/layout.tsx';
 import { goTo, linkTo } from '../route.ts';
+import { namesDown, whyNoChanges } from './page.ts';
 
 type Copy = ShownPin['copies'][number];
 
 function Progress({ copy: { status }, bytes }: { copy: Copy; bytes: number | null }): VNode {
-  const total = status?.bytesTotal ?? bytes;
-  const done = status?.bytesDone ?? 0;
+  if (!status) return <>{unknown}</>;
+  const total = status.bytesTotal ?? bytes;
+  const done = status.bytesDone ?? 0;
   return total ? <Meter percent={(100 * done) / total} /> : <span>{size(done)}</span>;
 }
 
@@ -28,7 +31,7 @@ export function Copies({ pin }: { pin: ShownPin }): VNode {
   return (
     <span class="badges">
       <Badge tone={tone}>
-        {verified ?? '?'} (
+        {verified ?? 'not known'} (
         {min === max ? min : max === everywhereMax ? `at least ${min}` : `${min} to ${max}`} wanted)
       </Badge>
       {fetching && <Progress copy={fetching} bytes={bytes} />}
@@ -101,7 +104,16 @@ const changePolicy = (pin: ShownPin): Promise<void> =>
     },
   );
 
-export function PinDetail({ cid, blocked }: { cid: string; blocked: string | null }): VNode {
+function CopyState({ copy, isLost }: { copy: Copy; isLost: boolean }): VNode {
+  if (isLost) return <Badge tone="bad">node is down</Badge>;
+  if (copy.verified) return <Badge tone="good">verified</Badge>;
+  const state = copy.status?.state ?? 'not reported';
+  return <Badge tone={state === 'pinned' ? 'plain' : 'warn'}>{state}</Badge>;
+}
+
+export function PinDetail({ cid, status }: { cid: string; status: StatusPage }): VNode {
+  const blocked = whyNoChanges(status);
+  const down = namesDown(status);
   const [isRemoving, setRemoving] = useState(false);
   const live = useLive<ShownPin>(urlOf(['v1', 'pins', cid]), isRemoving ? 60_000 : 1000);
   const remove = async (pin: ShownPin): Promise<void> => {
@@ -158,14 +170,11 @@ export function PinDetail({ cid, blocked }: { cid: string; blocked: string | nul
               empty="No node has been chosen yet."
               columns={{
                 Node: ({ node }) => <a href={linkTo('nodes', { name: node })}>{node}</a>,
-                State: ({ status, verified }) =>
-                  verified ? (
-                    <Badge tone="good">verified</Badge>
-                  ) : (
-                    <Badge tone="warn">{status?.state ?? 'not reported'}</Badge>
-                  ),
+                State: (copy) => <CopyState copy={copy} isLost={down.includes(copy.node)} />,
                 Progress: (copy) =>
-                  copy.verified ? (
+                  down.includes(copy.node) ? (
+                    unknown
+                  ) : copy.verified ? (
                     <Meter percent={100} tone="good" />
                   ) : (
                     <Progress copy={copy} bytes={pin.bytes} />

@@ -55,6 +55,9 @@ export function Search({ status, params }: PageProps): VNode {
   const [best] = live.data?.hits ?? [];
   const around = params.around ?? (best && nodeOf(best));
   const linkOf = (node: string): string => linkTo('search', { ...query, around: node });
+  const titleOf = (node: string): string =>
+    live.data?.hits.find((hit) => nodeOf(hit) === node)?.name ||
+    shortCid(node.split('/').at(-1) ?? '');
   const { indexed, pending } = status.indexing;
   return (
     <>
@@ -115,7 +118,7 @@ export function Search({ status, params }: PageProps): VNode {
           {around !== undefined && (
             <div class="stack beside" ref={side}>
               <HitPreview node={around} />
-              <Card title={`Graph around ${shortCid(around.split('/').at(-1) ?? '')}`}>
+              <Card title={`Graph around ${titleOf(around)}`}>
                 <Graph node={around} linkOf={linkOf} />
               </Card>
             </div>

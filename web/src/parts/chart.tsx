@@ -3,7 +3,6 @@ import type { VNode } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
 import { get, urlOf } from '../api.ts';
-import { unknown } from '../format.ts';
 import { usePolled } from '../live.ts';
 import { Empty, Loaded } from './layout.tsx';
 
@@ -17,8 +16,6 @@ export interface ChartProps {
   readonly format: (value: number) => string;
   /** The top of the scale, if it has one. */
   readonly max?: number;
-  /** Its node is down, so the last point is not the present value. */
-  readonly isPast?: boolean;
 }
 
 const height = 130;
@@ -127,14 +124,11 @@ async function loadPoints({ metric, node, spanMs }: ChartProps): Promise<{ point
 }
 
 export function Chart(props: ChartProps): VNode {
-  const { title, metric, node, spanMs, format } = props;
+  const { title, metric, node, spanMs } = props;
   const live = usePolled(`${metric} ${node} ${spanMs}`, 10_000, () => loadPoints(props));
-  const last = props.isPast ? undefined : live.data?.points.at(-1)?.[1];
   return (
     <figure class="chart">
-      <figcaption>
-        {title} <strong>{last === undefined ? unknown : format(last)}</strong>
-      </figcaption>
+      <figcaption>{title}</figcaption>
       <Loaded live={live}>
         {({ points }) =>
           points.length < 2 ? (

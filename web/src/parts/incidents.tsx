@@ -14,7 +14,7 @@ function linkOf({ code, nodes: [node, ...more] }: Incident): [href: string, labe
   if (code === 'daemon-down') return [linkTo('daemons', { node }), 'Show daemon'];
   return more.length > 0
     ? [linkTo('nodes'), 'Show nodes']
-    : [linkTo('nodes', { name: node }), node];
+    : [linkTo('nodes', { name: node }), 'Show node'];
 }
 
 function IncidentNotice({ incident }: { incident: Incident }): VNode {

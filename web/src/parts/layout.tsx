@@ -70,13 +70,15 @@ interface TableProps<Row> {
   readonly keyOf: (row: Row) => string;
   readonly columns: Readonly<Record<string, (row: Row) => ComponentChildren>>;
   readonly empty?: string;
+  /** On a narrow screen the cells after the first share a line, without their headings. */
+  readonly isCompact?: boolean;
 }
 
 /** On a narrow screen each row becomes a list, so each cell carries its heading. */
-export function Table<Row>({ rows, keyOf, columns, empty }: TableProps<Row>): VNode {
+export function Table<Row>({ rows, keyOf, columns, empty, isCompact }: TableProps<Row>): VNode {
   if (rows.length === 0) return <Empty>{empty}</Empty>;
   return (
-    <table>
+    <table class={isCompact ? 'compact' : undefined}>
       <thead>
         <tr>
           {Object.keys(columns).map((heading) => (
@@ -115,8 +117,11 @@ export function Loaded<T>({
   children(data: T): ComponentChildren;
 }): VNode {
   const { data, error, atMs } = live;
-  if (data === null)
-    return error === null ? <Empty>Loading…</Empty> : <p class="notice warn">{error.message}</p>;
+  if (data === null) {
+    if (error === null) return <Empty>Loading…</Empty>;
+    if (error.status === 0) return <Empty>Not loaded: {error.message}.</Empty>;
+    return <p class="notice warn">{error.message}</p>;
+  }
   const { staleMs = 0 } = data as { staleMs?: number | null };
   // A lost connection has one notice for the whole page.
   const isOld = error === null ? staleMs === null || staleMs > freshMsMax : error.status !== 0;

@@ -6,6 +6,7 @@ import type { VNode } from 'preact';
 import type { MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
 import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import { urlOf } from '../api.ts';
+import { unknown } from '../format.ts';
 import { usePolled } from '../live.ts';
 import { linkTo } from '../route.ts';
 
@@ -38,9 +39,10 @@ function useReachable(members: readonly MemberRow[], everyMs: number): MemberRow
 
 export function DashboardLink({ member }: { member: MemberRow }): VNode {
   const reached = useReachable(isDown(member) ? [] : [member], 30_000);
+  if (isDown(member)) return <>{unknown}</>;
   if (reached === null) return <span class="muted">checking…</span>;
   if (reached.length === 0) return <span class="muted">not reachable from this browser</span>;
-  return <a href={`${member.statusUrl}/${linkTo('overview')}`}>{member.statusUrl}</a>;
+  return <a href={`${member.statusUrl}/${linkTo('overview')}`}>Open it</a>;
 }
 
 /** For a tab whose own node has stopped answering. `status` is the last one that it gave. */

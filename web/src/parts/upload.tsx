@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { AddedContent } from '../../../src/client/generated/types.ts';
-import { act } from '../actions.tsx';
+import { act, eachOf } from '../actions.tsx';
 import { authorization, errorOf, urlOf } from '../api.ts';
 import { plural } from '../format.ts';
 import { archiveOf, fileOf } from './folder-archive.ts';
@@ -39,7 +39,7 @@ export function Upload({ blocked }: { blocked: string | null }): VNode {
     act(null, async () => {
       let renames = '';
       try {
-        for (const item of items) {
+        await eachOf(items, async (item) => {
           const { name } = item;
           setProgress({ name, percent: 0 });
           const body =
@@ -49,7 +49,7 @@ export function Upload({ blocked }: { blocked: string | null }): VNode {
           );
           if (renamedFrom)
             renames += ` ${renamedFrom} has the same content, and is now named ${name}.`;
-        }
+        });
         return `Added ${items.length === 1 ? items[0]?.name : plural(items.length, 'pin')}.${renames}`;
       } finally {
         setProgress(null);
