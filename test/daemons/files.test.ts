@@ -36,7 +36,7 @@ beforeAll(async () => {
   const files: Record<string, string | Buffer> = {
     'page.html': `<h1>A page</h1>${script}<img src="${probe}"><meta http-equiv="refresh" content="0;${probe}">`,
     'picture.svg': `<svg xmlns="http://www.w3.org/2000/svg" width="90" height="90">${script}<image href="${probe}"/><circle cx="45" cy="45" r="40"/></svg>`,
-    'notes/read me.md': `# Tides\n\n- the **moon** pulls\n\n${script}\n\n![x](${probe}) [link](javascript:alert(1))`,
+    'notes/read me.md': `# Tides\n\n- the **moon** pulls\n\n|tide|why|\n|-|-|\n|Spring|${'wide'.repeat(30)}|\n\n${script}\n\n![x](${probe}) [link](javascript:alert(1))`,
     'notes/long.txt': 'a line\n'.repeat(300_000),
     'notes/odd/wide.txt': Buffer.from('\ufeffGrüße', 'utf16le'),
     'notes/odd/legacy': Buffer.from('Café', 'latin1'),

@@ -8,7 +8,7 @@ const latin1 = (words: string): Buffer => Buffer.from(words, 'latin1');
 
 test.each([
   ['UTF-8', Buffer.from(text), 'utf-8'],
-  ['UTF-8 that is cut inside a character', Buffer.from('Grü').subarray(0, 3), 'utf-8'],
+  ['Latin-1 whose only accent is its last byte', latin1('Café'), null],
   ['UTF-8 with a damaged byte', Buffer.concat([latin1('\xff'), Buffer.from(text)]), 'utf-8'],
   ['UTF-16LE with a mark', utf16('\ufeff日本語'), 'utf-16le'],
   ['UTF-16BE with a mark', utf16('\ufeff日本語').swap16(), 'utf-16be'],
@@ -19,6 +19,10 @@ test.each([
   ['a page that names an unknown one', latin1(`<meta charset="none">${text}`), null],
 ])('%s is text', (_, bytes, charset) => {
   expect([charsetOf(bytes), isText(bytes)]).toEqual([charset, true]);
+});
+
+test('UTF-8 may be cut inside a character', () => {
+  expect(charsetOf(Buffer.from('Grü').subarray(0, 3), true)).toBe('utf-8');
 });
 
 test('a coloured log is text, and an archive is not', () => {

@@ -43,12 +43,12 @@ function wideCharsetOf(head: Uint8Array): string | null {
   return zeros(1) === 0 && zeros(0) > head.length / 4 ? 'utf-16be' : null;
 }
 
-/** null if the bytes do not say. */
-export function charsetOf(bytes: Uint8Array): string | null {
+/** null if the bytes do not say. Only those of a file that `isCut` may end inside a character. */
+export function charsetOf(bytes: Uint8Array, isCut = false): string | null {
   const head = bytes.subarray(0, sampleBytes);
   const wide = wideCharsetOf(head);
   if (wide !== null) return wide;
-  const utf8 = decode(bytes, 'utf-8');
+  const utf8 = new TextDecoder().decode(bytes, { stream: isCut });
   const countOf = (pattern: RegExp): number => utf8.match(pattern)?.length ?? 0;
   // A few damaged bytes in UTF-8 must not garble all of its other characters.
   if (countOf(/[\u0080-\ufffc]/g) >= 2 * countOf(/\ufffd/g)) return 'utf-8';

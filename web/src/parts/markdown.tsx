@@ -60,7 +60,8 @@ function elementOf(token: MarkedToken): ComponentChildren {
       const row = (cells: typeof token.header, tag: string): ComponentChildren =>
         h('tr', null, ...cells.map((cell) => h(tag, null, all(cell.tokens))));
       const rows = token.rows.map((cells) => row(cells, 'td'));
-      return h('table', null, h('tbody', null, row(token.header, 'th'), ...rows));
+      // A wide table scrolls, also by keyboard.
+      return h('table', { tabIndex: 0 }, h('tbody', null, row(token.header, 'th'), ...rows));
     }
     case 'link':
       if (!/^https?:\/\//.test(token.href)) return all(token.tokens);

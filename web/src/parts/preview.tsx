@@ -71,13 +71,12 @@ function formatted(text: string, { type, file }: TextProps): VNode {
 
 function Text(props: TextProps): VNode {
   const { bytes, file } = props;
-  const known = useMemo(() => charsetOf(bytes), [bytes]);
+  const isCut = (file.bytes ?? 0) > bytes.length;
+  const known = useMemo(() => charsetOf(bytes, isCut), [bytes]);
   const [chosen, setChosen] = useState<string>(legacyCharsets[0]);
   return (
     <>
-      {(file.bytes ?? 0) > bytes.length && (
-        <Empty>Only the first {size(textBytesMax)} are shown.</Empty>
-      )}
+      {isCut && <Empty>Only the first {size(textBytesMax)} are shown.</Empty>}
       {known === null && (
         <label class="buttons">
           It is not UTF-8. Read it as
