@@ -22,7 +22,7 @@ async function explain(
     // The code describes the ballot, and a member may have become a voter since.
     const votes = voters.some(({ name }) => name === member.name);
     if (code === 'not-a-voter' && votes && !isDown(member))
-      return `${member.name} does not lead: it became a voter after ${leader?.name} won term ${term}.`;
+      return `${member.name} does not lead: it became a voter after the election. ${leader?.name} leads in term ${term}.`;
     return whyNotSentence(member, { code, term, leader: leader?.name ?? 'Nobody' });
   }
   const names = election.granted.map(
