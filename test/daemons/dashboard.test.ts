@@ -261,7 +261,7 @@ test('a lost connection shows the age of the data, offers a running node, and re
   await checkLooks(page, 'lost');
   cluster.start(here);
   await page.getByText('No current data').waitFor({ state: 'detached' });
-  await sees('Agent is stopping');
+  await sees(`Agent is stopping on ${here}`);
   expectFailed(/Failed to load resource/);
 });
 

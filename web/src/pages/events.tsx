@@ -9,7 +9,7 @@ import type { PageProps } from './page.ts';
 const eventsMax = 500;
 
 export function Events({ status }: PageProps): VNode {
-  const live = useEvents(eventsMax);
+  const live = useEvents(eventsMax, status);
   const [filter, setFilter] = useState('');
   const [onlyProblems, setOnlyProblems] = useState(false);
   const matches = (event: AnyEvent): boolean => {

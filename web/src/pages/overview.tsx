@@ -28,7 +28,7 @@ function Figures({ status }: { status: StatusPage }): VNode {
   const hasQuorum = status.degradedReason !== 'no-quorum';
   const short = replication?.underReplicated ?? 0;
   const checking = replication?.checking ?? 0;
-  const pinsNote = checking > 0 ? `${count(checking)} being checked` : 'all have enough copies';
+  const pinsNote = checking > 0 ? `${count(checking)} being checked` : 'none lacks copies';
   return (
     <dl class="stats">
       <Stat
@@ -85,7 +85,7 @@ function Figures({ status }: { status: StatusPage }): VNode {
 }
 
 export function Overview({ status, alerts }: PageProps): VNode {
-  const events = useEvents(200);
+  const events = useEvents(200, status);
   // The other alerts of a member that is down rest on its last report.
   const down = namesDown(status);
   const current = firing(alerts.data).filter(

@@ -1,5 +1,6 @@
 /** This node's latest events, newest first, each with its cause. */
 import type { VNode } from 'preact';
+import type { StatusPage } from '../../../src/agent/status-document.ts';
 import { type AnyEvent, type EventNames, eventText } from '../../../src/wire/event-text.ts';
 import { get, urlOf } from '../api.ts';
 import { moment } from '../format.ts';
@@ -13,15 +14,17 @@ interface EventPage extends EventNames {
 }
 
 /** Loads the last `limit` events once, and then only the new ones. */
-export const useEvents = (limit: number): Live<EventPage> =>
+export const useEvents = (limit: number, { node, members }: StatusPage): Live<EventPage> =>
   usePolled<EventPage>(`events ${limit}`, 1500, async (known) => {
     const page = await get<EventPage>(
       urlOf(['v1', 'events'], { last: limit, after: known?.next, limit }),
     );
     const earlier = known === null || page.restarted ? [] : known.events;
-    const names = Object.entries({ ...known?.names, ...page.names }).slice(-2 * limit);
+    const given = Object.entries({ ...known?.names, ...page.names }).slice(-2 * limit);
+    // An agent that is busy or stopping answers without names.
+    const names = [...members.map(({ peerId, name }) => [peerId, name]), ...given];
     const events = [...earlier, ...page.events].slice(-limit);
-    return { node: known?.node, ...page, events, names: Object.fromEntries(names) };
+    return { node: node.name, ...page, events, names: Object.fromEntries(names) };
   });
 
 export function Timeline({
