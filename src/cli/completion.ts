@@ -7,6 +7,7 @@ import { type Command, type Option, Command as Parser } from 'commander';
 import type { Client } from '../client/index.ts';
 import { daemonTypes } from '../daemons/api.ts';
 import { within } from '../system/deadline.ts';
+import { roles } from '../wire/member.ts';
 import { type ConnectionOptions, clientOf, withConnection } from './connection.ts';
 import type { Io } from './io.ts';
 
@@ -54,16 +55,44 @@ function placeOf(program: Command, words: readonly string[]): Place | null {
   if (option !== undefined) return { command: path.join(' '), value: option.flags };
   const { registeredArguments: all } = command;
   const argument = all[position] ?? all.find(({ variadic }) => variadic);
-  if (argument === undefined || words.at(-1)?.startsWith('-')) return null;
+  if (words.at(-1)?.startsWith('-')) return null;
+  // `why NAME` is short for `why node NAME`.
+  if (path.join(' ') === 'why' && position === 0) return { command: 'why', value: '<name>' };
+  if (argument === undefined) return null;
   return { command: path.join(' '), value: `<${argument.name()}>` };
 }
 
 const takesMember = /^(drain|undrain|forget|revoke|why-not|why node|health|role set|what-if lose)$/;
 
-function sourceOf({ command, value }: Place): ((client: Client) => Promise<string[]>) | null {
+const takesPin = /^(ls|cat|du|get|pin add|pin rm)$/;
+const offeredMax = 1000;
+
+type Source = (client: Client, begun: string) => Promise<string[]>;
+
+const members: Source = async (client) =>
+  (await client.listMembers()).members.map(({ name }) => name);
+
+const names = async (client: Client): Promise<string[]> =>
+  (await client.listNames({ limit: offeredMax })).names.map(({ name }) => name);
+
+/** The names of pins, or after an `@` those with versions. */
+const pins: Source = async (client, begun) => {
+  if (begun.startsWith('@')) return (await names(client)).map((name) => `@${name}`);
+  const page = await client.listFiles({ contains: begun, limit: offeredMax });
+  return page.pins.map(({ name }) => name);
+};
+
+function sourceOf({ command, value }: Place): Source | null {
+  if (command === 'why')
+    return async (client, begun) => [
+      ...['leader', 'election', 'node'],
+      ...(await members(client, begun).catch(() => [])),
+    ];
   const isMember = /^<(names?|node)>$/.test(value) && takesMember.test(command);
-  if (isMember || /^--(node|to) /.test(value))
-    return async (client) => (await client.listMembers()).members.map(({ name }) => name);
+  if (isMember || /^--(node|to) <name>/.test(value)) return members;
+  if (/^<(target|cid)>$/.test(value) && takesPin.test(command)) return pins;
+  if (value === '<name>' && /^(name |sync$)/.test(command)) return names;
+  if (value.endsWith('<role>')) return async () => [...roles];
   if (value === '<daemon>') return async () => [...daemonTypes, 'kubo'];
   if (value !== '<key>' || !command.startsWith('config ')) return null;
   return async (client) =>
@@ -73,17 +102,13 @@ function sourceOf({ command, value }: Place): ((client: Client) => Promise<strin
 }
 
 /** Asks the agent that the words so far select. Without one, there is nothing to offer. */
-async function namesFrom(
-  source: (client: Client) => Promise<string[]>,
-  words: readonly string[],
-  io: Io,
-): Promise<string[]> {
+async function namesFrom(source: Source, words: readonly string[], io: Io): Promise<string[]> {
   const parser = withConnection(new Parser()).exitOverride();
   let client: Client | null = null;
   try {
     parser.configureOutput({ writeErr: () => undefined }).parseOptions(words.slice(0, -1));
     client = clientOf(parser.opts<ConnectionOptions>(), io);
-    return await within(agentMsMax, 'names', source(client));
+    return await within(agentMsMax, 'names', source(client, words.at(-1) ?? ''));
   } catch {
     return [];
   } finally {
@@ -107,9 +132,9 @@ export function addCompletionCommand(program: Command, io: Io): void {
     const source = place && sourceOf(place);
     if (source === null) return library.parse(words);
     // The shell expands what it is offered, so only plain names are.
-    const names = (await namesFrom(source, words, io)).filter(
-      (name) => /^[\w.-]+$/.test(name) && name.startsWith(words.at(-1) ?? ''),
+    const offered = [...new Set(await namesFrom(source, words, io))].filter(
+      (name) => /^@?[\w.-]+$/.test(name) && name.startsWith(words.at(-1) ?? ''),
     );
-    io.out(`${names.map((name) => `${name}\n`).join('')}${withoutFiles}`);
+    io.out(`${offered.map((name) => `${name}\n`).join('')}${withoutFiles}`);
   });
 }

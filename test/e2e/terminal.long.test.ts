@@ -90,6 +90,20 @@ test('no line is wider than the terminal, and get leaves one line and a named fi
   expect(existsSync(join(dir, 'photos of the summer.bin'))).toBe(true);
 });
 
+test('ls sorts all of a folder that takes several pages', async () => {
+  mkdirSync(join(dir, 'many'));
+  for (let i = 1; i <= 1100; i++) writeFileSync(join(dir, `many/${i}.txt`), 'x'.repeat(i % 999));
+  const listing = 'bellwether ls many --sort size --limit 2; bellwether ls many | wc -l';
+  const isRight = /^998\.txt +998 B.*\n997\.txt +997 B.*\n.*has more.*\n1101$/m;
+  expect(await run(`bellwether add many --no-index; ${listing}`)).toMatch(isRight);
+  mkdirSync(join(dir, 'many/z'));
+  writeFileSync(join(dir, 'many/z/deep.txt'), 'x');
+  const mixed = await run(
+    'bellwether ls $(bellwether add many -Q --no-index) | cut -c-9 | tail -2',
+  );
+  expect(mixed).toMatch(/^999\.txt\nz\/\n/);
+});
+
 test.each([
   ['q', 0],
   ['C-c', 130],
@@ -107,6 +121,9 @@ test.each([
   ['drain a-m', `drain ${name}`],
   ['config set timing.rep', 'config set timing.repairGraceMs'],
   ['daemon status ku', 'daemon status kubo'],
+  ['why a-m', `why ${name}`],
+  ['cat man', 'cat many'],
+  ['token create --role wo', 'token create --role worker'],
   ['pin ls --sta', 'pin ls --state'],
 ])('Tab completes %s', async (typed, whole) => {
   await run('declare -F __bellwether_complete || source <(bellwether completion bash)');

@@ -26,6 +26,7 @@ import {
   writeFolderWhole,
 } from '../local-tree.ts';
 import { keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
+import { withPinResolved } from '../pin-name.ts';
 import { createProgress } from '../progress.ts';
 import { ruleFieldsOf, withRuleOptions } from '../rule-options.ts';
 import { clean, sizeOf } from '../table.ts';
@@ -214,12 +215,15 @@ async function get({
   print,
 }: Context): Promise<void> {
   const named = nameReferenceOf(what);
-  const source = named ? (await client.getName({ name: named.name })).cid + named.path : what;
+  const source = named
+    ? (await client.getName({ name: named.name })).cid + named.path
+    : await withPinResolved(client, what);
   const { cid, spelling, names } = cidReferenceOf(source);
   const isCar = options.car === true;
   // A script expects the file under the CID that it gave.
   const isPerson = io.screen !== undefined && !json && options.output === undefined;
-  const own = names.at(-1) ?? named?.name ?? (isPerson ? await fileNameOf(client, cid) : null);
+  const asked = named?.name ?? (source === what ? null : what);
+  const own = names.at(-1) ?? asked ?? (isPerson ? await fileNameOf(client, cid) : null);
   const name = basename(own ?? (spelling.includes('/') ? cid : spelling)) + (isCar ? '.car' : '');
   // A stored file named `-` is not standard output.
   const target = (options.output as string | undefined) ?? (name === '-' ? './-' : name);
@@ -267,7 +271,7 @@ export function addContentCommands(program: Command, act: Act): void {
     .option('--name <name>', 'name of the pin (default: the name of the file or folder)')
     .option(
       '--min <copies>',
-      'repair below this many (default: replication.min, or unchanged for an existing pin)',
+      'copies that are enough (default: replication.min, or unchanged for an existing pin)',
       wholeNumber,
     )
     .option(
@@ -310,7 +314,10 @@ export function addContentCommands(program: Command, act: Act): void {
   program
     .command('get')
     .description('download a file or folder')
-    .argument('<cid>', 'CID, @NAME, /ipfs/CID, ipfs://CID or gateway URL, optionally with a path')
+    .argument(
+      '<cid>',
+      "CID, @NAME, a pin's name, /ipfs/CID, ipfs://CID or gateway URL, optionally with a path",
+    )
     .option(
       '-o, --output <path>',
       "output path; - writes to standard output, a folder as tar (default: the file's name, " +

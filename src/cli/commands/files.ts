@@ -5,33 +5,19 @@ import { type Command, Option } from 'commander';
 import { AgentError } from '../../base/error.ts';
 import { plural } from '../../base/words.ts';
 import type { Client, ContentListing, FileEntry, FilePage, InputOf } from '../../client/index.ts';
-import { cidReferenceOf } from '../../http/cid-reference.ts';
 import { isName } from '../../http/names/reference.ts';
 import { asMissing } from '../client/failure.ts';
 import type { Act, Context } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
 import { wholeNumber } from '../option-values.ts';
+import { cidPlaceOf, namedPlaceOf, type Place } from '../pin-name.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
 
 const pageSize = 1000;
 const largestShown = 20;
 const targetHelp = "a CID, @NAME or a pin's name, optionally with a path: photos/2019";
 
-interface Place {
-  readonly cid: string;
-  readonly path: string;
-}
-
 type Order = Pick<InputOf<'listFiles'>, 'sort' | 'descending'>;
-
-function cidPlaceOf(text: string): Place | null {
-  try {
-    const { cid, names } = cidReferenceOf(text);
-    return { cid, path: names.join('/') };
-  } catch {
-    return null; // it is a name
-  }
-}
 
 /** A pin's own name may begin with `@` too, so only an existing name is replaced. */
 async function withNameResolved(client: Client, text: string): Promise<string> {
@@ -41,21 +27,11 @@ async function withNameResolved(client: Client, text: string): Promise<string> {
   return 'cid' in found ? found.cid + path : text;
 }
 
-/** A pin's name may hold slashes, so the shortest start of the text that names a pin counts. */
 async function placeOf(client: Client, text: string): Promise<Place> {
-  const place = cidPlaceOf(await withNameResolved(client, text));
+  const place =
+    cidPlaceOf(await withNameResolved(client, text)) ?? (await namedPlaceOf(client, text));
   if (place !== null) return place;
-  const parts = text.split('/');
-  for (let count = 1; count <= parts.length; count++) {
-    const name = parts.slice(0, count).join('/');
-    const { pins, total } = await client.listFiles({ name, limit: 5 });
-    const [only] = pins;
-    if (only === undefined) continue;
-    if (total === 1) return { cid: only.cid, path: parts.slice(count).filter(Boolean).join('/') };
-    const rows = pins.map(({ given, createdAt }) => `\n  ${given}  ${createdAt.slice(0, 10)}`);
-    throw new ExitError('conflict', `${total} pins are named ${name}; give a CID:${rows.join('')}`);
-  }
-  throw new AgentError('not-found', `${parts[0]} is no CID, and no pin has that name`);
+  throw new AgentError('not-found', `${text.split('/')[0]} is no CID, and no pin has that name`);
 }
 
 const entryAt = (client: Client, { cid, path }: Place, offset: number, limit: number) =>
@@ -83,10 +59,47 @@ async function listPins({ client, io, options, print }: Context): Promise<void> 
   });
   print(page, () => tableOf(['NAME', 'SIZE', 'ADDED', 'CID'], rows));
   if (rows.length < page.total)
-    io.err(`bellwether: ${rows.length} of ${plural(page.total, 'pin')}; --limit shows more\n`);
+    io.err(`bellwether: ${plural(rows.length, 'pin')} shown; --limit ${page.total} shows all\n`);
 }
 
 const marks = { directory: '/', symlink: '@', file: '', object: '' } as const;
+
+/** Everything below a place, at any depth. */
+async function itemsBelow(client: Client, { cid, path }: Place): Promise<ContentListing['items']> {
+  const list = true;
+  const { body } = await (path === ''
+    ? client.getContent({ cid, list })
+    : client.getContentPath({ cid, path, list }));
+  return ((await json(body)) as ContentListing).items;
+}
+
+/** The entries of a folder in one request; null if it has subfolders or can't be listed whole. */
+async function filesIn(client: Client, place: Place): Promise<FileEntry['entries'] | null> {
+  const items = await itemsBelow(client, place).catch(() => null);
+  if (items === null) return null;
+  const entries: FileEntry['entries'] = [];
+  for (const { path, type, cid, bytes, symlink } of items) {
+    if (path === '') continue;
+    if (type !== 'file' || cid === undefined || symlink) return null;
+    entries.push({ name: path, cid, type, bytes });
+  }
+  return entries;
+}
+
+/** A place with its first `limit` entries, in their stored order. */
+async function readEntries(client: Client, place: Place, limit: number): Promise<FileEntry> {
+  const found: FileEntry = await entryAt(client, place, 0, Math.min(pageSize, limit));
+  // The agent walks the folder from its start for every page, which takes minutes for a huge one.
+  const looksFlat = found.next !== null && found.entries.every(({ type }) => type === 'file');
+  const entries = looksFlat && !Number.isFinite(limit) ? await filesIn(client, place) : null;
+  if (entries !== null) return { ...found, entries, next: null };
+  while (found.next !== null && found.next < limit) {
+    const more = await entryAt(client, place, found.next, Math.min(pageSize, limit - found.next));
+    found.entries.push(...more.entries);
+    found.next = more.next;
+  }
+  return found;
+}
 
 async function ls(context: Context): Promise<void> {
   const { client, io, args, options, print } = context;
@@ -94,16 +107,15 @@ async function ls(context: Context): Promise<void> {
   if (options.sort === 'date')
     throw new ExitError('usage', '--sort date is for pins; the entries of a folder have no date');
   const place = await placeOf(client, args[0]);
-  const limit = (options.limit as number | undefined) ?? Number.POSITIVE_INFINITY;
-  const found: FileEntry = await entryAt(client, place, 0, Math.min(pageSize, limit));
-  while (found.next !== null && found.next < limit) {
-    const more = await entryAt(client, place, found.next, Math.min(pageSize, limit - found.next));
-    found.entries.push(...more.entries);
-    found.next = more.next;
-  }
+  const all = Number.POSITIVE_INFINITY;
+  const limit = (options.limit as number | undefined) ?? all;
+  // A large folder is stored in the order of hashes, so the first in any other order can be last.
+  const found = await readEntries(client, place, options.sort === undefined ? limit : all);
+  const { compare } = new Intl.Collator();
   found.entries.sort((a, b) =>
-    options.sort === 'size' ? (b.bytes ?? 0) - (a.bytes ?? 0) : a.name.localeCompare(b.name),
+    options.sort === 'size' ? (b.bytes ?? 0) - (a.bytes ?? 0) : compare(a.name, b.name),
   );
+  if (found.entries.splice(limit).length > 0) found.next = limit;
   const rows = (found.type === 'directory' ? found.entries : [found]).map(
     ({ name, type, bytes, cid }) => [`${name}${marks[type]}`, sizeOf(bytes), cid],
   );
@@ -132,12 +144,7 @@ interface Usage {
 
 /** The bytes of the files below each entry of a folder. */
 async function folderUsage(client: Client, text: string): Promise<Usage> {
-  const { cid, path } = await placeOf(client, text);
-  const list = true;
-  const { body } = await (path === ''
-    ? client.getContent({ cid, list })
-    : client.getContentPath({ cid, path, list }));
-  const { items } = (await json(body)) as ContentListing;
+  const items = await itemsBelow(client, await placeOf(client, text));
   const sizes = new Map<string, number>();
   for (const item of items) {
     const [first = ''] = item.path.split('/');
@@ -157,7 +164,13 @@ async function pinUsage(client: Client, limit: number): Promise<Usage> {
   return { bytes, count: total, entries };
 }
 
-async function du({ client, args: [text], options, print }: Context): Promise<void> {
+/** The catalog knows the size only of what was added, not of what was pinned by its CID. */
+async function hasUnmeasuredPins(client: Client): Promise<boolean> {
+  const { pins } = await client.listFiles({ sort: 'size', limit: 1 });
+  return pins[0]?.bytes === null;
+}
+
+async function du({ client, io, args: [text], options, print }: Context): Promise<void> {
   const limit = options.limit as number;
   const usage = await (text === undefined ? pinUsage(client, limit) : folderUsage(client, text));
   const entries = usage.entries.slice(0, limit);
@@ -167,6 +180,8 @@ async function du({ client, args: [text], options, print }: Context): Promise<vo
     ({ name, bytes }) => `${sizeOf(bytes).padStart(8)}  ${clean(name)}\n`,
   );
   print({ ...usage, entries }, () => lines.join(''));
+  if (text === undefined && (await hasUnmeasuredPins(client)))
+    io.err('bellwether: the total leaves out pins made by CID; `du CID` measures one\n');
 }
 
 export function addFileCommands(program: Command, act: Act): void {

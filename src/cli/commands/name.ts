@@ -154,9 +154,9 @@ export function addNameCommands(program: Command, act: Act): void {
       wholeNumber,
     )
     .option('--public', 'let the public gateway serve its current version')
-    .option('--no-public', 'stop that')
+    .option('--no-public', 'make it private again')
     .option('--domain <domain>', 'a host name of its own at the public gateway')
-    .option('--no-domain', 'remove that')
+    .option('--no-domain', 'remove its host name')
     .action(act(set));
   name.command('ls').description('list names and their current versions').action(act(list));
   name

@@ -9,6 +9,7 @@ import { everywhereMax } from '../../wire/pin-rule.ts';
 import { askUntil } from '../client/poll.ts';
 import type { Act, Context } from '../command.ts';
 import { durationMsOrNever, keyValue, repeated, waitMs, wholeNumber } from '../option-values.ts';
+import { withPinResolved } from '../pin-name.ts';
 import { progressColumns } from '../progress.ts';
 import { ruleFieldsOf, withRuleOptions } from '../rule-options.ts';
 import { warnIfStale } from '../staleness.ts';
@@ -221,13 +222,13 @@ export function addPinCommands(program: Command, act: Act): void {
   const pin = program.command('pin').description('manage pins and their replication');
   withRuleOptions(pin.command('add'))
     .description('pin a CID, or change its policy')
-    .argument('<cid>', `${cidHelp}, optionally with a path`)
+    .argument('<cid>', `${cidHelp}, or a pin's name; optionally with a path`)
     .option('--name <name>', 'name of the pin')
-    .option('--min <copies>', 'repair below this many', wholeNumber)
-    .option('--max <copies>', 'trim above this many', wholeNumber)
+    .option('--min <copies>', 'copies that are enough', wholeNumber)
+    .option('--max <copies>', 'copies to make', wholeNumber)
     .option('--index', 'make its content searchable')
     .option('--public', 'let the public gateway serve it')
-    .option('--no-public', 'stop that')
+    .option('--no-public', 'make it private again')
     .option('--label <key=value>', 'replace the labels; repeat for each label', keyValue)
     .option(
       '--expire-in <duration>',
@@ -259,7 +260,8 @@ export function addPinCommands(program: Command, act: Act): void {
           ...end,
           ...ruleFieldsOf(options),
         } as InputOf<'putPin'>['body'];
-        const done = await client.putPin({ cid: asGiven(cid), confirmMany, index, body });
+        const given = asGiven(await withPinResolved(client, cid));
+        const done = await client.putPin({ cid: given, confirmMany, index, body });
         const marked = await markAsAsked(context, done.cid);
         const limitMs = waitLimitMs(options);
         if (typeof min === 'number') await warnOfTooFewNodes(context, min);
@@ -277,13 +279,15 @@ export function addPinCommands(program: Command, act: Act): void {
   pin
     .command('rm')
     .description('unpin CIDs; the nodes then delete their blocks')
-    .argument('<cid...>', cidHelp)
+    .argument('<cid...>', `${cidHelp}, or a pin's name`)
     .option('--confirm-many', 'confirm, although many pins were removed within the last hour')
     .action(
       act(async ({ client, args, options, print }) => {
         const { confirmMany } = options as Flags;
-        // A word that is no CID stops the command before anything is removed.
-        for (const cid of new Set(args.map((text) => cidOrName(text ?? '')))) {
+        // A word that names no pin stops the command before anything is removed.
+        const cids = new Set<string>();
+        for (const text of args) cids.add(cidOrName(await withPinResolved(client, text ?? '')));
+        for (const cid of cids) {
           const done = await client.deletePin({ cid, confirmMany });
           print(done, () => unpinnedText(done));
         }
@@ -299,8 +303,8 @@ export function addPinCommands(program: Command, act: Act): void {
         '- for standard input',
     )
     .option('--from-kubo', "take the recursive pins of the kubo on the agent's machine")
-    .option('--min <copies>', "repair below this many, in place of the list's factors", wholeNumber)
-    .option('--max <copies>', "trim above this many, in place of the list's factors", wholeNumber)
+    .option('--min <copies>', "copies that are enough, in place of the list's factors", wholeNumber)
+    .option('--max <copies>', "copies to make, in place of the list's factors", wholeNumber)
     .action(act(async (context) => (await import('../pin-import.ts')).importPins(context)));
   withFilters(
     pin.command('export').description('print the pins as JSON lines that pin import reads'),

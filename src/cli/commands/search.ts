@@ -1,11 +1,14 @@
 /** The `search` command, and the `index` commands about indexing. */
 
 import { type Command, Option } from 'commander';
+import { plural } from '../../base/words.ts';
 import type { FileHit, IndexingProblem, IndexingReport, InputOf } from '../../client/index.ts';
 import { searchModes } from '../../search/api.ts';
 import type { Act, Context } from '../command.ts';
 import { repeated, wholeNumber } from '../option-values.ts';
+import { withPinResolved } from '../pin-name.ts';
 import { clean, sizeOf, tableOf } from '../table.ts';
+import { labelled } from '../terminal.ts';
 
 const placeOf = ({ cid, path }: Pick<FileHit, 'cid' | 'path'>): string =>
   path === '' ? cid : `${cid}/${path}`;
@@ -17,9 +20,11 @@ export function hitsText(hits: readonly FileHit[]): string {
     const title = `${at + 1}. ${hit.name || '(no name)'}${type}${pin}`;
     // Joiners are ordinary in Persian, Hindi and emoji, and would be printed as question marks.
     const snippet = hit.snippet.replace(/\p{Join_Control}/gu, '');
-    return [title, placeOf(hit), snippet].filter(Boolean).map(clean).join('\n   ');
+    const below = snippet === '' ? '' : labelled('   ', 3, clean(snippet));
+    // The place stays on one line, to be copied.
+    return `${labelled('', 0, clean(title))}   ${clean(placeOf(hit))}\n${below}`;
   });
-  return `${lines.join('\n\n') || 'no hits'}\n`;
+  return lines.join('\n') || 'no hits\n';
 }
 
 async function search({ client, io, args, options, print }: Context): Promise<void> {
@@ -35,7 +40,7 @@ async function search({ client, io, args, options, print }: Context): Promise<vo
     limit,
     mediaType,
     label,
-    in: filters.in,
+    in: filters.in && (await withPinResolved(client, filters.in)),
     allVersions,
     consistency,
   });
@@ -46,7 +51,8 @@ async function search({ client, io, args, options, print }: Context): Promise<vo
 function statusText({ embedder, totals, ...report }: IndexingReport): string {
   const model = [embedder.name, embedder.state, embedder.detail].filter(Boolean).join(', ');
   const lines = [
-    `${report.indexed} files indexed, ${report.failed} failed, ${report.pending} pins pending`,
+    `${plural(report.indexed, 'file')} indexed, ${report.failed} failed, ` +
+      `${plural(report.pending, 'pin')} pending`,
     ...(report.withoutText > 0 ? [`${report.withoutText} of the indexed files gave no text`] : []),
     ...(report.waiting ? [`waiting: ${clean(report.waiting)}`] : []),
     `embedder: ${clean(model)}`,
@@ -86,7 +92,10 @@ async function rebuild({ client, args: [cid], print }: Context): Promise<void> {
     queued += page.queued;
     after = page.next ?? undefined;
   } while (after !== undefined);
-  print({ queued }, () => `${queued} pins queued; 'bellwether index status' shows the progress\n`);
+  print(
+    { queued },
+    () => `${plural(queued, 'pin')} queued; 'bellwether index status' shows the progress\n`,
+  );
 }
 
 export function addSearchCommand(program: Command, act: Act): void {
@@ -98,7 +107,7 @@ export function addSearchCommand(program: Command, act: Act): void {
     .option('--limit <count>', 'maximum number of hits, up to 200 (default: 10)', wholeNumber)
     .option('--media-type <type>', "only this type, such as application/pdf or 'text/*'")
     .option('--label <key=value>', 'only pins with this label; repeat for each', repeated)
-    .option('--in <cid>', 'only files in CID[/path] or @NAME[/path]')
+    .option('--in <cid>', "only files below this CID, @NAME or pin's name, optionally with a path")
     .option('--all-versions', 'also search the earlier versions of names')
     .option('--operators', 'filter by "a phrase", -word and prefix*; quote the whole query')
     .option('--linearizable', 'confirm with the leader that all acknowledged writes are visible')

@@ -77,7 +77,7 @@ export function addSyncCommand(program: Command, act: Act): void {
       'versions that stay pinned, up to 50 (default for a new name: 10)',
       wholeNumber,
     )
-    .option('--min <copies>', 'repair below this many (default: as the last version)', wholeNumber)
+    .option('--min <copies>', 'copies that are enough (default: as the last version)', wholeNumber)
     .option('--max <copies>', 'copies to make (default: as the last version)', wholeNumber)
     .option('--hidden', 'include names that start with a dot (default: only /.well-known)')
     .option(

@@ -259,6 +259,14 @@ export function createFakeAgent(role: Role = 'master'): FakeAgent {
         const pin = pins.get((args as { cid: string }).cid);
         return answer(pin === undefined ? null : { ...pin, expiresAtMs: msOf(pin) });
       }
+      if (name === 'pins.sorted') {
+        const { name: whole, contains = '' } = args as { name?: string; contains?: string };
+        const found = [...pins.values()]
+          .filter((pin) => pin.name === (whole ?? pin.name) && pin.name.includes(contains))
+          .map(({ cid, name, bytes }) => ({ cid, given: cid, name, bytes, createdAtMs: 0 }));
+        const bytes = found.reduce((sum, pin) => sum + (pin.bytes ?? 0), 0);
+        return answer({ pins: found, next: null, total: found.length, bytes });
+      }
       if (name === 'holds.get')
         return answer(
           (args as { cids: string[] }).cids.map((cid) => {
