@@ -5,6 +5,7 @@
 
 import { join } from 'node:path';
 import { errorText } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import type { Daemon, Pin } from '../../client/index.ts';
 import { findBinary, shippedFile } from '../../daemons/binaries.ts';
 import { copiesText, holdersText } from '../commands/pin.ts';
@@ -71,19 +72,20 @@ function kuboText({ cluster }: Stage, [pin]: readonly Pin[]): string {
 
 type Seen = Pick<LocalNode, 'statusUrl' | 'data' | 'pid'>;
 
-/** Each command names its agent, since BELLWETHER_URL may point to another cluster. */
+/**
+ * Each command names its agent, since BELLWETHER_URL may point to another cluster. None asks the
+ * leader, which the walk-through kills.
+ */
 export function tryText(
-  { first, leader, leecher }: Readonly<Record<'first' | 'leader' | 'leecher', Seen>>,
+  { viewer, leader, leecher }: Readonly<Record<'viewer' | 'leader' | 'leecher', Seen>>,
   cid: string,
   heir: string,
   words: string,
 ): string {
   const program = programText();
-  const url = ` --url ${first.statusUrl}`;
-  const token = `${url} --data ${first.data}`;
+  const url = ` --url ${viewer.statusUrl}`;
+  const token = `${url} --data ${viewer.data}`;
   return [
-    `The dashboard is at ${first.statusUrl}/ and at every other node's URL.`,
-    '',
     'Try, in another terminal:',
     `  ${program} status${url}`,
     `  ${program} search ${words} --url ${leecher.statusUrl}`,
@@ -96,7 +98,6 @@ export function tryText(
     `Shorter waits than the defaults: hold ${demoTiming.holdMs / 1000} s, ` +
       `voter grace ${demoTiming.voterGraceMs / 1000} s, ` +
       `repair grace ${demoTiming.repairGraceMs / 1000} s.`,
-    'Ctrl-C stops all five agents.',
     '',
   ].join('\n');
 }
@@ -122,7 +123,9 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
       const { cluster } = stage;
       const leading = cluster.node(stage.leader.name);
       const viewer = cluster.node(viewerName);
-      if (!options.json) io.out(`Dashboard: ${await signInLink(viewer.client())}\n\n`);
+      const showLink = async (): Promise<void> =>
+        io.out(`Dashboard: ${await signInLink(viewer.client())}\n\n`);
+      if (!options.json) await showLink();
       const inKubo = options.engine !== 'embedded';
       if (options.daemons || inKubo) {
         say('waiting for the daemons of every node ...');
@@ -134,9 +137,8 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
       const cids = pins.map(({ cid }) => cid);
       const reports = await waitForPins(() => leading, cids, replicatedMsMax);
       const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
-      say(
-        `${sizeOf(bytes)} in ${pins.length} pins have their verified copies after ${seconds} s\n`,
-      );
+      const what = `${sizeOf(bytes)} in ${plural(pins.length, 'pin')}`;
+      say(`${what}: the copies are verified after ${seconds} s\n`);
       const areOwn = options.files !== shippedFile('docs');
       const files = { path: options.files, areOwn, cacheFolder: stage.folder };
       const site = await publishFiles(viewer.client(), files, io);
@@ -146,8 +148,7 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
       else {
         const { name, role, term } = leader;
         io.out(`${name} (${role}) leads in term ${term}.\n\n${nodesText(stage, name)}\n`);
-        const [first, leecher] = [cluster.node('master-1'), cluster.node('leecher-1')];
-        const seen = { first, leader: cluster.node(name), leecher };
+        const seen = { viewer, leader: cluster.node(name), leecher: cluster.node('leecher-1') };
         // Only a voter can lead, and which worker votes varies between runs.
         const voters = (await votersOf(seen.leader)) ?? [];
         const heir = voters.findLast((voter) => voter !== name) ?? 'master-2';
@@ -158,8 +159,11 @@ export async function runDemo(options: DemoOptions, io: Io): Promise<number> {
         say('indexing; the first run downloads the embedding model (23 MB) ...\n');
         const words = demoWords(parts, !areOwn);
         const found = await searchText(cluster, words).catch((thrown) => `${errorText(thrown)}\n`);
-        io.out(`${found}\n${setUpText({ viewer, leader: seen.leader })}\n`);
-        io.out(tryText(seen, reports[0]?.cid ?? 'CID', heir, words));
+        io.out(`${found}\n${tryText(seen, reports[0]?.cid ?? 'CID', heir, words)}\n`);
+        io.out(`${setUpText(seen)}\n`);
+        // The first link has left the screen by now. A user may have killed its node meanwhile.
+        await showLink().catch((thrown: unknown) => say(`no new link: ${errorText(thrown)}`));
+        io.out('Ctrl-C stops all five agents.\n');
       }
       const signal = await stage.untilInterrupted();
       say(`\n${signal}: ending the five agents ...`);

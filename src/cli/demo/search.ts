@@ -1,4 +1,5 @@
 /** The demo's search: it asks the leecher about the files that were added. */
+import { plural } from '../../base/words.ts';
 import { hitsText } from '../commands/search.ts';
 import type { Part } from './content.ts';
 import type { LocalCluster } from './local-cluster.ts';
@@ -29,7 +30,7 @@ export async function searchText(cluster: LocalCluster, words: string): Promise<
   await until('the index', waitMsMax, isSettled, 250).catch(() => undefined);
   const { hits, notice } = await node.client().searchFiles({ q: words, limit: 3 });
   const { pending } = await indexing();
-  const notes = [notice, pending > 0 && `${pending} pins are still being indexed`].filter(Boolean);
+  const notes = [notice, pending > 0 && `still indexing ${plural(pending, 'pin')}`].filter(Boolean);
   const note = notes.length === 0 ? '' : `(${notes.join('; ')})\n`;
   return `Search for "${words}", answered by ${node.name}:\n\n${hitsText(hits)}${note}`;
 }

@@ -9,14 +9,16 @@ test('each command that it offers names its agent, whatever BELLWETHER_URL says 
     statusUrl: `http://127.0.0.1:${port}`,
     pid: () => port,
   });
-  const nodes = [node('master-1', 9099), node('leecher-1', 9103)] as const;
+  const nodes = [node('master-1', 9099), node('leecher-1', 9103), node('worker-1', 9101)] as const;
   const text = tryText(
-    { first: nodes[0], leader: nodes[0], leecher: nodes[1] },
+    { viewer: nodes[2], leader: nodes[0], leecher: nodes[1] },
     'bafk',
     'worker-2',
     'some words',
   );
   expect(text).toContain(' search some words --url ');
+  // The walk-through kills the leader.
+  expect(text).not.toContain(nodes[0].statusUrl);
   expect(text).toContain('switchover --to worker-2 ');
   const commands = text.split('\n').filter((line) => line.startsWith('  '));
   expect(commands).toHaveLength(7);
