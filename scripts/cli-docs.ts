@@ -37,8 +37,12 @@ const connectionOptions = withConnection(new Command()).options;
 const nameOf = (command: Command): string =>
   command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
 
+/** The commands that `--help` lists, without its own. */
+const shownIn = (command: Command): Command[] =>
+  command.commands.filter((one) => help.visibleCommands(command).includes(one));
+
 const leavesOf = (command: Command): Command[] =>
-  command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
+  command.commands.length === 0 ? [command] : shownIn(command).flatMap(leavesOf);
 
 const connects = ({ options }: Command): boolean => options.some(({ long }) => long === '--url');
 
@@ -52,7 +56,7 @@ function rowsOf(command: Command): Row[] {
     ...command.registeredArguments
       .filter(({ description }) => description !== '')
       .map((argument): Row => [`\`${argument.name()}\``, argument.description]),
-    ...command.options.filter(isOwn).map(optionRow),
+    ...command.options.filter((option) => isOwn(option) && !option.hidden).map(optionRow),
   ];
 }
 
@@ -75,7 +79,7 @@ function entry(command: Command, explained: Set<string>): string {
 /** The commands under the headings of `--help`. */
 function groupsOf(program: Command): string[] {
   const explained = new Set<string>();
-  const groups = Map.groupBy(program.commands, (command) => command.helpGroup());
+  const groups = Map.groupBy(shownIn(program), (command) => command.helpGroup());
   return [...groups].flatMap(([heading, commands]) => [
     `## ${heading.replace(':', '')}`,
     ...commands.flatMap(leavesOf).map((command) => entry(command, explained)),

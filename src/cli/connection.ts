@@ -43,7 +43,7 @@ export function withConnection(command: Command): Command {
     .option(
       '--url <url>',
       "URL of the agent's HTTP API, or several with commas, of which the first that answers is " +
-        'used (default: $BELLWETHER_URL, else that of the agent in --data, ' +
+        'used (default: $BELLWETHER_URL, else that of the agent in --data or $BELLWETHER_DATA, ' +
         'else port $BELLWETHER_HTTP_PORT or 9099 of this machine)',
     )
     .option('--token <token>', 'API token, required for changes ($BELLWETHER_TOKEN)')

@@ -1,5 +1,5 @@
 /** The incidents of the status document, as they head `status`, `top` and `doctor`. */
-import type { Status } from '../client/index.ts';
+import type { Client, Status } from '../client/index.ts';
 import { clean } from './table.ts';
 import { labelled, paint } from './terminal.ts';
 
@@ -14,4 +14,10 @@ export function incidentsText(incidents: Status['incidents'] | undefined): strin
     labelled(paint(colours[severity], severity.padEnd(labelWidth)), labelWidth, clean(text)),
   );
   return `${lines.join('')}\n`;
+}
+
+/** The incident that says why the agent takes no changes; null if it has none, or is silent. */
+export async function degradedText(client: Client): Promise<string | null> {
+  const page = await client.getStatus().catch(() => null);
+  return page?.incidents?.find(({ code }) => code === page.degradedReason)?.text ?? null;
 }

@@ -3,6 +3,7 @@ import { relative } from 'node:path';
 
 /** `node PATH` if it is not on the user's PATH, as in a checkout or under npx; else its name. */
 export function programText(script = process.argv[1] ?? '', folder = process.cwd()): string {
-  const path = relative(folder, script);
+  const near = relative(folder, script);
+  const path = near.length <= script.length ? near : script;
   return /\.(mjs|ts)$|\/node_modules\/\.bin\//.test(script) ? `node ${path}` : 'bellwether';
 }

@@ -1,7 +1,7 @@
 /** Assembles the commands, runs one, and turns its outcome into output and an exit code. */
 
 import { Command, CommanderError } from 'commander';
-import type { Client } from '../client/index.ts';
+import { type Client, ClientError } from '../client/index.ts';
 import { expandHome } from '../system/home.ts';
 import { version } from '../system/version.ts';
 import type { Act, Run } from './command.ts';
@@ -44,10 +44,12 @@ import { addDemoCommand } from './demo/command.ts';
 import { addDoctorCommand } from './doctor/doctor-command.ts';
 import { exitCodes } from './exit-code.ts';
 import { arrangeHelp, narrowHelp } from './help.ts';
+import { degradedText } from './incident-text.ts';
 import type { Io } from './io.ts';
 import { addKubernetesCommands } from './kubernetes/command.ts';
 import { durationMs, repeated } from './option-values.ts';
-import { columns, linesWithin, useTerminalOf } from './terminal.ts';
+import { clean } from './table.ts';
+import { columns, linesWithin, useTerminalOf, wrapped } from './terminal.ts';
 import { watch, watchMsDefault } from './watch.ts';
 
 function actFor(io: Io, exit: Run): Act {
@@ -75,7 +77,11 @@ function actFor(io: Io, exit: Run): Act {
         if (repeats) exit(await watch(io, { everyMs, json }, once));
         else await once(io);
       } catch (thrown) {
-        exit(reportError(thrown, io, json));
+        const code = reportError(thrown, io, json);
+        const wasRefused = code === exitCodes['no leader'] && thrown instanceof ClientError;
+        const incident = wasRefused && !json && client && (await degradedText(client));
+        if (incident) io.err(wrapped(`${clean(incident)}\n`));
+        exit(code);
       } finally {
         await client?.close();
       }

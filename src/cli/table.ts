@@ -26,24 +26,41 @@ const brokenColumnsMin = 24;
 const widthOfAll = (shown: readonly Column[]): number =>
   shown.reduce((sum, { width }) => sum + width + gap.length, -gap.length);
 
+/** Whether the cell can be broken at its spaces into lines of this width. */
+const breaksInto = (cell: string, width: number): boolean =>
+  cell.split(' ').every((word) => widthOf(word) <= width);
+
+/** The column at no more than `width`, or null if it does not read well there. */
+function narrowed(column: Column, width: number, isKey: boolean): Column | null {
+  if (width < brokenColumnsMin) return null;
+  const { heading, cells } = column;
+  if (isKey) {
+    const widths = cells.map(widthOf).filter((one) => one <= width);
+    return { ...column, width: widths.reduce((a, b) => Math.max(a, b), heading.length) };
+  }
+  const unbroken = cells.filter((cell) => !breaksInto(cell, width));
+  return unbroken.length * 2 < cells.length ? { ...column, width } : null;
+}
+
 /**
- * Fits the columns into `limit`. The optional ones are left out first. Then the widest is broken at
- * its spaces if enough of it remains, or else moves below the rows. No cell is cut short.
+ * Fits the columns into `limit`. The optional ones are left out first. Then the widest is narrowed,
+ * or else moves below the rows. The column `key` names the rows, and stays. No cell is cut short.
  */
-function layoutOf(all: readonly Column[], optional: readonly string[], limit: number) {
+function layoutOf(all: readonly Column[], key: string, optional: readonly string[], limit: number) {
   let shown = [...all];
   const below: Column[] = [];
   for (const heading of optional)
     if (widthOfAll(shown) > limit) shown = shown.filter((column) => column.heading !== heading);
+  const widestOf = (some: readonly Column[]) => some.reduce((a, b) => (b.width > a.width ? b : a));
   while (widthOfAll(shown) > limit && shown.length > 1) {
-    const widest = shown.reduce((a, b) => (b.width > a.width ? b : a));
+    const widest = widestOf(shown);
     const width = widest.width - (widthOfAll(shown) - limit);
-    const breaks = (cell: string): boolean =>
-      cell.split(' ').every((word) => widthOf(word) <= width);
-    if (width >= brokenColumnsMin && widest.cells.every(breaks))
-      return { shown: shown.map((one) => (one === widest ? { ...one, width } : one)), below };
-    shown = shown.filter((column) => column !== widest);
-    below.push(widest);
+    const narrow = narrowed(widest, width, widest.heading === key);
+    if (narrow !== null)
+      return { shown: shown.map((one) => (one === widest ? narrow : one)), below };
+    const moved = widestOf(shown.filter(({ heading }) => heading !== key));
+    shown = shown.filter((column) => column !== moved);
+    below.push(moved);
   }
   return { shown, below };
 }
@@ -80,14 +97,21 @@ export function tableOf(
     const isNumeric = rows.length > 0 && rows.every((row) => typeof row[i] === 'number');
     return { heading, cells, isNumeric, width };
   });
-  const { shown, below } = layoutOf(all, optional, columns() ?? Number.POSITIVE_INFINITY);
+  const key = headings.includes('NAME') ? 'NAME' : (headings[0] ?? '');
+  const { shown, below } = layoutOf(all, key, optional, columns() ?? Number.POSITIVE_INFINITY);
   const moved = all.filter((column) => below.includes(column));
   const lines = rows.map((_, at) => {
-    const more = moved.map(({ heading, cells: { [at]: cell = '' } }) => {
-      const label = `${gap}${heading.toLowerCase()}: `;
+    const cellOf = ({ cells }: Column): string => cells[at] ?? '';
+    // A name is not broken at its spaces: a long one takes a line of its own, above its row.
+    const above = shown.filter((one) => one.heading === key && widthOf(cellOf(one)) > one.width);
+    const long = shown.filter((one) => one.heading !== key && !breaksInto(cellOf(one), one.width));
+    const more = [...long, ...moved].map((column) => {
+      const label = `${gap}${column.heading.toLowerCase()}: `;
+      const cell = cellOf(column);
       return cell === '' || cell === '-' ? '' : labelled(label, label.length, cell);
     });
-    return rowText(shown, ({ cells }) => cells[at] ?? '') + more.join('');
+    const row = rowText(shown, (one) => ([...above, ...long].includes(one) ? '' : cellOf(one)));
+    return [...above.map((one) => `${cellOf(one)}\n`), row === '\n' ? '' : row, ...more].join('');
   });
   return rowText(shown, ({ heading }) => heading) + lines.join('');
 }

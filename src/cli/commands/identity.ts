@@ -1,6 +1,6 @@
 /** The `token`, `role` and `revoke` commands. They need a running master. */
 
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { InputOf, Role } from '../../client/index.ts';
 import { roles } from '../../wire/member.ts';
 import type { Act } from '../command.ts';
@@ -23,7 +23,11 @@ export function addIdentityCommands(program: Command, act: Act): void {
     .requiredOption('--role <role>', roles.join(', '), roleOf)
     .option('--name <name>', 'fix the name of the new node (default: it chooses)')
     .option('--zone <zone>', 'fix its failure zone (default: it chooses)')
-    .option('--ttl <time>', 'how long the token is valid, such as 15m, 1h or 2d', secondsOf, 3600)
+    .addOption(
+      new Option('--ttl <time>', 'how long the token is valid')
+        .argParser(secondsOf)
+        .default(3600, '1h'),
+    )
     .action(
       act(async ({ client, io, options, print }) => {
         const { role, name, zone, ttl } = options;
@@ -34,7 +38,7 @@ export function addIdentityCommands(program: Command, act: Act): void {
         // A terminal shows the whole line. Anywhere else, standard error may be a log.
         io.err(`  bellwether join ${io.watched && io.screen ? made.token : 'TOKEN'}\n`);
         if (programText() !== 'bellwether')
-          io.err('or, in a checkout there:\n  node dist/bellwether.mjs join TOKEN\n');
+          io.err('In a checkout, `node dist/bellwether.mjs` stands for `bellwether`.\n');
         print(made, () => (io.watched && io.screen ? '' : `${made.token}\n`));
       }),
     );

@@ -250,7 +250,12 @@ function addMemberCommands(program: Command, act: Act): void {
     .action(
       act(async ({ client, args: [given], print }) => {
         const name = given ?? (await selfOf(client)).name;
-        const state = await client.undrainMember({ name });
+        const state = await client.undrainMember({ name }).catch(async (thrown: unknown) => {
+          if (!(thrown instanceof ClientError && thrown.code === 'not-found')) throw thrown;
+          // This fails for an unknown member. The agent's refusal of a known one has its peer id.
+          await client.getDrain({ name });
+          throw new AgentError('not-found', `${name} is not draining`, { cause: thrown });
+        });
         print(state, () => `${name} is back in service\n`);
       }),
     );

@@ -14,6 +14,7 @@ import { clientOf, runAndReport, withConnection } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
 import type { Io } from '../io.ts';
 import { programText } from '../program-name.ts';
+import { wrapped } from '../terminal.ts';
 
 /** How long the agent may take to stop and to lead in the new epoch. */
 const beginMsMax = 60_000;
@@ -78,7 +79,7 @@ async function recover(options: Options, io: Io) {
   try {
     const client = await firstAnswering(agents);
     const plan = await client.getRecoveryPlan();
-    if (!options.json) io.err(planText(plan));
+    if (!options.json) io.err(wrapped(planText(plan)));
     if (plan.quorum)
       throw new ExitError(
         'refused',

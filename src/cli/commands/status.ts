@@ -9,7 +9,7 @@ import { whyNotText } from '../../wire/election-text.ts';
 import { rebalanceText } from '../../wire/rebalance-text.ts';
 import type { Act } from '../command.ts';
 import { ExitError } from '../exit-code.ts';
-import { incidentsText } from '../incident-text.ts';
+import { degradedText, incidentsText } from '../incident-text.ts';
 import { ageOf, sizeOf, tableOf } from '../table.ts';
 import { fieldsText, wrapped } from '../terminal.ts';
 
@@ -88,6 +88,15 @@ export function quorumText({ election, degradedReason }: Status): string {
   return `${needed}, and ${failureTolerance === 0 ? 'no' : failureTolerance} more may fail`;
 }
 
+/** A node with one of these reasons still leads if no other can. */
+const lastResort = /^(draining|unhealthy|disk-full|content-gone|loop-stalls|flapping|behind)$/;
+
+function canLeadText({ canLead, cannotLeadReason }: Status['node']): string {
+  if (canLead) return 'yes';
+  const reason = cannotLeadReason ?? '';
+  return `${lastResort.test(reason) ? 'only as a last resort' : 'no'}: ${whyNotText(reason)}`;
+}
+
 /** Agents of release 0.1.0 leave some of the fields out. */
 function statusText(page: Status): string {
   const { cluster, node, election, log, replication } = page;
@@ -97,7 +106,7 @@ function statusText(page: Status): string {
   const voters = election.voters.map(({ name }) => name).join(', ');
   const lines: [string, string][] = [
     ['node', `${node.name}, ${node.role}, ${election.state}, version ${node.version}`],
-    ['can lead', node.canLead ? 'yes' : `no: ${whyNotText(node.cannotLeadReason ?? '')}`],
+    ['can lead', canLeadText(node)],
     ['cluster', `${cluster.name} ${cluster.id}`],
     ['epoch', `${cluster.epoch}, id ${cluster.epochId}`],
     ...cluster.strays.map(({ name, epoch, epochId }): [string, string] => [
@@ -161,11 +170,8 @@ const leaderText = ({ leader, term, acting }: Leadership): string =>
 
 /** With a client, the incident takes the place of the reason's code. */
 async function leaderlessText(client: Client | null, { reason }: Leadership): Promise<string> {
-  const page = await client?.getStatus().catch(() => null);
-  const incident = page?.incidents?.find(({ code }) => code === page.degradedReason);
-  return incident
-    ? `nobody leads. ${incident.text}`
-    : `nobody leads: ${reason ?? 'no reason given'}`;
+  const incident = client && (await degradedText(client));
+  return incident ? `nobody leads. ${incident}` : `nobody leads: ${reason ?? 'no reason given'}`;
 }
 
 export function addStatusCommands(program: Command, act: Act): void {

@@ -19,18 +19,29 @@ import { engineFinding, engineFor } from './engine-advice.ts';
 import { checkMachine, type Finding } from './machine.ts';
 import { checkNativeLibraries } from './native-libraries.ts';
 
-/** The problems with their remedies, and then all other findings. */
-function findingsText(findings: readonly Finding[]): string {
+const isFreePort = ({ what, detail }: Finding): boolean =>
+  what.startsWith('port ') && detail === 'free';
+
+/** Most nodes run no daemon. The finding's detail says how to install the program. */
+const isMissingProgram = ({ state, what }: Finding): boolean =>
+  state === 'missing' && what.startsWith('program ');
+
+/** The problems with their remedies, and then all other findings. Free ports share one row. */
+export function findingsText(findings: readonly Finding[]): string {
   const problems = findings
     .filter(({ state }) => state === 'problem')
     .map(({ what, detail, remedy }) => `problem   ${clean(`${what}: ${detail}; ${remedy}`)}\n`);
-  const others = findings.filter(({ state }) => state !== 'problem');
-  const table = tableOf(
-    ['STATE', 'WHAT', 'DETAIL'],
-    others.map(({ state, what, detail }) => [state, what, detail]),
-  );
+  const others = findings.filter((one) => one.state !== 'problem' && !isFreePort(one));
+  const rows = others.map((one) => [
+    isMissingProgram(one) ? 'optional' : one.state,
+    one.what,
+    one.detail,
+  ]);
+  const ports = findings.filter(isFreePort).map(({ what }) => what.split(' ')[1]);
+  if (ports.length > 0) rows.push(['ok', 'free ports', ports.join(', ')]);
+  const table = tableOf(['STATE', 'WHAT', 'DETAIL'], rows);
   const advice = others
-    .filter(({ remedy }) => remedy !== null)
+    .filter((one) => one.remedy !== null && !isMissingProgram(one))
     .map(({ what, remedy }) => `${what}: ${remedy}\n`);
   return [wrapped(problems.join('')), table, wrapped(advice.join(''))].filter(Boolean).join('\n');
 }

@@ -1,6 +1,8 @@
 /** Help, tables, sentences and progress on a narrow terminal, and what people type by guessing. */
 import type { Command } from 'commander';
 import { afterEach, expect, test } from 'vitest';
+import { hitsText } from '../../../src/cli/commands/search.ts';
+import { findingsText } from '../../../src/cli/doctor/doctor-command.ts';
 import { processIo } from '../../../src/cli/io.ts';
 import { createProgram } from '../../../src/cli/program.ts';
 import { progressLine } from '../../../src/cli/progress.ts';
@@ -36,6 +38,48 @@ test('a table drops its optional columns, then breaks text, and never cuts a CID
   expect(tableOf(['N', 'DETAIL'], [['a', 'one two three four five six seven']])).toBe(
     'N  DETAIL\na  one two three four five six\n   seven\n',
   );
+});
+
+test('one long name or word leaves the other rows as they are', () => {
+  const long = `${'x'.repeat(30)} ${'y'.repeat(30)}`;
+  narrow(40);
+  const files = [
+    ['a.txt', '1 B'],
+    [long, '2 B'],
+  ];
+  expect(tableOf(['NAME', 'SIZE'], files)).toBe(`NAME   SIZE\na.txt  1 B\n${long}\n       2 B\n`);
+  const path = `/${'z'.repeat(37)}`;
+  const findings = [
+    ['a', 'free'],
+    ['b', path],
+    ['c', 'free'],
+  ];
+  expect(tableOf(['N', 'DETAIL'], findings)).toBe(
+    `N  DETAIL\na  free\nb\n  detail: ${path}\nc  free\n`,
+  );
+});
+
+test("a hit's snippet is broken at spaces, and its path is not", () => {
+  const path = 'notes of the last summer/day one.txt';
+  const hit = { cid: 'C', path, name: 'a', pinName: null, mediaType: null, score: 1, marks: [] };
+  narrow(20);
+  expect(hitsText([{ ...hit, snippet: 'one two three four five' }])).toBe(
+    `1. a\n   C/${path}\n   one two three\n   four five\n`,
+  );
+});
+
+test('doctor gives free ports one row, and does not advise to install an unused daemon', () => {
+  const free = { state: 'ok', detail: 'free', remedy: null } as const;
+  const text = findingsText([
+    { state: 'missing', what: 'program lotus', detail: 'not found', remedy: 'install it' },
+    { ...free, what: 'port 9099 (agent)' },
+    { ...free, what: 'port 4001/udp (ipfs)' },
+  ]);
+  expect(text.split('\n').slice(1)).toEqual([
+    'optional  program lotus  not found',
+    'ok        free ports     9099, 4001/udp',
+    '',
+  ]);
 });
 
 test('wide characters count twice', () => {
@@ -91,4 +135,10 @@ test('a minimum beyond the number of nodes is told at once', async () => {
   const { run, write } = await commandLine();
   const { code, err } = await run(['add', write('a.txt'), '--min', '5']);
   expect([code, err]).toEqual([0, expect.stringContaining('5 copies need 5 masters or workers')]);
+});
+
+test('undrain names a node that is not draining', async () => {
+  const { run } = await commandLine();
+  const { code, err } = await run(['undrain', 'worker-1']);
+  expect([code, err]).toEqual([3, 'bellwether: worker-1 is not draining\n']);
 });
