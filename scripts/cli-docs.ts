@@ -4,7 +4,7 @@ import { Command, type Option } from 'commander';
 import { withConnection } from '../src/cli/connection.ts';
 import { type ExitName, exitCodes } from '../src/cli/exit-code.ts';
 import { processIo } from '../src/cli/io.ts';
-import { createProgram } from '../src/cli/program.ts';
+import { createProgram, watchFlags } from '../src/cli/program.ts';
 
 const exitMeanings: Readonly<Record<ExitName, string>> = {
   ok: 'success',
@@ -48,10 +48,11 @@ const connects = ({ options }: Command): boolean => options.some(({ long }) => l
 
 type Row = readonly [term: string, meaning: string];
 
-/** The arguments and options of a command, without the connection options. */
+/** The arguments and options of a command, without `--watch` and the connection options. */
 function rowsOf(command: Command): Row[] {
   const isOwn = ({ flags }: Option): boolean =>
-    !connects(command) || !connectionOptions.some((common) => common.flags === flags);
+    flags !== watchFlags &&
+    (!connects(command) || !connectionOptions.some((common) => common.flags === flags));
   return [
     ...command.registeredArguments
       .filter(({ description }) => description !== '')
@@ -102,7 +103,8 @@ export function cliDocs(): string {
       'a failure prints `{"ok": false, "code", "detail", "exit"}`.',
     '## Terminals',
     'Help, tables and progress fit the terminal, or `$COLUMNS`. A table that is too wide leaves out minor columns, and moves long cells below their row. ' +
-      'In a pipe, lines are never broken unless `$COLUMNS` is set. `$NO_COLOR` turns colour off, and `q` ends `top` and `--watch`.',
+      'In a pipe, lines are never broken unless `$COLUMNS` is set. `$NO_COLOR` turns colour off.',
+    '`top`, `members`, `health` and every command that ends in `ls`, `status` or `leader` take `-w, --watch [interval]`. It repeats them, by default every 2 s, until `q` or Ctrl-C.',
     'An agent whose standard error is a terminal logs sentences. Anywhere else it logs JSON lines.',
     '## Connection options',
     `All commands take these, except ${offline.join(', ')}.`,

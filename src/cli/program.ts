@@ -107,6 +107,7 @@ function expandPaths(command: Command, { env }: Io): void {
 
 /** The commands that only read, and so can be repeated. */
 const listings = /^(ls|status|members|leader|health|top|alerts)$/;
+export const watchFlags = '-w, --watch [interval]';
 
 const helpColumnsDefault = 80;
 
@@ -148,7 +149,7 @@ export function createProgram(io: Io, exit: Run): Command {
   addAuthorityCommands(program, act);
   for (const leaf of leavesOf(program)) {
     if (listings.test(leaf.name()))
-      leaf.option('-w, --watch [interval]', 'repeat until Ctrl-C (default: every 2s)', durationMs);
+      leaf.option(watchFlags, 'repeat until Ctrl-C (default: every 2s)', durationMs);
     withConnection(leaf);
   }
   addBackupCommands(program, io, exit);
