@@ -57,7 +57,7 @@ function rowsOf(command: Command): Row[] {
     ...command.registeredArguments
       .filter(({ description }) => description !== '')
       .map((argument): Row => [`\`${argument.name()}\``, argument.description]),
-    ...command.options.filter((option) => isOwn(option) && !option.hidden).map(optionRow),
+    ...command.options.filter(isOwn).map(optionRow),
   ];
 }
 

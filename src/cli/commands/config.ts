@@ -101,7 +101,8 @@ export function addConfigCommands(program: Command, io: Io, exit: Run, act: Act)
   withAgentOptions(check);
   // They are accepted, so that an agent's whole command line can be checked, and do nothing.
   for (const option of check.options)
-    if (['--service', '--user', '--parent-pipe'].includes(option.long ?? '')) option.hideHelp();
+    if (['--service', '--user', '--parent-pipe'].includes(option.long ?? ''))
+      option.description = 'ignored';
   check.action((file: string | undefined, options: Options) => {
     const { config: named = null, json = false, parentPipe: _, ...flags } = options;
     return runAndReport(io, exit, json, async () => {
