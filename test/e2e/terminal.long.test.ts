@@ -96,12 +96,6 @@ test('ls sorts all of a folder that takes several pages', async () => {
   const listing = 'bellwether ls many --sort size --limit 2; bellwether ls many | wc -l';
   const isRight = /^998\.txt +998 B.*\n997\.txt +997 B.*\n.*has more.*\n1101$/m;
   expect(await run(`bellwether add many --no-index; ${listing}`)).toMatch(isRight);
-  mkdirSync(join(dir, 'many/z'));
-  writeFileSync(join(dir, 'many/z/deep.txt'), 'x');
-  const mixed = await run(
-    'bellwether ls $(bellwether add many -Q --no-index) | cut -c-9 | tail -2',
-  );
-  expect(mixed).toMatch(/^999\.txt\nz\/\n/);
 });
 
 test.each([

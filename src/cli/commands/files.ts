@@ -64,35 +64,9 @@ async function listPins({ client, io, options, print }: Context): Promise<void> 
 
 const marks = { directory: '/', symlink: '@', file: '', object: '' } as const;
 
-/** Everything below a place, at any depth. */
-async function itemsBelow(client: Client, { cid, path }: Place): Promise<ContentListing['items']> {
-  const list = true;
-  const { body } = await (path === ''
-    ? client.getContent({ cid, list })
-    : client.getContentPath({ cid, path, list }));
-  return ((await json(body)) as ContentListing).items;
-}
-
-/** The entries of a folder in one request; null if it has subfolders or can't be listed whole. */
-async function filesIn(client: Client, place: Place): Promise<FileEntry['entries'] | null> {
-  const items = await itemsBelow(client, place).catch(() => null);
-  if (items === null) return null;
-  const entries: FileEntry['entries'] = [];
-  for (const { path, type, cid, bytes, symlink } of items) {
-    if (path === '') continue;
-    if (type !== 'file' || cid === undefined || symlink) return null;
-    entries.push({ name: path, cid, type, bytes });
-  }
-  return entries;
-}
-
 /** A place with its first `limit` entries, in their stored order. */
 async function readEntries(client: Client, place: Place, limit: number): Promise<FileEntry> {
   const found: FileEntry = await entryAt(client, place, 0, Math.min(pageSize, limit));
-  // The agent walks the folder from its start for every page, which takes minutes for a huge one.
-  const looksFlat = found.next !== null && found.entries.every(({ type }) => type === 'file');
-  const entries = looksFlat && !Number.isFinite(limit) ? await filesIn(client, place) : null;
-  if (entries !== null) return { ...found, entries, next: null };
   while (found.next !== null && found.next < limit) {
     const more = await entryAt(client, place, found.next, Math.min(pageSize, limit - found.next));
     found.entries.push(...more.entries);
@@ -144,7 +118,12 @@ interface Usage {
 
 /** The bytes of the files below each entry of a folder. */
 async function folderUsage(client: Client, text: string): Promise<Usage> {
-  const items = await itemsBelow(client, await placeOf(client, text));
+  const { cid, path } = await placeOf(client, text);
+  const list = true;
+  const { body } = await (path === ''
+    ? client.getContent({ cid, list })
+    : client.getContentPath({ cid, path, list }));
+  const { items } = (await json(body)) as ContentListing;
   const sizes = new Map<string, number>();
   for (const item of items) {
     const [first = ''] = item.path.split('/');
