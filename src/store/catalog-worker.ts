@@ -14,6 +14,7 @@ import { AgentError } from '../base/error.ts';
 import { type CheckedCatalog, openCatalog } from '../catalog/catalog.ts';
 import { type QueryName, type QueryRequest, queries } from '../catalog/queries.ts';
 import { serveThread } from '../system/call-server.ts';
+import { limitOldGeneration } from '../system/old-generation.ts';
 import { unpackEntries } from '../wire/entry-block.ts';
 import type { IndexedResult } from './api.ts';
 import {
@@ -178,4 +179,5 @@ const functions: CatalogFunctions = {
   },
 };
 
+limitOldGeneration();
 serveThread(functions, catalogErrorOf);

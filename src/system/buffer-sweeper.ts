@@ -2,12 +2,10 @@
  * Keeps a fast stream's garbage small. Buffers lie outside V8's heap, so each thread lets 64 MB and
  * more of dead ones pile up before it collects. A minor collection frees them in about 1 ms.
  */
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { collectGarbage } from './garbage-collector.ts';
 
 const sweepBytes = 8 * 1024 * 1024;
 
-let collect: ((how: { type: 'minor' }) => void) | undefined;
 /** Counts all streams of the thread, because many short ones leave garbage too. */
 let bytes = 0;
 
@@ -21,8 +19,6 @@ export async function* swept(
     yield chunk;
     if (bytes < sweepBytes) continue;
     bytes = 0;
-    if (collect === undefined) setFlagsFromString('--expose-gc');
-    collect ??= runInNewContext('gc') as typeof collect;
-    collect?.({ type: 'minor' });
+    collectGarbage('minor');
   }
 }

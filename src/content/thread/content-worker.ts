@@ -11,6 +11,7 @@ import { swept } from '../../system/buffer-sweeper.ts';
 import { type Reply, type Send, serializeError } from '../../system/call-protocol.ts';
 import { createCallServer } from '../../system/call-server.ts';
 import { type Allocate, createSpares, lentBytesMin } from '../../system/lent-buffers.ts';
+import { limitOldGeneration } from '../../system/old-generation.ts';
 import type { PinStatus } from '../api.ts';
 import { type ContentService, openContentService } from '../content-service.ts';
 import type { ImportEntry } from '../formats/unixfs-import.ts';
@@ -274,4 +275,5 @@ async function run(): Promise<void> {
   }
 }
 
+limitOldGeneration();
 await run();
