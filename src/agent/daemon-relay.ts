@@ -77,7 +77,7 @@ function relayError(thrown: unknown, member: string, request: DaemonRequest): Ag
     );
   if (code !== 'timeout' && code !== 'unavailable')
     return new AgentError(code, `${member}: ${message}`);
-  const silent = `${member} does not answer (${message})`;
+  const silent = `${member} does not answer${code === 'timeout' ? ` (${message})` : ''}`;
   return isChange(request)
     ? new AgentError('outcome-unknown', `${silent}; check the daemon's state once it does`)
     : new AgentError('unavailable', silent);

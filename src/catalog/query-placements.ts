@@ -130,8 +130,8 @@ export const allocationsCount = defineQuery(z.object({ peer: z.string() }), (db,
 });
 
 /**
- * The copies that a pin needs on other nodes: its minimum, as far as there are nodes for them. For a
- * restart only the nodes within its rule count, or none of those could ever restart.
+ * The copies that a pin needs on other nodes: its minimum, as far as there are nodes for them.
+ * For a restart only the nodes within its rule count, or none of those could ever restart.
  */
 export function neededAmong(
   { min, on }: Pick<Placement, 'min' | 'on'>,

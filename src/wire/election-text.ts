@@ -55,6 +55,8 @@ export function whyNotSentence(
 ): string {
   if (code === 'won') return `${member.name} leads: it won term ${term}.`;
   const isDown = member.state === 'failed' || member.state === 'left';
-  const why = isDown ? 'it is down' : whyNotText(code);
+  // It may have become a voter since.
+  const then = code === 'not-a-voter' ? 'it had no vote in that election' : whyNotText(code);
+  const why = isDown ? 'it is down' : then;
   return `${member.name} does not lead: ${why}. ${leader} leads in term ${term}.`;
 }

@@ -211,8 +211,8 @@ const withFilters = (command: Command): Command =>
   command
     .option(
       '--state <state>',
-      'pinned, under-replicated, or with a copy that is outside-rule, queued, fetching, failed or ' +
-        'unavailable',
+      'pinned, under-replicated, or with a copy that is outside-rule, queued, fetching, ' +
+        'failed or unavailable',
     )
     .option('--name <text>', 'whose name contains this text, in any case')
     .option('--label <key[=value]>', 'with this label; repeat for each label', repeated)
@@ -316,7 +316,8 @@ export function addPinCommands(program: Command, act: Act): void {
     .action(
       act(async (context) => {
         const { client, args, print } = context;
-        const report = await client.getPin({ cid: cidOrName(args[0] ?? '') });
+        const cid = cidOrName(await withPinResolved(client, args[0] ?? ''));
+        const report = await client.getPin({ cid });
         warnIfStale(context, [report.staleMs]);
         print(report, () => pinText(report));
       }),

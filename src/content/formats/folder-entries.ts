@@ -101,7 +101,7 @@ export async function* childrenOf(directory: Directory, source: Source): AsyncIt
 
 /**
  * The entries after the first `offset`. `starts` holds how many entries precede each link of a
- * sharded folder's root, as far as earlier calls got. The shards before the offset are not read again.
+ * sharded folder's root, as far as earlier calls got. Earlier shards are not read again.
  */
 export async function* childrenAfter(
   directory: Directory,

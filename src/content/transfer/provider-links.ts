@@ -4,10 +4,12 @@
  * Dials have limited concurrency and jittered backoff per provider, so dead addresses never cause a
  * dial storm.
  */
+
 import { isIP } from 'node:net';
 import { isPrivateIp } from '@libp2p/utils';
 import type { Ms } from '../../base/brand.ts';
 import { AgentError, errorText } from '../../base/error.ts';
+import { plural } from '../../base/words.ts';
 import { createSemaphore } from '../../system/semaphore.ts';
 import type { Provider } from '../api.ts';
 
@@ -123,7 +125,7 @@ export function createProviderLinks(deps: LinkDeps): ProviderLinks {
   function describe(): string {
     const away = [...links].filter(([peerId]) => !deps.host.connected(peerId));
     const why = away.find(([, link]) => link.lastError !== null)?.[1].lastError ?? null;
-    const head = `${links.size} providers known, ${links.size - away.length} connected`;
+    const head = `${plural(links.size, 'provider')} known, ${links.size - away.length} connected`;
     const hint =
       away.length === links.size
         ? '; check that content.port is set and reachable on the providers'

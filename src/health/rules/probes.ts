@@ -6,6 +6,7 @@
  */
 import type { Ms, PeerId } from '../../base/brand.ts';
 import type { Prng } from '../../base/prng.ts';
+import { plural } from '../../base/words.ts';
 import type { LocalHealth } from './local-health.ts';
 
 const helpersMax = 3;
@@ -94,7 +95,8 @@ export function createProbes(options: {
     pending.delete(id);
     const { peer, evidence } = one.target;
     if (!evidence && one.denied === 0) return null;
-    return { peer, reached: false, why: `${one.why}; ${one.denied} others do not reach it either` };
+    const others = `; ${plural(one.denied, 'other does', 'others do')} not reach it either`;
+    return { peer, reached: false, why: one.denied === 0 ? one.why : one.why + others };
   }
 
   function open(target: Target, nowMs: Ms): ProbeAction[] {

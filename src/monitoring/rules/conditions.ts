@@ -102,6 +102,8 @@ const recordChecks = {
   },
   'storage-damage': ({ reasons, figures }, threshold) => {
     const broken = reasons.find(({ code }) => code === 'corrupt' || code === 'store-not-writable');
+    if (broken?.code === 'store-not-writable')
+      return `${broken.detail}; its disk is full or failing`;
     if (broken !== undefined) return `${broken.code}: ${broken.detail}`;
     const repairs = figures?.damage_repairs ?? 0;
     return (
@@ -160,7 +162,8 @@ export function conditionsOf(facts: Facts, rules: AlertRules): Condition[] {
   for (const member of facts.members) {
     const { name, record } = member;
     // A silent member has an alert of its own.
-    const lost = overdue.find(({ node, cause }) => node === name && cause !== 'silent');
+    const isDown = member.state === 'failed' || member.state === 'left';
+    const lost = overdue.find(({ node, cause }) => node === name && cause !== 'silent' && !isDown);
     check('member-failed', name, () => failureOf(member));
     for (const [rule, judge] of Object.entries<RecordCheck>(recordChecks))
       check(rule as RuleName, name, (limit) => {

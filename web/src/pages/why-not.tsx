@@ -1,7 +1,6 @@
 /** Says why a member leads or does not, from the ballot of the present term. */
 import type { VNode } from 'preact';
 import type { MemberRow, StatusPage } from '../../../src/agent/status-document.ts';
-import { isDown } from '../../../src/monitoring/rules/incidents.ts';
 import { whyNotSentence } from '../../../src/wire/election-text.ts';
 import { get, urlOf } from '../api.ts';
 import { usePolled } from '../live.ts';
@@ -12,17 +11,13 @@ interface Won {
 }
 
 async function explain(
-  { members, election: { leader, term, voters } }: StatusPage,
+  { members, election: { leader, term } }: StatusPage,
   member: MemberRow,
 ): Promise<string> {
   const { election } = await get<Won>('v1/why/leader');
   if (election === null) return `The ballot of term ${term} has not reached this node yet.`;
   if (member.name !== leader?.name) {
     const { code } = await get<{ code: string }>(urlOf(['v1', 'why', 'members', member.name]));
-    // The code describes the ballot, and a member may have become a voter since.
-    const votes = voters.some(({ name }) => name === member.name);
-    if (code === 'not-a-voter' && votes && !isDown(member))
-      return `${member.name} does not lead: it became a voter after the election. ${leader?.name} leads in term ${term}.`;
     return whyNotSentence(member, { code, term, leader: leader?.name ?? 'Nobody' });
   }
   const names = election.granted.map(

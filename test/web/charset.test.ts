@@ -1,6 +1,6 @@
 /** The charset of a previewed file, and whether it is text at all. */
 import { expect, test } from 'vitest';
-import { charsetOf, isText } from '../../../web/src/parts/charset.ts';
+import { charsetOf, isText } from '../../web/src/parts/charset.ts';
 
 const text = 'Grüße aus Köln';
 const utf16 = (words: string): Buffer => Buffer.from(words, 'utf16le');
