@@ -71,7 +71,6 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
   let damageCount = 0;
 
   async function see(key: BlockKey, allocate?: Allocate): Promise<Uint8Array | Defect> {
-    if (!store.has(key)) return { why: 'is missing', isProved: true };
     try {
       const bytes = await store.get(key, allocate);
       if (await matchesKey(key, bytes)) return bytes;
@@ -79,7 +78,8 @@ export function createVerifiedBlocks(deps: VerifiedBlocksDeps): VerifiedBlocks {
     } catch (thrown) {
       const defect = defectOf(thrown);
       if (defect === null) throw thrown;
-      return defect;
+      // Asked only now, because a lookup costs as much as reading a small block.
+      return store.has(key) ? defect : { why: 'is missing', isProved: true };
     }
   }
 
