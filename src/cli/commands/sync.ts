@@ -1,6 +1,7 @@
 /** The `sync` command: makes a folder the next version of a name. */
 import type { Command } from 'commander';
 import { nameReferenceOf } from '../../http/names/reference.ts';
+import { limitYoungGeneration } from '../../system/young-generation.ts';
 import type { Act, Context } from '../command.ts';
 import { reportError } from '../connection.ts';
 import { ExitError } from '../exit-code.ts';
@@ -45,6 +46,8 @@ async function sync(context: Context): Promise<void> {
   const { name = '', path } = nameReferenceOf(`@${given.replace(/^@/, '')}`) ?? {};
   if (path !== '')
     throw new ExitError('usage', `${given} has a path, but a sync moves a whole name`);
+  // With the young generation of a short command, collections take a quarter of a sync's time.
+  limitYoungGeneration();
   const list = listerOf(context, folder);
   const first = await list();
   const { syncFolder } = await import('../sync/sync-folder.ts');
