@@ -156,6 +156,18 @@ function changesText({ changes, name }: Sent): string {
   );
 }
 
+/** `--min` and `--max` are for a new pin, so content that was pinned already keeps its numbers. */
+async function warnIfCopiesStay(context: Context, { cid, name }: Sent): Promise<void> {
+  const { min, max } = optionsOf(context);
+  if (min === undefined && max === undefined) return;
+  const pin = await context.client.getPin({ cid }).catch(() => null);
+  if (pin === null || ((min ?? pin.min) === pin.min && (max ?? pin.max) === pin.max)) return;
+  context.io.err(
+    `bellwether: this version was pinned already, and keeps min ${pin.min} and max ${pin.max}; ` +
+      `'bellwether pin add @${name}' changes them\n`,
+  );
+}
+
 export async function syncFolder(context: Context, listing: Listing, name: string): Promise<void> {
   const { files, bytes } = listing.tree;
   // It is read first, so that a sync which began earlier and ends later is told.
@@ -164,6 +176,7 @@ export async function syncFolder(context: Context, listing: Listing, name: strin
   if (files === 0 && old !== null && old.cid !== `${dag.root}`)
     await confirmEmpty(context, listing.folder, name);
   const sent = await send(context, dag, { name, old, bytes }).catch(explainFailure);
+  await warnIfCopiesStay(context, sent);
   const limitMs = waitLimitMs(context.options);
   const pin =
     limitMs > 0

@@ -50,7 +50,7 @@ async function setUp(storing = engine) {
 }
 
 test('it makes the CID that add makes, and one entry pins it for the name', async () => {
-  const { folder, write, sync, history, bench, pinOf } = await setUp();
+  const { folder, write, cli, sync, history, bench, pinOf } = await setUp();
   const files = {
     'a/b/c.txt': bytesOf(1, 9),
     empty: bytesOf(1, 0),
@@ -66,6 +66,7 @@ test('it makes the CID that add makes, and one entry pins it for the name', asyn
   expect(bench.log.index()).toBe(before + 1);
   expect(await history('site')).toMatchObject([{ cid, pin: 'name' }]);
   expect(await sync()).toMatchObject({ cid, moved: false, bytesSent: 0 });
+  expect((await cli('sync', folder, 'site', '--min', '2')).err).toContain('keeps min 1 and max 5');
   const all = Readable.from([...entries, { path: 'nothing', content: null }]);
   expect((await engine.add(all, () => undefined)).cid).toBe(cid);
   write('site/new.txt');
