@@ -89,6 +89,15 @@ async function startSite(names: readonly string[], engine: 'kubo' | 'ipfs-cluste
   }
 
   const theirs = () => linesAt<TheirPin>(`${url}/allocations`);
+
+  /** A peer reports no work for a pin that has not reached it yet. */
+  async function settled(): Promise<void> {
+    const count = (await theirs()).length;
+    for (const peer of peers)
+      await poll(() => linesAt(`${peer.url}/allocations`)).toHaveLength(count);
+    await poll(() => linesAt(`${url}/pins?filter=queued,pinning,error`)).toEqual([]);
+  }
+
   const ours = async (...filters: string[]): Promise<ShownPin[]> =>
     JSON.parse((await cli('pin', 'ls', '--json', ...filters)).out);
   return {
@@ -111,7 +120,7 @@ async function startSite(names: readonly string[], engine: 'kubo' | 'ipfs-cluste
     their: async (cid: string) => (await theirs()).find((pin) => pin.cid === cid),
     our: async (cid: string) => (await ours()).find((pin) => pin.cid === cidOf(cid)),
     post: (path: string, method = 'POST') => linesAt(`${url}/pins/${path}`, { method }),
-    settled: () => poll(() => linesAt(`${url}/pins?filter=queued,pinning,error`)).toEqual([]),
+    settled,
   };
 }
 
