@@ -137,10 +137,10 @@ test('three peers with 300 mixed pins move in without copying a block', async ()
   const cids: string[] = [];
   while (cids.length < 288)
     cids.push(...(await Promise.all(kinds.map((kind) => add(`${kind}&name=n${cids.length}`)))));
-  // These make the first node much fuller than the others.
+  // These make the first node the fullest, wherever the two large files go.
   const heavy: string[] = [];
   while (heavy.length < 8)
-    heavy.push(await add(`replication=1&user-allocations=${peers[0]?.peerId}`, randomBytes(2e5)));
+    heavy.push(await add(`replication=1&user-allocations=${peers[0]?.peerId}`, randomBytes(6e5)));
   const large = await add('replication=2&cid-version=1', randomBytes(600_000));
   const sharded = await add(
     'replication=2&name=big&shard=true&shard-size=600000',
