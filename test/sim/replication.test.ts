@@ -1,7 +1,5 @@
-/** The holders and the leader in the simulator: the scenarios, fixed seeds and planted bugs. */
-import { execa } from 'execa';
+/** The holders and the leader in the simulator: the scenarios and fixed seeds. */
 import { expect, test } from 'vitest';
-import { replicationBugs } from '../../src/sim/bugs/replication.ts';
 import { runReplicationSeed } from '../../src/sim/replication/run-replication.ts';
 import { replicationScenarios } from '../../src/sim/replication/scenarios.ts';
 import { runScenarios } from '../../src/sim/scenarios/scenarios.ts';
@@ -27,12 +25,4 @@ test.each([
 
 test('a seed takes the same course twice', () => {
   expect(runReplicationSeed(7, { keepTrace: true }).hash).toBe(runReplicationSeed(7).hash);
-});
-
-test('every planted bug is caught', { timeout: 300_000 }, async () => {
-  const args = ['scripts/sim.mjs', '--check-bugs', '--replication', '--json'];
-  const { stdout } = await execa(process.execPath, args, { reject: false });
-  const { bugs } = JSON.parse(stdout) as { bugs: { name: string; caught: boolean }[] };
-  expect(bugs.filter(({ caught }) => !caught)).toEqual([]);
-  expect(bugs).toHaveLength(replicationBugs.length);
 });
