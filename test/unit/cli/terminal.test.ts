@@ -61,7 +61,7 @@ test('one long name or word leaves the other rows as they are', () => {
 
 test("a hit's snippet is broken at spaces, and its path is not", () => {
   const path = 'notes of the last summer/day one.txt';
-  const hit = { cid: 'C', path, name: 'a', pinName: null, mediaType: null, score: 1, marks: [] };
+  const hit = { cid: 'C', path, name: 'a', pinName: '', mediaType: null, score: 1, marks: [] };
   narrow(20);
   expect(hitsText([{ ...hit, snippet: 'one two three four five' }])).toBe(
     `1. a\n   C/${path}\n   one two three\n   four five\n`,

@@ -42,5 +42,6 @@ rmSync(join(dir, 'blocks/ballast'));
 await pinOne();
 db.close();
 const sound = createVerifiedBlocks({ ...open(), onLost: () => undefined });
-const intact = (await Promise.all(acknowledged.map(sound.read))).filter((bytes) => bytes !== null);
+const read = await Promise.all(acknowledged.map((key) => sound.read(key)));
+const intact = read.filter((bytes) => bytes !== null);
 process.stdout.write(`${[...refusals].join()}; ${intact.length} blocks are intact\n`);
