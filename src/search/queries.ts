@@ -1,9 +1,9 @@
 /** Answers searches from the right engine, with their freshness and what may be missing. */
-import type { Ms } from '../base/brand.ts';
+import type { CidText, Ms } from '../base/brand.ts';
 import { AgentError, errorText } from '../base/error.ts';
 import type { Replica } from '../node/replica/replica.ts';
 import { withDeadline, within } from '../system/deadline.ts';
-import { isReserved } from '../wire/reserved-keys.ts';
+import { type IndexingKind, isReserved } from '../wire/reserved-keys.ts';
 import type { Answer, IndexTotals, ReadOptions, SearchApi } from './api.ts';
 import type { Embedder } from './embed/embedder.ts';
 import type { Engine, FileEngine } from './file-engine.ts';
@@ -72,6 +72,15 @@ export function createQueries(deps: QueriesDeps): Queries {
     }
   }
 
+  /** Why a search inside this CID may find nothing whatever its words, or null. */
+  async function whyUnsearchable(cid: CidText): Promise<string | null> {
+    const has = async (kind: IndexingKind): Promise<boolean> =>
+      (await reader.rows(kind, [cid])).some((row) => row !== null);
+    if ((await has('queue')) || (await has('job'))) return `${cid} is still being indexed`;
+    if (await has('pin')) return null;
+    return `${cid} is not an indexed pin; 'bellwether index rebuild CID' indexes a pin`;
+  }
+
   async function read<Asked, T>(
     engine: Engine<Asked>,
     options: ReadOptions,
@@ -106,13 +115,17 @@ export function createQueries(deps: QueriesDeps): Queries {
       const without = hidesOld ? await reader.query('names.superseded', {}) : [];
       const filtered = { ...query, without };
       const answer = await ask(files, options, (index) => index.files(filtered, usable));
-      if (answer.value.mode === query.mode) return answer;
+      const { hits, mode } = answer.value;
       const why =
         usable === null
           ? meaning
           : `the embeddings are not from ${usable.model}; run 'bellwether index rebuild'`;
-      const notices = [`searched by text only: ${why}`, answer.notice];
-      return { ...answer, notice: notices.filter(Boolean).join('. ') };
+      const notices = [
+        hits.length === 0 && query.within && (await whyUnsearchable(query.within.cid)),
+        mode !== query.mode && `searched by text only: ${why}`,
+        answer.notice,
+      ];
+      return { ...answer, notice: notices.filter(Boolean).join('. ') || null };
     },
     text: (query, options) => read(files, options, (index) => index.text(query)),
     vectors: (query, options) => {

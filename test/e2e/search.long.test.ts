@@ -72,7 +72,8 @@ test('what is added is found from a leecher, by text and by meaning; bad files f
     'photo.bin': Buffer.alloc(60_000),
   });
   ({ cid } = jsonOf<{ cid: string }>(await cli('master-1', 'add', folder, '--json')));
-  await cli('master-1', 'add', folderOf('private', { 'diary.txt': 'zebras' }), '--no-index');
+  const diary = folderOf('private', { 'diary.txt': 'zebras' });
+  const unindexed = (await cli('master-1', 'add', diary, '--no-index', '-Q')).out.trim();
   await untilIndexing('all files', ({ pending, indexed }) => pending === 0 && indexed === 4);
   expect(await search('orbit&mode=text')).toMatchObject({
     mode: 'text',
@@ -91,6 +92,11 @@ test('what is added is found from a leecher, by text and by meaning; bad files f
     .poll(() => search('feline pets&mode=semantic&limit=1'), { timeout: 60_000 })
     .toMatchObject({ mode: 'semantic', hits: [{ name: 'cats.md' }], notice: null });
   expect((await search('zebras&mode=text')).hits).toEqual([]);
+  expect(await search(`zebras&mode=text&in=${cid}`)).toMatchObject({ hits: [], notice: null });
+  expect(await search(`zebras&mode=text&in=${unindexed}`)).toMatchObject({
+    hits: [],
+    notice: expect.stringContaining(`${unindexed} is not an indexed pin`),
+  });
   expect((await cli('leecher-1', 'search', 'making', 'a', 'loaf')).out).toMatch(/^1\. food\.html/);
   const { out } = await cli('leecher-1', 'index', 'status');
   expect(out).toMatch(

@@ -78,7 +78,7 @@ export function createSearchRoutes(agent: Agent): Route[] {
       query: filesQuery,
       answers: {
         200: {
-          description: 'One hit a file. `notice` says why `mode` is not the one asked for',
+          description: 'One hit a file. `notice` says why `mode` differs, or hits may be missing',
           schema: 'FileHits',
         },
         ...notHere,
