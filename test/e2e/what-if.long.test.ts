@@ -21,7 +21,9 @@ const policies = [
 
 test('what-if agrees with the loss of each node, and of a majority', async () => {
   const timing = { holdMs: 1000, takeoverCooldownMs: 1000 };
-  const it = await startWatchedCluster({ names: fiveNames, timing });
+  // `bytesToCopy` counts repairs. Rebalancing would move further copies once the grace time is over.
+  const configOf = () => ({ replication: { rebalance: false } });
+  const it = await startWatchedCluster({ names: fiveNames, timing, configOf });
   await it.voters(5);
   const pins: { cid: string; min: number; max: number }[] = [];
   for (const [min = 1, max = 1] of policies)

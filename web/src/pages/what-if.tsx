@@ -50,7 +50,7 @@ export function WhatIf({ members }: { members: readonly MemberRow[] }): VNode {
                 Leader: leader ?? 'none',
                 'Pins below minimum': count(pinsBelowMin),
                 'Pins lost': <Badge tone={pinsLost > 0 ? 'bad' : 'good'}>{count(pinsLost)}</Badge>,
-                'To be copied': size(bytesToCopy),
+                'Repairs copy': size(bytesToCopy),
               }}
             />
           )}
