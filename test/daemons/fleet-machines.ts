@@ -108,7 +108,14 @@ assert.deepEqual(new Set(members.map(({ statusUrl }) => statusUrl)), new Set([ur
 assert.match(await run('m1', 'members'), /\nw1 .* only on w1 itself\n/);
 
 await run('m1', `add ${config} --min 4 --max 4 --wait --no-index`);
-const usage = await run('w2', 'usage');
+const usage = await until(
+  'w2, which has just joined, has a health record of w1',
+  async () => {
+    const table = await run('w2', 'usage');
+    return table.includes('kubo is running') ? table : null;
+  },
+  { deadlineMs: 60_000, seen: () => run('w2', 'usage') },
+);
 assert.match(usage, /\nw1 +1 +[\d.]+ k?B +[\d.]+ [MGT]B .* kubo is running\n/);
 assert.match(usage, /\nm1 +1 +[\d.]+ k?B/);
 
