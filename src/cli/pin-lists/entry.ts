@@ -123,8 +123,10 @@ export function readPinValue(value: unknown, nowMs: number): PinLine {
     return end ? 'skipped' : readPinValue({ ...metadata, cid }, nowMs);
   }
   if ('requestid' in value && 'pin' in value) return readPinValue(value.pin, nowMs);
-  if (!('cid' in value) && !('/' in value))
-    throw refuse(`it has no field cid, only ${Object.keys(value).slice(0, 8).join(', ') || '{}'}`);
+  if (!('cid' in value) && !('/' in value)) {
+    const fields = Object.keys(value).slice(0, 8).join(', ').slice(0, 300);
+    throw refuse(`it has no field cid, only ${fields || '{}'}`);
+  }
   return clusterLine(checked(clusterPin, inClusterTerms(value)), nowMs);
 }
 
