@@ -19,6 +19,7 @@ test('20 fixed seeds find nothing, although they add, show and delete copies', (
 test.each([
   ['a wiped store ends the listing of a copy that was not allocated to its node', 321466037],
   ['a node does not vouch for a pin whose later change is still ahead of it', 329483407],
+  ['a block that is pushed just before a collection stays', 444016154],
 ])('%s', (_, seed) => {
   expect(runReplicationSeed(seed).failure).toBeNull();
 });

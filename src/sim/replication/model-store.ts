@@ -40,7 +40,7 @@ export interface ModelStore {
   /** Stores the content, and claims it. The answer tells whether the copy is new. */
   add(cid: CidText, done: Done<boolean>): void;
   releaseAdded(cid: CidText): void;
-  /** Receives some blocks of content that another node is adding. No pin holds them. */
+  /** Receives some blocks of content that another node is adding. They stay for a while. */
   takePushed(cid: CidText): void;
   /** Reads a block for a peer or a user. */
   serve(block: CidText): boolean;
@@ -52,6 +52,8 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
   const { queue, prng, disk, blocksOf } = deps;
   const { rows, blocks } = disk;
   const claims = new Map<CidText, number>();
+  /** How many pushes hold each block against a collection. */
+  const pushes = new Map<CidText, number>();
   const fetching = new Set<Row>();
   const toStore = createPort();
   const fromStore = createPort();
@@ -158,6 +160,10 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
     return [...blocks.keys()].filter((block) => !needed.has(block));
   }
 
+  function countPushes(taken: readonly CidText[], change: 1 | -1): void {
+    for (const block of taken) pushes.set(block, (pushes.get(block) ?? 0) + change);
+  }
+
   const call =
     <Args, Result>(run: (args: Args) => Result) =>
     (args: Args, done: Done<Result>): void =>
@@ -228,7 +234,8 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
     'store.abandoned': call(({ cids }) => loose().filter((block) => cids.includes(block))),
     'store.collect': call(({ spared }) => {
       const kept = new Set(spared.flatMap(blocksOf));
-      const garbage = disk.isDown ? [] : loose().filter((block) => !kept.has(block));
+      const isGarbage = (block: CidText): boolean => !kept.has(block) && !pushes.get(block);
+      const garbage = disk.isDown ? [] : loose().filter(isGarbage);
       deps.onCollect(garbage);
       for (const block of garbage) blocks.delete(block);
       return { blocks: garbage.length, bytes: garbage.length * blockBytes };
@@ -254,9 +261,13 @@ export function createModelStore(deps: ModelStoreDeps): ModelStore {
     takePushed: (cid) =>
       toStore(() => {
         if (disk.isDown || disk.isFull) return;
-        for (const block of blocksOf(cid))
-          if (!blocks.has(block) && prng.chance(0.8)) blocks.set(block, 'whole');
-        queue.in(pushedLastMs, () => emit({ type: 'blocks-abandoned' }));
+        const taken = blocksOf(cid).filter((block) => !blocks.has(block) && prng.chance(0.8));
+        for (const block of taken) blocks.set(block, 'whole');
+        countPushes(taken, 1);
+        queue.in(pushedLastMs, () => {
+          countPushes(taken, -1);
+          emit({ type: 'blocks-abandoned' });
+        });
       }),
     serve: (block) => !disk.isDown && !disk.isStuck && blocks.has(block) && read(block),
     reopen: () => toStore(() => emit({ type: 'store-restarted' })),
