@@ -35,7 +35,7 @@ const [frozenMs, thawedMs] = [60, 15];
 export interface Disk {
   readonly dir: string;
   fill(): Promise<void>;
-  free(): void;
+  free(): Promise<void>;
   freeze(): Promise<void>;
   thaw(): Promise<void>;
   /** Every fsync waits for a while, until `ms` have passed. */
@@ -62,7 +62,11 @@ export async function createDisk(place: string, name: string): Promise<Disk> {
       // Ends with an error when nothing is left, which is what it is for.
       await sh('sh', '-c', `dd if=/dev/zero of=${ballast} bs=64k 2>/dev/null; test -s ${ballast}`);
     },
-    free: () => rmSync(ballast, { force: true }),
+    free: async () => {
+      rmSync(ballast, { force: true });
+      // Else the next power cut would bring the ballast back.
+      await sh('sync', dir);
+    },
     freeze,
     thaw,
     slow: async (ms) => {

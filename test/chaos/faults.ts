@@ -139,7 +139,7 @@ export const faults: readonly Fault[] = [
     scene.cluster.mayEnd(node, true);
     await node.disk.fill();
     return async () => {
-      node.disk.free();
+      await node.disk.free();
       await restart(scene, node);
     };
   }),
