@@ -1,8 +1,6 @@
 // An agent's own figures, read from its /metrics page.
 export async function metricsOf(node) {
-  const { body } = await node.client().open('/metrics');
-  let text = '';
-  for await (const chunk of body) text += Buffer.from(chunk).toString();
+  const text = await node.client().getMetrics();
   const values = new Map();
   for (const [, name, value] of text.matchAll(/^(\w+(?:\{[^}]*\})?) (\S+)$/gm))
     values.set(name, Number(value));

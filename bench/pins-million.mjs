@@ -16,15 +16,23 @@ import {
 } from './pins-load.mjs';
 import { catalogOf, seedPins } from './pins-seed.mjs';
 
+const timedCalls = {
+  '/status': 'getStatus',
+  '/v1/pins': 'listPins',
+  '/safe-to-stop': 'getSafeToStop',
+};
+
 async function latencyMs(node, path, share) {
   const all = [];
-  const ask = () => node.client().call('GET', path, { accept: [503] });
+  const ask = () => node.client()[timedCalls[path]]();
   for (let i = 0; i < 100; i++) all.push(1000 * (await secondsOf(ask)));
   return quantile(all, share);
 }
 
-const ready = (node) =>
-  until(`${node.name} is ready`, hourMs, () => asked(() => node.client().call('GET', '/readyz')));
+function ready(node) {
+  const isReady = async () => (await asked(() => node.client().getReadiness()))?.ready || null;
+  return until(`${node.name} is ready`, hourMs, isReady);
+}
 
 export async function run({ count: given, say }) {
   const count = countOf(given, 1_000_000);
@@ -44,7 +52,7 @@ export async function run({ count: given, say }) {
     );
     await allVerified(leader, count);
     const rows = [row({ what: "leader's memory", unit: 'MB', ours: memoryMB(leader) })];
-    for (const path of ['/status', '/v1/pins', '/safe-to-stop'])
+    for (const path of Object.keys(timedCalls))
       for (const share of [0.5, 0.99]) {
         const what = `${path}, p${100 * share}`;
         rows.push(row({ what, unit: 'ms', ours: await latencyMs(leader, path, share) }));
@@ -61,7 +69,7 @@ export async function run({ count: given, say }) {
       await allVerified(leader, count);
     });
     const switchSeconds = await secondsOf(async () => {
-      await leader.client().call('POST', '/v1/leader/transfer', { json: { to: holder.name } });
+      await leader.client().transferLeadership({ body: { to: holder.name } });
       await allVerified(holder, count);
     });
     rows.push(

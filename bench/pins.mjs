@@ -58,7 +58,7 @@ export async function run({ count: given, say }) {
 
     const [second, third] = cluster.nodes.filter((node) => node !== first);
     const checkSeconds = await secondsOf(async () => {
-      await first.client().call('POST', '/v1/leader/transfer', { json: { to: second.name } });
+      await first.client().transferLeadership({ body: { to: second.name } });
       await allVerified(second, count);
     });
     say(`${loadedMB.toFixed()} MB, ${cpu.toFixed(1)} % CPU, ${checkSeconds.toFixed(1)} s`);

@@ -1,6 +1,5 @@
 // Retrieval quality and indexing time on a test collection. Each document is added as a file with
 // its own pin, and the queries go to a leecher's HTTP port.
-import { Readable } from 'node:stream';
 import { pageOf, until } from '../src/cli/demo/wait.ts';
 import { startFive } from './cluster.mjs';
 import { measure, readCollection } from './collection.mjs';
@@ -16,9 +15,7 @@ async function addAll(node, documents) {
   const rest = documents.values();
   const addRest = async () => {
     for (const { name, content } of rest) {
-      const body = Readable.from([Buffer.from(content)]);
-      const stream = { type: 'application/octet-stream', body };
-      await node.client().call('POST', '/v1/content', { query: { name }, stream });
+      await node.client().addContent({ name, body: Buffer.from(content) });
     }
   };
   await Promise.all(Array.from({ length: clients }, addRest));
@@ -29,7 +26,7 @@ export async function run({ corpus, say }) {
   const { cluster, leader, end } = await startFive(say);
   try {
     const leecher = cluster.node('leecher-1');
-    const search = (query) => leecher.client().call('GET', '/v1/search', { query });
+    const search = (query) => leecher.client().searchFiles(query);
     const indexing = async () => (await pageOf(leecher))?.indexing;
     const { term } = (await pageOf(leader)).election;
     const beganMs = performance.now();
@@ -57,7 +54,7 @@ export async function run({ corpus, say }) {
         row({ what: `${mode}: a query`, unit: 'ms, median', ours: ms }),
       );
     }
-    const { totals } = await leecher.client().call('GET', '/v1/indexing');
+    const { totals } = await leecher.client().getIndexing();
     const chunks = totals.collections[0].vectors;
     const size = `${documents.length} documents in ${chunks} chunks, ${queries.length} queries`;
     return { rows, ok, profileText: `${size}. ${ok ? 'All' : 'Not all'} targets are met.` };

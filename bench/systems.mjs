@@ -36,8 +36,7 @@ async function startOurs(say) {
     signal,
     leader: () => settledLeader(started),
     writer: (old, run) => createHttpWriter(other(old).statusUrl, agentWrite(other(old), run)),
-    handOver: (old) =>
-      old.client().call('POST', '/v1/leader/transfer', { json: { to: other(old).name } }),
+    handOver: (old) => old.client().transferLeadership({ body: { to: other(old).name } }),
     async restart(old) {
       await until('the old leader has ended', 20_000, async () => (old.alive() ? null : true), 5);
       cluster.start(old.name);

@@ -56,9 +56,8 @@ async function importRate(node, file, type, count, rowOf) {
 async function untilIndexed(cluster) {
   for (const node of cluster.living()) {
     const isDone = async () => {
-      const get = (path, query) => node.client().call('GET', path, { query });
-      if ((await get('/v1/graph/neighbors', { node: 'n0' })).notice !== null) return null;
-      const { totals } = await get('/v1/indexing');
+      if ((await node.client().getGraphNeighbors({ node: 'n0' })).notice !== null) return null;
+      const { totals } = await node.client().getIndexing();
       return totals.collections.every(({ backlog }) => backlog === 0) || null;
     };
     await until(`the index of ${node.name}`, 1_800_000, isDone, 1000);
@@ -97,8 +96,8 @@ async function vectorRows({ cluster, place }, node, count, random) {
   for (const exact of [false, true]) {
     const { ms, answers } = await timed(
       numpy.tops.map((_, i) => {
-        const jsonText = JSON.stringify({ vector: [...vectorAt(count + i)], exact });
-        return () => node.client().call('POST', '/v1/search/vector', { jsonText });
+        const body = { vector: [...vectorAt(count + i)], exact };
+        return () => node.client().searchVectors({ body });
       }),
       exact ? 1 : 5,
     );
@@ -127,8 +126,7 @@ async function edgeRows({ cluster, place }, node, count, random) {
     }),
   );
   await untilIndexed(cluster);
-  const ask = () =>
-    node.client().call('GET', '/v1/graph/neighbors', { query: { node: anyNode(), depth: 2 } });
+  const ask = () => node.client().getGraphNeighbors({ node: anyNode(), depth: 2 });
   const { ms, answers } = await timed(Array(queryCount).fill(ask));
   const size = median(answers.map(({ nodes }) => nodes.length));
   return [
