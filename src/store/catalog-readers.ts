@@ -1,8 +1,8 @@
 /**
  * The pool of reader threads. A thread starts on demand, another when a query has waited for the
- * busy ones, and each exits after a while without work. This keeps an idle agent small: a thread
- * costs 20 MB and 0.15 s of CPU time to start, and the idle writer answers cheap queries itself. If
- * a thread dies, its query is rejected and the next query starts a replacement.
+ * busy ones, and each exits after a while without work. This keeps an agent small: a thread costs
+ * 25 MB and 0.15 s of CPU time to start, and the idle writer answers cheap queries itself. If a
+ * thread dies, its query is rejected and the next query starts a replacement.
  */
 import type { Ms } from '../base/brand.ts';
 import { AgentError } from '../base/error.ts';
@@ -45,6 +45,7 @@ interface Reader {
 
 interface Waiting {
   readonly isLookup: boolean;
+  readonly sinceMs: Ms;
   readonly run: (reader: CatalogThread) => Promise<void>;
   readonly reject: (error: unknown) => void;
 }
@@ -61,6 +62,7 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
   const ending = new Set<Promise<void>>();
   let closed = false;
   let growTimer: NodeJS.Timeout | null = null;
+  let grownMs: Ms = 0;
 
   const end = (reader: Reader) => {
     if (reader.timer !== null) clearTimeout(reader.timer);
@@ -70,10 +72,17 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
     void gone.finally(() => ending.delete(gone));
   };
 
+  /** A steady stream of short queries would keep every reader from idling, although one suffices. */
+  const isSurplus = (): boolean =>
+    readers.length > 1 &&
+    waiting.length === 0 &&
+    !readers.some(({ busy }) => busy) &&
+    performance.now() - grownMs >= options.idleMs;
+
   const free = (reader: Reader) => {
     reader.busy = false;
-    if (reader.path !== path || reader.opening || reader.thread.failure() !== null || closed)
-      end(reader);
+    const isUnusable = reader.path !== path || reader.opening || reader.thread.failure() !== null;
+    if (isUnusable || closed || isSurplus()) end(reader);
     else {
       reader.timer = setTimeout(() => end(reader), options.idleMs);
       reader.timer.unref();
@@ -84,21 +93,23 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
   const start = (): Reader => {
     const reader = startReader(path);
     readers.push(reader);
+    grownMs = performance.now();
     return reader;
   };
 
-  const take = (waitedLong: boolean): Reader | null => {
+  const take = ({ sinceMs }: Waiting): Reader | null => {
     for (const dead of readers.filter((one) => !one.busy && one.thread.failure() !== null))
       end(dead);
     const idle = readers.find((reader) => !reader.busy && reader.path === path);
     if (idle !== undefined) return idle;
     if (readers.length === 0) return start();
     if (readers.length >= options.readersMax || readers.some(({ opening }) => opening)) return null;
-    if (waitedLong) return start();
+    const leftMs = sinceMs + growAfterMs - performance.now();
+    if (leftMs <= 0) return start();
     growTimer ??= setTimeout(() => {
       growTimer = null;
-      next(true);
-    }, growAfterMs);
+      next();
+    }, leftMs);
     return null;
   };
 
@@ -114,11 +125,11 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
     free(reader);
   };
 
-  function next(waitedLong = false): void {
-    for (let first = true; waiting.length > 0 && !closed; first = false) {
+  function next(): void {
+    while (waiting[0] !== undefined && !closed) {
       let reader: Reader | null;
       try {
-        reader = take(waitedLong && first);
+        reader = take(waiting[0]);
       } catch (thrown) {
         // The system refused a new thread; a busy reader will take the query later.
         if (readers.length === 0) for (const work of waiting.splice(0)) work.reject(thrown);
@@ -143,7 +154,8 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
           new AgentError('overloaded', `${waiting.length} queries wait for the catalog`),
         );
       return new Promise((resolve, reject) => {
-        waiting.push({ isLookup, run: (reader) => work(reader).then(resolve), reject });
+        const sinceMs = performance.now();
+        waiting.push({ isLookup, sinceMs, run: (reader) => work(reader).then(resolve), reject });
         next();
       });
     },

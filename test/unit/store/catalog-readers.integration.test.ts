@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createCatalogReaders } from '../../../src/store/catalog-readers.ts';
 import { startCatalogThread } from '../../../src/store/catalog-thread.ts';
 import { withFolder } from './log-fixture.ts';
@@ -42,4 +42,81 @@ test('waiting lookups share a reader and fail alone; other work has it to itself
       await readers.close();
       await writer.end();
     }
+  }));
+
+/** Runs `body` on a pool of two readers, with a clock that only the test moves. */
+const withPool = (body) =>
+  withFolder(async (dir) => {
+    const path = join(dir, 'catalog.sqlite');
+    const writer = startCatalogThread({ role: 'writer' });
+    await writer.call('open', path);
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+    const readers = createCatalogReaders({ path, readersMax: 2, idleMs: 30_000 });
+    /** A query that keeps its reader until it is released. */
+    const hold = () => {
+      const started = Promise.withResolvers();
+      const released = Promise.withResolvers<void>();
+      const done = readers.run((reader) => {
+        started.resolve(reader);
+        return released.promise;
+      });
+      const release = async () => {
+        released.resolve();
+        await done;
+        await new Promise(setImmediate);
+      };
+      return { reader: started.promise, release };
+    };
+    try {
+      await body(hold);
+    } finally {
+      vi.useRealTimers();
+      await readers.close();
+      await writer.end();
+    }
+  });
+
+/** Keeps one query waiting for `waitMs` behind another, and answers the readers of both. */
+async function overlap(hold, waitMs: number) {
+  const first = hold();
+  const firstReader = await first.reader;
+  const second = hold();
+  vi.advanceTimersByTime(waitMs);
+  await first.release();
+  const secondReader = await second.reader;
+  await second.release();
+  return [firstReader, secondReader];
+}
+
+test('many short waits do not start a second reader', () =>
+  withPool(async (hold) => {
+    const used = new Set();
+    for (let i = 0; i < 10; i++) for (const reader of await overlap(hold, 100)) used.add(reader);
+    expect(used.size).toBe(1);
+  }));
+
+test('a long wait starts a second reader, which ends although short queries go on', () =>
+  withPool(async (hold) => {
+    const both = await overlap(hold, 250);
+    const living = () => new Set(both.filter((reader) => reader.failure() === null)).size;
+    for (let i = 0; i < 290; i++) await overlap(hold, 100);
+    expect(living()).toBe(2);
+    for (let i = 0; i < 20; i++) await overlap(hold, 100);
+    expect(living()).toBe(1);
+    expect(new Set(await overlap(hold, 100)).size).toBe(1);
+  }));
+
+test('the second reader stays while a slow query occupies the first', () =>
+  withPool(async (hold) => {
+    const slow = hold();
+    await slow.reader;
+    const used = new Set();
+    for (let i = 0; i < 5; i++) {
+      const quick = hold();
+      vi.advanceTimersByTime(20_000);
+      used.add(await quick.reader);
+      await quick.release();
+    }
+    await slow.release();
+    expect(used.size).toBe(1);
   }));
