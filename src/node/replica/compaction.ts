@@ -10,6 +10,11 @@ import type { StorageQueues } from './storage-queues.ts';
 const checkMs = 5000;
 /** A log of this size is compacted after only `entriesMinLarge` entries. */
 const logBytesMax = 256 * 1024 * 1024;
+/**
+ * So is a log that has grown by this much for each of `cutEntries`. The core holds the log in
+ * memory, and an entry with a batch of pins is many times larger than a single write.
+ */
+const entryBytesUsual = 400;
 const entriesMinLarge = 100;
 
 export interface Compaction {
@@ -31,15 +36,21 @@ export function createCompaction(deps: CompactionDeps): Compaction {
   let timer: NodeJS.Timeout | null = null;
   let running: Promise<void> | null = null;
   let lastIndex: LogIndex = 0;
+  /** The smallest size of the log since the last compaction. */
+  let leastBytes = Infinity;
 
   async function check(): Promise<void> {
     const { firstIndex, appliedIndex } = deps.status();
     const since = Math.max(lastIndex, firstIndex);
-    const worth = deps.logBytes() > logBytesMax ? entriesMinLarge : deps.cutEntries;
+    const bytes = deps.logBytes();
+    leastBytes = Math.min(leastBytes, bytes);
+    const isLarge = bytes > logBytesMax || bytes - leastBytes >= deps.cutEntries * entryBytesUsual;
+    const worth = isLarge ? Math.min(entriesMinLarge, deps.cutEntries) : deps.cutEntries;
     if (appliedIndex - since < worth) return;
     const index = await deps.storage.checkpoint();
     if (index === null) return;
     lastIndex = index;
+    leastBytes = bytes;
     deps.post({ type: 'compact', index });
   }
 
