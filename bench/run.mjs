@@ -5,36 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { arch, cpus, platform, release, totalmem } from 'node:os';
 import { parseArgs } from 'node:util';
+import { benchmarks } from './benchmarks.mjs';
 import { preparePeers } from './peers/peers.mjs';
-
-const benches = {
-  writes: () => import('./writes.mjs'),
-  failover: () => import('./failover.mjs'),
-  idle: () => import('./idle.mjs'),
-  replication: () => import('./replication.mjs'),
-  'data-path': () => import('./data-path.mjs'),
-  pins: () => import('./pins.mjs'),
-  'pins-peer': () => import('./pins-peer.mjs'),
-  'pins-million': () => import('./pins-million.mjs'),
-  browse: () => import('./browse.mjs'),
-  rebalance: () => import('./rebalance.mjs'),
-  detection: () => import('./detection.mjs'),
-  transfer: () => import('./transfer.mjs'),
-  update: () => import('./update.mjs'),
-  'status-load': () => import('./status-load.mjs'),
-  get: () => import('./get.mjs'),
-  gateway: () => import('./gateway.mjs'),
-  sync: () => import('./sync.mjs'),
-  search: () => import('./search.mjs'),
-  'search-size': () => import('./search-size.mjs'),
-  ranking: () => import('./ranking.mjs'),
-  vectors: () => import('./vectors.mjs'),
-  'car-import': () => import('./car-import.mjs'),
-  gossip: () => import('./gossip.mjs'),
-  scale: () => import('./scale.mjs'),
-  overload: () => import('./overload.mjs'),
-  limits: () => import('./limits.mjs'),
-};
 
 function machine() {
   const [cpu] = cpus();
@@ -75,19 +47,13 @@ const { values, positionals } = parseArgs({
   },
 });
 const [name = ''] = positionals;
-const bench = Object.hasOwn(benches, name) ? benches[name] : null;
+const bench = Object.hasOwn(benchmarks, name) ? await import(`./${name}.mjs`) : {};
 const rounds = Number(values.rounds);
-const {
-  run,
-  secondsUsual = 5,
-  peers = [],
-  indexes = false,
-  isPeerOptional,
-} = (await bench?.()) ?? {};
+const { run, secondsUsual = 5, peers = [], indexes = false, isPeerOptional } = bench;
 if (!indexes) process.env.BELLWETHER_INDEX_ENABLED = 'false';
 const seconds = Number(values.seconds ?? secondsUsual);
 if (!run || !Number.isInteger(rounds) || rounds < 1 || !(seconds > 0)) {
-  const names = Object.keys(benches).join(', ');
+  const names = Object.keys(benchmarks).join(', ');
   console.error(`usage: npm run bench -- NAME [--rounds N] [--seconds S] [--json]; NAME: ${names}`);
   process.exit(2);
 }

@@ -1,0 +1,31 @@
+// Every benchmark, by the name of its file, with the arguments of its shortest run (smoke.mjs).
+// CORPUS stands for a generated collection.
+export const benchmarks = {
+  writes: '--seconds 1',
+  failover: '',
+  idle: '--seconds 1',
+  replication: '',
+  'data-path': '--count 100 --only small --no-peer',
+  pins: '--count 100',
+  'pins-peer': '--count 20',
+  'pins-million': '--count 500',
+  browse: '--count 500',
+  rebalance: '--count 1000 --seconds 5',
+  detection: '',
+  transfer: '',
+  update: '',
+  'status-load': '--seconds 1',
+  get: '',
+  gateway: '--seconds 1',
+  sync: '',
+  search: '--corpus CORPUS',
+  'search-size': '--count 100',
+  ranking: '--corpus CORPUS --only embedded',
+  vectors: '--count 1000',
+  'car-import': '',
+  gossip: '--seconds 1',
+  scale: '--seconds 1',
+  overload: '--only nested,range',
+  // It only runs tests, which the other stages do too.
+  limits: null,
+};
