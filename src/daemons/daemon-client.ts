@@ -7,6 +7,7 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { z } from 'zod';
 import { AgentError, errorText } from '../base/error.ts';
 import { hideQuoted, secretsIn } from '../base/secrets.ts';
@@ -18,6 +19,7 @@ const bytesMaxDefault = 8 * 1024 * 1024;
 const linesMax = 1_000_000;
 const connectionsMax = 16;
 const shownMax = 300;
+const turnBytes = 64 * 1024;
 
 export interface Ask {
   /** @default GET */
@@ -122,6 +124,25 @@ function mustHaveEnd({ headers }: HttpResponse, where: string, what = 'a list'):
     throw new AgentError('unavailable', `${where}: ${what} without an end mark`);
 }
 
+/**
+ * Passes on `turnBytes` in each turn of the event loop. A socket whose buffer has filled delivers
+ * megabytes in one turn, and parsing them would delay heartbeats.
+ */
+async function* paced(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; at += turnBytes) {
+      const part = chunk.subarray(at, at + turnBytes);
+      bytes += part.length;
+      if (bytes > turnBytes) {
+        await nextTurn();
+        bytes = part.length;
+      }
+      yield part;
+    }
+  }
+}
+
 /** Yields the complete lines of each chunk, so that a long list is never parsed in one go. */
 async function* splitLines(
   chunks: AsyncIterable<Buffer>,
@@ -213,7 +234,7 @@ export function createDaemonClient(endpoint: Endpoint, connections = connections
       if (opened.statusCode === 204) return opened.body.dump();
       if (opened.statusCode !== 200) throw await refusalOf(opened, where);
       mustHaveEnd(opened, where);
-      const chunks = chunksOf(opened, ask.bytesMax ?? bytesMaxDefault, where);
+      const chunks = paced(chunksOf(opened, ask.bytesMax ?? bytesMaxDefault, where));
       for await (const lines of splitLines(chunks, opened, where)) {
         ask.onPart?.();
         for (const line of lines) visit(readAnswer(schema, line, where));

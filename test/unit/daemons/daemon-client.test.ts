@@ -64,7 +64,8 @@ test('a long list is read while everything else goes on, whatever its chunks cut
   const read = await client.lines(counted, { path: '/pins', signal: soon() });
   clearImmediate(immediate);
   expect(read).toEqual(names);
-  expect(Math.max(...perTurn.values())).toBeLessThan(5000);
+  // 64 kB hold about 540 lines, and two such parts can fall between two ticks of the counter.
+  expect(Math.max(...perTurn.values())).toBeLessThan(1200);
 });
 
 test('a list that is cut at any byte is an error', async () => {
