@@ -72,7 +72,7 @@ export function createCatalogReaders(options: ReadersOptions): CatalogReaders {
     void gone.finally(() => ending.delete(gone));
   };
 
-  /** A steady stream of short queries would keep every reader from idling, although one suffices. */
+  /** A steady stream of short queries would keep every reader from idling, though one suffices. */
   const isSurplus = (): boolean =>
     readers.length > 1 &&
     waiting.length === 0 &&
