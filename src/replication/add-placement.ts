@@ -88,9 +88,11 @@ export function createAddPlacer(deps: AddPlacementDeps): PlaceAdd {
     const first = (await currentList()).takers.map(tagged);
     const early = { ...wanted, predecessor, bytes: bytesTotal ?? 0, holders: [self] };
     const chosen = firstPeersOf(first, early);
+    // Only blocks that are new here are sent. Without the earlier version that would be all of
+    // them, so its holders then fetch what they lack.
+    const fetching = predecessor?.peers.includes(self) === false ? predecessor.peers : [];
     return {
-      // The holders of an earlier version fetch only the blocks that they lack.
-      others: chosen.filter((peer) => peer !== self && !predecessor?.peers.includes(peer)),
+      others: chosen.filter((peer) => peer !== self && !fetching.includes(peer)),
       settle: async ({ bytes, blocks }) => {
         if (isSmall && blocks > 1) predecessor = await deps.predecessorOf(name);
         const { term, takers } = await currentList();

@@ -16,11 +16,11 @@ const catalog = {
     name === 'site' ? { cid: 'old', peers: ['a', 'b'], bytes: 5000 } : null,
 };
 
-function placerOf(takers: Taker[], draining: string[] = []) {
+function placerOf(takers: Taker[], draining: string[] = [], self = 'me') {
   const asked = { times: 0 };
   const place = createAddPlacer({
     ...catalog,
-    self: 'me',
+    self,
     askLeader: async () => {
       asked.times += 1;
       return { term: 4, takers };
@@ -92,4 +92,10 @@ test.each([null, 100])('the holders of the last version get the next (size %j)',
   if (size === null) expect(placement.others).toEqual([]);
   const { peers } = await placement.settle({ bytes: 5100, blocks: 9 });
   expect(peers.toSorted()).toEqual(['a', 'b']);
+});
+
+test('a holder of the last version sends the new blocks of the next as they are cut', async () => {
+  const { place } = placerOf([taker('a'), taker('b'), taker('c')], [], 'a');
+  const placement = await place({ min: 2, max: 2, name: 'site', bytesTotal: null });
+  expect(placement.others).toEqual(['b']);
 });
