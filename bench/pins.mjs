@@ -39,6 +39,18 @@ async function repairRate({ cluster, ending }, leader, lost, count) {
   return { copies, perSecond: copies / seconds };
 }
 
+/** The leader's CPU use in the first window in which it moves no copies to even out the nodes. */
+async function cpuWithoutMoves(leader) {
+  const rebalanceOf = async () => (await summaryWhere(leader, 'a summary', () => true)).rebalance;
+  for (;;) {
+    await summaryWhere(leader, 'the last move', ({ rebalance }) => rebalance?.state !== 'moving');
+    const before = await rebalanceOf();
+    const cpu = await restingCpu(leader);
+    const after = await rebalanceOf();
+    if (after?.state !== 'moving' && after?.bytesLeft === before?.bytesLeft) return cpu;
+  }
+}
+
 export async function run({ count: given, say }) {
   const count = countOf(given, 10_000);
   const three = await startCluster(say, config);
@@ -52,7 +64,7 @@ export async function run({ count: given, say }) {
     });
     const loadedMB = memoryMB(first);
     say(`${count} pins added and copied in ${addSeconds.toFixed(1)} s`);
-    const cpu = await restingCpu(first);
+    const cpu = await cpuWithoutMoves(first);
     const restingMB = memoryMB(first);
     const catalogBytes = statSync(catalogOf(first)).size;
 
@@ -67,8 +79,8 @@ export async function run({ count: given, say }) {
     const rows = [
       row({ what: 'added and copied', unit: 'pins/s', ours: count / addSeconds }),
       row({ what: "leader's memory after the last copy", unit: 'MB', ours: loadedMB }),
-      row({ what: "leader's memory 40 s later", unit: 'MB', ours: restingMB }),
-      row({ what: "leader's CPU, 20 to 40 s after the last copy", unit: '%', ours: cpu }),
+      row({ what: "leader's memory at rest", unit: 'MB', ours: restingMB }),
+      row({ what: "leader's CPU at rest", unit: '%', ours: cpu }),
       row({ what: 'switchover, until /status has checked all', unit: 's', ours: checkSeconds }),
       row({ what: 'repair after a node is lost', unit: 'copies/s', ours: repair.perSecond }),
       row({
