@@ -95,7 +95,7 @@ gateway:
 
 log:
   keepEntries: 10000      # entries kept for lagging members; older state comes as a snapshot
-  cutEntries: 20000       # applied entries between log compactions
+  cutEntries: 20000       # most applied entries between log compactions
 
 # See docs/alerts.md. Give the same receivers to all nodes that may lead.
 alerts:
