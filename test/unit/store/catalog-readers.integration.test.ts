@@ -44,8 +44,10 @@ test('waiting lookups share a reader and fail alone; other work has it to itself
     }
   }));
 
+type Hold = () => { reader: Promise<unknown>; release: () => Promise<void> };
+
 /** Runs `body` on a pool of two readers, with a clock that only the test moves. */
-const withPool = (body) =>
+const withPool = (body: (hold: Hold) => Promise<void>) =>
   withFolder(async (dir) => {
     const path = join(dir, 'catalog.sqlite');
     const writer = startCatalogThread({ role: 'writer' });
@@ -77,7 +79,7 @@ const withPool = (body) =>
   });
 
 /** Keeps one query waiting for `waitMs` behind another, and answers the readers of both. */
-async function overlap(hold, waitMs: number) {
+async function overlap(hold: Hold, waitMs: number) {
   const first = hold();
   const firstReader = await first.reader;
   const second = hold();
